@@ -24,45 +24,42 @@ static const struct spec_absent kinds[] = {
 #define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
 #define ROUTES_ARE_INGRESSES                                                                       \
-    "write hosts, paths and certificates as an Ingress, which every machine serves"
-#define COPIES_ARE_CLAIMS                                                                          \
-    "a copy of a claim's data is a claim itself: `shoal volume snapshot CLAIM` makes one"
+    "use an Ingress for hosts, paths and certificates; every node serves it"
+#define COPIES_ARE_CLAIMS "use `shoal volume snapshot CLAIM` to copy a claim's data to a new claim"
 
-/* What to do instead, by the kind's name. Also of kinds that no version of Kubernetes has any more,
- * or that only its administrators write: discovery does not list those. */
+/* Alternatives to unsupported kinds. This includes kinds that discovery does not list, because
+ * Kubernetes removed them or only administrators write them. */
 static const struct {
     const char *kind, *instead;
 } advice[] = {
-    {"APIService", "requests are not passed on to other API servers; pods' use of processor and "
-                   "memory is served at metrics.k8s.io without one"},
-    {"CSIDriver", "there are no storage drivers"},
-    {"CertificateSigningRequest", "`shoal access create NAME` lets somebody use the cluster"},
+    {"APIService", "requests are not forwarded to other API servers; pod CPU and memory usage is "
+                   "already served at metrics.k8s.io"},
+    {"CSIDriver", "storage drivers are not supported"},
+    {"CertificateSigningRequest", "use `shoal access create NAME` to create credentials"},
     {"CustomResourceDefinition",
-     "operators do not work here; write the Deployments and Services that they would make"},
-    {"DeviceClass", "name a device under a container's limits"},
-    {"FlowSchema", "clients share each agent fairly without one"},
+     "operators are not supported; write the Deployments and Services that they would create"},
+    {"DeviceClass", "request devices in a container's resource limits"},
+    {"FlowSchema", "each agent already serves its clients fairly"},
     {"GRPCRoute", ROUTES_ARE_INGRESSES},
     {"Gateway", ROUTES_ARE_INGRESSES},
     {"GatewayClass", ROUTES_ARE_INGRESSES},
     {"HTTPRoute", ROUTES_ARE_INGRESSES},
-    {"Lease", "programs make them, not manifests"},
-    {"MutatingAdmissionPolicy", "policies in CEL are not evaluated"},
+    {"Lease", "leases are created by programs, not by manifests"},
+    {"MutatingAdmissionPolicy", "CEL policies are not evaluated"},
     {"MutatingWebhookConfiguration",
-     "objects are stored as they were sent; write what the webhook would add"},
-    {"PodPreset", "Kubernetes has withdrawn it; name the variables in the pod template"},
-    {"PodSecurityPolicy", "Kubernetes has withdrawn it; label the namespace "
+     "webhooks are not called; add the fields that the webhook would set to the manifest"},
+    {"PodPreset", "it was removed from Kubernetes; set the variables in the pod template"},
+    {"PodSecurityPolicy", "it was removed from Kubernetes; label the namespace "
                           "pod-security.kubernetes.io/enforce: baseline or restricted"},
-    {"PriorityLevelConfiguration", "clients share each agent fairly without one"},
-    {"ResourceClaim", "name a device under a container's limits"},
-    {"ResourceClaimTemplate", "name a device under a container's limits"},
-    {"RuntimeClass", "all containers have the same runtime; leave runtimeClassName out"},
-    {"ValidatingAdmissionPolicy", "policies in CEL are not evaluated; the label "
-                                  "pod-security.kubernetes.io/enforce of a namespace "
-                                  "keeps privileged pods out"},
-    {"ValidatingAdmissionPolicyBinding", "policies in CEL are not evaluated"},
-    {"ValidatingWebhookConfiguration", "webhooks are not asked; roles and the label "
-                                       "pod-security.kubernetes.io/enforce of a namespace "
-                                       "say what may be written"},
+    {"PriorityLevelConfiguration", "each agent already serves its clients fairly"},
+    {"ResourceClaim", "request devices in a container's resource limits"},
+    {"ResourceClaimTemplate", "request devices in a container's resource limits"},
+    {"RuntimeClass", "all containers use the same runtime; remove runtimeClassName"},
+    {"ValidatingAdmissionPolicy", "CEL policies are not evaluated; use the namespace label "
+                                  "pod-security.kubernetes.io/enforce to reject privileged pods"},
+    {"ValidatingAdmissionPolicyBinding", "CEL policies are not evaluated"},
+    {"ValidatingWebhookConfiguration", "webhooks are not called; use roles and the namespace label "
+                                       "pod-security.kubernetes.io/enforce to restrict writes"},
     {"VolumeSnapshot", COPIES_ARE_CLAIMS},
     {"VolumeSnapshotClass", COPIES_ARE_CLAIMS},
     {"VolumeSnapshotContent", COPIES_ARE_CLAIMS},

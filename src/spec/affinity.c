@@ -1,4 +1,4 @@
-/* Where pods must and would like to run: affinity and topologySpreadConstraints. */
+/* Decodes node affinity, pod affinity and topologySpreadConstraints. */
 #include <string.h>
 
 #include "decode.h"
@@ -9,7 +9,7 @@
 #define REQUIRED  "requiredDuringSchedulingIgnoredDuringExecution"
 #define PREFERRED "preferredDuringSchedulingIgnoredDuringExecution"
 
-/* ---- nodes */
+/* ---- node affinity */
 
 static void decode_requirement(struct spec_decoder *decoder, const json_t *json,
                                struct spec_node_requirement *requirement)
@@ -73,16 +73,17 @@ static void decode_node_preferences(struct spec_decoder *decoder, const json_t *
     workload->node_preferences_count = count;
 }
 
-/* ---- other pods */
+/* ---- pod affinity */
 
-/* Labels that Kubernetes gives the pods of one template, and that pods here need not have. */
+/* Returns true for the template hash labels that Kubernetes adds to pods. Shoal's pods may lack
+ * them. */
 static bool is_template_key(const char *key)
 {
     return strcmp(key, "pod-template-hash") == 0 || strcmp(key, "controller-revision-hash") == 0;
 }
 
-/* The pod's own values of the labels in `keys` join the selector, as in Kubernetes. A label that
- * the pod lacks is left out. */
+/* Adds the pod's own values of the labels in `keys` to the selector, as in Kubernetes. Labels that
+ * the pod lacks are skipped. */
 static void join_keys(struct spec_decoder *decoder, const json_t *json, const char *keys,
                       enum spec_selector_operator operator, const struct spec_pairs * labels,
                       struct spec_pod_rule *rule)

@@ -28,7 +28,8 @@ const char *spec_amount_bytes(uint64_t bytes, char text[static SPEC_AMOUNT_TEXT_
 
 const char *spec_amount_cores(uint64_t milli, char text[static SPEC_AMOUNT_TEXT_BYTES_MAX])
 {
-    uint64_t hundredths = (milli + 9) / 10; /* what is there is never shown as nothing */
+    /* Round up so that a nonzero amount never shows as 0. */
+    uint64_t hundredths = (milli + 9) / 10;
     uint64_t rest = hundredths % 100;
     if (rest == 0)
         (void)snprintf(text, SPEC_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, hundredths / 100);

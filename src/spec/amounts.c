@@ -33,7 +33,7 @@ bool spec_container_amount(const json_t *container, const char *list, const char
     return amount != NULL;
 }
 
-/* Sums saturate: quantities are less than 2^63 each. */
+/* Adds with saturation. Each quantity is below 2^63. */
 static uint64_t add(uint64_t a, uint64_t b)
 {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
@@ -52,7 +52,7 @@ uint64_t spec_pod_amount(const json_t *pod_spec, const char *list, const char *r
             uint64_t milli = 0;
             if (!spec_container_amount(container, list, resource, &milli))
                 *ret_silent = spec_json_text(container, "name");
-            /* Sidecars run on; other init containers run beside those before them alone. */
+            /* Sidecars keep running. Other init containers overlap only with earlier sidecars. */
             if (l == 1 || spec_json_text(container, "restartPolicy") != NULL)
                 together = add(together, milli);
             else if (add(together, milli) > most)

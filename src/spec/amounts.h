@@ -1,5 +1,5 @@
-/* Amounts of resources in canonical objects, all in thousandths, so that they can be compared and
- * added whatever the resource is. */
+/* Reads resource amounts from canonical objects. All amounts are in thousandths, so every resource
+ * can be compared and summed in the same way. */
 #ifndef SHOAL_SPEC_AMOUNTS_H
 #define SHOAL_SPEC_AMOUNTS_H
 
@@ -9,19 +9,19 @@
 
 #include "spec/quantity.h"
 
-/* 0 for what is no quantity. */
+/* Returns 0 if `quantity` is invalid. */
 uint64_t spec_amount_milli(const json_t *quantity);
-/* As people write it for the resource: "500m" of cpu, "1Gi" of memory. Returns `text`. */
+/* Formats an amount of `resource`, such as "500m" of CPU or "1Gi" of memory. Returns `text`. */
 const char *spec_amount_format(const char *resource, uint64_t milli,
                                char text[static SPEC_QUANTITY_TEXT_BYTES_MAX]);
 
-/* What a container has in `list`, "requests" or "limits". A limit counts as the request where there
- * is none. False: it says nothing. */
+/* Reads a container's amount from `list` ("requests" or "limits"). A missing request defaults to
+ * the limit. Returns false if the amount is unset. */
 bool spec_container_amount(const json_t *container, const char *list, const char *resource,
                            uint64_t *ret_milli);
-/* What a whole pod asks for: the larger of its containers together and of any init container, as
- * Kubernetes' PodRequests. `ret_silent` is the name of a container that says nothing; NULL: all say
- * something. */
+/* Returns a pod's effective amount, like PodRequests in Kubernetes: the larger of the sum over its
+ * containers and any init container. `ret_unset` receives the name of a container that does not set
+ * the amount, or NULL. */
 uint64_t spec_pod_amount(const json_t *pod_spec, const char *list, const char *resource,
                          const char **ret_silent);
 

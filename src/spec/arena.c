@@ -6,8 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* Large enough that what is left of a usual Deployment needs one, small enough that thousands do
- * not hurt. */
+/* One chunk holds a typical decoded Deployment, yet thousands of chunks use little memory. */
 #define CHUNK_BYTES 256
 
 struct spec_arena_chunk {

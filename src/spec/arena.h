@@ -1,4 +1,4 @@
-/* Memory that is freed all at once with the typed struct it belongs to. */
+/* An arena whose memory is freed together with the decoded struct that owns it. */
 #ifndef SHOAL_SPEC_ARENA_H
 #define SHOAL_SPEC_ARENA_H
 
@@ -6,12 +6,12 @@
 
 struct spec_arena_chunk;
 
-/* Invariant: every pointer handed out lies in one chunk of the list and is aligned for any type. */
+/* Invariant: every allocation lies within one chunk and is aligned for any type. */
 struct spec_arena {
-    struct spec_arena_chunk *chunks; /* newest first; move this pointer to move the memory */
+    struct spec_arena_chunk *chunks; /* Newest first. Copy this pointer to transfer ownership. */
 };
 
-/* Zeroed; never NULL. */
+/* Returns zeroed memory; never NULL. */
 void *spec_arena_alloc(struct spec_arena *arena, size_t count, size_t size_bytes);
 char *spec_arena_text(struct spec_arena *arena, const char *text, size_t size_bytes);
 void spec_arena_free(struct spec_arena_chunk *chunks);

@@ -20,7 +20,8 @@ const char *spec_binding_register(const char *key, char text[static SPEC_BINDING
     return text;
 }
 
-/* Copies what follows the prefix. False: the key has another form. */
+/* Copies the part of `key` after the prefix. Returns false if the prefix is missing or the length
+ * is invalid. */
 static bool take_rest(struct bytes key, char rest[static SPEC_KEY_TEXT_BYTES_MAX])
 {
     if (key.size_bytes <= PREFIX_CHARS || key.size_bytes >= SPEC_KEY_TEXT_BYTES_MAX ||

@@ -5,7 +5,7 @@
 
 /* ---- fields */
 
-/* The defaults are far above what real manifests have. A field that needs more says so. */
+/* The defaults far exceed what real manifests need. A field can override them. */
 #define ITEMS_MAX 1000
 #define BYTES_MAX 4096
 /* Resource names: cpu, memory, storage, and a few devices. Quotas and limit ranges visit each. */
@@ -68,7 +68,8 @@ json_t *spec_parse_bounded(struct bytes text, size_t values_max, struct error *e
     json_t *json = json_loadb(text.size_bytes > 0 ? (const char *)text.data : "", text.size_bytes,
                               JSON_DECODE_ANY, &problem);
     if (json == NULL)
-        (void)error_set(error, ERROR_INVALID, "not JSON: line %d: %s", problem.line, problem.text);
+        (void)error_set(error, ERROR_INVALID, "invalid JSON: line %d: %s", problem.line,
+                        problem.text);
     return json;
 }
 

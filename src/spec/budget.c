@@ -48,7 +48,7 @@ static uint32_t above(uint64_t number, uint64_t other)
     return number > other ? (uint32_t)(number - other) : 0;
 }
 
-/* Percentages are rounded up, of both. */
+/* Percentages round up for both minAvailable and maxUnavailable. */
 struct spec_budget_state spec_budget_count(const struct spec_budget *budget,
                                            const struct spec_budget_pods *pods)
 {

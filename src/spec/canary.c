@@ -11,9 +11,10 @@
 #include "spec/stored.h"
 #include "spec/when.h"
 
-#define WEIGHT_DIGITS_MAX 6 /* as of canary-weight */
+#define WEIGHT_DIGITS_MAX 6 /* The same as for canary-weight. */
 
-/* Reads "25:30m" or "100" with blanks around it. Returns what follows; NULL: it is no step. */
+/* Parses a step such as "25:30m" or "100", skipping spaces. Returns the rest of the input, or NULL
+ * on error. */
 static const char *parse_step(const char *at, struct spec_canary_step *ret_step)
 {
     at += strspn(at, " ");
@@ -44,12 +45,12 @@ int spec_canary_steps_parse(const char *text, uint32_t weight_total,
     do {
         struct spec_canary_step step;
         if (steps.count == SPEC_CANARY_STEPS_MAX)
-            return error_set(error, ERROR_INVALID, "may have at most %d steps",
+            return error_set(error, ERROR_INVALID, "must have at most %d steps",
                              SPEC_CANARY_STEPS_MAX);
         at = parse_step(at, &step);
         if (at == NULL || *at != (step.pause_ms > 0 ? ',' : '\0'))
             return error_set(error, ERROR_INVALID,
-                             "must be weights, each but the last with a pause, for example "
+                             "must be a list of weights, each but the last with a pause, such as "
                              "\"5:10m, 25:30m, 100\"");
         if (step.weight > weight_total ||
             (steps.count > 0 && step.weight <= steps.items[steps.count - 1].weight))

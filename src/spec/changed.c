@@ -6,7 +6,7 @@
 #include "spec/slice.h"
 #include "spec/stored.h"
 
-/* Returns true if the texts are the same before and after the metadata. */
+/* Returns true if the two objects have the same bytes outside of metadata. */
 static bool same_around_metadata(struct bytes a, struct bytes b)
 {
     const struct bytes in_a = slice_member(a, "metadata"), in_b = slice_member(b, "metadata");

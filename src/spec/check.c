@@ -8,7 +8,7 @@
 #include "spec/bounds.h"
 #include "spec/nearest.h"
 
-/* The walk stops after this many errors. Few of them are shown, and suggestions are expensive. */
+/* Validation stops after this many errors. Few of them are shown, and suggestions are expensive. */
 #define ERRORS_MAX 200
 
 struct spec_check_frame {
@@ -78,8 +78,8 @@ static bool check_size(struct spec_checker *checker, const struct spec_schema_fi
     size_t count = json_array_size(json) + json_object_size(json);
     uint32_t items_max = spec_schema_items_max(field);
     if (count > items_max) {
-        spec_check_report(checker, path, SPEC_REASON_TOO_MANY, "at most %u items, not %zu",
-                          items_max, count);
+        spec_check_report(checker, path, SPEC_REASON_TOO_MANY,
+                          "must have at most %u items, not %zu", items_max, count);
         return false;
     }
     checker->named_count += field->merge_key != NULL ? count : 0;
@@ -93,27 +93,27 @@ static bool check_size(struct spec_checker *checker, const struct spec_schema_fi
     return count_values(checker, count, path);
 }
 
-/* --- fields that nobody knows here --- */
+/* --- unknown fields --- */
 
-/* How far below an object a field is looked for: a Deployment's containers are three objects down.
- */
+/* How deep to search for a misplaced field. A Deployment's containers are three levels down. */
 #define HOME_DEPTH_MAX 4
 
-/* A field that is nowhere to be found where it was written. */
+/* An unknown field, which may be misplaced. */
 struct stray {
     const char *name;
     const json_t *value;
 };
 
-/* A volume's `image` is an object, a container's is a text. */
+/* Returns true if the value has the field's shape. For example, a volume's `image` is an object,
+ * but a container's is a string. */
 static bool is_like(const struct stray *stray, const struct spec_schema_field *field)
 {
     bool is_nested = field->type == SPEC_TYPE_OBJECT || field->shape != SPEC_SHAPE_SINGLE;
     return is_nested == (json_is_object(stray->value) || json_is_array(stray->value));
 }
 
-/* Looks exactly `depth` objects below `schema` for one that has the field, so that the nearest is
- * found first. */
+/* Searches exactly `depth` levels below `schema` for the field, so that the caller finds the
+ * nearest match first. */
 static bool find_below(const struct spec_schema_object *schema, const struct spec_path *path,
                        const struct stray *stray, int depth, struct buf *home)
 {
@@ -135,7 +135,8 @@ static bool find_below(const struct spec_schema_object *schema, const struct spe
     return false;
 }
 
-/* Where else the name would be right: below this object, or in or below one that encloses it. */
+/* Finds where a misplaced field belongs: below the current object, or in or below an enclosing
+ * one. */
 static bool find_home(const struct spec_check_frame *frame, const struct stray *stray,
                       struct buf *home)
 {
@@ -144,7 +145,7 @@ static bool find_home(const struct spec_check_frame *frame, const struct stray *
             if (!find_below(at->schema, at->path, stray, depth, home))
                 continue;
             if (home->size_bytes == 0)
-                buf_append_text(home, "the top of the document");
+                buf_append_text(home, "the top level of the document");
             return true;
         }
     }
@@ -170,14 +171,14 @@ static void report_unknown(struct spec_checker *checker, const struct stray *str
                           "unknown field; did you mean %s?", nearest.best);
     else if (find_home(checker->frame, stray, &home))
         spec_check_report(checker, path, SPEC_REASON_UNKNOWN_FIELD,
-                          "unknown field here; it belongs in %s (see the indentation)",
+                          "unknown field; it belongs in %s (check the indentation)",
                           buf_text(&home));
     else
         spec_check_report(checker, path, SPEC_REASON_UNKNOWN_FIELD, "unknown field");
     buf_fini(&home);
 }
 
-/* --- fields that are known but not supported --- */
+/* --- unsupported fields --- */
 
 static bool is_zero(const json_t *json)
 {
@@ -200,7 +201,7 @@ static bool is_zero(const json_t *json)
     return false;
 }
 
-/* A default as the tables write it: texts without quotes, everything else as JSON. */
+/* Parses a field's default. The tables hold strings unquoted and other values as JSON. */
 static json_t *fallback_json(const struct spec_schema_field *field)
 {
     bool text = field->type == SPEC_TYPE_STRING ||
@@ -233,7 +234,7 @@ static bool equals_harmless(const struct spec_schema_field *field, json_t *json)
 static json_t *copy_opaque(struct spec_checker *checker, const struct spec_schema_field *field,
                            const json_t *json, const struct spec_path *path)
 {
-    struct error ignored = ERROR_INIT; /* count_values reports it */
+    struct error ignored = ERROR_INIT; /* `count_values` reports the error. */
     size_t count = 0;
     (void)spec_measure(json, 0, SPEC_OBJECT_VALUES_MAX, &count, &ignored);
     if (!check_size(checker, field, json, path) || !count_values(checker, count, path))
@@ -241,9 +242,8 @@ static json_t *copy_opaque(struct spec_checker *checker, const struct spec_schem
     return json_deep_copy(json);
 }
 
-/* Refused fields only pass with a value that says what happens anyway; ignored ones are kept as
- * they came, since their owner may rely on finding them again and a later version may follow them.
- */
+/* Accepts a rejected field only if its value matches Shoal's behavior. Keeps an ignored field
+ * unchanged, because clients may read it back and a later version may support it. */
 static json_t *check_unsupported(struct spec_checker *checker,
                                  const struct spec_schema_field *field, json_t *json,
                                  const struct spec_path *path)
@@ -253,7 +253,7 @@ static json_t *check_unsupported(struct spec_checker *checker,
         return NULL;
     if (field->support == SPEC_REFUSED) {
         if (!equals_harmless(field, json))
-            spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "not offered: %s",
+            spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "not supported: %s",
                               field->reason);
         return NULL;
     }
@@ -327,7 +327,7 @@ static json_t *check_map(struct spec_checker *checker, const struct spec_schema_
         }
         struct spec_schema_field item = *field;
         item.shape = SPEC_SHAPE_SINGLE;
-        /* "key:" with nothing behind it is an empty text, as for Kubernetes. */
+        /* A key without a value is an empty string, as in Kubernetes. */
         bool empty = json_is_null(value) && field->type == SPEC_TYPE_STRING;
         json_t *checked = empty ? json_string("") : spec_check_scalar(checker, &item, value, at);
         if (checked != NULL)
@@ -378,8 +378,8 @@ static void check_known(struct spec_checker *checker, json_t *json, json_t *obje
     }
 }
 
-/* A default must not stand in for something that was complained about: it might be complained about
- * again. */
+/* Returns true if the field was set but may be invalid. Its default must not be applied then, since
+ * that could cause a second error. */
 static bool given_but_wrong(const struct spec_checker *checker, const json_t *json,
                             const struct spec_schema_field *field)
 {
@@ -424,7 +424,7 @@ json_t *spec_check_object(struct spec_checker *checker, const struct spec_schema
     check_known(checker, json, object, path);
     if (!is_abandoned(checker))
         add_missing(checker, json, object, path);
-    /* Cross-field checks may rely on the table: required fields are present, and all are valid. */
+    /* Cross-field checks may assume that required fields are present and all fields are valid. */
     if (schema->check != NULL && spec_check_clean(checker) && !is_abandoned(checker))
         schema->check(checker, object, path);
     checker->frame = frame.parent;

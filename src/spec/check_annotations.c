@@ -1,8 +1,6 @@
-/*
- * The annotations and labels under shoal.dev/. They change what Shoal does, so they are validated
- * like fields, in every ObjectMeta including those of templates. Code that reads one must still
- * tolerate any value: an older version may have stored the object.
- */
+/* Validates the annotations and labels under shoal.dev/. They change Shoal's behavior, so they are
+ * checked like fields in every ObjectMeta, including those of templates. Readers must still
+ * tolerate any value, because an older version may have stored the object. */
 #include <string.h>
 #include <strings.h>
 
@@ -25,7 +23,7 @@
 /* Enough for any 64-bit number. */
 #define NUMBER_DIGITS_MAX 20
 
-/* The largest canary-weight-total. The Ingress check compares the steps with the actual one. */
+/* The largest canary-weight-total. Ingress validation checks the steps against the actual total. */
 #define CANARY_WEIGHT_MAX 999999
 
 /* ---- values */
@@ -69,7 +67,7 @@ static bool is_digest(const char *text)
     return strlen(text) == 64 && strspn(text, "0123456789abcdef") == 64;
 }
 
-/* "web=sha256:... sidecar=sha256:..." */
+/* Returns true for a list such as "web=sha256:... sidecar=sha256:...". */
 static bool is_images(const char *text)
 {
     while (*text != '\0') {
@@ -125,14 +123,14 @@ static bool is_grid(const char *text)
 
 struct known {
     const char *name;
-    const char *choices[2];          /* if set, the only valid values */
-    bool (*fits)(const char *value); /* otherwise; NULL: a message for people */
-    const char *expected;            /* follows "must be" */
+    const char *choices[2];          /* If set, the only valid values. */
+    bool (*fits)(const char *value); /* Used if there are no choices. NULL accepts any string. */
+    const char *expected;            /* Follows "must be" in the error message. */
     bool is_label;
 };
 
 #define FLAG   .choices = {"true", "false"}
-#define NUMBER .fits = is_number, .expected = "a whole number"
+#define NUMBER .fits = is_number, .expected = "an integer"
 
 static const struct known table[] = {
     /* Set by users. */
@@ -143,10 +141,10 @@ static const struct known table[] = {
     {PREFIX "restart-on-change", FLAG},
     {SPEC_ANNOTATION_CANARY_MIRROR, FLAG},
     {SPEC_ANNOTATION_CANARY_ERRORS, .fits = is_percent,
-     .expected = "a share of the canary's requests, for example \"5%\""},
+     .expected = "a percentage of the canary's requests, such as \"5%\""},
     {SPEC_ANNOTATION_CANARY_STEPS, .fits = is_canary_steps,
-     .expected = "at most 20 rising weights, each but the last with a pause, for example "
-                 "\"5:10m, 25:30m, 100\""},
+     .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "
+                 "25:30m, 100\""},
     /* Set by Shoal. Clients send them back, and anyone who can write an object can set them. */
     {SPEC_ANNOTATION_FILES, .fits = is_files,
      .expected = "JSON such as {\"to\": \"train\", \"from\": {\"prepare\": \"sha256:DIGEST\"}}; "
@@ -176,8 +174,9 @@ static void check_value(struct spec_checker *checker, const struct known *known,
 {
     const char *const *choices = known->choices;
     if (choices[0] != NULL && strcmp(value, choices[0]) != 0 && strcmp(value, choices[1]) != 0)
-        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "'%.*s' is not one of %s or %s",
-                          SPEC_SHOWN_CHARS_MAX, value, choices[0], choices[1]);
+        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
+                          "unsupported value '%.*s': must be %s or %s", SPEC_SHOWN_CHARS_MAX, value,
+                          choices[0], choices[1]);
     else if (known->fits != NULL && !known->fits(value))
         spec_check_report(checker, path, SPEC_REASON_INVALID, "must be %s", known->expected);
 }

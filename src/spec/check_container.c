@@ -1,4 +1,4 @@
-/* What Kubernetes says about containers beyond the shape of their fields. */
+/* Cross-field validation of containers, following the Kubernetes rules. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +18,7 @@ void spec_check_env(struct spec_checker *checker, json_t *object, const struct s
 {
     if (json_object_get(object, "value") != NULL && json_object_get(object, "valueFrom") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "valueFrom"), SPEC_REASON_INVALID,
-                          "a variable has either value or valueFrom, not both");
+                          "cannot be set together with value");
 }
 
 /* --- resources --- */
@@ -38,11 +38,10 @@ static void check_device(struct spec_checker *checker, const struct spec_path *p
 {
     if (limit == NULL)
         spec_check_report(checker, path, SPEC_REASON_REQUIRED,
-                          "devices are given under limits; a request alone is not enough");
+                          "a device request requires a matching entry in limits");
     else if (amount_of(name, limit) != requested)
         spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "must be the same as the limit of %s: devices are not shared",
-                          json_text(limit));
+                          "must equal the limit of %s: devices cannot be shared", json_text(limit));
 }
 
 void spec_check_resources(struct spec_checker *checker, json_t *object,
@@ -60,16 +59,17 @@ void spec_check_resources(struct spec_checker *checker, json_t *object,
         if (spec_resource_kind(name) == SPEC_RESOURCE_COUNT)
             check_device(checker, at, name, limit, requested);
         else if (limit != NULL && requested > amount_of(name, limit))
-            spec_check_report(checker, at, SPEC_REASON_INVALID, "%s is more than the limit of %s",
+            spec_check_report(checker, at, SPEC_REASON_INVALID, "%s exceeds the limit of %s",
                               json_text(request), json_text(limit));
     }
     const json_t *memory = json_object_get(limits, "memory");
     uint64_t memory_bytes = memory != NULL ? amount_of("memory", memory) : 0;
     if (memory_bytes > 0 && memory_bytes < POD_MEMORY_BYTES_MIN)
-        spec_check_report(checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "limits"), "memory"),
-                          SPEC_REASON_INVALID,
-                          "%s bytes are too few to start any program; write for example 64Mi",
-                          json_text(memory));
+        spec_check_report(
+            checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "limits"), "memory"),
+            SPEC_REASON_INVALID,
+            "%s bytes is too little memory to start a program; use a unit, such as 64Mi",
+            json_text(memory));
     static const char *const maps[] = {"limits", "requests"};
     for (size_t i = 0; i < 2; i++)
         if (json_object_size(json_object_get(object, maps[i])) == 0)
@@ -84,7 +84,7 @@ void spec_check_exec(struct spec_checker *checker, json_t *object, const struct 
     const char *program = json_string_value(json_array_get(command, 0));
     if (program != NULL && program[0] == '\0')
         spec_check_report(checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "command"), 0),
-                          SPEC_REASON_REQUIRED, "names the program to run; it must not be empty");
+                          SPEC_REASON_REQUIRED, "must not be empty: it names the program to run");
 }
 
 void spec_check_grpc(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -92,10 +92,12 @@ void spec_check_grpc(struct spec_checker *checker, json_t *object, const struct 
     const char *service = spec_json_text(object, "service");
     if (service != NULL && strlen(service) > POD_GRPC_SERVICE_BYTES_MAX)
         spec_check_report(checker, SPEC_PATH_KEY(path, "service"), SPEC_REASON_TOO_LONG,
-                          "has %zu bytes; at most %d", strlen(service), POD_GRPC_SERVICE_BYTES_MAX);
+                          "is %zu bytes long; the limit is %d", strlen(service),
+                          POD_GRPC_SERVICE_BYTES_MAX);
 }
 
-/* `handlers`, ended by NULL, are what there may be one of; `listed` are the same in words. */
+/* Checks that exactly one of the NULL-terminated `handlers` is set. `listed` names them for the
+ * message. */
 static void check_handler(struct spec_checker *checker, const json_t *object,
                           const char *const *handlers, const char *listed,
                           const struct spec_path *path)
@@ -104,7 +106,7 @@ static void check_handler(struct spec_checker *checker, const json_t *object,
     for (const char *const *handler = handlers; *handler != NULL; handler++)
         count += json_object_get(object, *handler) != NULL;
     if (count > 1)
-        spec_check_report(checker, path, SPEC_REASON_FORBIDDEN, "has more than one of %s", listed);
+        spec_check_report(checker, path, SPEC_REASON_FORBIDDEN, "must have only one of %s", listed);
     else if (count == 0 && spec_check_clean(checker))
         spec_check_report(checker, path, SPEC_REASON_REQUIRED, "must have one of %s", listed);
 }
@@ -127,8 +129,7 @@ void spec_check_probe(struct spec_checker *checker, json_t *object, const struct
     check_probe_handler(checker, object, path);
     if (json_object_get(object, "terminationGracePeriodSeconds") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "terminationGracePeriodSeconds"),
-                          SPEC_REASON_INVALID,
-                          "only for livenessProbe and startupProbe: readiness stops nothing");
+                          SPEC_REASON_INVALID, "is allowed only in livenessProbe and startupProbe");
 }
 
 void spec_check_liveness_probe(struct spec_checker *checker, json_t *object,
@@ -158,12 +159,12 @@ void spec_check_seccomp(struct spec_checker *checker, json_t *object, const stru
     bool is_local = type != NULL && strcmp(type, "Localhost") == 0;
     bool has_name = json_object_get(object, "localhostProfile") != NULL;
     if (is_local && !has_name && spec_check_clean(checker))
-        spec_check_report(
-            checker, SPEC_PATH_KEY(path, "localhostProfile"), SPEC_REASON_REQUIRED,
-            "names a file below the nodes' folder of profiles when type is Localhost");
+        spec_check_report(checker, SPEC_PATH_KEY(path, "localhostProfile"), SPEC_REASON_REQUIRED,
+                          "is required when type is Localhost: it names a file in the node's "
+                          "seccomp profile directory");
     else if (!is_local && type != NULL && has_name)
         spec_check_report(checker, SPEC_PATH_KEY(path, "localhostProfile"), SPEC_REASON_INVALID,
-                          "only when type is Localhost");
+                          "is allowed only when type is Localhost");
 }
 
 void spec_check_security(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -182,8 +183,8 @@ void spec_check_security(struct spec_checker *checker, json_t *object, const str
 
 /* --- the container --- */
 
-/* The index of the item that first had this key; its own when it is the first. `seen` is a map from
- * key to index. */
+/* Returns the index of the first item with `key`, which may be `index` itself. `seen` maps keys to
+ * indexes. */
 static size_t first_with(json_t *seen, const char *key, size_t index)
 {
     const json_t *earlier = json_object_get(seen, key);
@@ -207,9 +208,9 @@ static void check_port(struct spec_checker *checker, const json_t *port, size_t 
     size_t same_number = numbered ? first_with(numbers, number, index) : index;
     if (same_name != index)
         spec_check_report(checker, SPEC_PATH_KEY(path, "name"), SPEC_REASON_DUPLICATE,
-                          "the name '%s' is used by ports[%zu] too", name, same_name);
+                          "name '%s' is already used by ports[%zu]", name, same_name);
     else if (same_number != index)
-        spec_check_warn(checker, path, "the same port as ports[%zu]", same_number);
+        spec_check_warn(checker, path, "duplicates ports[%zu]", same_number);
 }
 
 static void check_ports(struct spec_checker *checker, const json_t *container,
@@ -230,14 +231,15 @@ static bool is_privileged(const json_t *container)
         json_object_get(json_object_get(container, "securityContext"), "privileged"));
 }
 
-/* Devices on a volume are dead for all but privileged containers, and each needs /dev/null. */
+/* Returns true if a mount at `path` would hide /dev/null. Device nodes on volumes work only in
+ * privileged containers. */
 static bool hides_devices(const json_t *container, const char *path)
 {
     return !is_privileged(container) &&
            (strcmp(path, "/dev") == 0 || strcmp(path, "/dev/null") == 0);
 }
 
-/* subPathExpr is a path after its variables are known; what can be said before is said. */
+/* Checks what can be known about subPathExpr before its variables are expanded. */
 void spec_check_volume_mount(struct spec_checker *checker, json_t *object,
                              const struct spec_path *path)
 {
@@ -246,13 +248,14 @@ void spec_check_volume_mount(struct spec_checker *checker, json_t *object,
         return;
     if (json_object_get(object, "subPath") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "subPathExpr"), SPEC_REASON_FORBIDDEN,
-                          "stands for subPath; give one of them");
+                          "cannot be set together with subPath");
     else if (!spec_format_fits(SPEC_FORMAT_FILE_PATH, expression))
         spec_check_report(checker, SPEC_PATH_KEY(path, "subPathExpr"), SPEC_REASON_INVALID,
                           "must be %s", spec_format_expected(SPEC_FORMAT_FILE_PATH));
 }
 
-/* Who can mount something where others see it has the node. */
+/* Mounts that propagate to the host give control of the node, so they require a privileged
+ * container. */
 static void check_propagation(struct spec_checker *checker, const json_t *container,
                               const struct spec_path *path)
 {
@@ -260,12 +263,11 @@ static void check_propagation(struct spec_checker *checker, const json_t *contai
     for (size_t i = 0; i < json_array_size(mounts) && !is_privileged(container); i++) {
         const char *propagation = spec_json_text(json_array_get(mounts, i), "mountPropagation");
         if (propagation != NULL && strcmp(propagation, "Bidirectional") == 0)
-            spec_check_report(
-                checker,
-                SPEC_PATH_KEY(SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "volumeMounts"), i),
-                              "mountPropagation"),
-                SPEC_REASON_FORBIDDEN,
-                "Bidirectional is for containers with securityContext.privileged: true");
+            spec_check_report(checker,
+                              SPEC_PATH_KEY(SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "volumeMounts"), i),
+                                            "mountPropagation"),
+                              SPEC_REASON_FORBIDDEN,
+                              "Bidirectional requires securityContext.privileged: true");
     }
 }
 
@@ -285,20 +287,20 @@ static void check_mounts(struct spec_checker *checker, json_t *container,
         if (hides_devices(container, clean))
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "mountPath"),
                               SPEC_REASON_FORBIDDEN,
-                              "%s cannot be covered unless securityContext.privileged is true; "
-                              "mount the volume below another path, for example /host/dev",
+                              "cannot mount over %s unless securityContext.privileged is true; use "
+                              "another path, such as /host/dev",
                               clean);
         size_t first = first_with(seen, clean, i);
         if (first != i)
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "mountPath"),
-                              SPEC_REASON_INVALID, "'%.*s' is the path of volumeMounts[%zu] too",
+                              SPEC_REASON_INVALID, "'%.*s' is already used by volumeMounts[%zu]",
                               SPEC_SHOWN_CHARS_MAX, clean, first);
         mem_free(clean);
     }
     json_decref(seen);
 }
 
-/* The last one counts, as in Kubernetes, which only warns. A set keeps thousands of variables
+/* Warns about duplicate variables. As in Kubernetes, the last one wins. A set keeps the check
  * linear. */
 static void check_env_names(struct spec_checker *checker, const json_t *container,
                             const struct spec_path *path)
@@ -313,7 +315,8 @@ static void check_env_names(struct spec_checker *checker, const json_t *containe
         const json_t *earlier = json_object_get(seen, name);
         if (earlier != NULL)
             spec_check_warn(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "name"),
-                            "'%.*s' hides env[%" JSON_INTEGER_FORMAT "] of the same name",
+                            "'%.*s' overrides env[%" JSON_INTEGER_FORMAT
+                            "], which has the same name",
                             SPEC_SHOWN_CHARS_MAX, name, json_integer_value(earlier));
         spec_json_put(seen, name, json_integer((json_int_t)i));
     }
@@ -339,7 +342,7 @@ static void check_named_port(struct spec_checker *checker, const json_t *contain
         const char *name = spec_json_text(json_object_get(handler, actions[i]), "port");
         if (name != NULL && !port_named(container, name))
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, actions[i]), "port"),
-                              SPEC_REASON_INVALID, "no port of this container is named '%s'", name);
+                              SPEC_REASON_INVALID, "the container has no port named '%s'", name);
     }
 }
 

@@ -1,4 +1,4 @@
-/* What Kubernetes says about metadata and label selectors. */
+/* Cross-field validation of metadata and label selectors, following the Kubernetes rules. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,7 +17,7 @@ void spec_check_object_meta(struct spec_checker *checker, json_t *object,
     const char *name = spec_json_text(object, "name");
     if (name != NULL && !spec_format_fits(format, name))
         spec_check_report(checker, SPEC_PATH_KEY(path, "name"), SPEC_REASON_INVALID,
-                          "'%.*s' is not valid: must be %s", SPEC_SHOWN_CHARS_MAX, name,
+                          "invalid value '%.*s': must be %s", SPEC_SHOWN_CHARS_MAX, name,
                           spec_format_expected(format));
     spec_check_meta(checker, object, path);
 }
@@ -31,7 +31,8 @@ void spec_check_meta(struct spec_checker *checker, json_t *object, const struct 
         strlen(key) + json_string_length(value);
     if (total_bytes > SPEC_ANNOTATIONS_BYTES_MAX)
         spec_check_report(checker, SPEC_PATH_KEY(path, "annotations"), SPEC_REASON_TOO_LONG,
-                          "%zu bytes in all; at most %zu", total_bytes, SPEC_ANNOTATIONS_BYTES_MAX);
+                          "total size is %zu bytes; the limit is %zu", total_bytes,
+                          SPEC_ANNOTATIONS_BYTES_MAX);
     else
         spec_check_annotations(checker, object, path);
 }
@@ -51,5 +52,5 @@ void spec_check_selector_expression(struct spec_checker *checker, json_t *object
                           "is required when operator is In or NotIn");
     else if (!wants_values && values_count > 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "values"), SPEC_REASON_FORBIDDEN,
-                          "not when operator is Exists or DoesNotExist");
+                          "must be empty when operator is Exists or DoesNotExist");
 }

@@ -1,4 +1,4 @@
-/* What Kubernetes says about pods beyond the shape of their fields. */
+/* Cross-field validation of pods, following the Kubernetes rules. */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -22,14 +22,14 @@ void spec_check_toleration(struct spec_checker *checker, json_t *object,
     bool exists = operator!= NULL && strcmp(operator, "Exists") == 0;
     if (json_object_get(object, "key") == NULL && !exists && spec_check_clean(checker))
         spec_check_report(checker, SPEC_PATH_KEY(path, "operator"), SPEC_REASON_INVALID,
-                          "must be Exists when there is no key, which tolerates every taint");
+                          "must be Exists when key is empty, which tolerates every taint");
     if (exists && json_object_get(object, "value") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "value"), SPEC_REASON_INVALID,
                           "must be empty when operator is Exists");
     if (json_object_get(object, "tolerationSeconds") != NULL && spec_check_clean(checker) &&
         (effect == NULL || strcmp(effect, "NoExecute") != 0))
         spec_check_report(checker, SPEC_PATH_KEY(path, "effect"), SPEC_REASON_INVALID,
-                          "must be NoExecute when tolerationSeconds is given");
+                          "must be NoExecute when tolerationSeconds is set");
 }
 
 void spec_check_empty_dir(struct spec_checker *checker, json_t *object,
@@ -39,10 +39,11 @@ void spec_check_empty_dir(struct spec_checker *checker, json_t *object,
     if (medium == NULL || strcmp(medium, "Memory") == 0)
         return;
     bool huge = strncmp(medium, "HugePages", 9) == 0;
-    spec_check_report(checker, SPEC_PATH_KEY(path, "medium"), SPEC_REASON_NOT_SUPPORTED,
-                      huge ? "not offered: huge pages are not handed out"
-                           : "'%.*s' is neither empty (the node's disk) nor Memory",
-                      SPEC_SHOWN_CHARS_MAX, medium);
+    spec_check_report(
+        checker, SPEC_PATH_KEY(path, "medium"), SPEC_REASON_NOT_SUPPORTED,
+        huge ? "not supported: huge pages cannot be allocated"
+             : "unsupported value '%.*s': must be Memory, or empty for the node's disk",
+        SPEC_SHOWN_CHARS_MAX, medium);
 }
 
 void spec_check_volume(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -61,10 +62,11 @@ void spec_check_volume(struct spec_checker *checker, json_t *object, const struc
         first = sources[i];
     }
     if (first == NULL)
-        spec_json_put(object, "emptyDir", json_object()); /* as Kubernetes has it */
+        spec_json_put(object, "emptyDir", json_object()); /* The Kubernetes default. */
 }
 
-/* Those that a pod has for itself, and that hurt nobody else (Kubernetes, "safe" sysctls). */
+/* Allows only the "safe" sysctls of Kubernetes, which are namespaced and cannot affect other
+ * pods. */
 void spec_check_sysctl(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     static const char *const safe[] = {"kernel.shm_rmid_forced",
@@ -85,14 +87,13 @@ void spec_check_sysctl(struct spec_checker *checker, json_t *object, const struc
             return;
     if (name != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "name"), SPEC_REASON_NOT_SUPPORTED,
-                          "not offered: only what Kubernetes calls safe, for example "
-                          "net.ipv4.tcp_keepalive_time; set others on the nodes");
+                          "not supported: only safe sysctls such as net.ipv4.tcp_keepalive_time "
+                          "are allowed; set others on the nodes");
 }
 
 /* --- names within a pod --- */
 
-/* Reports items whose name was seen before; adds the others to `seen`, a map from name to the list
- * it is in. */
+/* Reports duplicate names. `seen` maps each name to the list that first used it. */
 static void check_names(struct spec_checker *checker, const json_t *spec, const char *list_name,
                         json_t *seen, const struct spec_path *path)
 {
@@ -105,7 +106,7 @@ static void check_names(struct spec_checker *checker, const json_t *spec, const 
         const json_t *earlier = json_object_get(seen, name);
         if (earlier != NULL)
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "name"),
-                              SPEC_REASON_DUPLICATE, "the name '%s' is used in %s already", name,
+                              SPEC_REASON_DUPLICATE, "name '%s' is already used in %s", name,
                               json_text(earlier));
         else
             spec_json_put(seen, name, json_string(list_name));
@@ -140,12 +141,12 @@ static void check_claims(struct spec_checker *checker, const json_t *spec,
         count += json_object_get(json_array_get(volumes, i), "persistentVolumeClaim") != NULL;
     if (count > CLAIMS_MAX)
         spec_check_report(checker, SPEC_PATH_KEY(path, "volumes"), SPEC_REASON_TOO_MANY,
-                          "a pod has at most %d PersistentVolumeClaims, not %zu", CLAIMS_MAX,
+                          "a pod may have at most %d PersistentVolumeClaims, not %zu", CLAIMS_MAX,
                           count);
 }
 
-/* JSON values in the rules about other pods, which are matched against every workload. A typical
- * rule has about ten. */
+/* Limits the JSON values in pod affinity and spread rules, which are matched against every
+ * workload. A typical rule has about ten. */
 #define RULE_VALUES_MAX 1024
 
 static void check_rules(struct spec_checker *checker, const json_t *spec,
@@ -157,18 +158,17 @@ static void check_rules(struct spec_checker *checker, const json_t *spec,
     for (size_t i = 0; i < SPEC_COUNT(places); i++) {
         if (spec_measure(field_at(spec, places[i]), 0, RULE_VALUES_MAX, &count, &ERROR_INIT) == 0)
             continue;
-        spec_check_report(
-            checker, path, SPEC_REASON_TOO_MANY,
-            "pod affinity, anti-affinity and topology spread have more than %d values "
-            "together; select the pods by a common label",
-            RULE_VALUES_MAX);
+        spec_check_report(checker, path, SPEC_REASON_TOO_MANY,
+                          "pod affinity, anti-affinity and topology spread have more than %d "
+                          "values in total; select the pods by a common label",
+                          RULE_VALUES_MAX);
         return;
     }
 }
 
 /* --- host ports --- */
 
-/* Of one pod. A node compares each with the ports of its other pods. */
+/* Per pod. A node compares each port with those of its other pods. */
 #define HOST_PORTS_MAX POD_PORTS_MAX
 
 static void check_host_port(struct spec_checker *checker, const json_t *port, bool host_network,
@@ -182,7 +182,7 @@ static void check_host_port(struct spec_checker *checker, const json_t *port, bo
     if (host_network && container_port != NULL && !json_equal(host_port, container_port)) {
         spec_check_report(checker, at, SPEC_REASON_INVALID,
                           "must be %" JSON_INTEGER_FORMAT
-                          " as containerPort is, since the pod uses the host's network",
+                          " to match containerPort when hostNetwork is true",
                           json_integer_value(container_port));
         return;
     }
@@ -190,14 +190,14 @@ static void check_host_port(struct spec_checker *checker, const json_t *port, bo
     const char *ip = spec_json_text(port, "hostIP");
     if (!host_network && ip != NULL && strchr(ip, ':') != NULL && strcmp(ip, "::") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "hostIP"), SPEC_REASON_INVALID,
-                          "must be an IPv4 address, as pods have; leave it out for all addresses");
+                          "must be an IPv4 address; omit it to listen on all addresses");
     struct buf key;
     buf_init(&key, 1024);
     buf_printf(&key, "%" JSON_INTEGER_FORMAT "/%s/%s", json_integer_value(host_port),
                protocol != NULL ? protocol : "", ip != NULL ? ip : "");
     if (json_object_get(taken, buf_text(&key)) != NULL)
         spec_check_report(checker, at, SPEC_REASON_DUPLICATE,
-                          "port %" JSON_INTEGER_FORMAT " of the host is taken by this pod already",
+                          "host port %" JSON_INTEGER_FORMAT " is already used by this pod",
                           json_integer_value(host_port));
     else
         spec_json_put(taken, buf_text(&key), json_true());
@@ -219,14 +219,14 @@ static void check_host_ports(struct spec_checker *checker, const json_t *spec,
                             SPEC_PATH_INDEX(at, j));
     }
     size_t count = json_object_size(taken);
-    if (host_network) { /* every port is one of the host */
+    if (host_network) { /* Every container port is a host port. */
         count = 0;
         for (size_t i = 0; i < json_array_size(containers); i++)
             count += json_array_size(json_object_get(json_array_get(containers, i), "ports"));
     }
     if (count > HOST_PORTS_MAX)
         spec_check_report(checker, list, SPEC_REASON_TOO_MANY,
-                          "a pod has at most %d host ports, not %zu", HOST_PORTS_MAX, count);
+                          "a pod may have at most %d host ports, not %zu", HOST_PORTS_MAX, count);
     json_decref(taken);
 }
 
@@ -246,7 +246,7 @@ static void check_user(struct spec_checker *checker, const json_t *container,
     if (json_is_integer(user) && json_integer_value(user) == 0 &&
         json_is_true(nearer(own, pod_security, "runAsNonRoot")))
         spec_check_report(checker, SPEC_PATH_KEY(path, "securityContext"), SPEC_REASON_INVALID,
-                          "runAsNonRoot forbids the user 0 that runAsUser asks for");
+                          "runAsUser cannot be 0 when runAsNonRoot is true");
 }
 
 static bool is_sidecar(const json_t *container)
@@ -262,27 +262,28 @@ static void check_init_container(struct spec_checker *checker, const json_t *con
     const json_t *ports = json_object_get(container, "ports");
     for (size_t i = 0; i < SPEC_COUNT(probes) && !is_sidecar(container); i++)
         if (json_object_get(container, probes[i]) != NULL)
-            spec_check_report(checker, SPEC_PATH_KEY(path, probes[i]), SPEC_REASON_FORBIDDEN,
-                              "not for init containers, which run to their end, unless their "
-                              "restartPolicy is Always");
+            spec_check_report(
+                checker, SPEC_PATH_KEY(path, probes[i]), SPEC_REASON_FORBIDDEN,
+                "is not allowed in init containers unless their restartPolicy is Always");
     for (size_t i = 0; i < json_array_size(ports); i++)
         if (json_object_get(json_array_get(ports, i), "hostPort") != NULL)
             spec_check_report(
                 checker,
                 SPEC_PATH_KEY(SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "ports"), i), "hostPort"),
                 SPEC_REASON_NOT_SUPPORTED,
-                "not offered: ports of the host lead to the main containers");
+                "not supported: only main containers can have host ports");
 }
 
 static void check_main_container(struct spec_checker *checker, const json_t *container,
                                  const struct spec_path *path)
 {
     if (is_sidecar(container))
-        spec_check_report(checker, SPEC_PATH_KEY(path, "restartPolicy"), SPEC_REASON_FORBIDDEN,
-                          "only for init containers; the pod's restartPolicy holds for this one");
+        spec_check_report(
+            checker, SPEC_PATH_KEY(path, "restartPolicy"), SPEC_REASON_FORBIDDEN,
+            "is allowed only in init containers; main containers use the pod's restartPolicy");
 }
 
-/* The machine's own name servers are read where the pod runs, and nothing is added to them. */
+/* The host's resolver configuration is read on the node and cannot be extended with dnsConfig. */
 static void check_dns(struct spec_checker *checker, const json_t *object,
                       const struct spec_path *path)
 {
@@ -293,15 +294,16 @@ static void check_dns(struct spec_checker *checker, const json_t *object,
         policy = "ClusterFirst";
     if (strcmp(policy, "None") == 0 && json_array_size(json_object_get(config, "nameservers")) == 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "dnsConfig"), SPEC_REASON_REQUIRED,
-                          "needs nameservers when dnsPolicy is None");
+                          "must list nameservers when dnsPolicy is None");
     if (config != NULL &&
         (strcmp(policy, "Default") == 0 || (host && strcmp(policy, "ClusterFirst") == 0)))
-        spec_check_report(checker, SPEC_PATH_KEY(path, "dnsConfig"), SPEC_REASON_FORBIDDEN,
-                          "not with the machine's own name servers; set dnsPolicy to %s or None",
-                          host ? "ClusterFirstWithHostNet" : "ClusterFirst");
+        spec_check_report(
+            checker, SPEC_PATH_KEY(path, "dnsConfig"), SPEC_REASON_FORBIDDEN,
+            "cannot be combined with the host's DNS settings; set dnsPolicy to %s or None",
+            host ? "ClusterFirstWithHostNet" : "ClusterFirst");
 }
 
-/* serviceAccount is the former name of serviceAccountName, which counts. */
+/* Copies the deprecated serviceAccount to serviceAccountName unless that is set. */
 static void settle_account(json_t *object)
 {
     json_t *former = json_object_get(object, "serviceAccount");
@@ -309,7 +311,7 @@ static void settle_account(json_t *object)
         spec_json_put(object, "serviceAccountName", json_incref(former));
 }
 
-/* With a namespace of the host its settings are the host's. */
+/* Rejects settings that would affect the host because the pod shares one of its namespaces. */
 static void check_namespaces(struct spec_checker *checker, const json_t *spec,
                              const struct spec_path *path)
 {
@@ -318,14 +320,15 @@ static void check_namespaces(struct spec_checker *checker, const json_t *spec,
     if (json_is_true(json_object_get(spec, "hostPID")) &&
         json_is_true(json_object_get(spec, "shareProcessNamespace")))
         spec_check_report(checker, SPEC_PATH_KEY(path, "shareProcessNamespace"),
-                          SPEC_REASON_INVALID, "with hostPID all processes are shared already");
+                          SPEC_REASON_INVALID, "cannot be true when hostPID is true");
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *name = spec_json_text(json_array_get(list, i), "name");
         const char *host =
             name != NULL && strncmp(name, "net.", 4) == 0 ? "hostNetwork" : "hostIPC";
         if (json_is_true(json_object_get(spec, host)))
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "name"),
-                              SPEC_REASON_INVALID, "would change the node, because of %s", host);
+                              SPEC_REASON_INVALID, "would affect the host, because %s is true",
+                              host);
     }
 }
 
@@ -353,7 +356,7 @@ void spec_check_pod_spec(struct spec_checker *checker, json_t *object, const str
                    json_array_size(json_object_get(object, "initContainers"));
     if (total > POD_CONTAINERS_MAX)
         spec_check_report(checker, SPEC_PATH_KEY(path, "containers"), SPEC_REASON_TOO_MANY,
-                          "a pod has at most %d containers, init containers included",
+                          "a pod may have at most %d containers, including init containers",
                           POD_CONTAINERS_MAX);
     check_claims(checker, object, path);
     check_rules(checker, object, path);
@@ -367,7 +370,7 @@ void spec_check_pod_spec(struct spec_checker *checker, json_t *object, const str
     json_decref(containers);
 }
 
-/* --- defaults that hold for a Pod but not for a template --- */
+/* --- defaults for Pods, but not for templates --- */
 
 static void request_limits(json_t *container)
 {
@@ -397,8 +400,8 @@ static void open_host_ports(json_t *container)
     }
 }
 
-/* Kubernetes writes these into Pods only. Written into a template they would stay behind when its
- * owner changes the limit from which they came. */
+/* Applies the defaults that Kubernetes sets only on Pods. In a template, they would become stale
+ * when a user changes the limits that they were copied from. */
 void spec_check_pod(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     (void)checker, (void)path;

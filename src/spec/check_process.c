@@ -1,5 +1,5 @@
-/* Whether what an accepted pod would run fits into execve(2): the same code as on the node, with
- * the longest facts that a node can put into it. */
+/* Checks that a pod's arguments and environment fit the limits of execve(2). It runs the same code
+ * as the node, with the longest possible runtime values. */
 #include <stdint.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "spec/pod.h"
 #include "spec/process.h"
 
-#define IP_CHARS_MAX  45 /* INET6_ADDRSTRLEN without its NUL */
+#define IP_CHARS_MAX  45 /* INET6_ADDRSTRLEN without the NUL. */
 #define UID_CHARS_MAX 36
 
 static void report(struct spec_checker *checker, const struct spec_path *container,
@@ -36,12 +36,12 @@ static void check_list(struct spec_checker *checker, const struct spec_pod *pod,
         arena_init(&arena, SPEC_PROCESS_ARENA_BYTES);
         int built = spec_process_build(pod, &containers[i], &no_image, facts, &arena, &process,
                                        &fault, &error);
-        /* Like any program that the image does not have: known only when it starts. */
+        /* Only a warning, like any missing program: the container fails when it starts. */
         if (built == 0 && process.argv_count > 0 && process.argv[0][0] == '\0' &&
             containers[i].command.count > 0)
             spec_check_warn(checker,
                             SPEC_PATH_INDEX(SPEC_PATH_KEY(SPEC_PATH_INDEX(path, i), "command"), 0),
-                            "names no program, so the container cannot start");
+                            "is empty, so the container cannot start");
         arena_fini(&arena);
         if (built < 0) {
             report(checker, SPEC_PATH_INDEX(path, i), &fault, &error);
@@ -83,8 +83,8 @@ void spec_check_processes(struct spec_checker *checker, const struct spec_object
                SPEC_PATH_KEY(pod_spec, "containers"));
     if (checker->process_bytes > POD_PROCESSES_BYTES_MAX)
         spec_check_report(checker, SPEC_PATH_KEY(pod_spec, "containers"), SPEC_REASON_TOO_LONG,
-                          "arguments and variables of all containers, with $(NAME) replaced, have "
-                          "more than %zu bytes",
+                          "arguments and environment variables of all containers exceed %zu bytes "
+                          "after $(NAME) expansion",
                           POD_PROCESSES_BYTES_MAX);
     spec_pod_fini(&pod);
 }

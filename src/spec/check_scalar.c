@@ -1,4 +1,4 @@
-/* Texts, numbers, quantities: one value at a time. A complaint says what would be right. */
+/* Validates scalars: strings, numbers, booleans and quantities. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,8 +25,8 @@ const char *spec_number_text(const json_t *json, char text[static 40])
     return text;
 }
 
-/* A number, true or false as the user wrote it, or else as JSON writes it: whoever follows a hint
- * must not end up with 1.1 for 1.10. */
+/* Returns a number or boolean as the user wrote it, or else in JSON form, so that a hint never
+ * turns 1.10 into 1.1. */
 static const char *written(const struct spec_checker *checker, const json_t *json,
                            const struct spec_path *path, char text[static 40])
 {
@@ -39,7 +39,7 @@ static const char *written(const struct spec_checker *checker, const json_t *jso
                                  : spec_number_text(json, text);
 }
 
-/* --- texts --- */
+/* --- strings --- */
 
 static void report_not_text(struct spec_checker *checker, const json_t *json,
                             const struct spec_path *path)
@@ -47,14 +47,14 @@ static void report_not_text(struct spec_checker *checker, const json_t *json,
     char text[40];
     if (json_is_boolean(json))
         spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID,
-                          "must be text, not true or false; write \"%s\" in quotes",
+                          "must be a string, not a boolean; write \"%s\" in quotes",
                           written(checker, json, path, text));
     else if (json_is_number(json))
         spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID,
-                          "must be text, not a number; write \"%s\" in quotes",
+                          "must be a string, not a number; write \"%s\" in quotes",
                           written(checker, json, path, text));
     else
-        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "must be text, not %s",
+        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "must be a string, not %s",
                           spec_json_type_name(json));
 }
 
@@ -71,11 +71,12 @@ static void report_choice(struct spec_checker *checker, const char *const *value
     }
     if (nearest.best != NULL)
         spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
-                          "'%.*s' is not one of %s; did you mean %s?", SPEC_SHOWN_CHARS_MAX, text,
-                          buf_text(&all), nearest.best);
+                          "unsupported value '%.*s': must be %s; did you mean %s?",
+                          SPEC_SHOWN_CHARS_MAX, text, buf_text(&all), nearest.best);
     else
-        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "'%.*s' is not one of %s",
-                          SPEC_SHOWN_CHARS_MAX, text, buf_text(&all));
+        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
+                          "unsupported value '%.*s': must be %s", SPEC_SHOWN_CHARS_MAX, text,
+                          buf_text(&all));
     buf_fini(&all);
 }
 
@@ -93,19 +94,18 @@ static void report_format(struct spec_checker *checker, enum spec_format format,
     const char *problem = format == SPEC_FORMAT_IMAGE ? spec_image_problem(text) : NULL;
     const char *near = format == SPEC_FORMAT_CAPABILITY ? spec_capability_suggest(text) : NULL;
     if (problem != NULL)
-        spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "'%.*s' is not an image reference: %s", SPEC_SHOWN_CHARS_MAX, text,
-                          problem);
+        spec_check_report(checker, path, SPEC_REASON_INVALID, "invalid image reference '%.*s': %s",
+                          SPEC_SHOWN_CHARS_MAX, text, problem);
     else if (near != NULL)
         spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
                           "'%.*s' is not a Linux capability; did you mean %s?",
                           SPEC_SHOWN_CHARS_MAX, text, near);
     else
-        spec_check_report(checker, path, SPEC_REASON_INVALID, "'%.*s' is not valid: must be %s",
+        spec_check_report(checker, path, SPEC_REASON_INVALID, "invalid value '%.*s': must be %s",
                           SPEC_SHOWN_CHARS_MAX, text, spec_format_expected(format));
 }
 
-/* "cap_net_admin" and "NET_ADMIN" mean the same. */
+/* Normalizes a capability name, so that "cap_net_admin" becomes "NET_ADMIN". */
 static json_t *capability_json(const char *text)
 {
     char name[SPEC_WORD_CHARS_MAX + 1];
@@ -124,7 +124,7 @@ static json_t *check_text(struct spec_checker *checker, const struct spec_schema
         report_not_text(checker, json, path);
         return NULL;
     }
-    /* An empty text stands for none, which the caller handles; in lists and maps it is a value. */
+    /* An empty string means unset, which the caller handles, except in lists and maps. */
     bool counts = text[0] != '\0' || field->shape != SPEC_SHAPE_SINGLE;
     if (counts && field->values != NULL && !listed(field->values, text)) {
         report_choice(checker, field->values, text, path);
@@ -168,16 +168,16 @@ static json_t *check_integer(struct spec_checker *checker, const struct spec_sch
     char number[40];
     if (text != NULL && text[0] != '\0' && strspn(text, "0123456789") == strlen(text))
         spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID,
-                          "must be a whole number, not text; write %.*s without quotes",
+                          "must be an integer, not a string; write %.*s without quotes",
                           SPEC_SHOWN_CHARS_MAX, text);
     else if (text != NULL)
-        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "'%.*s' is not a whole number",
+        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "'%.*s' is not an integer",
                           SPEC_SHOWN_CHARS_MAX, text);
     else if (json_is_real(json))
-        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "%s is not a whole number",
+        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "%s is not an integer",
                           written(checker, json, path, number));
     else
-        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "must be a whole number, not %s",
+        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "must be an integer, not %s",
                           spec_json_type_name(json));
     return NULL;
 }
@@ -190,7 +190,7 @@ static json_t *check_boolean(struct spec_checker *checker, json_t *json,
     const char *text = json_string_value(json);
     if (text != NULL && (strcmp(text, "true") == 0 || strcmp(text, "false") == 0))
         spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID,
-                          "must be true or false, not text; write %s without quotes", text);
+                          "must be true or false, not a string; write %s without quotes", text);
     else if (text != NULL)
         spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID,
                           "must be true or false, not '%.*s'", SPEC_SHOWN_CHARS_MAX, text);
@@ -260,23 +260,24 @@ static void report_quantity(struct spec_checker *checker, enum spec_resource_kin
     if (verdict == SPEC_QUANTITY_NEGATIVE)
         spec_check_report(checker, path, SPEC_REASON_INVALID, "must not be negative");
     else if (verdict == SPEC_QUANTITY_TOO_LARGE)
-        spec_check_report(checker, path, SPEC_REASON_INVALID, "'%.*s' is more than there can be",
+        spec_check_report(checker, path, SPEC_REASON_INVALID, "'%.*s' is too large",
                           SPEC_SHOWN_CHARS_MAX, text);
     else if (verdict == SPEC_QUANTITY_FRACTION && kind == SPEC_RESOURCE_COUNT)
         spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "'%.*s' is not whole; devices are given whole", SPEC_SHOWN_CHARS_MAX,
-                          text);
+                          "'%.*s' is not an integer; devices cannot be divided",
+                          SPEC_SHOWN_CHARS_MAX, text);
     else if (verdict == SPEC_QUANTITY_FRACTION && strcmp(text + digits, "m") == 0)
         spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "'%s' is thousandths of a byte; did you mean %.*sM or %.*sMi?", text,
+                          "'%s' means thousandths of a byte; did you mean %.*sM or %.*sMi?", text,
                           (int)digits, text, (int)digits, text);
     else if (verdict == SPEC_QUANTITY_FRACTION)
         spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "'%.*s' is less than a byte; write for example %s", SPEC_SHOWN_CHARS_MAX,
-                          text, quantity_example(kind));
-    else
-        spec_check_report(checker, path, SPEC_REASON_INVALID, "'%.*s' is not a quantity; write %s",
+                          "'%.*s' is less than one byte; use a value such as %s",
                           SPEC_SHOWN_CHARS_MAX, text, quantity_example(kind));
+    else
+        spec_check_report(checker, path, SPEC_REASON_INVALID,
+                          "'%.*s' is not a quantity; use a value such as %s", SPEC_SHOWN_CHARS_MAX,
+                          text, quantity_example(kind));
 }
 
 static json_t *check_quantity(struct spec_checker *checker, const struct spec_schema_field *field,
@@ -288,8 +289,8 @@ static json_t *check_quantity(struct spec_checker *checker, const struct spec_sc
     char number[40], canonical[SPEC_QUANTITY_TEXT_BYTES_MAX];
     if (!json_is_string(json) && !json_is_number(json)) {
         spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID,
-                          "must be a quantity, not %s; write %s", spec_json_type_name(json),
-                          quantity_example(kind));
+                          "must be a quantity, not %s; use a value such as %s",
+                          spec_json_type_name(json), quantity_example(kind));
         return NULL;
     }
     const char *text = json_is_string(json) ? json_text(json) : spec_number_text(json, number);
@@ -305,7 +306,7 @@ json_t *spec_check_scalar(struct spec_checker *checker, const struct spec_schema
                           json_t *json, const struct spec_path *path)
 {
     if (json_string_length(json) > spec_schema_bytes_max(field)) {
-        spec_check_report(checker, path, SPEC_REASON_TOO_LONG, "has %zu bytes; at most %u",
+        spec_check_report(checker, path, SPEC_REASON_TOO_LONG, "is %zu bytes long; the limit is %u",
                           json_string_length(json), spec_schema_bytes_max(field));
         return NULL;
     }

@@ -1,4 +1,4 @@
-/* What a pod may say that has users of its own (hostUsers: false). */
+/* Validates pods that run in a user namespace (hostUsers: false). */
 #include <string.h>
 
 #include "check.h"
@@ -12,7 +12,7 @@ static void check_id(struct spec_checker *checker, const json_t *security, const
 {
     if (json_integer_value(json_object_get(security, name)) >= USERS_COUNT)
         spec_check_report(checker, SPEC_PATH_KEY(path, name), SPEC_REASON_INVALID,
-                          "must be below %d, because hostUsers is false", USERS_COUNT);
+                          "must be less than %d when hostUsers is false", USERS_COUNT);
 }
 
 static void check_pod_ids(struct spec_checker *checker, const json_t *security,
@@ -26,10 +26,10 @@ static void check_pod_ids(struct spec_checker *checker, const json_t *security,
         if (json_integer_value(json_array_get(groups, i)) >= USERS_COUNT)
             spec_check_report(
                 checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "supplementalGroups"), i),
-                SPEC_REASON_INVALID, "must be below %d, because hostUsers is false", USERS_COUNT);
+                SPEC_REASON_INVALID, "must be less than %d when hostUsers is false", USERS_COUNT);
 }
 
-/* The kernel passes on no mounts of other users (mount_namespaces(7)). */
+/* The kernel does not propagate mounts out of a user namespace (mount_namespaces(7)). */
 static void check_propagation(struct spec_checker *checker, const json_t *container,
                               const struct spec_path *path)
 {
@@ -38,11 +38,10 @@ static void check_propagation(struct spec_checker *checker, const json_t *contai
     for (size_t i = 0; i < json_array_size(mounts); i++) {
         const char *propagation = spec_json_text(json_array_get(mounts, i), "mountPropagation");
         if (propagation != NULL && strcmp(propagation, "Bidirectional") == 0)
-            spec_check_report(
-                checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "mountPropagation"),
-                SPEC_REASON_FORBIDDEN,
-                "not Bidirectional when hostUsers is false: nobody else would see what "
-                "it mounts");
+            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "mountPropagation"),
+                              SPEC_REASON_FORBIDDEN,
+                              "cannot be Bidirectional when hostUsers is false: mounts do not "
+                              "propagate out of a user namespace");
     }
 }
 
@@ -67,14 +66,14 @@ void spec_check_users(struct spec_checker *checker, const json_t *spec,
     for (size_t i = 0; i < SPEC_COUNT(of_host); i++)
         if (json_is_true(json_object_get(spec, of_host[i])))
             spec_check_report(checker, SPEC_PATH_KEY(path, of_host[i]), SPEC_REASON_FORBIDDEN,
-                              "not when hostUsers is false");
+                              "cannot be true when hostUsers is false");
     const json_t *volumes = json_object_get(spec, "volumes");
     for (size_t i = 0; i < json_array_size(volumes); i++)
         if (json_object_get(json_array_get(volumes, i), "nfs") != NULL)
-            spec_check_report(
-                checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "volumes"), i), SPEC_REASON_FORBIDDEN,
-                "not when hostUsers is false: an NFS server knows the machine's users "
-                "alone");
+            spec_check_report(checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "volumes"), i),
+                              SPEC_REASON_FORBIDDEN,
+                              "NFS volumes are not allowed when hostUsers is false: NFS does not "
+                              "support ID mapping");
     check_pod_ids(checker, json_object_get(spec, "securityContext"),
                   SPEC_PATH_KEY(path, "securityContext"));
     check_containers(checker, json_object_get(spec, "initContainers"),

@@ -1,4 +1,5 @@
-/* What Kubernetes says about values and files that come from objects and from the pod itself. */
+/* Validates valueFrom, envFrom, and downward API and projected volumes, following the Kubernetes
+ * rules. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -9,7 +10,7 @@
 #include "spec/nearest.h"
 #include "spec/quantity.h"
 
-/* Reports unless exactly one of `names` (ended by NULL) is there. */
+/* Reports an error unless exactly one of the NULL-terminated `names` is set. */
 static void check_one(struct spec_checker *checker, const json_t *object,
                       const struct spec_path *path, const char *const *names, const char *what)
 {
@@ -17,16 +18,16 @@ static void check_one(struct spec_checker *checker, const json_t *object,
     for (const char *const *name = names; *name != NULL; name++)
         count += json_object_get(object, *name) != NULL;
     if (count == 0 && spec_check_clean(checker))
-        spec_check_report(checker, path, SPEC_REASON_INVALID, "must say %s, for example %s", what,
+        spec_check_report(checker, path, SPEC_REASON_INVALID, "must specify %s, such as %s", what,
                           names[0]);
     else if (count > 1)
-        spec_check_report(checker, path, SPEC_REASON_INVALID, "must name one source, not %zu",
-                          count);
+        spec_check_report(checker, path, SPEC_REASON_INVALID,
+                          "must have exactly one source, not %zu", count);
 }
 
 /* --- fieldRef --- */
 
-/* metadata.labels['key'] or metadata.annotations['key'] */
+/* Returns true for a path such as metadata.labels['key']. */
 static bool is_subscripted(const char *text, const char *map, enum spec_format format)
 {
     size_t map_count = strlen(map), count = strlen(text);
@@ -39,7 +40,7 @@ static bool is_subscripted(const char *text, const char *map, enum spec_format f
     return fits;
 }
 
-/* `allowed` is ended by NULL; `example` is one of them. */
+/* `allowed` is NULL-terminated, and `example` is one of its entries. */
 static void check_field_ref(struct spec_checker *checker, const json_t *owner,
                             const struct spec_path *owner_path, const char *const *allowed,
                             const char *example)
@@ -49,7 +50,7 @@ static void check_field_ref(struct spec_checker *checker, const json_t *owner,
     const char *version = spec_json_text(object, "apiVersion");
     if (version != NULL && strcmp(version, "v1") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "apiVersion"), SPEC_REASON_NOT_SUPPORTED,
-                          "'%.*s' is not v1", SPEC_SHOWN_CHARS_MAX, version);
+                          "unsupported value '%.*s': must be v1", SPEC_SHOWN_CHARS_MAX, version);
     const char *text = spec_json_text(object, "fieldPath");
     if (text == NULL || is_subscripted(text, "metadata.labels", SPEC_FORMAT_QUALIFIED) ||
         is_subscripted(text, "metadata.annotations", SPEC_FORMAT_ANNOTATION))
@@ -64,11 +65,11 @@ static void check_field_ref(struct spec_checker *checker, const json_t *owner,
     const struct spec_path *at = SPEC_PATH_KEY(path, "fieldPath");
     if (nearest.best != NULL)
         spec_check_report(checker, at, SPEC_REASON_NOT_SUPPORTED,
-                          "'%.*s' is not a fact that a pod can ask for here; did you mean %s?",
-                          SPEC_SHOWN_CHARS_MAX, text, nearest.best);
+                          "unsupported field path '%.*s'; did you mean %s?", SPEC_SHOWN_CHARS_MAX,
+                          text, nearest.best);
     else
         spec_check_report(checker, at, SPEC_REASON_NOT_SUPPORTED,
-                          "'%.*s' is not a fact that a pod can ask for here, as %s is",
+                          "unsupported field path '%.*s'; use a path such as %s",
                           SPEC_SHOWN_CHARS_MAX, text, example);
 }
 
@@ -87,8 +88,8 @@ void spec_check_amount_ref(struct spec_checker *checker, json_t *object,
         index++;
     if (spec_amount_names[index] == NULL) {
         spec_check_report(checker, SPEC_PATH_KEY(path, "resource"), SPEC_REASON_NOT_SUPPORTED,
-                          "'%.*s' is none of limits and requests of cpu, memory and "
-                          "ephemeral-storage, for example limits.memory",
+                          "unsupported value '%.*s': must be a limit or request of cpu, memory or "
+                          "ephemeral-storage, such as limits.memory",
                           SPEC_SHOWN_CHARS_MAX, resource);
         return;
     }
@@ -99,7 +100,7 @@ void spec_check_amount_ref(struct spec_checker *checker, json_t *object,
         spec_json_put(object, "divisor", json_string(spec_quantity_format_whole(whole, canonical)));
     else
         spec_check_report(checker, SPEC_PATH_KEY(path, "divisor"), SPEC_REASON_INVALID,
-                          "'%s' is less than a byte; write for example 1Mi", divisor);
+                          "'%s' is less than one byte; use a value such as 1Mi", divisor);
 }
 
 static void check_owner(struct spec_checker *checker, const json_t *source,
@@ -159,7 +160,7 @@ void spec_check_amount_owners(struct spec_checker *checker, const json_t *spec,
 void spec_check_env_from(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     static const char *const sources[] = {"configMapRef", "secretRef", NULL};
-    check_one(checker, object, path, sources, "where from");
+    check_one(checker, object, path, sources, "a source");
 }
 
 void spec_check_env_source(struct spec_checker *checker, json_t *object,
@@ -177,7 +178,7 @@ void spec_check_env_source(struct spec_checker *checker, json_t *object,
                                         "status.hostIPs",
                                         "spec.serviceAccountName",
                                         NULL};
-    check_one(checker, object, path, sources, "where from");
+    check_one(checker, object, path, sources, "a source");
     check_field_ref(checker, object, path, facts, "status.podIP");
 }
 
@@ -190,7 +191,7 @@ void spec_check_fact_file(struct spec_checker *checker, json_t *object,
     static const char *const facts[] = {"metadata.name",   "metadata.namespace",   "metadata.uid",
                                         "metadata.labels", "metadata.annotations", NULL};
     const json_t *amount = json_object_get(object, "resourceFieldRef");
-    check_one(checker, object, path, sources, "what is in the file");
+    check_one(checker, object, path, sources, "the file's content");
     check_field_ref(checker, object, path, facts, "metadata.labels");
     if (amount != NULL && json_object_get(amount, "containerName") == NULL &&
         spec_check_clean(checker))
@@ -204,5 +205,5 @@ void spec_check_projection(struct spec_checker *checker, json_t *object,
 {
     static const char *const sources[] = {"secret", "configMap", "downwardAPI",
                                           "serviceAccountToken", NULL};
-    check_one(checker, object, path, sources, "what to take");
+    check_one(checker, object, path, sources, "a source");
 }

@@ -36,7 +36,7 @@ static json_t *volumes_of(json_t *pod_spec)
     return volumes;
 }
 
-/* Where the volume is in the list; its size: nowhere. */
+/* Returns the index of the volume, or the size of the list if it is missing. */
 static size_t find(const json_t *volumes, const char *name)
 {
     size_t i = 0;
@@ -50,7 +50,7 @@ static size_t find(const json_t *volumes, const char *name)
 
 static void add(json_t *volumes, const char *name, const char *claim)
 {
-    /* Fails if a peer sent something else than a list, which is refused when it is decoded. */
+    /* This fails if a peer sent a value that is not a list, which decoding rejects later. */
     (void)json_array_append_new(
         volumes, spec_json_made(json_pack("{s:s, s:{s:s}}", "name", name, "persistentVolumeClaim",
                                           "claimName", claim)));

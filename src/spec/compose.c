@@ -1,8 +1,6 @@
-/*
- * Aliases share the value they name (nothing downstream changes a value), so they cost no memory;
- * but whoever walks the result walks them again each time, so each use is charged with all that it
- * stands for. That is what bounds "billion laughs". Merge keys are charged the same way.
- */
+/* Builds JSON from YAML events. An alias shares its anchor's value, which is never modified, so it
+ * costs no memory. Each use is still charged at its expanded size, because later passes walk it
+ * every time. This prevents "billion laughs" attacks. Merge keys are charged the same way. */
 #include "compose.h"
 
 #include <string.h>
@@ -12,15 +10,15 @@
 #include "json.h"
 #include "pieces.h"
 
-/* Looked up one by one; no manifest needs more. */
+/* Anchors are searched linearly, and no real manifest needs more. */
 #define ANCHORS_MAX 200
 
 struct spec_compose_anchor {
     char *name;
-    struct spec_compose_value value; /* json NULL: still being read */
+    struct spec_compose_value value; /* `json` is NULL while the value is being parsed. */
 };
 
-/* libyaml's reader only knows the byte. */
+/* Converts a byte offset, which is all that libyaml's reader reports, to a position. */
 static struct spec_position position_of_byte(const struct spec_composer *composer, size_t offset)
 {
     struct spec_position position = composer->origin;
@@ -29,7 +27,7 @@ static struct spec_position position_of_byte(const struct spec_composer *compose
     return position;
 }
 
-/* Whether the line at the mark begins with blanks of which one is a tab. */
+/* Returns true if the indentation of the line at `mark` contains a tab. */
 static bool indented_by_tab(struct bytes text, yaml_mark_t mark)
 {
     size_t i = 0;
@@ -40,24 +38,24 @@ static bool indented_by_tab(struct bytes text, yaml_mark_t mark)
     return i < text.size_bytes && text.data[i] == '\t';
 }
 
-/* What libyaml says, with its place. */
+/* Reports libyaml's error with its position. */
 static int fail_parser(struct spec_composer *composer)
 {
     const yaml_parser_t *parser = &composer->parser;
-    const char *problem = parser->problem != NULL ? parser->problem : "cannot be read";
+    const char *problem = parser->problem != NULL ? parser->problem : "parse error";
     if (parser->error == YAML_READER_ERROR) {
         composer->failed_at = position_of_byte(composer, parser->problem_offset);
-        return error_set(composer->error, ERROR_INVALID, "not valid YAML: %s", problem);
+        return error_set(composer->error, ERROR_INVALID, "invalid YAML: %s", problem);
     }
     composer->failed_at = spec_compose_position(composer, parser->problem_mark);
     if (indented_by_tab(composer->text, parser->problem_mark))
         return error_set(composer->error, ERROR_INVALID,
-                         "not valid YAML: a tab in the indentation, which is made of blanks");
+                         "invalid YAML: tabs are not allowed in indentation; use spaces");
     if (parser->context != NULL && parser->context_mark.line != parser->problem_mark.line)
         return error_set(composer->error, ERROR_INVALID,
-                         "not valid YAML: %s, %s that began in line %zu", problem, parser->context,
+                         "invalid YAML: %s, %s that started on line %zu", problem, parser->context,
                          (size_t)spec_compose_position(composer, parser->context_mark).line);
-    return error_set(composer->error, ERROR_INVALID, "not valid YAML: %s", problem);
+    return error_set(composer->error, ERROR_INVALID, "invalid YAML: %s", problem);
 }
 
 int spec_compose_event(struct spec_composer *composer, yaml_event_t *event)
@@ -84,8 +82,8 @@ static struct spec_compose_anchor *anchor_find(struct spec_composer *composer, c
     return NULL;
 }
 
-/* Declares it before its value is read, so that a value that contains itself is noticed. Returns
- * its number or -1. */
+/* Declares an anchor before its value is parsed, so that recursion is detected. Returns its index
+ * or -1. */
 static int anchor_declare(struct spec_composer *composer, yaml_mark_t mark, const yaml_char_t *name)
 {
     if (composer->anchors_count == ANCHORS_MAX)
@@ -113,11 +111,10 @@ static int compose_alias(struct spec_composer *composer, const yaml_event_t *eve
     const struct spec_compose_anchor *anchor = anchor_find(composer, name);
     composer->failed_at = spec_compose_position(composer, event->start_mark);
     if (anchor == NULL)
-        return error_set(composer->error, ERROR_INVALID, "alias *%.64s names no anchor above it",
-                         name);
+        return error_set(composer->error, ERROR_INVALID,
+                         "alias *%.64s refers to an undefined anchor", name);
     if (anchor->value.json == NULL)
-        return error_set(composer->error, ERROR_INVALID, "alias *%.64s is inside its own value",
-                         name);
+        return error_set(composer->error, ERROR_INVALID, "alias *%.64s is recursive", name);
     struct spec_position_node copy = composer->positions->nodes[anchor->value.node];
     if (spec_compose_charge(composer, event->start_mark, copy.nodes_count, copy.text_bytes) != 0 ||
         check_depth(composer, event->start_mark, depth + copy.depth) != 0)
@@ -218,7 +215,7 @@ static int check_collection_tag(struct spec_composer *composer, yaml_mark_t mark
         spec_compose_tag_is((const char *)tag, name))
         return 0;
     composer->failed_at = spec_compose_position(composer, mark);
-    return error_set(composer->error, ERROR_INVALID, "the tag %.64s is not read",
+    return error_set(composer->error, ERROR_INVALID, "tag %.64s is not supported",
                      (const char *)tag);
 }
 
@@ -295,7 +292,7 @@ void spec_composer_init(struct spec_composer *composer, const struct spec_limits
 void spec_composer_feed(struct spec_composer *composer, struct bytes text,
                         struct spec_position origin)
 {
-    yaml_parser_delete(&composer->parser); /* a zeroed one is fine */
+    yaml_parser_delete(&composer->parser); /* Accepts a zeroed parser. */
     int made = yaml_parser_initialize(&composer->parser);
     ASSERT(made);
     yaml_parser_set_input_string(&composer->parser, text.data, text.size_bytes);

@@ -1,4 +1,4 @@
-/* Maps, and "<<" in them. */
+/* Parses YAML maps, including "<<" merge keys. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -8,26 +8,26 @@
 
 #define KEY_SHOWN_CHARS_MAX 64
 
-/* One mapping while it is being read. */
+/* A map that is being parsed. */
 struct mapping {
     json_t *object;
-    size_t base; /* of its children in composer->open */
+    size_t base; /* Index of its first child in `composer->open`. */
     uint32_t depth;
-    struct spec_compose_value merge; /* of "<<"; json NULL: none */
+    struct spec_compose_value merge; /* The value of "<<"; `json` is NULL if there is none. */
     yaml_mark_t merge_mark;
 };
 
 static int fail_duplicate(struct spec_composer *composer, const struct mapping *mapping,
                           yaml_mark_t mark, const char *key)
 {
-    /* When it is "<<". */
+    /* This default applies if the key is "<<". */
     size_t line_first = spec_compose_position(composer, mapping->merge_mark).line;
     for (size_t i = mapping->base; i < composer->open_count; i++)
         if (strcmp(composer->open[i].key, key) == 0)
             line_first = composer->open[i].at.line;
     composer->failed_at = spec_compose_position(composer, mark);
     return error_set(composer->error, ERROR_INVALID,
-                     "the key \"%.*s\" is given twice, first in line %zu", KEY_SHOWN_CHARS_MAX, key,
+                     "duplicate key \"%.*s\", first defined on line %zu", KEY_SHOWN_CHARS_MAX, key,
                      line_first);
 }
 

@@ -1,4 +1,4 @@
-/* Scalars, their tags, and what using values costs. */
+/* Parses YAML scalars and their tags, and counts values against the limits. */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -33,7 +33,7 @@ int spec_compose_charge(struct spec_composer *composer, yaml_mark_t mark, uint32
     }
     if (text_bytes > limits->size_bytes_max - composer->text_bytes)
         return spec_compose_fail(composer, mark, ERROR_LIMIT,
-                                 "aliases make this file larger than it may be");
+                                 "the file exceeds the size limit when its aliases are expanded");
     composer->nodes_count += nodes_count;
     composer->text_bytes += text_bytes;
     return 0;
@@ -65,11 +65,11 @@ static int resolve_tagged(struct spec_composer *composer, const yaml_event_t *ev
     if (!spec_compose_tag_is(tag, "int") && !spec_compose_tag_is(tag, "float") &&
         !spec_compose_tag_is(tag, "bool") && !spec_compose_tag_is(tag, "null"))
         return error_set(composer->error, ERROR_INVALID,
-                         "the tag %.64s is not read; use plain or quoted values", tag);
+                         "tag %.64s is not supported; use plain or quoted values", tag);
     json_t *json = spec_scalar_resolve(text, size_bytes);
     if (json == NULL || !tag_fits(tag, json)) {
         json_decref(json);
-        return error_set(composer->error, ERROR_INVALID, "\"%.64s\" is not what its tag %.64s says",
+        return error_set(composer->error, ERROR_INVALID, "\"%.64s\" does not match its tag %.64s",
                          text, tag);
     }
     *ret_json = json;
@@ -83,7 +83,7 @@ int spec_compose_scalar_json(struct spec_composer *composer, const yaml_event_t 
     size_t size_bytes = event->data.scalar.length;
     if (strlen(text) != size_bytes)
         return spec_compose_fail(composer, event->start_mark, ERROR_INVALID,
-                                 "text with a NUL character in it");
+                                 "strings must not contain NUL characters");
     json_t *json = NULL;
     if (event->data.scalar.tag != NULL) {
         if (resolve_tagged(composer, event, text, size_bytes, &json) != 0)
@@ -97,23 +97,24 @@ int spec_compose_scalar_json(struct spec_composer *composer, const yaml_event_t 
     if (json == NULL)
         return spec_compose_fail(
             composer, event->start_mark, ERROR_INVALID,
-            "neither text nor a number that JSON can hold; quote it to make it text");
+            "the value cannot be represented in JSON; quote it to make it a string");
     *ret_json = json;
     return 0;
 }
 
-/* Keys are always text, as in sigs.k8s.io/yaml: 80 becomes "80" and on becomes "true". */
+/* Keys are always strings, as in sigs.k8s.io/yaml: 80 becomes "80", and on becomes "true". */
 int spec_compose_key(struct spec_composer *composer, const yaml_event_t *event, char **ret_key)
 {
     if (event->type != YAML_SCALAR_EVENT)
         return spec_compose_fail(composer, event->start_mark, ERROR_INVALID,
-                                 "a key must be a plain text");
+                                 "map keys must be strings");
     json_t *json;
     if (spec_compose_scalar_json(composer, event, &json) != 0)
         return -1;
     int result = 0;
     if (json_is_null(json))
-        result = spec_compose_fail(composer, event->start_mark, ERROR_INVALID, "a key is empty");
+        result = spec_compose_fail(composer, event->start_mark, ERROR_INVALID,
+                                   "map keys must not be empty");
     else if (json_is_string(json))
         *ret_key = mem_strdup(json_text(json));
     else

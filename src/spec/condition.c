@@ -5,17 +5,17 @@
 
 #include "schema.h"
 
-/* ---- numbers: no floating point, so that all machines decide alike */
+/* ---- numbers, without floating point so that all nodes agree */
 
 /* 0.DIGITS * 10^exponent */
 struct decimal {
     bool negative;
-    const char *digits; /* from the first that is not 0, perhaps with a '.' among them */
+    const char *digits; /* Starts at the first nonzero digit; may contain '.'. */
     size_t digits_count;
     long exponent;
 };
 
-/* Exponents beyond this are of no measurement. */
+/* No real measurement has a larger exponent. */
 #define EXPONENT_MAX 100000
 
 static bool is_digit(char c)
@@ -23,7 +23,7 @@ static bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-/* "e-05"; false: anything else. */
+/* Parses an optional exponent such as "e-05". Returns false if it is invalid. */
 static bool parse_exponent(const char *text, long *ret_exponent)
 {
     char *end = NULL;
@@ -64,7 +64,7 @@ static bool parse_decimal(const char *text, struct decimal *ret_decimal)
     return true;
 }
 
-/* Of two that are not 0, without their signs. */
+/* Compares the absolute values of two nonzero numbers. */
 static int compare_sizes(const struct decimal *a, const struct decimal *b)
 {
     size_t i = 0, j = 0;
@@ -94,7 +94,7 @@ static int compare(const struct decimal *a, const struct decimal *b)
 
 /* ---- conditions */
 
-static const char *const signs[] = {"==", "!=", ">=", "<=", ">", "<"}; /* the longer ones first */
+static const char *const signs[] = {"==", "!=", ">=", "<=", ">", "<"}; /* Longest first. */
 
 static const char *sign_at(const char *text)
 {
@@ -104,7 +104,7 @@ static const char *sign_at(const char *text)
     return NULL;
 }
 
-/* Without blanks and quotes around it. */
+/* Appends the value without surrounding spaces and quotes. */
 static void take_value(const char *text, size_t size, struct buf *value)
 {
     while (size > 0 && text[0] == ' ') {
@@ -130,7 +130,7 @@ int condition_parse(const char *text, struct condition *ret_condition, struct er
     const char *sign = *at != '\0' ? sign_at(at) : NULL;
     if (sign == NULL)
         return error_set(error, ERROR_INVALID,
-                         "compares two values by ==, !=, >=, <=, > or <, for example "
+                         "must compare two values with ==, !=, >=, <=, > or <, such as "
                          "$(steps.test.outputs.accuracy) >= 0.9");
     ret_condition->sign = sign;
     take_value(text, (size_t)(at - text), &ret_condition->left);
@@ -152,7 +152,8 @@ int condition_holds(const char *sign, const char *left, const char *right, bool 
     bool left_is_number = parse_decimal(left, &a), numbers = parse_decimal(right, &b);
     numbers = numbers && left_is_number;
     if (!numbers && !equality)
-        return error_set(error, ERROR_INVALID, "'%.100s' is no number, which %s needs",
+        return error_set(error, ERROR_INVALID,
+                         "'%.100s' is not a number, which operator %s requires",
                          left_is_number ? right : left, sign);
     int order = numbers ? compare(&a, &b) : strcmp(left, right);
     bool equal = order == 0;

@@ -1,4 +1,4 @@
-/* The condition of a pipeline's step: two values and how they shall compare. */
+/* The condition of a pipeline step, which compares two values. */
 #ifndef SHOAL_SPEC_CONDITION_H
 #define SHOAL_SPEC_CONDITION_H
 
@@ -12,13 +12,13 @@ struct condition {
     const char *sign; /* "==", "!=", ">=", "<=", ">", "<" */
 };
 
-/* "$(steps.test.outputs.accuracy) >= 0.9". Values may stand between '"' or "'". ERROR_INVALID. Must
- * be freed in any case. */
+/* Parses a condition such as "$(steps.test.outputs.accuracy) >= 0.9". Values may be quoted. Fails
+ * with ERROR_INVALID. The caller frees the result even on failure. */
 int condition_parse(const char *text, struct condition *ret_condition, struct error *error);
 void condition_fini(struct condition *condition);
 
-/* Numbers are compared as such, exactly; other texts only by == and !=. ERROR_INVALID: one of the
- * values should be a number. */
+/* Evaluates a comparison. Numbers are compared exactly. Other strings support only == and !=, and
+ * fail with ERROR_INVALID for other operators. */
 int condition_holds(const char *sign, const char *left, const char *right, bool *ret_holds,
                     struct error *error);
 

@@ -10,11 +10,12 @@
 #include "json.h"
 #include "spec/kind.h"
 
-/* Two maps from key to bytes: those that may be variables, and those for files only. */
+/* Each object has two maps from key to bytes: values usable as variables, and values for files
+ * only. */
 #define TEXTS    "texts"
 #define BINARIES "binaries"
 
-/* ---- which are needed */
+/* ---- referenced objects */
 
 static void note(json_t *names, const char *name)
 {
@@ -61,7 +62,7 @@ bool spec_config_object(const struct spec_pod *pod, const char *name, struct spe
            spec_key_set(ret_key, kind_of(name)->kind, pod->namespace_name, strchr(name, '/') + 1);
 }
 
-/* ---- what they have */
+/* ---- contents */
 
 static void put_decoded(json_t *map, const json_t *encoded)
 {
@@ -130,9 +131,9 @@ bool spec_config_key(const json_t *configs, const char *name, const char *key, b
     return true;
 }
 
-/* ---- what is missing */
+/* ---- checking references */
 
-/* `key` NULL: the whole of it. */
+/* Checks that the object exists and has `key`, unless `key` is NULL. */
 static int need(const json_t *configs, const char *name, const char *key, bool binary,
                 struct error *error)
 {
@@ -159,10 +160,12 @@ static int check_variable(const json_t *configs, const struct spec_value *value,
     if (!value->optional && need(configs, value->object, value->text, false, error) < 0)
         return -1;
     if (spec_config_key(configs, value->object, value->text, false, &bytes) &&
-        bytes.size_bytes < POD_ARGUMENT_BYTES_MAX && /* longer ones fail in spec_process_build */
+        /* Longer values fail in `model_process_build`. */
+        bytes.size_bytes < POD_ARGUMENT_BYTES_MAX &&
         memchr(bytes.data, 0, bytes.size_bytes) != NULL)
         return error_set(error, ERROR_INVALID,
-                         "key \"%s\" of %s has a NUL byte and cannot be a variable; mount it",
+                         "key \"%s\" of %s contains a NUL byte and cannot be an environment "
+                         "variable; mount it as a file",
                          value->text, value->object);
     return 0;
 }
@@ -222,7 +225,7 @@ static int hand_out(struct files *files, const char *path, uint32_t mode, struct
     files->size_bytes += data.size_bytes;
     if (files->size_bytes > SPEC_CONFIG_VOLUME_BYTES_MAX)
         return error_set(files->error, ERROR_LIMIT,
-                         "the files of a volume have at most %zu bytes together",
+                         "the files of a volume must not exceed %zu bytes in total",
                          SPEC_CONFIG_VOLUME_BYTES_MAX);
     return files->take(files->context, &file, files->error);
 }

@@ -74,7 +74,7 @@ json_t *spec_decode_list(struct spec_decoder *decoder, const json_t *object, con
     json_t *value = json_object_get(object, key);
     if (value != NULL && !json_is_array(value))
         spec_decode_fail(decoder, key);
-    return value; /* NULL has no items, which jansson's functions know */
+    return value; /* jansson treats NULL as an empty list. */
 }
 
 json_t *spec_decode_object(struct spec_decoder *decoder, const json_t *object, const char *key)
@@ -89,7 +89,7 @@ json_t *spec_decode_item(struct spec_decoder *decoder, const json_t *list, size_
 {
     json_t *item = json_array_get(list, index);
     if (!json_is_object(item))
-        spec_decode_fail(decoder, "an item of a list");
+        spec_decode_fail(decoder, "a list item");
     return item;
 }
 
@@ -134,7 +134,8 @@ struct spec_pairs spec_decode_pairs(struct spec_decoder *decoder, const json_t *
         pairs[i].key = spec_arena_text(&decoder->arena, name, strlen(name));
         pairs[i++].value = spec_decode_text(decoder, map, name);
     }
-    qsort(pairs, count, sizeof(pairs[0]), compare_pairs); /* keys are unique: a total order */
+    /* Keys are unique, so the order is total. */
+    qsort(pairs, count, sizeof(pairs[0]), compare_pairs);
     return (struct spec_pairs){.items = pairs, .count = count};
 }
 
@@ -237,7 +238,7 @@ int spec_decode_begin(struct bytes canonical, struct spec_decoder *ret_decoder, 
     spec_json_prepare();
     json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
     if (root == NULL)
-        return error_set(error, ERROR_CORRUPT, "stored object is not JSON");
+        return error_set(error, ERROR_CORRUPT, "stored object is not valid JSON");
     const char *api_version = spec_json_text(root, "apiVersion");
     const char *kind = spec_json_text(root, "kind");
     const struct spec_kind_info *info =
@@ -245,7 +246,7 @@ int spec_decode_begin(struct bytes canonical, struct spec_decoder *ret_decoder, 
     json_t *template = info != NULL ? spec_pod_template(info, root) : NULL;
     if (template == NULL || !json_is_object(json_object_get(template, "spec"))) {
         json_decref(root);
-        return error_set(error, ERROR_CORRUPT, "stored object has no pods in it");
+        return error_set(error, ERROR_CORRUPT, "stored object has no pod template");
     }
     *ret_decoder = (struct spec_decoder){.wrong = ""};
     *ret_root = root;
@@ -259,6 +260,6 @@ int spec_decode_end(struct spec_decoder *decoder, struct error *error)
     if (decoder->wrong[0] == '\0')
         return 0;
     spec_arena_free(decoder->arena.chunks);
-    return error_set(error, ERROR_CORRUPT, "stored object: %s is not as it should be",
+    return error_set(error, ERROR_CORRUPT, "stored object is corrupt: %s is invalid",
                      decoder->wrong);
 }

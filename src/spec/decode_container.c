@@ -88,7 +88,7 @@ static void decode_ports(struct spec_decoder *decoder, const struct spec_contain
     container->ports_count = count;
 }
 
-/* Paths are unique, and a path sorts before whatever lies below it. */
+/* Paths are unique, and a parent path sorts before its children. */
 static int compare_mounts(const void *a, const void *b)
 {
     return strcmp(((const struct spec_mount *)a)->path, ((const struct spec_mount *)b)->path);
@@ -152,7 +152,7 @@ static void decode_resources(struct spec_decoder *decoder, json_t *json,
 
 /* --- security --- */
 
-/* The container's own setting, else the pod's. */
+/* Returns the container's securityContext if it sets `key`, or else the pod's. */
 static const json_t *nearer(const json_t *own, const json_t *pod, const char *key)
 {
     return json_object_get(own, key) != NULL ? own : pod;
@@ -178,7 +178,7 @@ static void decode_security(struct spec_decoder *decoder, const json_t *pod, con
         .run_as_non_root =
             spec_decode_boolean(decoder, nearer(own, pod, "runAsNonRoot"), "runAsNonRoot", false),
         .read_only_root = spec_decode_boolean(decoder, own, "readOnlyRootFilesystem", false),
-        /* Off unless asked for, other than in Kubernetes (docs/adr/0008). */
+        /* Unlike in Kubernetes, privilege escalation is off by default (docs/adr/0008). */
         .no_new_privileges =
             !spec_decode_boolean(decoder, own, "allowPrivilegeEscalation", privileged),
         .privileged = privileged,
@@ -227,8 +227,8 @@ static bool is_escape(const char *text)
            strchr(hex, text[2]) != NULL;
 }
 
-/* As the kubelet sends it: "healthz" is "/healthz", what is no part of a URL is escaped, and what
- * follows '#' stays at home (RFC 9110 7.1). */
+/* Builds the request target as the kubelet does: adds a leading "/", escapes invalid characters and
+ * drops the fragment (RFC 9110 7.1). */
 static const char *decode_target(struct spec_decoder *decoder, const char *path)
 {
     char *target = SPEC_ARENA_ARRAY(&decoder->arena, char, 3 * strlen(path) + 2);
@@ -264,7 +264,7 @@ static void decode_http(struct spec_decoder *decoder, const json_t *http,
     decode_headers(decoder, http, action);
 }
 
-/* `json` has one of the actions, beside other fields. */
+/* Decodes the action of a probe or hook. */
 static void decode_action(struct spec_decoder *decoder, const json_t *json,
                           const struct spec_container *container, struct spec_action *action)
 {

@@ -1,13 +1,13 @@
-/* The parts of a pod that belong to one container. */
+/* Decodes one container of a pod. */
 #ifndef SHOAL_SPEC_DECODE_CONTAINER_H
 #define SHOAL_SPEC_DECODE_CONTAINER_H
 
 #include "decode.h"
 #include "spec/pod.h"
 
-/* What the containers of one pod share. */
+/* Pod-level settings that apply to every container. */
 struct spec_container_context {
-    const json_t *pod_security; /* may be NULL */
+    const json_t *pod_security; /* May be NULL. */
     const struct spec_volume *volumes;
     size_t volumes_count;
     bool host_network;

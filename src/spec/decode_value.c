@@ -36,7 +36,7 @@ static const struct {
     {"status.podIPs", SPEC_VALUE_POD_IP},
 };
 
-/* metadata.labels['key'] */
+/* Parses a path such as metadata.labels['key']. */
 static bool decode_subscript(struct spec_decoder *decoder, const char *path, const char *prefix,
                              const char **ret_key)
 {
@@ -121,11 +121,11 @@ struct spec_value spec_decode_value(struct spec_decoder *decoder, const json_t *
 
 /* --- volumes --- */
 
-/* What volumes of files and the sources of a projected one have in common. */
+/* The sources shared by file volumes and projected volumes. */
 static const struct {
     const char *name;
-    const char *plural; /* "": the pod itself */
-    const char *object; /* the field with the object's name, in a volume */
+    const char *plural; /* "" for the downward API. */
+    const char *object; /* The volume field that names the object. */
 } sources[] = {
     {"configMap", "configmaps", "name"},
     {"secret", "secrets", "secretName"},
@@ -149,7 +149,7 @@ static struct spec_volume_item decode_item(struct spec_decoder *decoder, const j
     return item;
 }
 
-/* Appends the items of one source; without any, all keys of its object. */
+/* Appends the items of one source, or all keys of its object if it lists no items. */
 static void decode_source(struct spec_decoder *decoder, const json_t *json, const char *object,
                           uint32_t mode, struct spec_volume_item *items, size_t *count)
 {
@@ -165,7 +165,7 @@ static void decode_source(struct spec_decoder *decoder, const json_t *json, cons
                 .source = SPEC_VALUE_KEY, .text = "", .object = object, .optional = optional}};
 }
 
-/* Its text is made where the pod runs (spec/config.h). */
+/* The token itself is created on the node that runs the pod (spec/config.h). */
 static void decode_token(struct spec_decoder *decoder, const json_t *json, uint32_t mode,
                          struct spec_volume *volume, struct spec_volume_item *items)
 {
@@ -184,7 +184,7 @@ static void decode_token(struct spec_decoder *decoder, const json_t *json, uint3
     buf_fini(&name);
 }
 
-/* `json` holds one of the sources under its name. False: none. */
+/* Decodes the source in `json`. Returns false if there is none. */
 static bool decode_sources(struct spec_decoder *decoder, const json_t *json, bool projected,
                            uint32_t mode, struct spec_volume *volume,
                            struct spec_volume_item *items)

@@ -23,7 +23,7 @@ static void dump(json_t *object, struct buf *ret_body)
     json_decref(object);
 }
 
-/* Where the text is in the list; its size: nowhere. */
+/* Returns the index of `text`, or the size of the list if it is missing. */
 static size_t find(const json_t *list, const char *text)
 {
     size_t i = 0;
@@ -47,7 +47,8 @@ struct spec_deletion spec_deletion_of_metadata(const json_t *metadata)
 
 struct spec_deletion spec_deletion_of(struct bytes body)
 {
-    if (!spec_json_mentions(body, "\"finalizers\":[", 7)) /* a marked one always has some */
+    /* A terminating object always has finalizers. */
+    if (!spec_json_mentions(body, "\"finalizers\":[", 7))
         return (struct spec_deletion){.marked = false};
     json_t *object = parse(body);
     struct spec_deletion deletion = spec_deletion_of_metadata(json_object_get(object, "metadata"));
@@ -84,10 +85,9 @@ int spec_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_
     for (size_t i = 0; i < json_array_size(finalizers) && result == 0; i++) {
         const char *name = json_text(json_array_get(finalizers, i));
         if (!has(json_object_get(old_metadata, "finalizers"), name))
-            result = error_set(error, ERROR_DENIED,
-                               "metadata.finalizers: \"%.100s\" cannot be added, as the object is "
-                               "being deleted",
-                               name);
+            result = error_set(
+                error, ERROR_DENIED,
+                "metadata.finalizers: cannot add \"%.100s\": the object is being deleted", name);
     }
     spec_json_put(metadata, "deletionTimestamp",
                   json_incref(json_object_get(old_metadata, "deletionTimestamp")));

@@ -1,4 +1,4 @@
-/* Claims and the volumes that exist: which fits which (spec/volume.h). */
+/* Decodes PVCs and PersistentVolumes, and decides which can bind (spec/volume.h). */
 #include <string.h>
 
 #include "decode.h"
@@ -74,7 +74,7 @@ void spec_claim_fini(struct spec_claim *claim)
     *claim = (struct spec_claim){.memory = NULL};
 }
 
-/* As if a pod had the volume's nodeAffinity, which says the same with another name. */
+/* Decodes the volume's nodeAffinity by wrapping it as the equivalent pod affinity field. */
 static void decode_where(struct spec_decoder *decoder, const json_t *spec, struct spec_disk *disk)
 {
     json_t *required = field_at(spec, "nodeAffinity.required");

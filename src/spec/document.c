@@ -51,8 +51,8 @@ static size_t needs_escape(const char *text, size_t size_bytes, unsigned *ret_co
     return c <= 0x9f || c == 0x2028 || c == 0x2029 || c >= 0xfffe ? count : 0;
 }
 
-/* JSON is YAML except for those characters, and for characters beyond 16 bits, which JSON writes as
- * two \u escapes (RFC 8259 7). `text` is JSON, where both occur in strings only. */
+/* Converts JSON to YAML. They differ only in the characters above and in characters beyond 16 bits,
+ * which JSON writes as two \u escapes (RFC 8259 7). Both occur only in strings. */
 static void json_to_yaml(const char *text, size_t size_bytes, struct buf *replaced)
 {
     for (size_t i = 0; i < size_bytes;) {
@@ -94,7 +94,7 @@ static bool differs_from_yaml(const char *text, size_t size_bytes)
 
 /* --- directives --- */
 
-/* libyaml compares each %TAG with all before it. */
+/* libyaml checks %TAG directives in quadratic time. */
 #define DIRECTIVES_MAX 100
 
 static int check_directives(const char *text, size_t size_bytes, struct spec_position *ret_position,
@@ -106,7 +106,8 @@ static int check_directives(const char *text, size_t size_bytes, struct spec_pos
         if (first && text[i] == '%' && ++directives_count > DIRECTIVES_MAX) {
             *ret_position = (struct spec_position){.line = line, .column = 1};
             return error_set(error, ERROR_LIMIT,
-                             "more than %d directives (lines with %%) in one file", DIRECTIVES_MAX);
+                             "more than %d directives (lines that start with %%) in one file",
+                             DIRECTIVES_MAX);
         }
         line += text[i] == '\n';
     }
@@ -141,7 +142,8 @@ static int add(struct reading *reading, json_t *json, uint32_t root, size_t list
     return 0;
 }
 
-/* What `kubectl get -o yaml` writes: kind List, or PodList and so on, around ordinary documents. */
+/* Returns the items of a List, PodList or similar kind, as written by `kubectl get -o yaml`, or
+ * NULL. */
 static json_t *list_items(const json_t *json)
 {
     const char *kind = spec_json_text(json, "kind");
@@ -152,7 +154,7 @@ static json_t *list_items(const json_t *json)
     return json_is_array(items) ? items : NULL;
 }
 
-/* Takes over value.json. */
+/* Adds a document, or each item of a List. Takes ownership of `value.json`. */
 static int add_flat(struct reading *reading, struct spec_compose_value value,
                     struct spec_position *position, struct error *error)
 {
@@ -176,7 +178,7 @@ static int add_flat(struct reading *reading, struct spec_compose_value value,
     return result;
 }
 
-/* The documents of one piece. */
+/* Parses the documents of one segment. */
 static int read_piece(struct reading *reading, struct spec_composer *composer,
                       const struct spec_piece *piece, struct spec_position *ret_position,
                       struct error *error)
@@ -214,7 +216,7 @@ static int read_all(struct reading *reading, struct bytes text, struct spec_posi
     reading->documents.positions = composer.positions;
     spec_pieces_init(&pieces, text);
     while (result == 0 && spec_pieces_next(&pieces, &piece)) {
-        /* Between two objects there may be one piece without any. */
+        /* There may be one empty segment between two objects. */
         if (++pieces_count > 2 * reading->limits->documents_max + 1)
             result = fail_too_many(reading, error);
         else
@@ -231,7 +233,7 @@ int spec_documents_read(const void *text, size_t size_bytes, const struct spec_l
     spec_json_prepare();
     *ret_position = (struct spec_position){0, 0};
     if (size_bytes > limits->size_bytes_max)
-        return error_set(error, ERROR_LIMIT, "%zu bytes are too large; at most %zu are read",
+        return error_set(error, ERROR_LIMIT, "input is too large: %zu bytes; the limit is %zu",
                          size_bytes, limits->size_bytes_max);
     if (check_directives(text, size_bytes, ret_position, error) != 0)
         return -1;

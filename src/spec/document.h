@@ -1,4 +1,4 @@
-/* spec_documents_parse with the position apart from the message. */
+/* Like `model_documents_parse`, but returns the error position separately from the message. */
 #ifndef SHOAL_SPEC_DOCUMENT_INTERNAL_H
 #define SHOAL_SPEC_DOCUMENT_INTERNAL_H
 

@@ -7,7 +7,7 @@
 #include "json.h"
 #include "spec/stored.h"
 
-/* On Endpoints: leave them out (Kubernetes makes no EndpointSlices from them). */
+/* Endpoints with this label are ignored, as Kubernetes does not mirror them to EndpointSlices. */
 #define LABEL_SKIP "endpointslice.kubernetes.io/skip-mirror"
 
 static uint32_t decode_ip(struct spec_decoder *decoder, const char *text)
@@ -95,7 +95,7 @@ static void decode_slice(struct spec_decoder *decoder, const json_t *root,
         const json_t *conditions = spec_decode_object(decoder, item, "conditions");
         const char *const *addresses =
             spec_decode_texts(decoder, item, "addresses", &addresses_count);
-        /* What is not said of a condition: discovery/v1 EndpointConditions. */
+        /* Defaults follow discovery/v1 EndpointConditions. */
         bool ready = spec_decode_boolean(decoder, conditions, "ready", true);
         group->endpoints[i] = (struct spec_endpoint){
             .ip = decode_ip(decoder, addresses_count > 0 ? addresses[0] : ""),

@@ -6,7 +6,7 @@
 
 void spec_expand(const char *text, spec_expand_lookup *lookup, void *context, struct buf *expanded)
 {
-    const char *last_end = strrchr(text, ')'); /* searching for each "$(" would be quadratic */
+    const char *last_end = strrchr(text, ')'); /* Avoids a quadratic search for each "$(". */
     while (*text != '\0' && !expanded->overflowed) {
         size_t plain = strcspn(text, "$");
         buf_append(expanded, text, plain);

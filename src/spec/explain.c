@@ -9,21 +9,21 @@ static const char *const format_texts[SPEC_FORMATS_COUNT] = {
     [SPEC_FORMAT_DNS_NAME] = "a DNS name, with or without a final dot",
     [SPEC_FORMAT_QUALIFIED] = "[domain/]name",
     [SPEC_FORMAT_ANNOTATION] = "[domain/]name",
-    [SPEC_FORMAT_LABEL_VALUE] = "a label's value",
-    [SPEC_FORMAT_PORT_NAME] = "a port's name",
-    [SPEC_FORMAT_ENV_NAME] = "an environment variable's name",
+    [SPEC_FORMAT_LABEL_VALUE] = "a label value",
+    [SPEC_FORMAT_PORT_NAME] = "a port name",
+    [SPEC_FORMAT_ENV_NAME] = "an environment variable name",
     [SPEC_FORMAT_IMAGE] = "[registry/]name[:tag][@digest]",
     [SPEC_FORMAT_PATH] = "an absolute path",
     [SPEC_FORMAT_MOUNT_PATH] = "an absolute path without \":\"",
     [SPEC_FORMAT_IP] = "an IP address",
-    [SPEC_FORMAT_HEADER_NAME] = "an HTTP header's name",
-    [SPEC_FORMAT_HEADER_VALUE] = "an HTTP header's value",
+    [SPEC_FORMAT_HEADER_NAME] = "an HTTP header name",
+    [SPEC_FORMAT_HEADER_VALUE] = "an HTTP header value",
     [SPEC_FORMAT_CAPABILITY] = "a Linux capability without CAP_",
     [SPEC_FORMAT_RESOURCE] = "a resource such as cpu or memory",
     [SPEC_FORMAT_AMOUNT] = "a resource such as cpu, memory or storage",
     [SPEC_FORMAT_PERCENT] = "a number or a percentage",
-    [SPEC_FORMAT_PORT] = "a port's number or name",
-    [SPEC_FORMAT_CONFIG_KEY] = "a file's name",
+    [SPEC_FORMAT_PORT] = "a port number or name",
+    [SPEC_FORMAT_CONFIG_KEY] = "a file name",
     [SPEC_FORMAT_BASE64] = "base64",
     [SPEC_FORMAT_FILE_PATH] = "a relative path without \"..\"",
 };
@@ -44,22 +44,22 @@ static void sentence(struct buf *text, const char *format, ...)
 void spec_explain_field(const struct spec_schema_field *field, struct buf *text)
 {
     if (field->support == SPEC_REFUSED)
-        sentence(text, "Refused: %s", field->reason != NULL ? field->reason : "no reason given");
+        sentence(text, "Not supported: %s",
+                 field->reason != NULL ? field->reason : "no reason given");
     if (field->support == SPEC_IGNORED)
-        sentence(text, "Without effect here: %s",
-                 field->reason != NULL ? field->reason : "it is kept");
+        sentence(text, "Ignored: %s", field->reason != NULL ? field->reason : "it has no effect");
     if (field->support == SPEC_SERVER)
-        sentence(text, "Written by the cluster");
+        sentence(text, "Set by the cluster");
     if (field->support != SPEC_SUPPORTED)
         return;
     if (field->format != SPEC_FORMAT_ANY)
-        sentence(text, "Form: %s", format_texts[field->format]);
+        sentence(text, "Format: %s", format_texts[field->format]);
     if (field->min != 0 || field->max != 0)
         sentence(text, "From %lld to %lld", (long long)field->min, (long long)field->max);
     if (field->items_max > 0)
         sentence(text, "At most %u items", field->items_max);
     if (field->merge_key != NULL && field->merge_key[0] != '\0')
-        sentence(text, "Each item has its own %s", field->merge_key);
+        sentence(text, "Items are identified by %s", field->merge_key);
     if (field->fallback != NULL && field->type != SPEC_TYPE_OBJECT)
         sentence(text, "Default: %s", field->fallback[0] != '\0' ? field->fallback : "\"\"");
 }

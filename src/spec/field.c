@@ -12,7 +12,7 @@ json_t *field_at(const json_t *json, const char *path)
             return NULL;
         memcpy(key, path, length);
         key[length] = '\0';
-        at = json_object_get(json, key); /* NULL of NULL and of what is no object */
+        at = json_object_get(json, key); /* Returns NULL if `json` is NULL or not an object. */
         json = at;
         path += length + (path[length] == '.');
     }
@@ -55,7 +55,7 @@ json_t *field_selector(const json_t *workload)
 {
     json_t *selector = field_at(workload, "spec.selector");
     json_t *labels = json_object_get(selector, "matchLabels");
-    /* A ReplicationController has them without more around them. */
+    /* A ReplicationController's selector is a plain label map. */
     return json_is_object(labels) || strcmp(field_text(workload, "apiVersion"), "v1") != 0
                ? labels
                : selector;

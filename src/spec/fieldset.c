@@ -38,9 +38,9 @@ static struct spec_schema_field root_of(const struct spec_schema_object *schema)
     return (struct spec_schema_field){.type = SPEC_TYPE_OBJECT, .object = schema};
 }
 
-/* ---- items by their keys */
+/* ---- list item keys */
 
-/* {"containerPort": 80, "protocol": "TCP"}; new reference. */
+/* Returns the item's keys as a new reference, such as {"containerPort": 80, "protocol": "TCP"}. */
 static json_t *keys_of(const struct spec_schema_field *field, const json_t *item)
 {
     const char *const names[] = {field->merge_key, field->merge_also};
@@ -73,7 +73,7 @@ static void put_name(struct buf *name, const char *prefix, const json_t *keys)
     mem_free(text);
 }
 
-/* ---- sets of documents */
+/* ---- computing sets from documents */
 
 static json_t *changed_value(const json_t *before, json_t *after,
                              const struct spec_schema_field *field);
@@ -143,7 +143,7 @@ static void changed_texts(json_t *set, const json_t *before, const json_t *after
     buf_fini(&name);
 }
 
-/* NULL: nothing. */
+/* Returns NULL if nothing was added or changed. */
 static json_t *changed_value(const json_t *before, json_t *after,
                              const struct spec_schema_field *field)
 {
@@ -166,7 +166,7 @@ static json_t *changed_value(const json_t *before, json_t *after,
     }
     if (json_object_size(set) > 0)
         return set;
-    json_decref(set); /* something was taken away, nothing is new */
+    json_decref(set); /* Fields were only removed. */
     return NULL;
 }
 
@@ -206,7 +206,7 @@ bool fieldset_is_valid(json_t *set)
     return true;
 }
 
-/* ---- sets with sets */
+/* ---- set operations */
 
 void fieldset_add(json_t *set, json_t *other)
 {
@@ -234,8 +234,9 @@ void fieldset_subtract(json_t *set, json_t *other)
             continue;
         if (json_object_size(theirs) > 0)
             fieldset_subtract(ours, theirs);
+        /* `other` owns the item, and `set` owns parts of it. */
         else
-            (void)json_object_del(ours, SELF); /* they have the whole, we parts of it */
+            (void)json_object_del(ours, SELF);
         if (json_object_size(ours) == 0)
             (void)json_object_del(set, key);
     }
@@ -295,7 +296,7 @@ void fieldset_spare_items(json_t *set, json_t *others)
     }
 }
 
-/* ---- out of a document */
+/* ---- removing fields from a document */
 
 static void remove_fields(json_t *value, json_t *set, const struct spec_schema_field *field);
 
@@ -324,7 +325,8 @@ static void remove_items(json_t *list, json_t *set, const struct spec_schema_fie
         size_t at = list_index_find(&index, keys);
         if (at != SIZE_MAX && (!has_keys || json_object_get(child, SELF) != NULL)) {
             list_index_add(&removed, keys, at);
-        } else if (at != SIZE_MAX && !visited[at]) { /* a client can spell one name in many ways */
+            /* A client can spell the same key in several ways. */
+        } else if (at != SIZE_MAX && !visited[at]) {
             visited[at] = true;
             remove_fields(json_array_get(list, at), child, &single);
         }
@@ -360,9 +362,9 @@ void fieldset_remove(json_t *document, json_t *set, const struct spec_schema_obj
     remove_fields(document, set, &root);
 }
 
-/* ---- for people */
+/* ---- formatting */
 
-/* `[name="web"]` of `k:{"name":"web"}`. */
+/* Appends one path element. For example, `k:{"name":"web"}` becomes `[name="web"]`. */
 static void append_step(struct buf *path, const char *name)
 {
     if (strncmp(name, "f:", 2) == 0) {

@@ -1,9 +1,7 @@
-/*
- * Sets of fields of a document, in the form that Kubernetes gives them in metadata.managedFields
- * (FieldsV1): {"f:spec": {"f:replicas": {}, "f:ports": {"k:{\"port\":80}": {".": {}}}}}. "f:" is a
- * field or the key of a map, "k:" an item of a list that has merge keys, "v:" a text of a list
- * that is a set, "." the item itself, and {} a field that has one owner as a whole.
- */
+/* Field sets in the FieldsV1 format of metadata.managedFields: {"f:spec": {"f:replicas": {},
+ * "f:ports": {"k:{\"port\":80}": {".": {}}}}}. "f:" is a field or map key, "k:" a list item
+ * identified by its merge keys, "v:" a member of a set of strings, "." the item itself, and {} a
+ * field that is owned as a whole. */
 #ifndef SHOAL_SPEC_FIELDSET_H
 #define SHOAL_SPEC_FIELDSET_H
 
@@ -13,8 +11,8 @@
 #include "list_index.h"
 #include "schema.h"
 
-/* The fields of `after` that are not in `before` or have another value there; `before` NULL: all.
- * New reference, may be empty. */
+/* Returns a new, possibly empty set of the fields that `after` adds or changes. If `before` is
+ * NULL, that is all fields. */
 json_t *fieldset_changed(const json_t *before, json_t *after,
                          const struct spec_schema_object *schema);
 
@@ -22,36 +20,37 @@ json_t *fieldset_changed(const json_t *before, json_t *after,
  * below require it. */
 bool fieldset_is_valid(json_t *set);
 
-/* Both change `set` in place. */
+/* Both functions modify `set` in place. */
 void fieldset_add(json_t *set, json_t *other);
 void fieldset_subtract(json_t *set, json_t *other);
-/* New reference. */
+/* Returns the intersection as a new reference. */
 json_t *fieldset_common(json_t *a, json_t *b);
 
-/* Takes from `set` also what would break up a list's item of which `others` own a part: the item
- * itself and the fields that name it. */
+/* Removes from `set` the "." entry and merge keys of each list item that `others` partly own, so
+ * that the item is not deleted. */
 void fieldset_spare_items(json_t *set, json_t *others);
 
-/* Deletes the fields from the document, and what is empty then. */
+/* Deletes the fields in `set` from the document, along with any maps and lists that become
+ * empty. */
 void fieldset_remove(json_t *document, json_t *set, const struct spec_schema_object *schema);
 
-/* Calls `each` with ".spec.template.spec.containers[name=\"web\"].image". */
+/* Calls `each` with the path of every field, such as ".spec.containers[name=\"web\"].image". */
 void fieldset_each(json_t *set, void (*each)(void *context, const char *path), void *context);
 
-/* The index of the item of `list` with the same keys as `item`; SIZE_MAX: none. Looks at `guess`
+/* Returns the index of the item in `list` with the same keys as `item`, or SIZE_MAX. Tries `guess`
  * first. */
 size_t fieldset_find_item(struct list_index *index, const json_t *list, const json_t *item,
                           size_t guess);
 
-/* How clients own and merge a field. */
+/* How a field is owned and merged. */
 enum fieldset_kind {
-    FIELDSET_WHOLE,  /* a scalar, or what belongs to one owner as a whole */
-    FIELDSET_FIELDS, /* a map or an object: by key */
-    FIELDSET_ITEMS,  /* a list: by the merge keys of its items */
-    FIELDSET_TEXTS,  /* a list that is a set of texts */
+    FIELDSET_WHOLE,  /* A scalar or atomic value. */
+    FIELDSET_FIELDS, /* A map or object, merged by key. */
+    FIELDSET_ITEMS,  /* A list, merged by merge keys. */
+    FIELDSET_TEXTS,  /* A set of strings. */
 };
 enum fieldset_kind fieldset_kind_of(const struct spec_schema_field *field, const json_t *value);
-/* What is known of a member of an object or map; NULL: nothing, it is a whole. */
+/* Returns the schema of a member of an object, or NULL if the member is treated as atomic. */
 const struct spec_schema_field *fieldset_member(const struct spec_schema_field *field,
                                                 const char *name);
 

@@ -4,9 +4,9 @@
 
 #include "spec/ingress.h"
 
-#define KEY_BYTES_MAX 320 /* a qualified name: 253 + 1 + 63 */
+#define KEY_BYTES_MAX 320 /* A qualified name: 253 + 1 + 63. */
 
-/* A domain also stands for its subdomains. The first match counts. */
+/* A domain also matches its subdomains. The first match wins. */
 static const struct {
     const char *domain, *product;
 } controllers[] = {
@@ -42,7 +42,7 @@ static const struct {
     {"networking.gke.io", "Google Cloud"},
 };
 
-/* Parts of keys, without punctuation, that name a restriction or something that may hold one. */
+/* Substrings of keys, without punctuation, that indicate a possible access restriction. */
 static const char *const protective_words[] = {
     "auth",
     "jwt",
@@ -84,7 +84,7 @@ static const char *const protective_words[] = {
     "trafficpolicy",
 };
 
-/* Parts of keys that suggest a controller which the table lacks. */
+/* Substrings of keys that suggest a controller that is not in the table. */
 static const char *const controller_words[] = {"ingress", "gateway", "proxy", "router"};
 
 static const char *product_of(const char *key)
@@ -110,7 +110,7 @@ static bool has_word(const char *text, const char *const *words, size_t count)
             plain[used++] = (char)(*text | 0x20);
     plain[used] = '\0';
     char *author = strstr(plain, "author");
-    if (author != NULL && author[6] != 'i') /* but "authorization" counts */
+    if (author != NULL && author[6] != 'i') /* Skip "author", but not "authorization". */
         author[0] = '-';
     for (size_t i = 0; i < count; i++)
         if (strstr(plain, words[i]) != NULL)
@@ -134,7 +134,7 @@ static bool may_protect(const char *key, const char *value)
            is_word(value, "internal");
 }
 
-/* Shoal follows these, or checks them elsewhere. */
+/* Returns true for annotations that Shoal implements or validates elsewhere. */
 static bool is_own(const char *key)
 {
     static const char *const prefixes[] = {SPEC_INGRESS_ANNOTATION,       "shoal.dev/",
@@ -166,7 +166,7 @@ void spec_check_foreign_annotations(struct spec_checker *checker, const json_t *
             continue;
         if (may_protect(key, text))
             spec_check_warn(checker, SPEC_PATH_MAP_KEY(at, key),
-                            "is not enforced by Shoal: clients that it would keep out are let in");
+                            "is not enforced by Shoal: clients that it would block are allowed");
         else if (all &&
                  (product != NULL || has_word(key, controller_words, SPEC_COUNT(controller_words))))
             spec_check_warn(checker, SPEC_PATH_MAP_KEY(at, key), "is for %s; Shoal ignores it",

@@ -1,7 +1,5 @@
-/*
- * Annotations for ingress controllers and load balancers that are not Shoal's. Some of them are all
- * that keeps a service private, so none is ignored silently (docs/adr/0056).
- */
+/* Detects annotations meant for other ingress controllers and load balancers. Some are the only
+ * thing that keeps a service private, so they are never ignored silently (docs/adr/0056). */
 #ifndef SHOAL_SPEC_FOREIGN_ANNOTATIONS_H
 #define SHOAL_SPEC_FOREIGN_ANNOTATIONS_H
 
@@ -9,8 +7,8 @@
 
 /* Returns true if a known controller uses the annotation to authenticate or restrict clients. */
 bool spec_foreign_annotation_protects(const char *key, const char *value);
-/* Warns of the object's annotations that may restrict access. With `all`, also of the other
- * annotations of ingress controllers. */
+/* Warns about annotations that may restrict access. With `all`, also warns about other ingress
+ * controller annotations. */
 void spec_check_foreign_annotations(struct spec_checker *checker, const json_t *object, bool all,
                                     const struct spec_path *path);
 

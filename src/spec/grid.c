@@ -37,7 +37,7 @@ const char *spec_grid_value(const json_t *grid, size_t at, uint32_t index)
                : json_string_value(json_array_get(values, index % values_count(grid, at)));
 }
 
-/* ---- the pod of one combination */
+/* ---- parameter substitution */
 
 struct combination {
     const json_t *grid;
@@ -82,7 +82,7 @@ static bool substitute(json_t *template, bool longest, uint32_t index)
 
 void spec_grid_individualize(json_t *template, uint32_t index)
 {
-    (void)substitute(template, false, index); /* validation has called spec_grid_fits */
+    (void)substitute(template, false, index); /* Validation has already called `model_grid_fits`. */
 }
 
 bool spec_grid_fits(const json_t *template)
@@ -95,7 +95,7 @@ bool spec_grid_fits(const json_t *template)
     return fits;
 }
 
-/* ---- what they wrote */
+/* ---- results */
 
 json_t *spec_grid_results(const json_t *grid, const json_t *messages)
 {
@@ -125,7 +125,7 @@ json_t *spec_grid_best(const json_t *best, const json_t *results, struct error *
     for (size_t i = 0; i < json_array_size(results); i++) {
         json_t *result = json_array_get(results, i);
         const char *value = spec_json_text(result, name);
-        /* One that is no number is not even equal to itself here. */
+        /* The first candidate is compared with itself, which fails if it is not a number. */
         const char *other = found != NULL ? spec_json_text(found, name) : value;
         const char *sign = found == NULL ? ">=" : most != NULL ? ">" : "<";
         struct error ignored = ERROR_INIT;
@@ -135,6 +135,7 @@ json_t *spec_grid_best(const json_t *best, const json_t *results, struct error *
     }
     if (found == NULL)
         (void)error_set(error, ERROR_INVALID,
-                        "no run wrote a number '%.100s=...' to $" SPEC_OUTPUTS_VARIABLE, name);
+                        "no run wrote a numeric output '%.100s=...' to $" SPEC_OUTPUTS_VARIABLE,
+                        name);
     return found;
 }

@@ -1,4 +1,5 @@
-/* The grammar of distribution's reference package: [host[:port]/]path[:tag][@algorithm:hex]. */
+/* Validates image references with the grammar of the distribution/reference package:
+ * [host[:port]/]path[:tag][@algorithm:hex]. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -18,12 +19,13 @@ static bool only(const char *text, size_t count, const char *allowed)
 static const char *path_problem(const char *text, size_t count)
 {
     if (count == 0)
-        return "a part of its path is empty";
+        return "the path has an empty component";
     if (strcspn(text, UPPER) < count)
-        return "its path must be lower-case";
+        return "the path must be lowercase";
     if (!only(text, count, LOWER DIGITS "._-") || strchr("._-", text[0]) != NULL ||
         strchr("._-", text[count - 1]) != NULL)
-        return "its path is made of lower-case letters, digits and '.', '_' or '-' between them";
+        return "the path must consist of lowercase letters and digits, separated by '.', '_' or "
+               "'-'";
     return NULL;
 }
 
@@ -38,10 +40,10 @@ static const char *registry_problem(const char *text, size_t count)
     const char *colon = memchr(text, ':', count);
     size_t host_count = text[0] == '[' ? count : colon != NULL ? (size_t)(colon - text) : count;
     if (host_count == 0 || !only(text, host_count, LOWER UPPER DIGITS ".-[]:"))
-        return "its registry is not a host name";
+        return "the registry is not a valid hostname";
     if (text[0] != '[' && colon != NULL &&
         (host_count + 1 == count || !only(colon + 1, count - host_count - 1, DIGITS)))
-        return "its registry's port is not a number";
+        return "the registry port is not a number";
     return NULL;
 }
 
@@ -50,12 +52,12 @@ static const char *digest_problem(const char *digest)
     if (strncmp(digest, "sha256:", 7) == 0)
         return strlen(digest + 7) == 64 && only(digest + 7, 64, DIGITS "abcdef")
                    ? NULL
-                   : "its digest is sha256: and 64 hexadecimal digits";
+                   : "a sha256 digest must have 64 hexadecimal digits";
     if (strncmp(digest, "sha512:", 7) == 0)
         return strlen(digest + 7) == 128 && only(digest + 7, 128, DIGITS "abcdef")
                    ? NULL
-                   : "its digest is sha512: and 128 hexadecimal digits";
-    return "its digest begins with sha256: or sha512:";
+                   : "a sha512 digest must have 128 hexadecimal digits";
+    return "the digest must start with sha256: or sha512:";
 }
 
 static const char *tag_problem(const char *tag)
@@ -63,7 +65,7 @@ static const char *tag_problem(const char *tag)
     size_t count = strlen(tag);
     if (count == 0 || count > TAG_CHARS_MAX || !only(tag, count, LOWER UPPER DIGITS "_.-") ||
         tag[0] == '.' || tag[0] == '-')
-        return "its tag is made of letters, digits, '_', '.' and '-'";
+        return "the tag must consist of letters, digits, '_', '.' and '-'";
     return NULL;
 }
 
@@ -85,7 +87,7 @@ static const char *name_problem(const char *name)
     }
 }
 
-/* Cuts `reference` into name, tag and digest (NULL: none). */
+/* Splits `reference` in place into name, tag and digest. Missing parts are NULL. */
 static void split(char *reference, char **ret_tag, char **ret_digest)
 {
     *ret_tag = NULL;
@@ -103,9 +105,9 @@ static void split(char *reference, char **ret_tag, char **ret_digest)
 const char *spec_image_problem(const char *text)
 {
     if (strpbrk(text, " \t\r\n") != NULL)
-        return "it has a blank in it";
+        return "it must not contain whitespace";
     if (strstr(text, "://") != NULL)
-        return "it has no http:// or https:// in front";
+        return "it must not start with http:// or https://";
     char *reference = mem_strdup(text), *tag, *digest;
     split(reference, &tag, &digest);
     const char *problem = name_problem(reference);

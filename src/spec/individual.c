@@ -1,4 +1,4 @@
-/* What differs between the pods of one template (spec_kind_info.individualize). */
+/* Applies the per-pod fields to a pod template (`model_kind_info.individualize`). */
 #include "base/memory.h"
 #include "decode.h"
 #include "json.h"

@@ -10,10 +10,11 @@
 #include "spec/field.h"
 #include "spec/stored.h"
 
-/* Answers of models take minutes; ingress-nginx's 60 s is what its users raise first. */
+/* Model inference can take minutes, and users of ingress-nginx routinely raise its default of 60
+ * s. */
 #define SILENCE_S_DEFAULT 300
 
-/* ---- ingress-nginx's spellings */
+/* ---- ingress-nginx syntax */
 
 bool spec_ingress_pattern(const char *path, size_t *ret_path_bytes, int *ret_rest)
 {
@@ -204,7 +205,7 @@ static void decode_rules(struct spec_decoder *decoder, const json_t *spec, const
 {
     const json_t *rules = spec_decode_list(decoder, spec, "rules");
     const json_t *fallback = spec_decode_object(decoder, spec, "defaultBackend");
-    /* The default backend is for each host of the rules, and for all other hosts. */
+    /* The default backend adds a route for each rule's host and one for all other hosts. */
     size_t count = count_paths(rules) + json_array_size(rules) + 1;
     if (json_array_size(rules) > SPEC_INGRESS_RULES_MAX ||
         count > SPEC_INGRESS_RULES_MAX * (SPEC_INGRESS_PATHS_MAX + 1) + 1 ||
@@ -226,7 +227,7 @@ static void decode_rules(struct spec_decoder *decoder, const json_t *spec, const
         }
         if (fallback == NULL || host[0] == '\0')
             continue;
-        /* A rule without paths claims all of its host. */
+        /* A rule without paths covers its whole host. */
         const char *path = json_array_size(paths) > 0 ? "" : "/";
         *route = (struct spec_ingress_route){.host = host, .path = path, .replacement = ""};
         decode_service(decoder, fallback, route++);
@@ -239,7 +240,7 @@ static void decode_rules(struct spec_decoder *decoder, const json_t *spec, const
     ingress->routes_count = (size_t)(route - routes);
 }
 
-/* The routes of one rule share the pointer to its host, so this is quadratic only in the rules. */
+/* The routes of one rule share a host pointer, so this is quadratic only in the number of rules. */
 static void list_hosts(struct spec_decoder *decoder, struct spec_ingress *ingress)
 {
     struct spec_ingress_host hosts[SPEC_INGRESS_RULES_MAX + 1];

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "check.h"
 
-/* Beyond this, a file is wrong in a way that no list helps with. */
+/* Listing more issues than this for one file would not help the user. */
 #define ISSUES_MAX 1000
 
 const char *spec_reason_name(enum spec_reason reason)
@@ -31,7 +31,7 @@ const char *spec_reason_name(enum spec_reason reason)
     return "FieldValueInvalid";
 }
 
-/* How many bytes the character has that begins here; 0: it is cut off or no UTF-8. */
+/* Returns the size of the UTF-8 character at `text`, or 0 if it is truncated or invalid. */
 static size_t character_bytes(const unsigned char *text)
 {
     size_t count = text[0] < 0x80 ? 1 : text[0] >= 0xf0 ? 4 : text[0] >= 0xe0 ? 3 : 2;
@@ -41,8 +41,8 @@ static size_t character_bytes(const unsigned char *text)
     return count;
 }
 
-/* Messages quote what users wrote, at times cut to a length: no line ends or escape sequences of
- * theirs may reach a terminal or an HTTP header, and JSON takes whole characters only. */
+/* Appends `text` with control characters escaped and partial UTF-8 characters dropped. Messages
+ * quote truncated user input, and end up in terminals, HTTP headers and JSON. */
 static void append_clean(struct buf *clean, const char *text)
 {
     const unsigned char *at = (const unsigned char *)text;
@@ -115,7 +115,7 @@ void spec_checker_init(struct spec_checker *checker, const struct spec_documents
                                      .issues_first = issues->count};
 }
 
-/* Fields that are not known may be no errors. */
+/* Unknown fields are only warnings unless validation is strict. */
 static bool is_warning(const struct spec_checker *checker, enum spec_reason reason)
 {
     return reason == SPEC_REASON_UNKNOWN_FIELD && checker->unknown != SPEC_UNKNOWN_REFUSED;
@@ -135,7 +135,7 @@ static bool is_before(const struct spec_issue *a, const struct spec_issue *b)
                                                 : a->position.column < b->position.column;
 }
 
-/* By insertion: there are few, and equals must stay as they were found. */
+/* Uses insertion sort, because there are few issues and the sort must be stable. */
 void spec_checker_finish(struct spec_checker *checker)
 {
     struct spec_issue *items = checker->issues->items;

@@ -6,7 +6,7 @@
 #include "base/buf.h"
 #include "spec/bounds.h"
 
-/* Any fixed value that is not zero, which would mean "ask the system". */
+/* Any nonzero value. Zero would make jansson read system randomness. */
 #define HASH_SEED 0x5110a1
 
 void spec_json_prepare(void)
@@ -45,7 +45,7 @@ const char *spec_json_type_name(const json_t *json)
     case JSON_ARRAY:
         return "a list";
     case JSON_STRING:
-        return "text";
+        return "a string";
     case JSON_INTEGER:
     case JSON_REAL:
         return "a number";

@@ -1,4 +1,4 @@
-/* jansson with our rules: no seed from the system, running out of memory is not a result. */
+/* Wrappers for jansson that use a fixed hash seed and treat allocation failure as fatal. */
 #ifndef SHOAL_SPEC_JSON_H
 #define SHOAL_SPEC_JSON_H
 
@@ -6,30 +6,31 @@
 
 #include "base/buf.h"
 
-/* Before the first object of any entry point. jansson would otherwise read a seed from the system,
- * and the core must not. The agent sets a random seed before that, so that users cannot choose keys
- * that collide. */
+/* Seeds jansson's hash tables. Every entry point calls this before creating an object, because
+ * jansson would otherwise read system randomness, which the core must not do. The agent sets a
+ * random seed earlier, so that users cannot choose colliding keys. */
 void spec_json_prepare(void);
 
-/* `json` itself, asserted. */
+/* Asserts that `json` is not NULL and returns it. */
 json_t *spec_json_made(json_t *json);
-/* Takes over `value`. */
+/* Takes ownership of `value`. */
 void spec_json_put(json_t *object, const char *key, json_t *value);
 void spec_json_push(json_t *array, json_t *value);
 
-/* The member as text, or NULL when it is missing or no text. */
+/* Returns the member as a string, or NULL if it is missing or not a string. */
 const char *spec_json_text(const json_t *object, const char *key);
 
-/* "text", "a number", "a map", ... */
+/* Returns the type for messages, such as "a string" or "a map". */
 const char *spec_json_type_name(const json_t *json);
 
-/* The text stands somewhere in the canonical JSON, as it is. `rare_at`: of a rare letter in it, by
- * which it is searched. Without parsing, for what nearly all objects do not have. */
+/* Returns true if `text` occurs in the canonical JSON. This avoids parsing for fields that few
+ * objects have. `rare_at` is the index of an uncommon character in `text`, which is searched for
+ * first. */
 bool spec_json_mentions(struct bytes canonical, const char *text, size_t rare_at);
 
 /* Parses JSON that a user put into a string. Returns NULL if it is invalid or too large. */
 json_t *spec_json_parse(const char *text, size_t values_max);
-/* Sorted keys, no blanks; freed with mem_free. */
+/* Serializes compact JSON with sorted keys. Free the result with `mem_free`. */
 char *spec_json_dump(const json_t *json, size_t *ret_size_bytes);
 
 #endif

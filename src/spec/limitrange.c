@@ -14,7 +14,8 @@
 
 static const char *const lists[] = {"initContainers", "containers"};
 
-/* The object `key` of `object`, made if there is none; NULL: something else stands there. */
+/* Returns the object at `key`, creating it if it is missing. Returns NULL if the value is not an
+ * object. */
 static json_t *part(json_t *object, const char *key)
 {
     json_t *value = json_object_get(object, key);
@@ -34,7 +35,8 @@ static void note(struct buf *notes, const char *resource, const char *what, cons
                name != NULL ? name : "");
 }
 
-/* `given`: the limits as the user wrote them. One of those is the request, too. */
+/* Adds the missing `defaults` to `list`. Skips resources in `given`, the user's limits, because a
+ * limit also sets the request. */
 static void fill(json_t *container, json_t *defaults, const char *list, const json_t *given,
                  struct buf *notes)
 {
@@ -87,7 +89,7 @@ void spec_limitrange_complete(const json_t *range, const struct spec_kind_info *
     buf_fini(&notes);
 }
 
-/* ---- of pods that are there */
+/* ---- existing pods */
 
 static void keep_container(const json_t *before, json_t *container)
 {
@@ -126,7 +128,7 @@ void spec_limitrange_keep(json_t *before, const struct spec_kind_info *info, jso
         annotate(new, text);
 }
 
-/* ---- what is allowed */
+/* ---- enforcement */
 
 struct looking {
     struct spec_checker *checker;
@@ -135,9 +137,9 @@ struct looking {
     size_t count;
 };
 
-/* What the container or pod has of a resource. */
+/* The request and limit of one resource for a container or pod. */
 struct asked {
-    bool requests, limits; /* it says something */
+    bool requests, limits; /* Whether each is set. */
     uint64_t request_milli, limit_milli;
 };
 
@@ -157,12 +159,12 @@ static void refuse(struct looking *looking, const struct spec_path *path, const 
                           most, what, spec_amount_format(resource, milli, is));
     else
         spec_check_report(looking->checker, at, SPEC_REASON_FORBIDDEN,
-                          "%s %s usage per %s is %s, but there is no %s", bound, resource,
+                          "%s %s usage per %s is %s, but no %s is set", bound, resource,
                           looking->type, most, what);
 }
 
-/* As Kubernetes: at least the minimum must be asked for, and the limit must not pass the maximum.
- */
+/* As in Kubernetes, the request must reach the minimum and the limit must not exceed the
+ * maximum. */
 static void check_resource(struct looking *looking, const struct spec_path *path,
                            const char *resource, const struct asked *asked)
 {
@@ -179,18 +181,19 @@ static void check_resource(struct looking *looking, const struct spec_path *path
                asked->limit_milli);
     if (ratio == NULL)
         return;
-    /* Thousandths: limit / request <= ratio. */
+    /* Requires limit / request <= ratio, in thousandths. */
     if (!asked->limits || !asked->requests || asked->request_milli == 0 ||
         (__uint128_t)asked->limit_milli * 1000 >
             (__uint128_t)asked->request_milli * spec_amount_milli(ratio)) {
         spec_check_report(looking->checker, SPEC_PATH_KEY(path, "resources"), SPEC_REASON_FORBIDDEN,
-                          "the limit of %s per %s must be at most %s times the request", resource,
+                          "the %s limit per %s must be at most %s times the request", resource,
                           looking->type, json_text(ratio));
         looking->count++;
     }
 }
 
-/* Calls check_resource for each resource that the item names. `asked_of` tells what there is. */
+/* Calls `check_resource` for each resource that the item names. `get_amounts` reads the subject's
+ * request and limit. */
 static void check_all(struct looking *looking, const json_t *subject, const struct spec_path *path,
                       void (*asked_of)(const json_t *subject, const char *resource,
                                        struct asked *ret_asked))
@@ -230,7 +233,7 @@ static void of_pod(const json_t *pod_spec, const char *resource, struct asked *r
     ret_asked->limits = silent == NULL;
 }
 
-/* A claim for storage says how much it wants at least, and gets that. */
+/* A PVC gets exactly the storage that it requests, so the request is also its limit. */
 static void of_claim(const json_t *claim_spec, const char *resource, struct asked *ret_asked)
 {
     ret_asked->requests = ret_asked->limits =

@@ -8,11 +8,11 @@
 #include "spec/schema.h"
 
 struct list_index {
-    const struct spec_schema_object *schema; /* of the items, for the defaults of keys */
-    const char *keys[2];                     /* none: items are compared as a whole */
-    json_t *positions;                       /* name of an item -> its first position */
+    const struct spec_schema_object *schema; /* Item schema, for the default values of keys. */
+    const char *keys[2];                     /* If unset, whole items are compared. */
+    json_t *positions;                       /* Maps an item's key string to its first position. */
     struct buf name;
-    size_t work_bytes; /* grows with the time spent */
+    size_t work_bytes; /* A measure of the time spent. */
 };
 
 enum list_keys {

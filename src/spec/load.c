@@ -15,9 +15,9 @@
 #include "spec/field.h"
 #include "spec/nearest.h"
 
-/* --- which kind --- */
+/* --- kind lookup --- */
 
-/* "ConfigMap, Deployment, ...": what users may write. */
+/* Appends the names of the user-writable kinds. */
 static void append_served(struct buf *text)
 {
     for (int i = 0; i < SPEC_KINDS_COUNT; i++)
@@ -26,7 +26,7 @@ static void append_served(struct buf *text)
                        spec_kind_info((enum spec_kind)i)->name);
 }
 
-/* Kubernetes' own groups have no dot, or end with its name; all others are of custom resources. */
+/* Returns true for a custom resource group. Built-in groups have no dot or end in ".k8s.io". */
 static bool is_custom(const char *api_version)
 {
     static const char own[] = ".k8s.io";
@@ -49,14 +49,14 @@ static void report_kind(struct spec_checker *checker, const char *kind, const ch
         if (spec_kind_info((enum spec_kind)i)->writable)
             spec_nearest_offer(&nearest, spec_kind_info((enum spec_kind)i)->name);
     if (instead != NULL)
-        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "%s is not offered: %s", kind,
+        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "%s is not supported: %s", kind,
                           instead);
     else if (spec_absent_find(kind) != NULL)
         spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
-                          "%s is not offered yet; there are %s", kind, buf_text(&served));
+                          "%s is not supported; supported kinds are %s", kind, buf_text(&served));
     else if (is_custom(api_version))
         spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
-                          "'%.*s' of %.*s is a custom resource, and those are not offered: %s",
+                          "'%.*s' in %.*s is an unsupported custom resource: %s",
                           SPEC_SHOWN_CHARS_MAX, kind, SPEC_SHOWN_CHARS_MAX, api_version,
                           spec_absent_instead("CustomResourceDefinition"));
     else if (nearest.best != NULL)
@@ -65,7 +65,7 @@ static void report_kind(struct spec_checker *checker, const char *kind, const ch
                           nearest.best);
     else
         spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
-                          "unknown kind '%.*s'; there are %s", SPEC_SHOWN_CHARS_MAX, kind,
+                          "unknown kind '%.*s'; supported kinds are %s", SPEC_SHOWN_CHARS_MAX, kind,
                           buf_text(&served));
     buf_fini(&served);
 }
@@ -78,7 +78,7 @@ static const struct spec_kind_info *kind_by_name(const char *kind)
     return NULL;
 }
 
-/* One of the two fields without which nothing else can be read. */
+/* Returns the value of apiVersion or kind, or reports an error and returns NULL. */
 static const char *type_field(struct spec_checker *checker, json_t *json, const char *key,
                               const char *example)
 {
@@ -91,12 +91,12 @@ static const char *type_field(struct spec_checker *checker, json_t *json, const 
         return NULL;
     }
     if (text == NULL)
-        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "must be text, not %s",
+        spec_check_report(checker, path, SPEC_REASON_TYPE_INVALID, "must be a string, not %s",
                           spec_json_type_name(value));
     return text;
 }
 
-/* NULL: reported. */
+/* Returns the document's kind, or reports an error and returns NULL. */
 static const struct spec_kind_info *kind_of(struct spec_checker *checker, json_t *json)
 {
     const char *kind = type_field(checker, json, "kind", "Deployment");
@@ -112,7 +112,7 @@ static const struct spec_kind_info *kind_of(struct spec_checker *checker, json_t
     }
     if (!info->writable) {
         spec_check_report(checker, kind_path, SPEC_REASON_FORBIDDEN,
-                          "a %s is made by the cluster and cannot be given", kind);
+                          "%s objects are managed by the cluster and cannot be applied", kind);
         return NULL;
     }
     if (api_version != NULL && info->former != NULL &&
@@ -122,13 +122,13 @@ static const struct spec_kind_info *kind_of(struct spec_checker *checker, json_t
     }
     if (api_version != NULL && spec_outdated_update(json, info)) {
         spec_check_warn(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "apiVersion"),
-                        "withdrawn by Kubernetes; read as %s, with its defaults",
+                        "removed from Kubernetes; converted to %s with its defaults",
                         info->api_version);
         return info;
     }
     if (api_version != NULL && strcmp(api_version, info->api_version) != 0) {
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "apiVersion"),
-                          SPEC_REASON_NOT_SUPPORTED, "'%.*s' is not served for a %s; write %s",
+                          SPEC_REASON_NOT_SUPPORTED, "'%.*s' is not served for kind %s; use %s",
                           SPEC_SHOWN_CHARS_MAX, api_version, kind, info->api_version);
         return NULL;
     }
@@ -147,15 +147,15 @@ static void settle_namespace(struct spec_checker *checker, const struct spec_kin
         return;
     bool given = json_object_get(meta, "namespace") != NULL;
     if (!info->namespaced && given) {
-        spec_check_warn(checker, path, "ignored: a %s belongs to no namespace", info->name);
+        spec_check_warn(checker, path, "ignored: a %s is not namespaced", info->name);
         json_object_del(meta, "namespace");
     } else if (info->namespaced && !given) {
         if (spec_format_fits(SPEC_FORMAT_LABEL_NAME, namespace_default))
             spec_json_put(meta, "namespace", json_string(namespace_default));
         else
-            spec_check_report(checker, path, SPEC_REASON_INVALID, "'%.*s' is not valid: must be %s",
-                              SPEC_SHOWN_CHARS_MAX, namespace_default,
-                              spec_format_expected(SPEC_FORMAT_LABEL_NAME));
+            spec_check_report(checker, path, SPEC_REASON_INVALID,
+                              "invalid value '%.*s': must be %s", SPEC_SHOWN_CHARS_MAX,
+                              namespace_default, spec_format_expected(SPEC_FORMAT_LABEL_NAME));
     }
 }
 
@@ -167,14 +167,14 @@ static void finish(struct spec_checker *checker, const struct spec_kind_info *in
     if (!spec_key_set(&made.key, info->kind, spec_json_text(meta, "namespace"),
                       field_text(meta, "name"))) {
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "metadata"), SPEC_REASON_INVALID,
-                          "does not name an object");
+                          "does not identify an object");
         return;
     }
     made.canonical = spec_json_dump(object, &made.size_bytes);
     size_t bytes_max = info->holds_data ? SPEC_DATA_OBJECT_BYTES_MAX : SPEC_OBJECT_BYTES_MAX;
     if (made.size_bytes > bytes_max) {
         spec_check_report(checker, SPEC_PATH_ROOT, SPEC_REASON_TOO_LONG,
-                          "%zu bytes; an object has at most %zu", made.size_bytes, bytes_max);
+                          "the object is %zu bytes; the limit is %zu", made.size_bytes, bytes_max);
         mem_free(made.canonical);
         return;
     }
@@ -190,8 +190,7 @@ static void finish(struct spec_checker *checker, const struct spec_kind_info *in
     *ret_object = made;
 }
 
-/* Only the API makes names, for objects that are created. Whatever is applied needs one of its own.
- */
+/* Only the API generates names, on create. Applied objects need a fixed name. */
 static void check_generated_name(struct spec_checker *checker, json_t *json)
 {
     const json_t *meta = json_object_get(json, "metadata");
@@ -199,16 +198,16 @@ static void check_generated_name(struct spec_checker *checker, json_t *json)
         spec_check_report(
             checker, SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, "metadata"), "generateName"),
             SPEC_REASON_INVALID,
-            "would make another object each time; write a name, or use `kubectl create -f`");
+            "would create a new object on every apply; set a name, or use `kubectl create -f`");
 }
 
-/* True and an object, or false and issues. */
+/* Returns true with an object, or false with issues. */
 static bool check_document(struct spec_checker *checker, json_t *json,
                            const char *namespace_default, struct spec_object *ret_object)
 {
     if (!json_is_object(json)) {
         spec_check_report(checker, SPEC_PATH_ROOT, SPEC_REASON_DOCUMENT,
-                          "a document is a map with apiVersion, kind and metadata, not %s",
+                          "a document must be a map with apiVersion, kind and metadata, not %s",
                           spec_json_type_name(json));
         return false;
     }
@@ -308,7 +307,7 @@ static void add_file_issue(struct spec_issues *issues, struct spec_position posi
     va_end(arguments);
 }
 
-/* Reports the object when an earlier document of the file has the same key. */
+/* Reports an error and returns true if an earlier document in the file has the same key. */
 static bool is_repeated(struct spec_checker *checker, const struct spec_objects *objects,
                         const struct spec_object *object)
 {
@@ -316,7 +315,7 @@ static bool is_repeated(struct spec_checker *checker, const struct spec_objects 
         if (memcmp(&objects->items[i].key, &object->key, sizeof(object->key)) != 0)
             continue;
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, "metadata"), "name"),
-                          SPEC_REASON_DUPLICATE, "the same %s '%s' is in line %u already",
+                          SPEC_REASON_DUPLICATE, "%s '%s' is already defined on line %u",
                           spec_kind_info(object->key.kind)->name, object->key.name,
                           objects->items[i].position.line);
         return true;
@@ -359,7 +358,7 @@ int spec_load(const void *text, size_t size_bytes, const char *namespace_default
         return -1;
     }
     if (documents.count == 0)
-        add_file_issue(ret_issues, position, "nothing in it");
+        add_file_issue(ret_issues, position, "no objects found");
     load_all(&documents, namespace_default != NULL ? namespace_default : SPEC_NAMESPACE_DEFAULT,
              ret_objects, ret_issues);
     spec_documents_fini(&documents);

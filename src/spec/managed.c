@@ -14,14 +14,14 @@
 #define UPDATE              "Update"
 #define BEFORE_FIRST_APPLY  "before-first-apply"
 #define ANCIENT_CHANGES     "ancient-changes"
-#define UPDATE_MANAGERS_MAX 10   /* Kubernetes' limit; older ones are joined */
-#define GIVEN_ENTRIES_MAX   1000 /* a longer list from a client is ignored, like an invalid one */
+#define UPDATE_MANAGERS_MAX 10   /* As in Kubernetes; older entries are merged. */
+#define GIVEN_ENTRIES_MAX   1000 /* A longer list from a client is ignored. */
 #define MANAGER_KUBECTL     "kubectl"
 #define LAST_APPLIED        "kubectl.kubernetes.io/last-applied-configuration"
 
 /* ---- documents */
 
-/* A copy without what nobody manages: the type, the name, and what the server writes. */
+/* Returns a copy without the unmanaged fields: the type, the name and server-managed fields. */
 static json_t *essence(json_t *document)
 {
     static const char *const own[] = {"apiVersion", "kind", "status", "shoal"};
@@ -50,7 +50,7 @@ static json_t *essence(json_t *document)
     return copy;
 }
 
-/* Its fields that differ from `before`, which may be NULL. */
+/* Returns the fields of `document` that differ from `before`, which may be NULL. */
 static json_t *fields_of(json_t *before, json_t *document, const struct spec_kind_info *kind)
 {
     json_t *old = before != NULL ? essence(before) : NULL, *new = essence(document);
@@ -60,7 +60,7 @@ static json_t *fields_of(json_t *before, json_t *document, const struct spec_kin
     return set;
 }
 
-/* What was in `before` and is not in `after`. Only fields that differ can be gone. */
+/* Returns the fields that are in `before` but not in `after`. */
 static json_t *fields_gone(json_t *before, json_t *after, const struct spec_kind_info *kind)
 {
     json_t *gone = fields_of(after, before, kind);
@@ -96,7 +96,7 @@ static bool is_shoal(const struct spec_writer *writer)
     return strcmp(writer->manager, SPEC_MANAGER_SHOAL) == 0;
 }
 
-/* It says what the writer applied. */
+/* Returns true if the entry records what `writer` applied. */
 static bool is_own(const json_t *entry, const struct spec_writer *writer)
 {
     return is_entry(entry, writer->manager, APPLY, writer->subresource) ||
@@ -116,7 +116,7 @@ static json_t *set_of(const json_t *entry)
     return json_object_get(entry, "fieldsV1");
 }
 
-/* Takes `set`. */
+/* Takes ownership of `set`. */
 static void entry_add(json_t *entries, const char *operation, const struct spec_kind_info *kind,
                       const struct spec_writer *writer, json_t *set)
 {
@@ -130,7 +130,8 @@ static void entry_add(json_t *entries, const char *operation, const struct spec_
     spec_json_push(entries, entry);
 }
 
-/* All that the writer has applied, or (`own` false) what the others own. New reference. */
+/* Returns a new set of the fields that `writer` applied, or if `own` is false, those that others
+ * own. */
 static json_t *owned(const json_t *entries, const struct spec_writer *writer, bool own)
 {
     json_t *set = spec_json_made(json_object());
@@ -140,7 +141,7 @@ static json_t *owned(const json_t *entries, const struct spec_writer *writer, bo
     return set;
 }
 
-/* What no entry names. New reference. */
+/* Returns a new set of the fields that no entry lists. */
 static json_t *not_owned(json_t *document, const json_t *entries, const struct spec_kind_info *kind)
 {
     json_t *set = fields_of(NULL, document, kind);
@@ -156,7 +157,7 @@ static void drop_empty(json_t *entries)
             (void)json_array_remove(entries, i);
 }
 
-/* Entries as they may be kept: what clients send back may be anything. New reference. */
+/* Returns a new copy of the valid entries. Entries from clients are untrusted. */
 static json_t *entries_copy(const json_t *entries)
 {
     json_t *copy = spec_json_made(json_array());
@@ -175,7 +176,7 @@ static json_t *entries_of(const json_t *document)
     return field_at(document, "metadata.managedFields");
 }
 
-/* NULL instead of no entries. Takes `entries`. */
+/* Drops empty entries, and returns NULL if none remain. Takes ownership of `entries`. */
 static json_t *some(json_t *entries)
 {
     drop_empty(entries);
@@ -187,7 +188,7 @@ static json_t *some(json_t *entries)
 
 /* ---- apply */
 
-/* `kubectl apply` without --server-side goes on from this annotation. */
+/* Updates the annotation that client-side `kubectl apply` uses as its base. */
 static void renew_last_applied(json_t *merged, json_t *config, const struct spec_writer *writer)
 {
     json_t *annotations = field_at(merged, "metadata.annotations");
@@ -222,8 +223,8 @@ json_t *spec_apply_merge(json_t *live, json_t *config, const struct spec_kind_in
     return merged;
 }
 
-/* Fields that still have the value which kubectl's annotation says: kubectl may change them,
- * whoever owns them. New reference. */
+/* Returns a new set of the fields that still match kubectl's last-applied annotation. kubectl may
+ * change them regardless of their owner. */
 static json_t *last_applied_fields(json_t *live, const struct spec_kind_info *kind,
                                    const struct spec_writer *writer)
 {
@@ -263,7 +264,8 @@ static void tell_conflict(void *context, const char *path)
                     field_text(conflicts->entry, "apiVersion"), path);
 }
 
-/* The others lose the fields in `taken`; those not in `allowed` are conflicts. */
+/* Removes the fields in `taken` from other managers, and reports those not in `allowed` as
+ * conflicts. */
 static void take_fields(json_t *entries, const struct spec_writer *writer, json_t *taken,
                         json_t *allowed, struct conflicts *conflicts)
 {
@@ -282,7 +284,7 @@ static void take_fields(json_t *entries, const struct spec_writer *writer, json_
     }
 }
 
-/* Replaces what the writer applied before by `wanted`, which it takes. */
+/* Replaces the writer's applied fields with `wanted`, taking ownership of it. */
 static void put_applied(json_t *entries, const struct spec_kind_info *kind,
                         const struct spec_writer *writer, json_t *wanted)
 {
@@ -331,7 +333,7 @@ json_t *spec_apply_managed(json_t *live, json_t *config, json_t *after,
 
 /* ---- other writes */
 
-/* The oldest entries of updates become one. */
+/* Merges the oldest Update entries into one. */
 static void limit_entries(json_t *entries, const struct spec_kind_info *kind)
 {
     const struct spec_writer ancient = {.manager = ANCIENT_CHANGES, .subresource = "", .time = ""};

@@ -10,13 +10,13 @@
 
 #define PAUSE_FIRST_MS 10000
 #define PAUSE_GROWTH   4
-/* Of the run: MLflow has it. */
+/* The PipelineRun condition that reports the export. */
 #define CONDITION "SentToMLflow"
-/* MLflow takes 100 parameters, 100 tags and 1,000 metrics in one request, and tags of 5,000 bytes.
- */
+/* MLflow accepts 100 parameters, 100 tags and 1,000 metrics per request, and tags of 5,000
+ * bytes. */
 #define BATCH_MAX 100
 
-/* ---- when */
+/* ---- scheduling */
 
 wall_ms_t spec_mlflow_due(const json_t *run, const json_t *status)
 {
@@ -45,7 +45,7 @@ void spec_mlflow_begin(json_t *status, wall_ms_t now_wall_ms)
         json_pack("{s:I, s:s}", "attempts", attempts, "startTime", when_format(now_wall_ms, time)));
 }
 
-/* In place of what it said before. */
+/* Sets the condition, replacing any earlier one. */
 static void put_condition(json_t *status, bool sent, const char *reason, const char *message)
 {
     json_t *conditions = json_object_get(status, "conditions");
@@ -72,7 +72,8 @@ void spec_mlflow_note(json_t *status, const char *run_id, const char *trouble,
     if (run_id != NULL)
         spec_json_put(sent, "runID", json_string(run_id));
     else
-        spec_json_put(sent, "message", json_sprintf("%s%s", trouble, given_up ? "; given up" : ""));
+        spec_json_put(sent, "message",
+                      json_sprintf("%s%s", trouble, given_up ? "; giving up" : ""));
     spec_json_put(status, "mlflow", sent);
     put_condition(status, run_id != NULL,
                   run_id != NULL ? "Sent"
@@ -81,7 +82,7 @@ void spec_mlflow_note(json_t *status, const char *run_id, const char *trouble,
                   field_text(sent, "message"));
 }
 
-/* ---- what */
+/* ---- request bodies */
 
 const char *spec_mlflow_experiment(const json_t *run)
 {
@@ -119,7 +120,7 @@ static void add(json_t *list, const json_t *name, const char *value)
     spec_json_push(list, json_pack("{s:O, s:s}", "key", name, "value", value));
 }
 
-/* Numbers in text, as JSON has them or nearly: "9.1e-1", ".5". */
+/* Parses a decimal number such as "9.1e-1" or ".5". */
 static bool read_number(const char *text, double *ret_number)
 {
     char *end = NULL;
@@ -158,7 +159,7 @@ static void add_step(const json_t *step, json_t *metrics, json_t *tags)
     json_decref(time);
 }
 
-/* Those from BATCH_MAX * part on. */
+/* Returns up to BATCH_MAX items, starting at BATCH_MAX * `part`. */
 static json_t *cut(const json_t *list, size_t part)
 {
     json_t *some = spec_json_made(json_array());

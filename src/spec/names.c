@@ -30,7 +30,7 @@ static bool is_alnum(char c)
     return is_lower(c) || is_digit(c) || (c >= 'A' && c <= 'Z');
 }
 
-/* RFC 1123: lower-case letters, digits and '-', neither first nor last. */
+/* Returns true for an RFC 1123 label: lowercase letters, digits and interior '-'. */
 static bool is_label(const char *text, size_t count)
 {
     if (count == 0 || count > LABEL_CHARS_MAX || text[0] == '-' || text[count - 1] == '-')
@@ -41,7 +41,7 @@ static bool is_label(const char *text, size_t count)
     return true;
 }
 
-/* Kubernetes bounds the whole name only, not its parts. */
+/* Kubernetes limits only the total length, not that of each label. */
 static bool is_subdomain(const char *text, size_t count)
 {
     if (count == 0 || count > SPEC_NAME_CHARS_MAX)
@@ -89,7 +89,7 @@ static bool is_qualified(const char *text, bool any_case)
     return name[0] != '\0' && is_label_value(name);
 }
 
-/* RFC 6335 5.1 */
+/* See RFC 6335 5.1. */
 static bool is_port_name(const char *text)
 {
     size_t count = strlen(text);
@@ -109,7 +109,7 @@ static bool is_env_name(const char *text)
     return text[0] != '\0';
 }
 
-/* Kubernetes has no ':' there either. */
+/* Kubernetes also forbids ':'. */
 static bool is_mount_path(const char *text)
 {
     return podrules_is_mount_path(text) && strchr(text, ':') == NULL;
@@ -148,7 +148,7 @@ static bool is_percent(const char *text)
     return digits > 0 && digits <= 4 && strcmp(text + digits, "%") == 0;
 }
 
-/* linux/capability.h */
+/* From linux/capability.h. */
 static const char *const capability_names[] = {
     "ALL",
     "AUDIT_CONTROL",
@@ -217,7 +217,7 @@ const char *spec_capability_suggest(const char *typed)
 
 enum spec_resource_kind spec_resource_kind(const char *name)
 {
-    static const char *const prefixes[] = {"requests.", "limits."}; /* in quotas */
+    static const char *const prefixes[] = {"requests.", "limits."}; /* Used in quotas. */
     const char *slash = strrchr(name, '/');
     name = slash != NULL ? slash + 1 : name;
     for (size_t i = 0; i < 2; i++)
@@ -231,7 +231,8 @@ enum spec_resource_kind spec_resource_kind(const char *name)
     return SPEC_RESOURCE_COUNT;
 }
 
-/* cpu, memory, ephemeral-storage, or a device under its maker's domain (not Kubernetes' own). */
+/* Returns true for cpu, memory, ephemeral-storage or a device in a vendor domain other than
+ * kubernetes.io. */
 static bool is_resource(const char *text)
 {
     static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
@@ -244,7 +245,7 @@ static bool is_resource(const char *text)
     return strncmp(text, "kubernetes.io/", 14) != 0 && strstr(text, ".kubernetes.io/") == NULL;
 }
 
-/* Kubernetes' IsConfigMapKey: kubelet keeps names that begin with ".." for itself. */
+/* Follows IsConfigMapKey in Kubernetes. The kubelet reserves names that start with "..". */
 static bool is_config_key(const char *text)
 {
     size_t length = strlen(text);
@@ -263,13 +264,13 @@ static bool is_file_path(const char *text)
     return fits;
 }
 
-/* Kubernetes' IsValidPathSegmentName. */
+/* Follows IsValidPathSegmentName in Kubernetes. */
 static bool is_path_segment(const char *text)
 {
     size_t length = strlen(text);
     for (size_t i = 0; i < length; i++)
         if ((unsigned char)text[i] < ' ' || text[i] == 0x7f)
-            return false; /* the API rejects such a URL */
+            return false; /* The API rejects control characters in URLs. */
     return length > 0 && length <= SPEC_NAME_CHARS_MAX && strcmp(text, ".") != 0 &&
            strcmp(text, "..") != 0 && strpbrk(text, "/%") == NULL;
 }
@@ -338,46 +339,44 @@ bool spec_format_fits(enum spec_format format, const char *text)
 const char *spec_format_expected(enum spec_format format)
 {
     static const char *const expected[SPEC_FORMATS_COUNT] = {
-        [SPEC_FORMAT_ANY] = "text",
-        [SPEC_FORMAT_LABEL_NAME] = "lower-case letters, digits and '-' between them, at most 63, "
-                                   "for example web-1",
-        [SPEC_FORMAT_SUBDOMAIN] = "lower-case letters, digits, and '-' or '.' between them, at "
-                                  "most 253, for example web-1",
-        [SPEC_FORMAT_DNS_NAME] = "lower-case letters, digits, and '-' or '.' between them, at "
-                                 "most 253, perhaps with a final '.', for example db.example.org",
-        [SPEC_FORMAT_QUALIFIED] = "letters, digits and '-', '_' or '.' between them, at most 63, "
-                                  "perhaps after a domain, for example app or example.com/app",
-        [SPEC_FORMAT_ANNOTATION] = "letters, digits and '-', '_' or '.' between them, at most 63, "
-                                   "perhaps after a domain, for example note or example.com/note",
-        [SPEC_FORMAT_LABEL_VALUE] = "letters, digits and '-', '_' or '.' between them, at most 63, "
-                                    "for example v1.2",
-        [SPEC_FORMAT_PORT_NAME] = "lower-case letters, digits and single '-' between them, at "
-                                  "most 15, with a letter, for example http",
-        [SPEC_FORMAT_ENV_NAME] = "printable ASCII without '=', for example LOG_LEVEL",
-        [SPEC_FORMAT_IMAGE] = "an image reference, for example registry.example/web:1",
-        [SPEC_FORMAT_PATH] = "an absolute path without '..', no part longer than 255 bytes, for "
-                             "example /var/lib/web",
-        [SPEC_FORMAT_MOUNT_PATH] =
-            "an absolute path below / without '..' or ':', not in /proc, no part longer than 255 "
-            "bytes, for example /data",
-        [SPEC_FORMAT_IP] = "an IP address, for example 192.0.2.1",
-        [SPEC_FORMAT_HEADER_NAME] = "the name of an HTTP header, for example X-Probe",
+        [SPEC_FORMAT_ANY] = "a string",
+        [SPEC_FORMAT_LABEL_NAME] =
+            "at most 63 lowercase letters, digits or interior '-', such as web-1",
+        [SPEC_FORMAT_SUBDOMAIN] =
+            "at most 253 lowercase letters, digits or interior '-' or '.', such as web-1",
+        [SPEC_FORMAT_DNS_NAME] = "at most 253 lowercase letters, digits or interior '-' or '.', "
+                                 "with an optional final '.', such as db.example.org",
+        [SPEC_FORMAT_QUALIFIED] = "at most 63 letters, digits or interior '-', '_' or '.', with an "
+                                  "optional domain prefix, such as app or example.com/app",
+        [SPEC_FORMAT_ANNOTATION] = "at most 63 letters, digits or interior '-', '_' or '.', with "
+                                   "an optional domain prefix, such as note or example.com/note",
+        [SPEC_FORMAT_LABEL_VALUE] =
+            "at most 63 letters, digits or interior '-', '_' or '.', such as v1.2",
+        [SPEC_FORMAT_PORT_NAME] = "at most 15 lowercase letters, digits or single interior '-', "
+                                  "with at least one letter, such as http",
+        [SPEC_FORMAT_ENV_NAME] = "printable ASCII without '=', such as LOG_LEVEL",
+        [SPEC_FORMAT_IMAGE] = "an image reference, such as registry.example/web:1",
+        [SPEC_FORMAT_PATH] =
+            "an absolute path without '..' or components over 255 bytes, such as /var/lib/web",
+        [SPEC_FORMAT_MOUNT_PATH] = "an absolute path other than /, outside /proc, without '..', "
+                                   "':' or components over 255 bytes, such as /data",
+        [SPEC_FORMAT_IP] = "an IP address, such as 192.0.2.1",
+        [SPEC_FORMAT_HEADER_NAME] = "an HTTP header name, such as X-Probe",
         [SPEC_FORMAT_HEADER_VALUE] = "one line without control characters",
-        [SPEC_FORMAT_CAPABILITY] = "a Linux capability, for example NET_ADMIN",
+        [SPEC_FORMAT_CAPABILITY] = "a Linux capability, such as NET_ADMIN",
         [SPEC_FORMAT_RESOURCE] = "cpu, memory, ephemeral-storage, or a device with its domain such "
                                  "as nvidia.com/gpu",
         [SPEC_FORMAT_AMOUNT] =
             "cpu, memory, ephemeral-storage, storage, or a device with its domain "
             "such as nvidia.com/gpu",
-        [SPEC_FORMAT_PERCENT] = "a count or a percentage, for example 1 or 25%",
-        [SPEC_FORMAT_CONFIG_KEY] = "letters, digits, '-', '_' and '.', at most 253, not beginning "
-                                   "with '..', for example app.conf",
-        [SPEC_FORMAT_BASE64] = "base64 with its padding, for example aGVsbG8=",
-        [SPEC_FORMAT_FILE_PATH] = "a relative path without '..', for example conf.d/app.conf",
-        [SPEC_FORMAT_PATH_SEGMENT] = "at most 253 characters, without '/' or '%', for example "
-                                     "system:reader",
-        [SPEC_FORMAT_PORT] = "a port number or the name of one of the container's ports, for "
-                             "example 8080 or http",
+        [SPEC_FORMAT_PERCENT] = "a count or a percentage, such as 1 or 25%",
+        [SPEC_FORMAT_CONFIG_KEY] = "at most 253 letters, digits, '-', '_' or '.', not starting "
+                                   "with '..', such as app.conf",
+        [SPEC_FORMAT_BASE64] = "padded base64, such as aGVsbG8=",
+        [SPEC_FORMAT_FILE_PATH] = "a relative path without '..', such as conf.d/app.conf",
+        [SPEC_FORMAT_PATH_SEGMENT] =
+            "at most 253 characters without '/' or '%', such as system:reader",
+        [SPEC_FORMAT_PORT] = "a port number or the name of a container port, such as 8080 or http",
     };
     ASSERT((unsigned)format < SPEC_FORMATS_COUNT);
     return expected[format];

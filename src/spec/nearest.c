@@ -15,7 +15,7 @@ static size_t least(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* Optimal string alignment: three rows of the usual matrix suffice. */
+/* Computes the optimal string alignment distance, which needs only three rows of the matrix. */
 size_t spec_edit_distance(const char *a, const char *b)
 {
     size_t a_count = strlen(a), b_count = strlen(b);
@@ -40,7 +40,7 @@ size_t spec_edit_distance(const char *a, const char *b)
 
 void spec_nearest_init(struct spec_nearest *nearest, const char *typed)
 {
-    /* One slip in three letters is still the same word; in short words one slip. */
+    /* Allow one typo per three letters, and at least one. */
     size_t slips_max = strlen(typed) / 3;
     *nearest =
         (struct spec_nearest){.typed = typed, .best_distance = (slips_max > 1 ? slips_max : 1) + 1};

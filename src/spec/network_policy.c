@@ -8,7 +8,7 @@
 #include "json.h"
 #include "spec/stored.h"
 
-/* "10.1.0.0/16": what stands before the slash, and behind it. */
+/* Splits a CIDR such as "10.1.0.0/16" into address and prefix length. */
 static bool parse(const char *text, struct address *ret_address, unsigned long *ret_bits)
 {
     char address[ADDRESS_TEXT_BYTES_MAX];
@@ -48,7 +48,7 @@ bool spec_subnet_is_ipv6(const char *text)
 
 /* ---- decoding */
 
-/* False: no pod has an address there. */
+/* Returns false for an IPv6 block, which matches no pod. */
 static bool decode_block(struct spec_decoder *decoder, const json_t *block,
                          struct spec_policy_peer *peer)
 {

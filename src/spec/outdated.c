@@ -1,5 +1,5 @@
-/* Sources: Kubernetes' "Deprecated API Migration Guide", and the conversions in its pkg/apis. What
- * differed in defaults alone gets those of the current version. */
+/* Based on the Kubernetes "Deprecated API Migration Guide" and the conversions in pkg/apis. Where
+ * only defaults differed, the current defaults apply. */
 #include "outdated.h"
 
 #include <string.h>
@@ -16,13 +16,13 @@ static void rename_member(json_t *object, const char *before, const char *after)
     (void)json_object_del(object, before);
 }
 
-/* ---- apps: the selector could be left out, and was then the labels of the template */
+/* ---- apps: the selector defaulted to the template's labels */
 
 static void update_selector(json_t *object)
 {
     json_t *spec = json_object_get(object, "spec");
     json_t *labels = field_at(spec, "template.metadata.labels");
-    (void)json_object_del(spec, "templateGeneration"); /* the server counted in it */
+    (void)json_object_del(spec, "templateGeneration"); /* A server-managed counter. */
     if (json_is_object(spec) && json_object_get(spec, "selector") == NULL && labels != NULL)
         spec_json_put(spec, "selector",
                       spec_json_made(json_pack("{s:o}", "matchLabels", json_deep_copy(labels))));
@@ -30,7 +30,7 @@ static void update_selector(json_t *object)
 
 /* ---- Ingress: { serviceName, servicePort } became { service: { name, port } } */
 
-/* Aliases may share one backend, so one may come here again. */
+/* Must be idempotent, because YAML aliases can share one backend. */
 static void update_backend(json_t *backend)
 {
     json_t *name = json_object_get(backend, "serviceName");
@@ -66,7 +66,7 @@ static void update_ingress(json_t *object)
     }
 }
 
-/* ---- HorizontalPodAutoscaler: v2beta1 had the targets beside the metric's name */
+/* ---- HorizontalPodAutoscaler: v2beta1 had no separate target object */
 
 static void update_metrics(json_t *object)
 {
@@ -89,11 +89,11 @@ static void update_metrics(json_t *object)
     }
 }
 
-/* ---- which */
+/* ---- removed versions */
 
 static const struct {
     const char *kind, *api_version;
-    void (*update)(json_t *object); /* NULL: the same fields mean the same */
+    void (*update)(json_t *object); /* NULL if the fields are unchanged. */
 } versions[] = {
     {"Deployment", "extensions/v1beta1", update_selector},
     {"Deployment", "apps/v1beta1", update_selector},
@@ -121,7 +121,7 @@ static const struct {
 
 #define VERSIONS_COUNT (sizeof(versions) / sizeof(versions[0]))
 
-/* Its index; VERSIONS_COUNT: it is none of those. */
+/* Returns the index in `versions`, or VERSIONS_COUNT. */
 static size_t find(const char *api_version, const char *kind)
 {
     size_t i = 0;

@@ -1,5 +1,4 @@
-/* Versions of kinds that Kubernetes has withdrawn, but in which public manifests are still written.
- */
+/* Converts API versions that Kubernetes has removed but that public manifests still use. */
 #ifndef SHOAL_SPEC_OUTDATED_H
 #define SHOAL_SPEC_OUTDATED_H
 
@@ -8,11 +7,10 @@
 
 #include "spec/kind.h"
 
-/* Rewrites a document of a withdrawn version of the kind into the current one. False, and nothing
- * is changed: its version is none of those. What is wrong in it stays wrong, for the check to
- * report. */
+/* Converts a document from a removed API version to the current one. Returns false and changes
+ * nothing for other versions. Invalid fields are left for validation to report. */
 bool spec_outdated_update(json_t *object, const struct spec_kind_info *info);
-/* The kind that had such a version; NULL: none had. */
+/* Returns the kind that had this removed API version, or NULL. */
 const struct spec_kind_info *spec_outdated_find(const char *api_version, const char *kind);
 
 #endif

@@ -51,7 +51,7 @@ bool spec_uid_is_made(const uint8_t uid[static 16])
     return uid[6] >> 4 == 8;
 }
 
-/* Without parsing, which most objects need not. */
+/* Checks for owners without parsing, since most objects have none. */
 static bool mentions_owners(struct bytes canonical)
 {
     return spec_json_mentions(canonical, "\"ownerReferences\":[{", 6);
@@ -76,7 +76,7 @@ static bool read_owner(struct bytes reference, const char *namespace_name,
     if (!slice_text(slice_member(reference, "uid"), uid, sizeof(uid)) ||
         !spec_uid_parse(uid, ret_owner->uid))
         return false;
-    /* What is too long is left empty, and names no object here. */
+    /* A value that is too long stays empty and matches no object. */
     (void)slice_text(slice_member(reference, "apiVersion"), api_version, sizeof(api_version));
     (void)slice_text(slice_member(reference, "kind"), kind, sizeof(kind));
     (void)slice_text(slice_member(reference, "name"), name, sizeof(name));
@@ -124,7 +124,7 @@ json_t *spec_owner_reference(const struct spec_key *owner, const uint8_t uid[sta
                                     spec_uid_format(uid, text)));
 }
 
-/* Takes `object`. */
+/* Takes ownership of `object`. */
 static void dump(json_t *object, struct buf *ret_body)
 {
     size_t size_bytes = 0;

@@ -1,5 +1,5 @@
-/* What server-side apply does to a document: maps and lists are merged as the schema says, texts,
- * numbers and the rest are replaced, nothing is removed. */
+/* The merge step of server-side apply. Maps and lists are merged according to the schema, other
+ * values are replaced, and nothing is removed. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -24,8 +24,8 @@ static void merge_texts(json_t *list, const json_t *config)
     list_index_fini(&index);
 }
 
-/* Items that `config` names come in its order, on the places that they have; new ones at the end.
- * An item that is given twice stays twice, for the check to see. */
+/* Merges list items by key. Items in `config` take its order within their existing positions, and
+ * new items are appended. Duplicates are kept for validation to report. */
 static void merge_items(json_t *list, const json_t *config, const struct spec_schema_field *field)
 {
     const struct spec_schema_field single = {.type = SPEC_TYPE_OBJECT, .object = field->object};
@@ -59,7 +59,7 @@ static void merge_value(json_t *object, const char *key, json_t *value,
     json_t *current = json_object_get(object, key);
     enum fieldset_kind kind = fieldset_kind_of(field, value);
     if (json_is_object(value) && json_object_size(value) == 0 && json_is_object(current))
-        kind = fieldset_kind_of(field, current); /* "{}" wants nothing of what is there */
+        kind = fieldset_kind_of(field, current); /* "{}" leaves existing members unchanged. */
     bool fits = kind == FIELDSET_FIELDS ? json_is_object(current) : json_is_array(current);
     if (kind == FIELDSET_WHOLE) {
         spec_json_put(object, key, spec_json_made(json_deep_copy(value)));

@@ -19,7 +19,8 @@ struct patching {
     struct error *error;
 };
 
-/* The next part of a pointer, unescaped into `part`; returns what follows, or NULL: it is wrong. */
+/* Unescapes the next component of a pointer into `part`. Returns the rest, or NULL if it is
+ * malformed. */
 static const char *next_part(const char *pointer, struct buf *part)
 {
     buf_clear(part);
@@ -38,8 +39,8 @@ static const char *next_part(const char *pointer, struct buf *part)
     return pointer;
 }
 
-/* An index of a list without leading zeros; SIZE_MAX: it is none. "-" is the place after the last,
- * where `end` allows it. */
+/* Parses a list index without leading zeros, or returns SIZE_MAX. If `end` is set, "-" is the
+ * position after the last item. */
 static size_t index_of(const json_t *list, const char *part, bool end)
 {
     size_t count = json_array_size(list), index = 0;
@@ -63,8 +64,8 @@ static json_t *child(json_t *parent, const char *part)
     return index != SIZE_MAX ? json_array_get(parent, index) : NULL;
 }
 
-/* The container of what the pointer names, whose last part is left in `part`; NULL: there is none,
- * with the error set. The pointer is not "". */
+/* Returns the parent of the pointer's target and leaves the last component in `part`. Returns NULL
+ * with an error if there is none. `pointer` must not be "". */
 static json_t *find_parent(struct patching *patching, const char *pointer, struct buf *part)
 {
     json_t *at = *patching->document;
@@ -77,7 +78,7 @@ static json_t *find_parent(struct patching *patching, const char *pointer, struc
     }
     if (rest != NULL && at != NULL && (json_is_object(at) || json_is_array(at)))
         return at;
-    (void)error_set(patching->error, ERROR_INVALID, "there is no %.200s in the object", pointer);
+    (void)error_set(patching->error, ERROR_INVALID, "path %.200s does not exist", pointer);
     return NULL;
 }
 
@@ -89,8 +90,7 @@ static json_t *find(struct patching *patching, const char *pointer)
     json_t *parent = find_parent(patching, pointer, &part);
     json_t *found = parent != NULL ? child(parent, buf_text(&part)) : NULL;
     if (parent != NULL && found == NULL)
-        (void)error_set(patching->error, ERROR_INVALID, "there is no %.200s in the object",
-                        pointer);
+        (void)error_set(patching->error, ERROR_INVALID, "path %.200s does not exist", pointer);
     buf_fini(&part);
     return found;
 }
@@ -104,7 +104,7 @@ static int measure(struct patching *patching, const char *pointer, const json_t 
     return spec_measure(value, depth, VALUES_MAX, &patching->values_count, patching->error);
 }
 
-/* Takes `value`. */
+/* Takes ownership of `value`. */
 static int put(struct patching *patching, const char *pointer, json_t *value, bool replace)
 {
     if (measure(patching, pointer, value) < 0) {
@@ -131,7 +131,7 @@ static int put(struct patching *patching, const char *pointer, json_t *value, bo
         if (!replace && index != SIZE_MAX)
             patching->values_count += (json_array_size(parent) - index) / SHIFTS_PER_VALUE;
         if (index == SIZE_MAX)
-            (void)error_set(patching->error, ERROR_INVALID, "%.200s is no place in the list",
+            (void)error_set(patching->error, ERROR_INVALID, "path %.200s has an invalid list index",
                             pointer);
         else
             result = replace ? json_array_set(parent, index, value)
@@ -146,7 +146,7 @@ static int take_away(struct patching *patching, const char *pointer)
 {
     struct buf part = BUF_INIT;
     if (pointer[0] == '\0')
-        return error_set(patching->error, ERROR_INVALID, "the whole object cannot be removed");
+        return error_set(patching->error, ERROR_INVALID, "cannot remove the whole object");
     if (find(patching, pointer) == NULL)
         return -1;
     json_t *parent = find_parent(patching, pointer, &part);
@@ -157,7 +157,7 @@ static int take_away(struct patching *patching, const char *pointer)
     return result;
 }
 
-/* A copy of what `from` names, within the limit for all copies. */
+/* Returns a copy of the value at `from`, enforcing the total copy limit. */
 static json_t *copy_from(struct patching *patching, const char *from)
 {
     json_t *source = find(patching, from);
@@ -183,7 +183,7 @@ static int move(struct patching *patching, const char *from, const char *path)
     if (strcmp(from, path) == 0)
         return find(patching, from) != NULL ? 0 : -1;
     if (lies_in(path, from))
-        return error_set(patching->error, ERROR_INVALID, "%.200s cannot move into itself", from);
+        return error_set(patching->error, ERROR_INVALID, "cannot move %.200s into itself", from);
     json_t *value = find(patching, from);
     if (value == NULL)
         return -1;
@@ -198,8 +198,8 @@ static int test(struct patching *patching, const char *path, json_t *value)
 {
     json_t *found = find(patching, path);
     if (found == NULL || !json_equal(found, value))
-        return error_set(patching->error, ERROR_CONFLICT, "%.200s is not as the patch expects",
-                         path);
+        return error_set(patching->error, ERROR_CONFLICT,
+                         "test failed: %.200s does not have the expected value", path);
     return 0;
 }
 
@@ -210,11 +210,11 @@ static int apply(struct patching *patching, const json_t *operation)
     const char *from = json_string_value(json_object_get(operation, "from"));
     json_t *value = json_object_get(operation, "value");
     if (op == NULL || path == NULL)
-        return error_set(patching->error, ERROR_INVALID, "an operation has \"op\" and \"path\"");
+        return error_set(patching->error, ERROR_INVALID, "\"op\" and \"path\" are required");
     bool adds = strcmp(op, "add") == 0, replaces = strcmp(op, "replace") == 0;
     bool tests = strcmp(op, "test") == 0;
     if ((adds || replaces || tests) && value == NULL)
-        return error_set(patching->error, ERROR_INVALID, "\"%s\" needs a \"value\"", op);
+        return error_set(patching->error, ERROR_INVALID, "\"%s\" requires \"value\"", op);
     if (adds || replaces)
         return put(patching, path, spec_json_made(json_deep_copy(value)), replaces);
     if (tests)
@@ -223,10 +223,11 @@ static int apply(struct patching *patching, const json_t *operation)
         return take_away(patching, path);
     bool moves = strcmp(op, "move") == 0;
     if (!moves && strcmp(op, "copy") != 0)
-        return error_set(patching->error, ERROR_INVALID,
-                         "\"%.40s\" is no operation: add, remove, replace, move, copy, test", op);
+        return error_set(
+            patching->error, ERROR_INVALID,
+            "unknown operation \"%.40s\": must be add, remove, replace, move, copy or test", op);
     if (from == NULL)
-        return error_set(patching->error, ERROR_INVALID, "\"%s\" needs \"from\"", op);
+        return error_set(patching->error, ERROR_INVALID, "\"%s\" requires \"from\"", op);
     if (moves)
         return move(patching, from, path);
     json_t *copy = copy_from(patching, from);
@@ -238,9 +239,9 @@ int spec_patch_json(json_t **document, const json_t *patch, struct error *error)
     struct patching patching = {.document = document, .error = error};
     spec_json_prepare();
     if (!json_is_array(patch))
-        return error_set(error, ERROR_INVALID, "a JSON patch is a list of operations");
+        return error_set(error, ERROR_INVALID, "a JSON patch must be a list of operations");
     if (json_array_size(patch) > SPEC_PATCH_OPERATIONS_MAX)
-        return error_set(error, ERROR_LIMIT, "a JSON patch has at most %d operations",
+        return error_set(error, ERROR_LIMIT, "a JSON patch may have at most %d operations",
                          SPEC_PATCH_OPERATIONS_MAX);
     for (size_t i = 0; i < json_array_size(patch); i++)
         if (apply(&patching, json_array_get(patch, i)) < 0)

@@ -1,5 +1,5 @@
-/* Merge patch (RFC 7386) and Kubernetes' strategic merge patch, which is the same but for lists
- * with a merge key and for keys that begin with '$'. */
+/* JSON merge patch (RFC 7386) and the Kubernetes strategic merge patch, which adds merge keys for
+ * lists and '$' directives. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,7 +40,7 @@ static int charge(struct merging *merging, struct list_index *index)
     list_index_fini(index);
     if (merging->work_bytes > WORK_BYTES_MAX)
         return error_set(merging->error, ERROR_LIMIT,
-                         "it merges too many list items; split it, or replace the object");
+                         "the patch merges too many list items; split it, or replace the object");
     return 0;
 }
 
@@ -63,7 +63,7 @@ static int merge_item(struct merging *merging, json_t *list, struct list_index *
     return merge_object(merging, json_array_get(list, at), item, field->object);
 }
 
-/* Deletions come first, as in Kubernetes. {$patch: replace} as an item deletes all. */
+/* Applies deletions first, as Kubernetes does. An item {$patch: replace} clears the list. */
 static int delete_named(struct merging *merging, json_t *list, const json_t *patch,
                         const struct spec_schema_field *field)
 {
@@ -77,7 +77,7 @@ static int delete_named(struct merging *merging, json_t *list, const json_t *pat
             (void)json_array_clear(list);
         else if (!alone && json_object_get(item, field->merge_key) == NULL)
             result =
-                error_set(merging->error, ERROR_INVALID, "an item of %s has no %s, which names it",
+                error_set(merging->error, ERROR_INVALID, "an item of %s lacks its merge key %s",
                           field->name, field->merge_key);
         else if (!alone && has_directive(item, "delete"))
             list_index_add(&deleted, item, i);
@@ -92,7 +92,7 @@ static int merge_list(struct merging *merging, json_t *list, json_t *patch,
     struct list_index index;
     /* A patch may delete every item and add as many. */
     if (json_array_size(patch) > 2 * (size_t)spec_schema_items_max(field) + 1)
-        return error_set(merging->error, ERROR_LIMIT, "%s has at most %u items, not %zu",
+        return error_set(merging->error, ERROR_LIMIT, "%s may have at most %u items, not %zu",
                          field->name, spec_schema_items_max(field), json_array_size(patch));
     if (field->object != NULL && delete_named(merging, list, patch, field) < 0)
         return -1;
@@ -111,7 +111,7 @@ static int merge_list(struct merging *merging, json_t *list, json_t *patch,
     return charge(merging, &index) | result;
 }
 
-/* An item sorts by its own position, or after it has moved by that of the item it follows. */
+/* The sort key of an item: its own position, or if it was moved, that of the item it follows. */
 struct rank {
     size_t position, moved_count;
     json_t *item;
@@ -125,8 +125,7 @@ static int compare_ranks(const void *a, const void *b)
     return (x->moved_count > y->moved_count) - (x->moved_count < y->moved_count);
 }
 
-/* Items that `order` names come in its order; the others keep their place behind the item that they
- * followed. */
+/* Sorts the items listed in `order`. Other items stay after the item that they followed. */
 static int sort_list(struct merging *merging, json_t *list, const json_t *order,
                      const struct spec_schema_field *field)
 {
@@ -138,7 +137,7 @@ static int sort_list(struct merging *merging, json_t *list, const json_t *order,
         ranks[i] = (struct rank){.position = i, .item = json_incref(json_array_get(list, i))};
     for (size_t i = 0; i < json_array_size(order); i++) {
         size_t at = list_index_find(&index, json_array_get(order, i));
-        if (at < next) /* it stands before one that it has to follow */
+        if (at < next) /* It precedes an item that it must follow. */
             ranks[at] = (struct rank){next - 1, i + 1, ranks[at].item};
         else if (at != SIZE_MAX)
             next = at + 1;
@@ -150,7 +149,7 @@ static int sort_list(struct merging *merging, json_t *list, const json_t *order,
     return charge(merging, &index);
 }
 
-/* ---- directives of a map */
+/* ---- map directives */
 
 static void retain_keys(json_t *object, const json_t *keys)
 {
@@ -178,7 +177,7 @@ static const struct spec_schema_field *field_of(const struct spec_schema_object 
     return schema != NULL ? spec_schema_find(schema, name) : NULL;
 }
 
-/* After everything else: $setElementOrder sorts what is there now. */
+/* Applies $setElementOrder, which must run after all other changes. */
 static int apply_orders(struct merging *merging, json_t *object, json_t *patch,
                         const struct spec_schema_object *schema)
 {
@@ -235,7 +234,8 @@ static int merge_object(struct merging *merging, json_t *object, json_t *patch,
     if (directive[0] != '\0' && strcmp(directive, "replace") != 0 &&
         strcmp(directive, "delete") != 0 && strcmp(directive, "merge") != 0)
         return error_set(merging->error, ERROR_INVALID,
-                         "\"%.40s\" is no $patch: replace, delete, merge", directive);
+                         "unknown $patch directive \"%.40s\": must be replace, delete or merge",
+                         directive);
     if (strcmp(directive, "replace") == 0 || strcmp(directive, "delete") == 0)
         (void)json_object_clear(object);
     if (strcmp(directive, "delete") == 0)
@@ -260,7 +260,7 @@ static int merge(json_t *document, json_t *patch, const struct spec_schema_objec
     struct merging merging = {.strategic = strategic, .error = error};
     spec_json_prepare();
     if (!json_is_object(patch))
-        return error_set(error, ERROR_INVALID, "a merge patch is a map of fields");
+        return error_set(error, ERROR_INVALID, "a merge patch must be a JSON object");
     return merge_object(&merging, document, patch, schema);
 }
 

@@ -8,7 +8,7 @@ void spec_position_advance(struct spec_position *position, uint8_t byte)
 {
     if (byte == '\n')
         *position = (struct spec_position){.line = position->line + 1, .column = 1};
-    else if ((byte & 0xc0) != 0x80) /* not in the middle of a character */
+    else if ((byte & 0xc0) != 0x80) /* Not a continuation byte. */
         position->column++;
 }
 
@@ -18,7 +18,7 @@ static bool begins_with(struct bytes text, size_t at, const char *word)
     return text.size_bytes - at >= count && memcmp(text.data + at, word, count) == 0;
 }
 
-/* A line "---", perhaps with something behind it (YAML 1.2, 9.1.2). */
+/* Returns true if the line starts with the document marker "---" (YAML 1.2, 9.1.2). */
 static bool is_marker(struct bytes text, size_t line)
 {
     return begins_with(text, line, "---") &&
@@ -31,7 +31,7 @@ static size_t line_end(struct bytes text, size_t at)
     return end != NULL ? (size_t)(end - text.data) + 1 : text.size_bytes;
 }
 
-/* Over blanks, empty lines, comments and marks of byte order. */
+/* Skips whitespace, comments and byte order marks. */
 static size_t skip_nothing(struct bytes text, size_t at)
 {
     while (at < text.size_bytes) {
@@ -47,7 +47,7 @@ static size_t skip_nothing(struct bytes text, size_t at)
     return at;
 }
 
-/* Behind the closing quote of the string that begins at `at`; 0: not JSON. */
+/* Returns the offset after the string that starts at `at`, or 0 if it is not valid JSON. */
 static size_t string_end(struct bytes text, size_t at)
 {
     for (at++; at < text.size_bytes && text.data[at] != '\n'; at++) {
@@ -59,8 +59,8 @@ static size_t string_end(struct bytes text, size_t at)
     return 0;
 }
 
-/* Behind the JSON object that begins at `at`; 0: none, or something that only YAML reads. A marker
- * ends the search, so that a file of unclosed objects is not searched again and again. */
+/* Returns the offset after the JSON object that starts at `at`, or 0 if there is none. The search
+ * stops at a document marker, so that unclosed objects cannot make it quadratic. */
 static size_t object_end(struct bytes text, size_t at)
 {
     size_t depth = 0;
@@ -82,15 +82,14 @@ static size_t object_end(struct bytes text, size_t at)
         if (c == '\n' && is_marker(text, at))
             return 0;
     }
-    /* "{...}: x" is a map whose key is a map. */
+    /* "{...}: x" is a YAML map whose key is a map. */
     size_t next = at;
     while (next < text.size_bytes && text.data[next] == ' ')
         next++;
     return depth == 0 && (next == text.size_bytes || text.data[next] != ':') ? at : 0;
 }
 
-/* Where the YAML that begins at `begin` ends: before a JSON object that is a document, or before a
- * mark of byte order. */
+/* Returns the end of the YAML that starts at `begin`: the next JSON document or byte order mark. */
 static size_t yaml_end(struct bytes text, size_t begin)
 {
     for (size_t at = begin; at < text.size_bytes; at = line_end(text, at)) {
@@ -127,7 +126,7 @@ bool spec_pieces_next(struct spec_pieces *pieces, struct spec_piece *ret_piece)
     size_t end = object_end(text, begin);
     bool json = end > 0;
     while (!json && begin > 0 && (text.data[begin - 1] == ' ' || text.data[begin - 1] == '\t'))
-        begin--; /* YAML's first line keeps its indentation */
+        begin--; /* Keep the indentation of the first YAML line. */
     if (!json)
         end = yaml_end(text, begin);
     advance(pieces, begin);

@@ -1,8 +1,6 @@
-/*
- * Cuts a file where a YAML parser would stop, but kubectl goes on: JSON objects may follow each
- * other without "---" between them (jq, jsonnet, cat *.json), and a byte order mark may begin any
- * of the files that were put together. Nothing is copied; O(n) for a whole file.
- */
+/* Splits a file into segments that a YAML parser accepts. Like kubectl, it allows JSON objects
+ * without "---" between them (jq, jsonnet, cat *.json) and a byte order mark at the start of each
+ * concatenated file. Nothing is copied; O(n) for the whole file. */
 #ifndef SHOAL_SPEC_PIECES_H
 #define SHOAL_SPEC_PIECES_H
 
@@ -13,20 +11,20 @@
 
 struct spec_pieces {
     struct bytes rest;
-    struct spec_position at; /* of `rest` */
+    struct spec_position at; /* Position of `rest`. */
 };
 
 struct spec_piece {
-    struct bytes text; /* a YAML stream, or one JSON object */
+    struct bytes text; /* A YAML stream or one JSON object. */
     struct spec_position at;
     bool json;
 };
 
 void spec_pieces_init(struct spec_pieces *pieces, struct bytes text);
-/* False at the end. */
+/* Returns false at the end of the file. */
 bool spec_pieces_next(struct spec_pieces *pieces, struct spec_piece *ret_piece);
 
-/* Moves the position over one byte of UTF-8. */
+/* Advances the position by one byte of UTF-8. */
 void spec_position_advance(struct spec_position *position, uint8_t byte);
 
 #endif

@@ -14,10 +14,10 @@
 #include "spec/grid.h"
 #include "spec/nearest.h"
 
-/* Where a container writes why it ends, unless its terminationMessagePath says otherwise. */
+/* The default terminationMessagePath. */
 #define MESSAGE_PATH "/dev/termination-log"
 
-/* ---- a run and its Pipeline */
+/* ---- building a run from its Pipeline */
 
 static int refuse_unknown(const json_t *pipeline, const char *name, struct error *error)
 {
@@ -37,7 +37,7 @@ static int fill_parameters(const json_t *pipeline, json_t *spec, struct error *e
     const json_t *known = field_at(pipeline, "spec.parameters");
     json_t *given = json_object_get(spec, "parameters");
     if (json_array_size(given) > SPEC_PARAMETERS_MAX)
-        return 0; /* validation rejects the list */
+        return 0; /* Validation rejects the list later. */
     json_t *all = json_array();
     int result = 0;
     for (size_t i = 0; i < json_array_size(given) && result == 0; i++) {
@@ -53,7 +53,7 @@ static int fill_parameters(const json_t *pipeline, json_t *spec, struct error *e
             continue;
         if (json_object_get(parameter, "value") == NULL)
             result = error_set(error, ERROR_INVALID,
-                               "parameter '%.100s' has no default: set it to a value", name);
+                               "parameter '%.100s' has no default and must be set", name);
         (void)json_array_append(all, parameter);
     }
     if (result == 0 && json_array_size(all) > 0)
@@ -82,14 +82,15 @@ int spec_pipeline_fill(const json_t *pipeline, json_t *run, struct error *error)
 json_t *spec_pipeline_outputs(const char *text)
 {
     json_t *outputs = spec_json_made(json_object());
-    bool is_cut = strlen(text) + 4 > SPEC_OUTPUTS_BYTES_MAX; /* perhaps before a character */
+    /* Truncation may drop a partial UTF-8 character. */
+    bool is_cut = strlen(text) + 4 > SPEC_OUTPUTS_BYTES_MAX;
     while (*text != '\0') {
         size_t size = strcspn(text, "\n"), name_size = strcspn(text, "=\n");
         bool whole = text[size] == '\n' || !is_cut;
         if (name_size > 0 && name_size < size && whole) {
             char *name = mem_strndup(text, name_size);
             json_t *value = json_stringn(text + name_size + 1, size - name_size - 1);
-            /* The node writes the digest first, and what a step says of it later does not count. */
+            /* The node writes the digest first, and the step cannot override it. */
             bool is_said = strcmp(name, SPEC_FILES_OUTPUT) == 0 &&
                            json_object_get(outputs, SPEC_FILES_OUTPUT) != NULL;
             if (is_said)
@@ -107,7 +108,7 @@ json_t *spec_pipeline_outputs(const char *text)
 
 struct values {
     const json_t *run, *outputs;
-    const json_t *grid; /* of the step whose pods are looked at; NULL: none */
+    const json_t *grid; /* The current step's grid, or NULL. */
     struct error *error;
 };
 
@@ -122,14 +123,14 @@ static const char *value_of(void *context, const struct reference *reference)
             field_find(field_at(values->run, "spec.parameters"), "name", reference->name);
         value = spec_json_text(parameter, "value");
         if (value == NULL)
-            (void)error_set(values->error, ERROR_INVALID, "there is no parameter '%.100s'",
+            (void)error_set(values->error, ERROR_INVALID, "unknown parameter '%.100s'",
                             reference->name);
         return value;
     }
     value = spec_json_text(json_object_get(values->outputs, reference->step), reference->name);
     if (value == NULL)
         (void)error_set(values->error, ERROR_INVALID,
-                        "step %.100s wrote no line '%.100s=...' to $" SPEC_OUTPUTS_VARIABLE,
+                        "step %.100s did not write '%.100s=...' to $" SPEC_OUTPUTS_VARIABLE,
                         reference->step, reference->name);
     return value;
 }
@@ -169,7 +170,7 @@ int spec_pipeline_wants(const json_t *run, const json_t *step, const json_t *out
 
 /* ---- the Job of a step */
 
-/* Unless the container has one of its own. */
+/* Adds an environment variable unless the container already sets it. */
 static void add_variable(json_t *container, const char *name, const char *value)
 {
     json_t *env = json_object_get(container, "env");
@@ -191,7 +192,7 @@ static json_t *template_of(const char *run, const json_t *step)
     for (size_t i = 0; i < json_array_size(containers); i++) {
         json_t *container = json_array_get(containers, i);
         const char *path = spec_json_text(container, "terminationMessagePath");
-        /* What the step writes there comes back as its outputs. */
+        /* The termination message becomes the step's outputs. */
         add_variable(container, SPEC_OUTPUTS_VARIABLE, path != NULL ? path : MESSAGE_PATH);
     }
     if (metadata == NULL) {
@@ -236,7 +237,7 @@ static bool names_files_of(const json_t *step, const char *name)
     return false;
 }
 
-/* Somebody wants the files that it writes. */
+/* Returns true if another step uses the files of step `name`. */
 static bool hands_on_files(const json_t *run, const char *name)
 {
     const json_t *steps = field_at(run, "spec.steps");
@@ -259,7 +260,7 @@ static void put_files(const struct values *values, const json_t *step, json_t *t
         if (digest != NULL)
             spec_json_put(from, other, json_string(digest));
         else
-            (void)error_set(values->error, ERROR_INVALID, "step %.100s left no files", other);
+            (void)error_set(values->error, ERROR_INVALID, "step %.100s produced no files", other);
     }
     if (json_object_size(from) > 0)
         spec_json_put(annotation, "from", json_incref(from));
@@ -276,7 +277,7 @@ static void put_files(const struct values *values, const json_t *step, json_t *t
     json_decref(from);
 }
 
-/* One index for each combination. */
+/* Turns the Job into an Indexed Job with one index per combination. */
 static void put_grid(const json_t *step, const json_t *grid, json_t *spec)
 {
     json_int_t size = spec_grid_size(grid);

@@ -93,7 +93,7 @@ static void decode_groups(struct spec_decoder *decoder, const json_t *security,
     pod->supplemental_groups_count = count;
 }
 
-/* "IP<tab>name<tab>name" for each, as the kubelet writes them. */
+/* Returns one line "IP<tab>name<tab>name" per alias, as the kubelet writes them. */
 static const char *decode_host_aliases(struct spec_decoder *decoder, const json_t *spec)
 {
     struct buf lines = BUF_INIT;
@@ -120,7 +120,7 @@ static void decode_dns(struct spec_decoder *decoder, const json_t *spec, struct 
     const json_t *options = spec_decode_list(decoder, config, "options");
     struct buf text = BUF_INIT;
     int policy = spec_decode_choice(decoder, spec, "dnsPolicy", names, SPEC_DNS_CLUSTER);
-    /* The pods' names are for pods (Kubernetes, dnsPolicy). */
+    /* As in Kubernetes, ClusterFirst with hostNetwork uses the host's resolver. */
     if (policy == SPEC_DNS_CLUSTER && pod->host_network)
         policy = SPEC_DNS_MACHINE;
     pod->dns.policy = policy > SPEC_DNS_NONE ? SPEC_DNS_CLUSTER : (enum spec_dns_policy)policy;
@@ -138,7 +138,6 @@ static void decode_dns(struct spec_decoder *decoder, const json_t *spec, struct 
     buf_fini(&text);
 }
 
-/* imagePullSecrets: [{name: ...}] */
 static void decode_pull_secrets(struct spec_decoder *decoder, const json_t *spec,
                                 struct spec_pod *pod)
 {
@@ -227,7 +226,7 @@ int spec_pod_decode(struct bytes canonical, struct spec_pod *ret_pod, struct err
         .annotations = spec_decode_pairs(&decoder, meta, "annotations")};
     spec_claim_templates_complete(spec_claim_templates(root), json_object_get(template, "spec"));
     decode_spec(&decoder, json_object_get(template, "spec"), &pod);
-    /* The pods of a StatefulSet have names under its Service. */
+    /* A StatefulSet's pods get DNS names under its Service. */
     if (pod.subdomain[0] == '\0')
         pod.subdomain = spec_decode_text(&decoder, json_object_get(root, "spec"), "serviceName");
     json_decref(root);

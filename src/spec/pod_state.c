@@ -43,19 +43,20 @@ static void count_restarts(struct pod_state *state, const json_t *status, wall_m
     }
 }
 
-/* A running sidecar has done its work as an init container, and counts among the others. */
+/* Counts a sidecar among the main containers. Returns true if it no longer blocks
+ * initialization. */
 static bool take_sidecar(struct pod_state *state, const json_t *container, const json_t *status)
 {
     if (field_text(container, "restartPolicy")[0] == '\0')
         return false;
     state->containers_count++;
     if (field_at(status, "state.running") == NULL)
-        return state->done; /* it was stopped when the others had ended */
+        return state->done; /* It was stopped after the main containers exited. */
     state->ready_count += field_true(status, "ready");
     return true;
 }
 
-/* The first init container that has not done its work says what the pod does. False: all have. */
+/* Sets the status from the first unfinished init container. Returns false if all have finished. */
 static bool take_init(struct pod_state *state, const json_t *pod, wall_ms_t now_wall_ms,
                       wall_ms_t *last_wall_ms)
 {
@@ -81,8 +82,8 @@ static bool take_init(struct pod_state *state, const json_t *pod, wall_ms_t now_
     return false;
 }
 
-/* The first container with something to say; kubectl walks from the last, so that the first wins.
- */
+/* Sets the status from the first waiting or terminated container. Like kubectl, it iterates
+ * backward so that the first one wins. */
 static void take_containers(struct pod_state *state, const json_t *pod, wall_ms_t now_wall_ms,
                             wall_ms_t *last_wall_ms)
 {
@@ -103,7 +104,7 @@ static void take_containers(struct pod_state *state, const json_t *pod, wall_ms_
         }
     }
     if (strcmp(state->status, "Completed") == 0 &&
-        running) /* a finished one beside a running one */
+        running) /* Another container is still running. */
         set_status(state, "%s",
                    strcmp(field_condition(pod, "Ready"), "True") == 0 ? "Running" : "NotReady");
 }
@@ -137,7 +138,7 @@ void pod_state_of(const json_t *pod, wall_ms_t now_wall_ms, struct pod_state *re
         .done = strcmp(phase, "Succeeded") == 0 || strcmp(phase, "Failed") == 0,
     };
     set_status(ret_state, "%s", reason[0] != '\0' ? reason : phase[0] != '\0' ? phase : "Unknown");
-    /* A pod whose workload is gone has no spec any more, but its containers. */
+    /* A pod whose workload was deleted has no spec, only container statuses. */
     if (ret_state->containers_count == 0)
         ret_state->containers_count = json_array_size(field_at(pod, "status.containerStatuses"));
     if (!take_init(ret_state, pod, now_wall_ms, &last_wall_ms))

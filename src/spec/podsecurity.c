@@ -9,7 +9,7 @@
 #include "spec/priority.h"
 #include "spec/stored.h"
 
-/* ---- the rules, in the order and with the names of Kubernetes' messages */
+/* ---- the rules, with the order and names that Kubernetes uses */
 
 enum rule {
     RULE_HOST_NETWORK,
@@ -36,38 +36,39 @@ enum rule {
 };
 
 static const struct {
-    enum spec_pod_security_level level; /* the first that has it */
-    uint32_t since;                     /* the minor version that brought it */
+    enum spec_pod_security_level level; /* The lowest level that enforces it. */
+    uint32_t since;                     /* The minor version that introduced it. */
     const char *name;
-    const char *right;     /* what would be allowed */
-    const char *privilege; /* its name for nodes; NULL: a node does not care */
+    const char *right;     /* How to fix a violation. */
+    const char *privilege; /* Its name for --forbid; NULL if nodes cannot forbid it. */
 } rules[RULES_COUNT] = {
-    [RULE_HOST_NETWORK] = {SPEC_POD_SECURITY_BASELINE, 0, "host namespaces",
-                           "leave hostNetwork out", "hostNetwork"},
-    [RULE_HOST_PID] = {SPEC_POD_SECURITY_BASELINE, 0, "host namespaces", "leave hostPID out",
+    [RULE_HOST_NETWORK] = {SPEC_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostNetwork",
+                           "hostNetwork"},
+    [RULE_HOST_PID] = {SPEC_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostPID",
                        "hostPID"},
-    [RULE_HOST_IPC] = {SPEC_POD_SECURITY_BASELINE, 0, "host namespaces", "leave hostIPC out",
+    [RULE_HOST_IPC] = {SPEC_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostIPC",
                        "hostIPC"},
-    [RULE_PRIVILEGED] = {SPEC_POD_SECURITY_BASELINE, 0, "privileged", "leave it out", "privileged"},
+    [RULE_PRIVILEGED] = {SPEC_POD_SECURITY_BASELINE, 0, "privileged", "remove the field",
+                         "privileged"},
     [RULE_CAPABILITIES] = {SPEC_POD_SECURITY_BASELINE, 0, "non-default capabilities",
-                           "add only those that containers have anyway", "capabilities"},
+                           "add only default capabilities", "capabilities"},
     [RULE_HOST_PATH] = {SPEC_POD_SECURITY_BASELINE, 0, "hostPath volumes",
-                        "use another kind of volume", "hostPath"},
-    [RULE_HOST_PORT] = {SPEC_POD_SECURITY_BASELINE, 0, "hostPort", "leave it out", "hostPort"},
+                        "use another volume type", "hostPath"},
+    [RULE_HOST_PORT] = {SPEC_POD_SECURITY_BASELINE, 0, "hostPort", "remove the field", "hostPort"},
     [RULE_PROBE_HOST] = {SPEC_POD_SECURITY_BASELINE, 34, "probe or lifecycle host",
-                         "leave it out: the pod's own address is meant", NULL},
+                         "remove the field to use the pod's address", NULL},
     [RULE_APP_ARMOR] = {SPEC_POD_SECURITY_BASELINE, 0, "forbidden AppArmor profile",
                         "use RuntimeDefault or Localhost", NULL},
     [RULE_SE_LINUX] = {SPEC_POD_SECURITY_BASELINE, 0, "seLinuxOptions",
-                       "leave user and role out; type may be container_t, container_init_t, "
+                       "remove user and role; type may be container_t, container_init_t, "
                        "container_kvm_t or container_engine_t",
                        NULL},
     [RULE_PROC_MOUNT] = {SPEC_POD_SECURITY_BASELINE, 0, "procMount", "use Default", NULL},
     [RULE_SECCOMP] = {SPEC_POD_SECURITY_BASELINE, 0, "seccompProfile",
                       "use RuntimeDefault or Localhost", "seccomp"},
-    [RULE_SYSCTLS] = {SPEC_POD_SECURITY_BASELINE, 0, "forbidden sysctls",
-                      "use those that are the pod's own and safe", NULL},
-    [RULE_HOST_PROCESS] = {SPEC_POD_SECURITY_BASELINE, 0, "hostProcess", "leave it out", NULL},
+    [RULE_SYSCTLS] = {SPEC_POD_SECURITY_BASELINE, 0, "forbidden sysctls", "use only safe sysctls",
+                      NULL},
+    [RULE_HOST_PROCESS] = {SPEC_POD_SECURITY_BASELINE, 0, "hostProcess", "remove the field", NULL},
     [RULE_VOLUME_TYPES] = {SPEC_POD_SECURITY_RESTRICTED, 0, "restricted volume types",
                            "use configMap, csi, downwardAPI, emptyDir, ephemeral, "
                            "persistentVolumeClaim, projected or secret",
@@ -77,17 +78,18 @@ static const struct {
     [RULE_DROP_ALL] = {SPEC_POD_SECURITY_RESTRICTED, 22, "unrestricted capabilities",
                        "drop ALL, and add at most NET_BIND_SERVICE", NULL},
     [RULE_NON_ROOT] = {SPEC_POD_SECURITY_RESTRICTED, 0, "runAsNonRoot != true",
-                       "set it to true, here or for the pod", NULL},
-    [RULE_USER_ROOT] = {SPEC_POD_SECURITY_RESTRICTED, 23, "runAsUser=0", "use another user", NULL},
-    [RULE_SECCOMP_REQUIRED] = {SPEC_POD_SECURITY_RESTRICTED, 19, "seccompProfile",
-                               "set its type to RuntimeDefault or Localhost, here or for the pod",
-                               NULL},
+                       "set it to true for the container or the pod", NULL},
+    [RULE_USER_ROOT] = {SPEC_POD_SECURITY_RESTRICTED, 23, "runAsUser=0", "use a non-root user",
+                        NULL},
+    [RULE_SECCOMP_REQUIRED] =
+        {SPEC_POD_SECURITY_RESTRICTED, 19, "seccompProfile",
+         "set its type to RuntimeDefault or Localhost for the container or the pod", NULL},
 };
 
-/* ---- the walk over a pod */
+/* ---- reporting */
 
 struct walk {
-    /* To report: NULL when only `privileges` is wanted. */
+    /* NULL if only `privileges` is needed. */
     struct spec_checker *checker;
     const struct spec_pod_security *security;
     bool warning;
@@ -130,7 +132,7 @@ static void forbid_true(struct walk *walk, enum rule rule, const json_t *object,
         violate(walk, rule, SPEC_PATH_KEY(path, key));
 }
 
-/* ---- of a securityContext, a pod's or a container's */
+/* ---- pod and container securityContext */
 
 static void check_se_linux(struct walk *walk, const json_t *security, const struct spec_path *path)
 {
@@ -162,7 +164,7 @@ static void check_security(struct walk *walk, const json_t *security, const stru
                 SPEC_PATH_KEY(path, "windowsOptions"));
 }
 
-/* ---- of a container */
+/* ---- containers */
 
 static void check_added(struct walk *walk, enum rule rule, const json_t *capabilities,
                         const char *const *allowed, const struct spec_path *path)
@@ -218,7 +220,7 @@ static void check_hosts(struct walk *walk, const json_t *handlers, const char *h
     }
 }
 
-/* What the restricted level asks for is there, in the container or else in the pod. */
+/* Checks the settings that the restricted level requires on the container or the pod. */
 static void check_required(struct walk *walk, const json_t *pod_security, const json_t *security,
                            const struct spec_path *path)
 {
@@ -234,7 +236,7 @@ static void check_required(struct walk *walk, const json_t *pod_security, const 
         violate(walk, RULE_ESCALATION, SPEC_PATH_KEY(path, "allowPrivilegeEscalation"));
 }
 
-/* 0 is a user, and is not there by default. */
+/* Only an explicit runAsUser of 0 is a violation. */
 static void check_user(struct walk *walk, const json_t *security, const struct spec_path *path)
 {
     const json_t *user = json_object_get(security, "runAsUser");
@@ -265,7 +267,7 @@ static void check_container(struct walk *walk, const json_t *pod_security, const
     check_user(walk, security, at);
 }
 
-/* ---- of the pod */
+/* ---- pods */
 
 static void check_volumes(struct walk *walk, const json_t *spec, const struct spec_path *path)
 {
@@ -290,7 +292,7 @@ static void check_volumes(struct walk *walk, const json_t *spec, const struct sp
 
 static void check_sysctls(struct walk *walk, const json_t *security, const struct spec_path *path)
 {
-    /* Those of 1.0, 1.27 and 1.29, 1.32: each is the pod's own. */
+    /* The safe sysctls of Kubernetes 1.0, 1.27, 1.29 and 1.32. */
     static const char *const safe[] = {"kernel.shm_rmid_forced",
                                        "net.ipv4.ip_local_port_range",
                                        "net.ipv4.ip_unprivileged_port_start",
@@ -312,7 +314,7 @@ static void check_sysctls(struct walk *walk, const json_t *security, const struc
     }
 }
 
-/* Older manifests choose a profile by annotation. */
+/* Older manifests select an AppArmor profile by annotation. */
 static void check_annotations(struct walk *walk, const json_t *pod, const struct spec_path *path)
 {
     static const char prefix[] = "container.apparmor.security.beta.kubernetes.io/";
@@ -378,7 +380,7 @@ size_t spec_pod_security_check(struct bytes canonical, const struct spec_pod_sec
 
 spec_privileges_t spec_pod_privileges(const json_t *pod)
 {
-    /* What gives the others as well. */
+    /* Privileges that imply others. */
     static const struct {
         enum rule asked, implied;
     } implications[] = {{RULE_HOST_NETWORK, RULE_HOST_PORT},
@@ -429,7 +431,7 @@ bool spec_needs_administrator(struct bytes canonical, struct buf *reason)
         pod != NULL ? spec_pod_privileges(pod) & ~((spec_privileges_t)1 << RULE_HOST_PORT) : 0;
     bool needs = true;
     if (privileges != 0)
-        buf_printf(reason, "its pods have %s, which is root on a machine",
+        buf_printf(reason, "its pods use %s, which gives root access to the node",
                    spec_privilege_name(privileges));
     else if (has_nfs_volume(spec))
         buf_append_text(reason, "its pods have an nfs volume, which the node mounts as root (claim "

@@ -1,4 +1,4 @@
-/* The labels by which a Namespace chooses its level of pod security. */
+/* The Namespace labels that select a Pod Security level. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +9,7 @@
 
 static const char *const level_names[] = {"privileged", "baseline", "restricted", NULL};
 
-/* "latest" or "v1.25". */
+/* Parses "latest" or a version such as "v1.25". */
 static bool parse_version(const char *text, uint32_t *ret_minor)
 {
     *ret_minor = UINT32_MAX;
@@ -76,12 +76,14 @@ void spec_check_pod_security_labels(struct spec_checker *checker, json_t *labels
         const char *dash = strchr(mode, '-');
         if (spec_is_one_of(mode, modes) && !spec_is_one_of(text, level_names))
             spec_check_report(checker, SPEC_PATH_MAP_KEY(path, key), SPEC_REASON_NOT_SUPPORTED,
-                              "'%s' is not one of privileged, baseline or restricted", text);
+                              "unsupported value '%s': must be privileged, baseline or restricted",
+                              text);
         else if (dash != NULL && strcmp(dash, "-version") == 0 && !parse_version(text, &minor))
             spec_check_report(checker, SPEC_PATH_MAP_KEY(path, key), SPEC_REASON_INVALID,
-                              "'%s' is not a version; write latest or, for example, v1.30", text);
+                              "invalid version '%s': must be latest or a version such as v1.30",
+                              text);
         else if (dash == NULL && !spec_is_one_of(mode, modes))
             spec_check_warn(checker, SPEC_PATH_MAP_KEY(path, key),
-                            "means nothing; there are enforce, audit and warn");
+                            "ignored: the mode must be enforce, audit or warn");
     }
 }

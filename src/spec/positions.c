@@ -52,8 +52,8 @@ const struct spec_position_child *spec_positions_child(const struct spec_positio
     return NULL;
 }
 
-/* Follows the path from its outermost part; false when a part does not exist and `at` keeps what
- * enclosed it. */
+/* Follows `path` from the root. Returns false if a component is missing, leaving `at` at the
+ * nearest ancestor. */
 static bool follow(const struct spec_positions *positions, uint32_t root,
                    const struct spec_path *path, uint32_t *node, struct spec_position *at)
 {

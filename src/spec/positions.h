@@ -1,4 +1,4 @@
-/* Where every value of a file stands: a tree of the same shape as the JSON made from it. */
+/* The source position of every value in a file, as a tree with the same shape as the JSON. */
 #ifndef SHOAL_SPEC_POSITIONS_H
 #define SHOAL_SPEC_POSITIONS_H
 
@@ -7,22 +7,22 @@
 
 struct spec_position_node {
     struct spec_position at;
-    const char *source; /* of a number, true or false: as the file has it; else NULL */
+    const char *source; /* The original spelling of a number or boolean, or NULL. */
     uint32_t children_first;
     uint32_t children_count;
-    /* What this value costs each time it is used: an alias must pay for all that it stands for. */
+    /* The expanded size of this value, which each alias to it is charged. */
     uint32_t nodes_count;
     uint32_t depth;
     size_t text_bytes;
 };
 
 struct spec_position_child {
-    const char *key;         /* NULL in lists */
-    struct spec_position at; /* of the key, or of the item */
+    const char *key;         /* NULL in lists. */
+    struct spec_position at; /* Position of the key or list item. */
     uint32_t node;
 };
 
-/* Invariant: children ranges lie within `children`; every node index is below nodes_count. */
+/* Invariant: child ranges lie within `children`, and every node index is below `nodes_count`. */
 struct spec_positions {
     struct spec_position_node *nodes;
     size_t nodes_count, nodes_capacity;
@@ -34,10 +34,10 @@ struct spec_positions {
 struct spec_positions *spec_positions_new(void);
 void spec_positions_free(struct spec_positions *positions);
 uint32_t spec_positions_add(struct spec_positions *positions, struct spec_position at);
-/* Gives `node` its children, copied. */
+/* Copies `children` as the children of `node`. */
 void spec_positions_set_children(struct spec_positions *positions, uint32_t node,
                                  const struct spec_position_child *children, size_t count);
-/* The child under `key`, or the index'th when key is NULL; NULL: none. */
+/* Returns the child under `key`, or at `index` if `key` is NULL. Returns NULL if there is none. */
 const struct spec_position_child *spec_positions_child(const struct spec_positions *positions,
                                                        uint32_t node, const char *key,
                                                        size_t index);

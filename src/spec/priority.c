@@ -5,7 +5,7 @@
 #include "json.h"
 #include "spec/stored.h"
 
-/* Manifests of programs that clusters need name them. */
+/* The manifests of common cluster add-ons use these classes. */
 const struct spec_priority_builtin spec_priority_builtins[SPEC_PRIORITY_BUILTINS_COUNT] = {
     {"system-cluster-critical", 2000000000,
      "Used for system critical pods that must run in the cluster, but can be moved to another node "

@@ -8,16 +8,16 @@
 #include "spec/config.h"
 #include "spec/expand.h"
 
-#define SUB_PATH_BYTES_MAX 4095 /* PATH_MAX without its NUL */
-/* Keys that envFrom may offer one container. Those that are skipped or repeated count too. */
+#define SUB_PATH_BYTES_MAX 4095 /* PATH_MAX without the NUL. */
+/* Keys that envFrom may supply to one container, including skipped and repeated ones. */
 #define ENV_FROM_KEYS_MAX (2 * POD_ENV_MAX)
 
-/* A variable by its name. Those of the image are set but cannot be named: Kubernetes leaves $(PATH)
- * as it stands. */
+/* An environment variable, indexed by name. As in Kubernetes, the image's variables cannot be
+ * referenced, so $(PATH) is not expanded. */
 struct variable {
     RB_ENTRY(variable) link;
     const char *name;
-    size_t index; /* in the environment */
+    size_t index; /* Position in the environment. */
     bool expands;
 };
 
@@ -44,21 +44,21 @@ struct builder {
 
 /* ---- sizes */
 
-/* Counts a text as execve(2) does: with its NUL and a pointer to it. */
+/* Counts a string as execve(2) does, including its NUL and its pointer. */
 static int charge(struct builder *builder, const char *field, size_t index, size_t text_bytes)
 {
     *builder->fault = (struct spec_process_fault){.field = field, .index = index};
     if (text_bytes + 1 > POD_ARGUMENT_BYTES_MAX)
         return error_set(builder->error, ERROR_LIMIT,
-                         "with $(NAME) replaced it has %zu bytes; Linux takes at most %zu",
-                         text_bytes, POD_ARGUMENT_BYTES_MAX - 1);
+                         "is %zu bytes after $(NAME) expansion; the Linux limit is %zu", text_bytes,
+                         POD_ARGUMENT_BYTES_MAX - 1);
     builder->size_bytes += text_bytes + 1 + sizeof(char *);
     if (builder->size_bytes <= POD_PROCESS_BYTES_MAX)
         return 0;
     builder->fault->index = SIZE_MAX;
     return error_set(builder->error, ERROR_LIMIT,
-                     "arguments and variables of a container, with $(NAME) replaced, have at most "
-                     "%zu bytes together",
+                     "a container's arguments and environment variables must not exceed %zu bytes "
+                     "after $(NAME) expansion",
                      POD_PROCESS_BYTES_MAX);
 }
 
@@ -77,7 +77,8 @@ static const char *keep(struct builder *builder, const char *text, size_t size_b
     return (const char *)arena_copy(builder->arena, text, size_bytes).data;
 }
 
-/* The text with $(NAME) replaced, or NULL: it does not fit. `extra_bytes` come with it. */
+/* Returns `text` with $(NAME) expanded, or NULL if it is too large. `extra_bytes` also count toward
+ * its size. */
 static const char *expand(struct builder *builder, const char *field, size_t index,
                           const char *text, size_t extra_bytes)
 {
@@ -108,7 +109,7 @@ static void set(struct builder *builder, const char *name, const char *value, bo
     builder->env[variable->index].value = value;
 }
 
-/* How many variables envFrom may bring. */
+/* Returns the number of keys that envFrom supplies. */
 static size_t count_env_from(const struct builder *builder, const struct spec_container *container)
 {
     size_t count = 0;
@@ -118,7 +119,7 @@ static size_t count_env_from(const struct builder *builder, const struct spec_co
     return count;
 }
 
-/* Keys that are no names of variables are left out, as Kubernetes does. */
+/* Skips keys that are not valid variable names, as Kubernetes does. */
 static int build_env_from(struct builder *builder, const struct spec_container *container)
 {
     for (size_t i = 0; i < container->env_from_count; i++) {
@@ -144,7 +145,7 @@ static int build_env_from(struct builder *builder, const struct spec_container *
     return 0;
 }
 
-/* NULL: what it is taken from has no such key, and it need not. */
+/* Leaves `ret_value` unset if an optional key is missing. */
 static int build_value(struct builder *builder, const struct spec_container *container,
                        size_t index, const char **ret_value)
 {
@@ -171,7 +172,7 @@ static int build_env(struct builder *builder, const struct spec_container *conta
     size_t keys_count = count_env_from(builder, container);
     if (keys_count > ENV_FROM_KEYS_MAX) {
         *builder->fault = (struct spec_process_fault){.field = "envFrom", .index = SIZE_MAX};
-        return error_set(builder->error, ERROR_LIMIT, "its sources have %zu keys; at most %d",
+        return error_set(builder->error, ERROR_LIMIT, "the sources have %zu keys; the limit is %d",
                          keys_count, ENV_FROM_KEYS_MAX);
     }
     builder->env =
@@ -207,7 +208,7 @@ static int append(struct builder *builder, const char *field, const struct spec_
     return 0;
 }
 
-/* As Kubernetes reads command and args beside the image's entrypoint and cmd. */
+/* Combines command and args with the image's entrypoint and cmd, as Kubernetes does. */
 static int build_argv(struct builder *builder, const struct spec_container *container,
                       const struct spec_process_image *image, struct spec_process *process)
 {
@@ -240,7 +241,7 @@ static int build_action(struct builder *builder, const char *field,
     if (ret_command->count == 0 || argv[0][0] != '\0')
         return 0;
     *builder->fault = (struct spec_process_fault){.field = field, .index = SIZE_MAX};
-    return error_set(builder->error, ERROR_INVALID, "the command names no program");
+    return error_set(builder->error, ERROR_INVALID, "the command is empty");
 }
 
 static int build_actions(struct builder *builder, const struct spec_container *container,
@@ -267,7 +268,7 @@ static int build_actions(struct builder *builder, const struct spec_container *c
 
 struct sub_path {
     struct builder *builder;
-    const char *unknown; /* the first variable that there is not; NULL: none */
+    const char *unknown; /* The first undefined variable, or NULL. */
 };
 
 static const char *look_up_for_path(const char *name, void *context)
@@ -279,7 +280,7 @@ static const char *look_up_for_path(const char *name, void *context)
     return value;
 }
 
-/* Before ConfigMaps and Secrets have been read: may they bring this variable? */
+/* Returns true if ConfigMaps and Secrets are not loaded yet and could still define the variable. */
 static bool may_come(const struct builder *builder, const struct spec_container *container,
                      const char *name)
 {
@@ -291,8 +292,8 @@ static bool may_come(const struct builder *builder, const struct spec_container 
     return container->env_from_count > 0;
 }
 
-/* Other than in arguments, a variable that there is not is an error, as in Kubernetes: pods that
- * were to have a folder each would share one. */
+/* Expands subPathExpr. As in Kubernetes, an undefined variable is an error here, because pods meant
+ * to have separate directories would share one. */
 static const char *expand_sub_path(struct builder *builder, const struct spec_container *container,
                                    size_t index)
 {
@@ -303,12 +304,11 @@ static const char *expand_sub_path(struct builder *builder, const struct spec_co
     spec_expand(container->mounts[index].sub_path, look_up_for_path, &sub_path, &text);
     *builder->fault = (struct spec_process_fault){.field = "volumeMounts", .index = index};
     if (text.overflowed)
-        (void)error_set(builder->error, ERROR_LIMIT, "subPathExpr becomes longer than %d bytes",
+        (void)error_set(builder->error, ERROR_LIMIT, "subPathExpr expands to more than %d bytes",
                         SUB_PATH_BYTES_MAX);
     else if (sub_path.unknown != NULL && !may_come(builder, container, sub_path.unknown))
         (void)error_set(builder->error, ERROR_INVALID,
-                        "subPathExpr needs the variable %.100s, which the container does not have",
-                        sub_path.unknown);
+                        "subPathExpr uses the undefined variable %.100s", sub_path.unknown);
     else
         kept = keep(builder, buf_text(&text), text.size_bytes);
     buf_fini(&text);

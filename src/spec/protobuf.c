@@ -12,8 +12,8 @@
 #include "spec/document.h"
 #include "spec/when.h"
 
-#define CANNOT_READ "the protobuf body cannot be read: "
-#define SECONDS_MAX INT64_C(253402300799) /* 9999-12-31T23:59:59Z, the end of RFC 3339 */
+#define CANNOT_READ "cannot decode the protobuf body: "
+#define SECONDS_MAX INT64_C(253402300799) /* 9999-12-31T23:59:59Z, the last RFC 3339 time. */
 /* Values on the wire. Go sends about one zero that JSON omits for each value that is set. */
 #define READ_VALUES_MAX ((size_t)2 * SPEC_REQUEST_VALUES_MAX)
 
@@ -56,7 +56,7 @@ static json_t *bytes_value(struct bytes bytes)
     return json;
 }
 
-/* 1: the string. */
+/* Field 1 is the string. */
 static json_t *quantity_value(struct bytes message)
 {
     struct protobuf_record string;
@@ -65,7 +65,7 @@ static json_t *quantity_value(struct bytes message)
     return string.number != 0 ? string_value(string.bytes) : json_string("0");
 }
 
-/* 1: which of the other two applies, 2: the number, 3: the string. */
+/* Field 1 selects the type, field 2 is the number, and field 3 is the string. */
 static json_t *int_or_string_value(struct bytes message)
 {
     struct protobuf_record parts[3];
@@ -75,7 +75,8 @@ static json_t *int_or_string_value(struct bytes message)
                                : json_integer((int32_t)parts[1].value);
 }
 
-/* 1: seconds since 1970, 2: nanoseconds. Go's zero time is an empty message, and null in JSON. */
+/* Field 1 is seconds since 1970, and field 2 is nanoseconds. Go's zero time is an empty message,
+ * which is null in JSON. */
 static json_t *time_value(struct bytes message, bool microseconds)
 {
     struct protobuf_record parts[2];
@@ -91,7 +92,7 @@ static json_t *time_value(struct bytes message, bool microseconds)
     return json_sprintf("%.*s.%06" PRIu64 "Z", (int)strlen(text) - 1, text, parts[1].value / 1000);
 }
 
-/* 1: a JSON value. */
+/* Field 1 is a JSON value. */
 static json_t *raw_json_value(struct reading *reading, struct bytes message)
 {
     struct protobuf_record raw;
@@ -107,7 +108,7 @@ static json_t *raw_json_value(struct reading *reading, struct bytes message)
     return NULL;
 }
 
-/* 1: a string, repeated. */
+/* Field 1 is a repeated string. */
 static json_t *strings_value(struct reading *reading, struct bytes message)
 {
     json_t *list = spec_json_made(json_array());
@@ -200,7 +201,7 @@ static json_t *container_of(json_t *object, const struct protobuf_field *field)
     return json_object_get(object, field->name);
 }
 
-/* 1: the key, 2: the value. */
+/* Field 1 is the key, and field 2 is the value. */
 static int read_map_entry(struct reading *reading, const struct protobuf_field *field,
                           struct bytes entry, json_t *map)
 {
@@ -352,7 +353,7 @@ int spec_protobuf_read(struct bytes body, json_t **ret_document, struct error *e
     struct reading reading = {.error = error};
     struct protobuf_record envelope[ENVELOPE_PARTS], type[2];
     if (!spec_is_protobuf(body))
-        return fail(&reading, "it does not begin with \"k8s\"");
+        return fail(&reading, "it does not start with \"k8s\"");
     body = (struct bytes){body.data + sizeof(magic), body.size_bytes - sizeof(magic)};
     if (!spec_protobuf_split(body, "bbbb", envelope) ||
         !spec_protobuf_split(envelope[ENVELOPE_TYPE].bytes, "bb", type))

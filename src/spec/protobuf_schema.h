@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PROTOBUF_NAME_BYTES_MAX 52 /* the generated file asserts that every name fits */
+#define PROTOBUF_NAME_BYTES_MAX 52 /* The generated file asserts that every name fits. */
 
 enum protobuf_form {
     PROTOBUF_POINTER,
@@ -36,16 +36,16 @@ enum protobuf_type {
 };
 
 struct protobuf_field {
-    char name[PROTOBUF_NAME_BYTES_MAX]; /* in JSON */
+    char name[PROTOBUF_NAME_BYTES_MAX]; /* The JSON name. */
     uint16_t number;
     enum protobuf_form form;
     enum protobuf_type type;
-    uint16_t message_index; /* only for PROTOBUF_MESSAGE */
+    uint16_t message_index; /* Only for PROTOBUF_MESSAGE. */
 };
 
 struct protobuf_message {
     char name[PROTOBUF_NAME_BYTES_MAX];
-    char api_version[PROTOBUF_NAME_BYTES_MAX]; /* empty unless the message is a kind */
+    char api_version[PROTOBUF_NAME_BYTES_MAX]; /* Empty unless the message is a kind. */
     uint16_t first_field_index, fields_count;
 };
 

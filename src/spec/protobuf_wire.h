@@ -10,7 +10,7 @@
 /* Kubernetes uses no fixed-width numbers and no groups. */
 enum protobuf_wire_type { PROTOBUF_WIRE_VARINT = 0, PROTOBUF_WIRE_BYTES = 2 };
 
-/* One occurrence of a field. Of `value` and `bytes`, the one that `type` does not name is zero. */
+/* One occurrence of a field. `type` selects `value` or `bytes`; the other is zero. */
 struct protobuf_record {
     uint32_t number;
     enum protobuf_wire_type type;

@@ -1,4 +1,4 @@
-/* A pod's quality of service, which Kubernetes derives from its requests and limits. */
+/* Computes a pod's QoS class and OOM score from its requests and limits, as Kubernetes does. */
 #include "spec/pod.h"
 
 #define SCORE_GUARANTEED  (-997)
@@ -42,7 +42,8 @@ int32_t spec_oom_score_adj(const struct spec_pod *pod, const struct spec_contain
         return SCORE_GUARANTEED;
     if (qos == SPEC_QOS_BEST_EFFORT)
         return SCORE_BEST_EFFORT;
-    /* It falls with the container's share of the memory, and stays between the others'. */
+    /* The score falls as the memory request grows, but stays between those of the other two
+     * classes. */
     const int32_t least = SCORE_BEST_EFFORT + SCORE_GUARANTEED;
     const uint64_t thousandth_bytes = memory_bytes / 1000 + 1;
     uint64_t share = container->resources.memory_request_bytes / thousandth_bytes;

@@ -1,9 +1,7 @@
-/*
- * The grammar (apimachinery, api/resource): sign? digits with at most one point, then one of Ki Mi
- * Gi Ti Pi Ei, one of n u m k M G T P E, or e/E and a signed number. Decimal suffixes and exponents
- * only move the point, so the digits are kept as digits and everything stays exact; only the binary
- * factor multiplies.
- */
+/* The quantity grammar (apimachinery, api/resource) is an optional sign, digits with at most one
+ * point, and a suffix: Ki Mi Gi Ti Pi Ei, n u m k M G T P E, or e/E with a signed exponent. Decimal
+ * suffixes and exponents only move the point, so keeping the digits as a string is exact. Only
+ * binary suffixes need multiplication. */
 #include "spec/quantity.h"
 
 #include <inttypes.h>
@@ -11,17 +9,17 @@
 #include <string.h>
 
 #define TEXT_CHARS_MAX     64
-#define FRACTION_DIGITS    18 /* 10^18 * 2^60 still fits in 128 bits */
+#define FRACTION_DIGITS    18 /* 10^18 * 2^60 still fits in 128 bits. */
 #define EXPONENT_MAGNITUDE 100
 
 __extension__ typedef unsigned __int128 wide;
 
 struct number {
     bool negative;
-    bool milli_suffix; /* n, u or m */
+    bool milli_suffix; /* The suffix is n, u or m. */
     char digits[TEXT_CHARS_MAX + 1];
     int digits_count;
-    int point; /* digits before the decimal point; may be negative or beyond the digits */
+    int point; /* Digits before the point; may be negative or exceed `digits_count`. */
     unsigned binary_shift;
 };
 
@@ -96,7 +94,7 @@ static bool parse_number(const char *text, struct number *number)
     return parse_suffix(text, number);
 }
 
-/* The digit at a place counted from the first, zero outside. */
+/* Returns the digit at `place`, or 0 if it is out of range. */
 static unsigned digit_at(const struct number *number, int place)
 {
     return place >= 0 && place < number->digits_count ? (unsigned)(number->digits[place] - '0') : 0;
@@ -110,8 +108,8 @@ static bool is_zero(const struct number *number)
     return true;
 }
 
-/* The number times 2^binary_shift, rounded up; `ret_exact` tells whether nothing was rounded.
- * False: beyond int64. */
+/* Computes the number times 2^`binary_shift`, rounded up. `ret_exact` is false if it was rounded.
+ * Returns false if it exceeds int64. */
 static bool to_integer(const struct number *number, uint64_t *ret_value, bool *ret_exact)
 {
     wide whole = 0, fraction = 0, unit = 1;
@@ -139,7 +137,7 @@ static bool to_integer(const struct number *number, uint64_t *ret_value, bool *r
     return true;
 }
 
-/* `shift`: how many decimal places the unit is finer than one. */
+/* Parses `text` and multiplies it by 10^`shift`. */
 static enum spec_quantity_verdict parse(const char *text, int shift, struct number *number,
                                         uint64_t *ret_value, bool *ret_exact)
 {
@@ -194,7 +192,7 @@ enum spec_quantity_verdict spec_quantity_parse_count(const char *text, uint64_t 
     return SPEC_QUANTITY_OK;
 }
 
-/* Moves as many factors of `base` into a suffix as divide the value. */
+/* Formats `value` with the largest suffix that divides it exactly. */
 static void format_with(uint64_t value, uint64_t base, const char *const suffixes[static 7],
                         char text[static SPEC_QUANTITY_TEXT_BYTES_MAX])
 {

@@ -8,14 +8,14 @@
 #include "names.h"
 #include "spec/field.h"
 
-/* ---- reading */
+/* ---- parsing */
 
 static const char *skip(const char *text)
 {
     return text + strspn(text, " \t");
 }
 
-/* A key or a value: up to a blank or a sign. Returns what follows. */
+/* Reads a key or value up to the next space or operator. Returns the rest of the input. */
 static const char *take_word(const char *text, char **ret_word)
 {
     size_t length = strcspn(text, " \t,=!()");
@@ -30,7 +30,7 @@ static void add_value(struct spec_query_term *term, char *value)
     term->values[term->values_count++] = value;
 }
 
-/* "(a, b)"; NULL: it is not. */
+/* Parses a set such as "(a, b)". Returns NULL on error. */
 static const char *take_set(const char *text, struct spec_query_term *term)
 {
     if (*text != '(')
@@ -43,7 +43,7 @@ static const char *take_set(const char *text, struct spec_query_term *term)
     return *text == ')' ? skip(text + 1) : NULL;
 }
 
-/* "=b", "==b", "!=b", "in (...)", "notin (...)", or nothing. NULL: neither. */
+/* Parses "=b", "==b", "!=b", "in (...)", "notin (...)" or nothing. Returns NULL on error. */
 static const char *take_condition(const char *text, struct spec_query_term *term)
 {
     char *word = NULL;
@@ -83,33 +83,33 @@ static int take_terms(const char *text, struct spec_query_term *terms, size_t *r
     *ret_count = 0;
     while (*skip(at) != '\0') {
         if (*ret_count == SPEC_QUERY_TERMS_MAX)
-            return error_set(error, ERROR_INVALID, "a selector has at most %d terms",
+            return error_set(error, ERROR_INVALID, "a selector may have at most %d terms",
                              SPEC_QUERY_TERMS_MAX);
         at = take_term(at, &terms[(*ret_count)++]);
         if (at == NULL || (*at != '\0' && *at != ','))
-            return error_set(error, ERROR_INVALID,
-                             "'%.100s' is no selector; write for example app=web,tier in (a, b)",
-                             text);
+            return error_set(
+                error, ERROR_INVALID,
+                "invalid selector '%.100s'; expected a form such as app=web,tier in (a, b)", text);
         if (*at == ',' && *skip(++at) == '\0')
-            return error_set(error, ERROR_INVALID, "'%.100s' ends with a comma", text);
+            return error_set(error, ERROR_INVALID, "invalid selector '%.100s': trailing comma",
+                             text);
     }
     return 0;
 }
 
-/* ---- checking */
+/* ---- validation */
 
 static int check_labels(const struct spec_query *query, struct error *error)
 {
     for (size_t i = 0; i < query->labels_count; i++) {
         const struct spec_query_term *term = &query->labels[i];
         if (!spec_format_fits(SPEC_FORMAT_QUALIFIED, term->key))
-            return error_set(error, ERROR_INVALID, "'%.100s' is no label's name: it must be %s",
+            return error_set(error, ERROR_INVALID, "invalid label key '%.100s': must be %s",
                              term->key, spec_format_expected(SPEC_FORMAT_QUALIFIED));
         for (size_t k = 0; k < term->values_count; k++)
             if (!spec_format_fits(SPEC_FORMAT_LABEL_VALUE, term->values[k]))
-                return error_set(error, ERROR_INVALID,
-                                 "'%.100s' is no label's value: it must be %s", term->values[k],
-                                 spec_format_expected(SPEC_FORMAT_LABEL_VALUE));
+                return error_set(error, ERROR_INVALID, "invalid label value '%.100s': must be %s",
+                                 term->values[k], spec_format_expected(SPEC_FORMAT_LABEL_VALUE));
     }
     return 0;
 }
@@ -126,9 +126,10 @@ static int check_fields(const struct spec_kind_info *kind, const struct spec_que
         for (const char *const *name = kind->selectable; name != NULL && *name != NULL; name++)
             known = known || strcmp(*name, term->key) == 0;
         if (!known || term->values_count != 1)
-            return error_set(error, ERROR_INVALID,
-                             "%s are not selected by '%.100s'; write for example metadata.name=web",
-                             kind->plural, term->key);
+            return error_set(
+                error, ERROR_INVALID,
+                "%s cannot be selected by field '%.100s'; use a selector such as metadata.name=web",
+                kind->plural, term->key);
     }
     return 0;
 }
@@ -166,7 +167,7 @@ void spec_query_fini(struct spec_query *query)
 
 /* ---- matching */
 
-/* As Kubernetes: a label that is not there differs from every value. */
+/* As in Kubernetes, a missing label differs from every value. */
 static bool holds(const struct spec_query_term *term, const char *value)
 {
     bool among = term->exists && value != NULL;

@@ -1,4 +1,4 @@
-/* Sources: Kubernetes' "Resource Quotas", pkg/quota/v1/evaluator/core. */
+/* Follows "Resource Quotas" in the Kubernetes documentation and pkg/quota/v1/evaluator/core. */
 #include "spec/quota.h"
 
 #include <string.h>
@@ -12,9 +12,10 @@
 
 #define CLASS_INFIX ".storageclass.storage.k8s.io/"
 
-/* ---- names of resources */
+/* ---- resource names */
 
-/* "requests.cpu" -> "requests" and "cpu"; "cpu" alone is a request. NULL: not of containers. */
+/* Splits "requests.cpu" into the list "requests" and the result "cpu". A bare "cpu" is a request.
+ * Returns NULL if it is not a container resource. */
 static const char *of_containers(const char *resource, const char **ret_list)
 {
     static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
@@ -50,7 +51,7 @@ bool spec_quota_counts(const char *resource)
 
 /* ---- scopes */
 
-/* No container says anything of processor and memory. */
+/* Returns true if no container sets a CPU or memory request or limit. */
 static bool is_best_effort(const json_t *pod_spec)
 {
     static const char *const lists[] = {"requests", "limits"}, *const resources[] = {"cpu",
@@ -83,7 +84,7 @@ static bool scope_holds(const char *scope, const json_t *expression, const json_
         return is_best_effort(pod_spec);
     if (strcmp(scope, "NotBestEffort") == 0)
         return !is_best_effort(pod_spec);
-    /* PriorityClass */
+    /* The remaining scope is PriorityClass. */
     if (strcmp(operator, "In") == 0)
         return is_listed(values, class);
     if (strcmp(operator, "NotIn") == 0)
@@ -106,7 +107,7 @@ static bool in_scope(const json_t *quota, const json_t *pod_spec)
     return true;
 }
 
-/* ---- what an object takes */
+/* ---- usage */
 
 bool spec_quota_reads(const struct spec_kind_info *info)
 {
@@ -117,7 +118,7 @@ bool spec_quota_reads(const struct spec_kind_info *info)
 uint32_t spec_quota_pods(const struct spec_kind_info *info, const json_t *object,
                          uint32_t nodes_count)
 {
-    const json_t *owner = object; /* of the template */
+    const json_t *owner = object; /* The object that holds the template. */
     if (info->pod_keys == NULL)
         return 0;
     if (info->pod_keys[0] == NULL)
@@ -158,7 +159,8 @@ static uint64_t of_claim(const json_t *claim, const char *resource)
                : 1000;
 }
 
-/* "count/jobs.batch", or a kind's plural. */
+/* Returns true if `resource` counts objects of this kind, as "count/jobs.batch" or its plural
+ * does. */
 static bool names_kind(const char *resource, const struct spec_kind_info *info)
 {
     if (strncmp(resource, "count/", 6) == 0)
@@ -201,7 +203,7 @@ const char *spec_quota_silent(const json_t *quota, const char *resource,
     const char *list = NULL, *silent = NULL;
     const char *amount = of_containers(resource, &list);
     const json_t *pod_spec = json_object_get(spec_pod_template(object->info, object->json), "spec");
-    /* As in Kubernetes, devices may be left out: who names none has none. */
+    /* As in Kubernetes, devices may be omitted, which means zero. */
     if (amount == NULL || strchr(amount, '/') != NULL || object->pods_count == 0 ||
         !in_scope(quota, pod_spec))
         return NULL;

@@ -17,14 +17,14 @@ static bool begins(const char *text, const char *with)
     return strncmp(text, with, strlen(with)) == 0;
 }
 
-/* The ")" of the reference with which the text begins; NULL: it begins with none. */
+/* Returns the closing ")" if `text` starts with a reference, or NULL. */
 static const char *find_end(const char *text)
 {
     bool ours = begins(text, "$(" PARAMETER) || begins(text, "$(" STEP);
     return ours ? strchr(text, ')') : NULL;
 }
 
-/* Between "$(" and `end`. False: neither form. */
+/* Parses the text between "$(" and `end`. Returns false if it is malformed. */
 static bool parse(const char *text, const char *end, struct reference *ret_reference)
 {
     if (begins(text, PARAMETER)) {
@@ -74,7 +74,7 @@ static bool expand_one(const char *text, const char *end, bool in_pod, reference
 bool reference_expand(const char *text, bool in_pod, reference_lookup *lookup, void *context,
                       struct buf *expanded)
 {
-    const char *last_end = strrchr(text, ')'); /* searching for each "$(" would be quadratic */
+    const char *last_end = strrchr(text, ')'); /* Avoids a quadratic search for each "$(". */
     bool complete = true;
     while (*text != '\0' && !expanded->overflowed) {
         size_t plain = strcspn(text, "$");
@@ -98,7 +98,7 @@ bool reference_is_in(const char *text)
     return strstr(text, "$(" PARAMETER) != NULL || strstr(text, "$(" STEP) != NULL;
 }
 
-/* ---- where they may stand */
+/* ---- fields that may contain references */
 
 static void visit_texts(json_t *list, const struct spec_path *path, reference_visit *visit,
                         void *context)

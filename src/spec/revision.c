@@ -9,7 +9,7 @@
 #include "spec/owner.h"
 #include "spec/slice.h"
 
-/* A pod's name is also its host name, which has at most 63 characters (RFC 1123). */
+/* A pod's name is also its hostname, which has at most 63 characters (RFC 1123). */
 #define HOST_NAME_CHARS_MAX 63
 
 #define LABEL_REPLICASET "pod-template-hash"
@@ -25,9 +25,10 @@ const char *spec_revision_label(const struct spec_kind_info *workload)
 const char *spec_revision_hash(const struct spec_kind_info *workload, uint64_t template_hash,
                                char text[static SPEC_REVISION_HASH_BYTES])
 {
-    /* Letters that spell no words, as Kubernetes has them. */
+    /* The Kubernetes alphabet, which has no vowels so that hashes cannot spell words. */
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
-    /* A DaemonSet and a StatefulSet of one name may have one template, too. */
+    /* Mix in the kind, because a DaemonSet and a StatefulSet may have the same name and
+     * template. */
     if (workload->revisions == &spec_kind_controllerrevision)
         template_hash = hash64(workload->name, strlen(workload->name), template_hash);
     for (int i = 0; i < SPEC_REVISION_HASH_BYTES - 1; i++, template_hash /= sizeof(alphabet) - 1)
@@ -71,7 +72,7 @@ bool spec_revision_key(const struct spec_key *workload, uint64_t template_hash,
     return valid;
 }
 
-/* ---- what one keeps */
+/* ---- reading revisions */
 
 bool spec_is_revision(const char *key, struct bytes canonical)
 {

@@ -8,7 +8,7 @@
 
 #include "json.h"
 
-/* No number that means anything here is longer; such text is text. */
+/* Longer scalars are always strings. */
 #define NUMBER_CHARS_MAX 128
 /* Beyond 2^53 a double no longer holds every integer. */
 #define EXACT_DOUBLE_MAX 9007199254740992.0
@@ -63,7 +63,8 @@ static bool looks_like_float(const char *text)
     return *text == '\0';
 }
 
-/* Base by prefix: 0x, 0o, 0b, a leading 0 is octal (YAML 1.1: modes such as 0644). */
+/* Parses an integer. The prefix 0x, 0o or 0b selects the base, and a leading 0 means octal (YAML
+ * 1.1), as in mode 0644. */
 static bool parse_integer(const char *text, int64_t *ret_value)
 {
     const char *digits = text + (*text == '-' || *text == '+');
@@ -134,7 +135,7 @@ bool spec_scalar_needs_quotes(const char *text, size_t size_bytes)
     json_t *value = spec_scalar_resolve(text, size_bytes);
     bool other = !json_is_string(value);
     json_decref(value);
-    /* Other readers take sexagesimal numbers and dates for something else. */
+    /* Other parsers would also misread base-60 numbers and dates. */
     return other || (size_bytes > 0 && is_digit(text[0]) && strpbrk(text, ":-") != NULL &&
                      strspn(text, "0123456789:-.TtZz +_") == size_bytes);
 }

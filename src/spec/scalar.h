@@ -1,4 +1,4 @@
-/* What a YAML scalar means: YAML 1.1 core as Kubernetes' tools read it. */
+/* Resolves YAML 1.1 scalars as the Kubernetes tools do. */
 #ifndef SHOAL_SPEC_SCALAR_H
 #define SHOAL_SPEC_SCALAR_H
 
@@ -6,12 +6,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Plain (unquoted) text without a tag: null, true/yes/on/y, integers in bases 2, 8, 10, 16, floats,
- * else text. A float that is a whole number is an integer, as JSON has it. NULL: a number that JSON
- * cannot hold (infinity, not a number). */
+/* Converts an unquoted, untagged scalar to null, a boolean (true/yes/on/y), an integer (base 2, 8,
+ * 10 or 16), a float or a string. A float with an integral value becomes an integer. Returns NULL
+ * for infinity and NaN, which JSON cannot represent. */
 json_t *spec_scalar_resolve(const char *text, size_t size_bytes);
 
-/* Would an unquoted `text` be read as something other than this text? */
+/* Returns true if `text` would not be parsed as the same string without quotes. */
 bool spec_scalar_needs_quotes(const char *text, size_t size_bytes);
 
 #endif

@@ -8,15 +8,15 @@
 
 #define HOUR_MINUTES 60
 #define DAY_MINUTES  ((uint64_t)24 * HOUR_MINUTES)
-/* Clocks change at a full quarter of an hour. */
+/* Daylight saving changes happen on a quarter hour. */
 #define QUARTER_MINUTES 15
 
-/* ---- reading */
+/* ---- parsing */
 
 struct field {
     const char *title;
     uint32_t min, max;
-    const char *const *names; /* of min and the following; NULL: none */
+    const char *const *names; /* Names of the values from `min` up, or NULL. */
 };
 
 static const char *const month_names[] = {"jan", "feb", "mar", "apr", "may", "jun", "jul",
@@ -40,7 +40,7 @@ static const struct {
     {"@hourly", "0 * * * *"},
 };
 
-/* Takes a number or a name from the front of `*text`; false: there is none. */
+/* Consumes a number or name from `*text`. Returns false if there is none. */
 static bool take_value(const struct field *field, const char **text, uint32_t *ret_value)
 {
     size_t digits = strspn(*text, "0123456789");
@@ -59,8 +59,8 @@ static bool take_value(const struct field *field, const char **text, uint32_t *r
     return true;
 }
 
-/* "*", "5", "1-5", "*" or a range or a first value with "/STEP". Adds it to the set; false: it is
- * no such thing. */
+/* Consumes "*", "5" or "1-5", with an optional "/STEP", and adds its values to `set`. Returns false
+ * if it is invalid. */
 static bool take_range(const struct field *field, const char **text, uint64_t *set, bool *every)
 {
     uint32_t first = field->min, last = field->max, step = 1;
@@ -104,14 +104,16 @@ static int parse_field(const struct field *field, const char **text, uint64_t *r
     int length = (int)strcspn(begin, " \t");
     if (length == 0)
         return error_set(error, ERROR_INVALID,
-                         "has no %s; it is: minute, hour, day of the month, month, day of the week",
+                         "is missing the %s; the fields are minute, hour, day of the month, month "
+                         "and day of the week",
                          field->title);
-    return error_set(error, ERROR_INVALID,
-                     "'%.*s' is no %s: it is *, or values from %u to %u as in 5, 1-5, 1,3 or */2",
-                     length < 40 ? length : 40, begin, field->title, field->min, field->max);
+    return error_set(
+        error, ERROR_INVALID,
+        "'%.*s' is not a valid %s: use * or values from %u to %u, as in 5, 1-5, 1,3 or */2",
+        length < 40 ? length : 40, begin, field->title, field->min, field->max);
 }
 
-/* False: such as February 30. */
+/* Returns false if the schedule has only impossible dates, such as February 30. */
 static bool day_exists(const struct spec_schedule *schedule)
 {
     static const uint32_t days[] = {31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
@@ -132,11 +134,12 @@ int spec_schedule_parse(const char *text, struct spec_schedule *ret_schedule, st
             text = shorthands[i].meaning;
     if (text[0] == '@')
         return error_set(error, ERROR_INVALID,
-                         "'%.40s' is none of @hourly, @daily, @weekly, @monthly and @yearly; every "
-                         "five minutes is */5 * * * *",
+                         "'%.40s' must be @hourly, @daily, @weekly, @monthly or @yearly; for every "
+                         "five minutes, use */5 * * * *",
                          text);
     if (strstr(text, "TZ=") != NULL)
-        return error_set(error, ERROR_INVALID, "the time zone belongs into timeZone");
+        return error_set(error, ERROR_INVALID,
+                         "must not contain a time zone; use the timeZone field");
     for (size_t i = 0; i < FIELDS_COUNT; i++)
         if (parse_field(&fields[i], &text, &sets[i], &every[i], error) < 0)
             return -1;
@@ -150,7 +153,8 @@ int spec_schedule_parse(const char *text, struct spec_schedule *ret_schedule, st
                                            .either_day = !every[DAY] && !every[WEEKDAY],
                                            .zone = zone_find("UTC")};
     if (!day_exists(&schedule))
-        return error_set(error, ERROR_INVALID, "never comes: no such month has that day");
+        return error_set(error, ERROR_INVALID,
+                         "never runs: that day does not exist in the given months");
     *ret_schedule = schedule;
     return 0;
 }
@@ -160,8 +164,8 @@ int spec_schedule_set_zone(struct spec_schedule *schedule, const char *name, str
     const struct zone *zone = zone_find(name[0] != '\0' ? name : "UTC");
     if (zone == NULL)
         return error_set(error, ERROR_INVALID,
-                         "'%.64s' is no time zone with a rule for its clocks; write it as "
-                         "Europe/Berlin, Etc/UTC or Etc/GMT-1 (which is one hour ahead of UTC)",
+                         "unknown time zone '%.64s'; use a name such as Europe/Berlin, Etc/UTC or "
+                         "Etc/GMT-1 (one hour ahead of UTC)",
                          name);
     schedule->zone = zone;
     return 0;
@@ -177,9 +181,9 @@ static bool is_day(const struct spec_schedule *schedule, const struct when_date 
            (schedule->either_day ? day || weekday : day && weekday);
 }
 
-/* How far it is from a minute that is not due to one that may be: the next, or the one before if
- * `back`. A step that is longer than a quarter of an hour may cross a change of the clocks, so it
- * ends well before the edge of the month or day. */
+/* Returns how many minutes can be skipped from one that does not match, forward or `back`. A skip
+ * longer than a quarter hour may cross a daylight saving change, so it stops well before the month
+ * or day boundary. */
 static uint64_t step_from(const struct spec_schedule *schedule, const struct when_date *date,
                           bool back)
 {

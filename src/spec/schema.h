@@ -1,4 +1,4 @@
-/* The tables, one file for each family of types, and the checks beside them. */
+/* Declares the shared schema tables and their validation functions, grouped by source file. */
 #ifndef SHOAL_SPEC_SCHEMA_INTERNAL_H
 #define SHOAL_SPEC_SCHEMA_INTERNAL_H
 
@@ -22,7 +22,7 @@ extern const struct spec_schema_object spec_schema_seccomp_profile;
 extern const struct spec_schema_object spec_schema_app_armor_profile;
 extern const struct spec_schema_object spec_schema_node_selector;
 extern const struct spec_schema_object spec_schema_host_path;
-extern const char *const spec_pull_policies[]; /* ended by NULL */
+extern const char *const spec_pull_policies[]; /* NULL-terminated. */
 
 /* schema_files.c */
 extern const struct spec_schema_object spec_schema_field_ref;
@@ -38,18 +38,18 @@ extern const struct spec_schema_object spec_schema_projected_volume;
 
 /* schema_nfs.c */
 extern const struct spec_schema_object spec_schema_nfs;
-/* `list`: mountOptions, texts. */
+/* Validates mountOptions, a list of strings. */
 void spec_check_nfs_options(struct spec_checker *checker, const json_t *list,
                             const struct spec_path *path);
 
 /* schema_claim.c */
 extern const struct spec_schema_object spec_schema_claim_spec;
-extern const char *const spec_access_modes[], *const spec_volume_modes[]; /* ended by NULL */
-/* Of an object with metadata and a spec of that kind. */
+extern const char *const spec_access_modes[], *const spec_volume_modes[]; /* NULL-terminated. */
+/* Applies defaults to a PVC or PVC template, which has metadata and spec. */
 void spec_check_claim(struct spec_checker *checker, json_t *object, const struct spec_path *path);
 void spec_check_volume_modes(struct spec_checker *checker, const json_t *object,
                              const struct spec_path *path);
-/* `map` must have a size for "storage". */
+/* Checks that `map` has a positive "storage" quantity. */
 void spec_check_storage(struct spec_checker *checker, const json_t *map,
                         const struct spec_path *path);
 
@@ -74,8 +74,8 @@ void spec_check_fact_file(struct spec_checker *checker, json_t *object,
                           const struct spec_path *path);
 void spec_check_projection(struct spec_checker *checker, json_t *object,
                            const struct spec_path *path);
-/* Reports where resources are asked for of containers that the pod does not have. `containers`: a
- * map with their names. */
+/* Reports each resourceFieldRef that names an unknown container. The keys of `containers` are the
+ * pod's container names. */
 void spec_check_amount_owners(struct spec_checker *checker, const json_t *spec,
                               const json_t *containers, const struct spec_path *path);
 
@@ -113,9 +113,9 @@ void spec_check_meta(struct spec_checker *checker, json_t *object, const struct 
 void spec_check_selector_expression(struct spec_checker *checker, json_t *object,
                                     const struct spec_path *path);
 
-/* Keys of a ConfigMap or Secret; as many as one map in a manifest may have. */
+/* Keys in a ConfigMap or Secret. Equals the limit for any map in a manifest. */
 #define SPEC_DATA_KEYS_MAX 4096
-/* All annotations of one object together: Kubernetes' TotalAnnotationSizeLimitB. */
+/* Total size of an object's annotations (TotalAnnotationSizeLimitB in Kubernetes). */
 #define SPEC_ANNOTATIONS_BYTES_MAX ((size_t)256 << 10)
 
 #define SPEC_COUNT(array) (sizeof(array) / sizeof((array)[0]))

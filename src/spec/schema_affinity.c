@@ -1,4 +1,4 @@
-/* core/v1: Affinity and TopologySpreadConstraint: where pods must and would like to run. */
+/* Schema of core/v1 Affinity and TopologySpreadConstraint. */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -7,9 +7,9 @@
 #include "schema.h"
 #include "spec/workload.h"
 
-#define RULES_MAX 32 /* each costs a look at all nodes whenever a pod is placed */
+#define RULES_MAX 32 /* Each rule scans all nodes whenever a pod is placed. */
 
-/* --- nodes --- */
+/* --- node affinity --- */
 
 static const char *const node_operators[] = {"In", "NotIn", "Exists", "DoesNotExist",
                                              "Gt", "Lt",    NULL};
@@ -32,13 +32,13 @@ static void check_requirement(struct spec_checker *checker, json_t *object,
     bool exists = strcmp(operator, "Exists") == 0 || strcmp(operator, "DoesNotExist") == 0;
     if (exists && json_array_size(values) > 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "values"), SPEC_REASON_FORBIDDEN,
-                          "not when operator is Exists or DoesNotExist");
+                          "must be empty when operator is Exists or DoesNotExist");
     else if (!exists && json_array_size(values) == 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "values"), SPEC_REASON_REQUIRED,
                           "is required when operator is %s", operator);
     else if (compares && (json_array_size(values) != 1 || !is_integer(first)))
         spec_check_report(checker, SPEC_PATH_KEY(path, "values"), SPEC_REASON_INVALID,
-                          "must be one whole number when operator is %s", operator);
+                          "must be a single integer when operator is %s", operator);
 }
 
 static const struct spec_schema_field node_requirement[] = {
@@ -59,7 +59,7 @@ static const struct spec_schema_field node_term[] = {
     {.name = "matchFields",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
-     .reason = "nodes are chosen by their labels; kubernetes.io/hostname is a node's name"},
+     .reason = "nodes are selected only by label; use kubernetes.io/hostname to match a node name"},
 };
 
 static const struct spec_schema_object schema_node_term = {"NodeSelectorTerm", node_term,
@@ -103,16 +103,16 @@ static const struct spec_schema_field node_affinity[] = {
 static const struct spec_schema_object schema_node_affinity = {"NodeAffinity", node_affinity,
                                                                SPEC_COUNT(node_affinity), NULL};
 
-/* --- other pods --- */
+/* --- pod affinity --- */
 
-/* Without a labelSelector no pod is meant, and so no label either. */
+/* Label keys refine a labelSelector, so they are meaningless without one. */
 static void check_keys(struct spec_checker *checker, const json_t *object, const char *keys,
                        const struct spec_path *path)
 {
     if (json_array_size(json_object_get(object, keys)) > 0 &&
         json_object_get(object, "labelSelector") == NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, keys), SPEC_REASON_FORBIDDEN,
-                          "only together with labelSelector");
+                          "requires labelSelector");
 }
 
 static void check_term(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -126,7 +126,7 @@ static void check_term(struct spec_checker *checker, json_t *object, const struc
         .name = (field_name), .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST,                  \
         .format = SPEC_FORMAT_QUALIFIED, .items_max = RULES_MAX                                    \
     }
-/* Empty it selects everything, which is not what none does. */
+/* An empty selector matches everything, whereas a missing one matches nothing. */
 #define FIELD_SELECTOR(field_name)                                                                 \
     {                                                                                              \
         .name = (field_name), .type = SPEC_TYPE_OBJECT, .object = &spec_schema_label_selector,     \
@@ -202,7 +202,7 @@ static void check_spread(struct spec_checker *checker, json_t *object, const str
     if (json_object_get(object, "minDomains") != NULL && when != NULL &&
         strcmp(when, "DoNotSchedule") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "minDomains"), SPEC_REASON_FORBIDDEN,
-                          "only when whenUnsatisfiable is DoNotSchedule");
+                          "is allowed only when whenUnsatisfiable is DoNotSchedule");
 }
 
 static const struct spec_schema_field spread[] = {

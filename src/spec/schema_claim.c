@@ -1,4 +1,4 @@
-/* core/v1: PersistentVolumeClaimSpec, for claims and for the templates of claims. */
+/* Schema of core/v1 PersistentVolumeClaimSpec, for PVCs and PVC templates. */
 #include <string.h>
 
 #include "check.h"
@@ -6,7 +6,7 @@
 #include "schema.h"
 #include "spec/quantity.h"
 
-/* Before StorageClasses had a field of their own (Kubernetes 1.6), charts named them so. */
+/* Charts used this annotation before Kubernetes 1.6 added storageClassName. */
 #define ANNOTATION_CLASS "volume.beta.kubernetes.io/storage-class"
 
 static bool has_other_mode(const json_t *modes, const char *mode)
@@ -19,7 +19,7 @@ static bool has_other_mode(const json_t *modes, const char *mode)
     return false;
 }
 
-/* accessModes and volumeMode of a claim or a volume. */
+/* Validates accessModes and volumeMode of a PVC or PersistentVolume. */
 void spec_check_volume_modes(struct spec_checker *checker, const json_t *object,
                              const struct spec_path *path)
 {
@@ -44,7 +44,7 @@ void spec_check_volume_modes(struct spec_checker *checker, const json_t *object,
     const char *mode = spec_json_text(object, "volumeMode");
     if (mode != NULL && strcmp(mode, "Block") == 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "volumeMode"), SPEC_REASON_NOT_SUPPORTED,
-                          "must be Filesystem: raw devices are not handed out");
+                          "must be Filesystem: raw block volumes are not supported");
 }
 
 void spec_check_storage(struct spec_checker *checker, const json_t *map,
@@ -59,7 +59,7 @@ void spec_check_storage(struct spec_checker *checker, const json_t *map,
                           "is required, for example 10Gi");
     else if (spec_quantity_parse_whole(text, &bytes) != SPEC_QUANTITY_OK || bytes == 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "storage"), SPEC_REASON_INVALID,
-                          "must be more than nothing, for example 10Gi");
+                          "must be greater than zero, for example 10Gi");
 }
 
 static const struct spec_schema_field resources[] = {
@@ -67,7 +67,7 @@ static const struct spec_schema_field resources[] = {
      .type = SPEC_TYPE_QUANTITY,
      .shape = SPEC_SHAPE_MAP,
      .support = SPEC_IGNORED,
-     .reason = "a volume is as large as its request says"},
+     .reason = "the request determines the size of a volume"},
     {.name = "requests", .type = SPEC_TYPE_QUANTITY, .shape = SPEC_SHAPE_MAP},
 };
 static const struct spec_schema_object schema_resources = {"VolumeResourceRequirements", resources,
@@ -77,11 +77,11 @@ const char *const spec_volume_modes[] = {"Filesystem", "Block", NULL};
 const char *const spec_access_modes[] = {"ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany",
                                          "ReadWriteOncePod", NULL};
 
-/* ---- what it begins with */
+/* ---- data sources */
 
 #define SNAPSHOTS_ARE_CLAIMS                                                                       \
-    "must be PersistentVolumeClaim: a copy of a claim's data is a claim itself, which "            \
-    "`shoal volume snapshot CLAIM` makes"
+    "must be PersistentVolumeClaim: snapshots are ordinary claims, created with "                  \
+    "`shoal volume snapshot CLAIM`"
 
 static void check_source(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
@@ -95,7 +95,7 @@ static void check_source(struct spec_checker *checker, json_t *object, const str
     {.name = "apiGroup",                                                                           \
      .type = SPEC_TYPE_STRING,                                                                     \
      .support = SPEC_REFUSED,                                                                      \
-     .reason = "only PersistentVolumeClaims are copied, which have none"},                         \
+     .reason = "only PersistentVolumeClaims can be cloned, and they have no API group"},           \
         {.name = "kind", .type = SPEC_TYPE_STRING, .required = true},                              \
     {                                                                                              \
         .name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN,                 \
@@ -109,12 +109,12 @@ static const struct spec_schema_field source_ref[] = {
     {.name = "namespace",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
-     .reason = "a claim copies the data of one in its own namespace"},
+     .reason = "a claim can be cloned only within its namespace"},
 };
 static const struct spec_schema_object schema_source_ref = {"TypedObjectReference", source_ref,
                                                             SPEC_COUNT(source_ref), check_source};
 
-/* Kubernetes fills each from the other. */
+/* Checks that dataSource and dataSourceRef agree. Kubernetes defaults each from the other. */
 static void check_sources(struct spec_checker *checker, const json_t *object,
                           const struct spec_path *path)
 {
@@ -124,15 +124,14 @@ static void check_sources(struct spec_checker *checker, const json_t *object,
     if (one != NULL && other != NULL &&
         !json_equal(json_object_get(one, "name"), json_object_get(other, "name")))
         spec_check_report(checker, SPEC_PATH_KEY(path, "dataSourceRef"), SPEC_REASON_INVALID,
-                          "must name the same claim as dataSource; one of them is enough");
-    /* Clients send back the name that it got (spec_binding_volume_name). */
+                          "must name the same claim as dataSource; set only one of them");
+    /* Clients send back the provisioned name (`model_binding_volume_name`). */
     if ((one != NULL || other != NULL) && volume != NULL && strncmp(volume, "pvc-", 4) != 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "volumeName"), SPEC_REASON_INVALID,
-                          "must be left out where a dataSource is given: the copy gets a volume of "
-                          "its own");
+                          "cannot be set together with dataSource: a clone gets a new volume");
 }
 
-/* ---- the claim */
+/* ---- the PVC spec */
 
 static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
@@ -172,7 +171,7 @@ static const struct spec_schema_field claim_spec[] = {
     {.name = "volumeAttributesClassName",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_IGNORED,
-     .reason = "a machine's disk has no attributes to choose"},
+     .reason = "local disks have no volume attributes"},
 };
 
 const struct spec_schema_object spec_schema_claim_spec = {"PersistentVolumeClaimSpec", claim_spec,

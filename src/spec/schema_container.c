@@ -1,10 +1,10 @@
-/* core/v1: Container and what it is made of. */
+/* Schema of core/v1 Container and its nested types. */
 #include "base/podrules.h"
 #include "schema.h"
 
-/* Leaves room for other lists within SPEC_NAMED_ITEMS_MAX.  */
+/* Leaves capacity for other lists within MODEL_NAMED_ITEMS_MAX. */
 #define VARIABLES_MAX 3000
-#define ID_MAX        2147483647 /* Kubernetes' limit of user and group numbers */
+#define ID_MAX        2147483647 /* The Kubernetes limit for user and group IDs. */
 
 static const char *const protocols[] = {"TCP", "UDP", "SCTP", NULL};
 const char *const spec_pull_policies[] = {"Always", "IfNotPresent", "Never", NULL};
@@ -39,7 +39,9 @@ static const struct spec_schema_field env_source[] = {
     {.name = "resourceFieldRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_amount_ref},
     {.name = "configMapKeyRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_config_key_ref},
     {.name = "secretKeyRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_secret_key_ref},
-    {.name = "fileKeyRef", .support = SPEC_REFUSED, .reason = "variables are not read from files"},
+    {.name = "fileKeyRef",
+     .support = SPEC_REFUSED,
+     .reason = "environment variables cannot be read from files"},
 };
 
 static const struct spec_schema_object schema_env_source = {
@@ -71,13 +73,13 @@ static const struct spec_schema_field resources[] = {
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
      .merge_key = "name",
-     .reason = "resource claims are not offered; name a device under limits"},
+     .reason = "request devices under limits instead of using resource claims"},
 };
 
 static const struct spec_schema_object schema_resources = {
     "ResourceRequirements", resources, SPEC_COUNT(resources), spec_check_resources};
 
-/* What the machine mounts below a hostPath volume shows up in containers in any case. */
+/* Mounts that the host adds below a hostPath volume are always visible in containers. */
 static const char *const mount_propagations[] = {"None", "HostToContainer", "Bidirectional", NULL};
 
 static const struct spec_schema_field volume_mount[] = {
@@ -98,7 +100,7 @@ static const struct spec_schema_field volume_mount[] = {
     {.name = "bindMountOptions",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
-     .reason = "mount options cannot be chosen"},
+     .reason = "mount options are fixed"},
 };
 
 static const struct spec_schema_object schema_volume_mount = {
@@ -144,9 +146,7 @@ static const struct spec_schema_field security_context[] = {
      .support = SPEC_REFUSED,
      .fallback = "Default",
      .reason = "/proc is always masked"},
-    {.name = "windowsOptions",
-     .support = SPEC_REFUSED,
-     .reason = "containers are Linux containers"},
+    {.name = "windowsOptions", .support = SPEC_REFUSED, .reason = "only Linux containers can run"},
     {.name = "seccompProfile", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_seccomp_profile},
     {.name = "appArmorProfile",
      .support = SPEC_REFUSED,
@@ -209,23 +209,23 @@ static const struct spec_schema_field container[] = {
      .items_max = 64},
     {.name = "terminationMessagePolicy",
      .type = SPEC_TYPE_STRING,
-     /* Where there is no message, the log's last line explains a failure with both. */
+     /* With either policy, the last log line is used if a failed container wrote no message. */
      .values = message_policies},
     {.name = "volumeDevices",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
      .merge_key = "devicePath",
-     .reason = "block volumes are not offered"},
+     .reason = "volumes cannot be attached as block devices"},
     {.name = "startupProbe", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_liveness_probe},
     {.name = "resizePolicy",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_IGNORED,
-     .reason = "changed resources always make a new pod"},
+     .reason = "changing resources always replaces the pod"},
     {.name = "restartPolicy", .type = SPEC_TYPE_STRING, .values = container_restarts},
     {.name = "restartPolicyRules",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
-     .reason = "the pod's restartPolicy holds for all its containers"},
+     .reason = "the pod's restartPolicy applies to all of its containers"},
 };
 
 const struct spec_schema_object spec_schema_container = {

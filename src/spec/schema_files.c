@@ -1,7 +1,8 @@
-/* core/v1: what comes from objects and from the pod itself: single values, and volumes of files. */
+/* Schema of core/v1 value references and of ConfigMap, Secret, downward API and projected
+ * volumes. */
 #include "schema.h"
 
-#define FILES_ARE_ROOTS "the files belong to root; give others access by their mode"
+#define FILES_ARE_ROOTS "the files are owned by root; use the file mode to grant access"
 
 #define FIELD_OBJECT_NAME                                                                          \
     {                                                                                              \
@@ -119,7 +120,7 @@ static const struct spec_schema_field downward[] = {
 const struct spec_schema_object spec_schema_downward_volume = {"DownwardAPIVolumeSource", downward,
                                                                SPEC_COUNT(downward), NULL};
 
-/* --- projected: several of these in one folder --- */
+/* --- projected volumes --- */
 
 static const struct spec_schema_field projected_object[] = {
     FIELD_OBJECT_NAME,
@@ -137,7 +138,7 @@ static const struct spec_schema_field projected_downward[] = {FIELD_ITEMS(&schem
 static const struct spec_schema_object schema_downward_projection = {
     "DownwardAPIProjection", projected_downward, SPEC_COUNT(projected_downward), NULL};
 
-/* At least 600 s, and less than Kubernetes' 2^32. */
+/* As in Kubernetes, the lifetime is at least 600 s and less than 2^32 s. */
 static const struct spec_schema_field projected_token[] = {
     {.name = "audience", .type = SPEC_TYPE_STRING},
     {.name = "expirationSeconds",
@@ -162,10 +163,10 @@ static const struct spec_schema_field projection[] = {
     {.name = "serviceAccountToken", .type = SPEC_TYPE_OBJECT, .object = &schema_token_projection},
     {.name = "clusterTrustBundle",
      .support = SPEC_REFUSED,
-     .reason = "there are no trust bundles; keep the certificates in a ConfigMap"},
+     .reason = "store the certificates in a ConfigMap instead of a trust bundle"},
     {.name = "podCertificate",
      .support = SPEC_REFUSED,
-     .reason = "pods get no certificates; keep one in a Secret"},
+     .reason = "pod certificates are not issued; store a certificate in a Secret"},
 };
 
 static const struct spec_schema_object schema_projection = {

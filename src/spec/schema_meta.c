@@ -1,4 +1,4 @@
-/* apimachinery, meta/v1: ObjectMeta and label selectors. */
+/* Schema of meta/v1 ObjectMeta and label selectors. */
 #include "check.h"
 #include "schema.h"
 
@@ -12,7 +12,7 @@ static void check_owner(struct spec_checker *checker, json_t *object, const stru
     uint8_t uid[16];
     if (text != NULL && !spec_uid_parse(text, uid))
         spec_check_report(checker, SPEC_PATH_KEY(path, "uid"), SPEC_REASON_INVALID,
-                          "must be the uid of an object, as `shoal get -o yaml` shows it");
+                          "must be an object's UID, as shown by `shoal get -o yaml`");
 }
 
 static const struct spec_schema_field owner_reference[] = {
@@ -31,7 +31,7 @@ static const struct spec_schema_field object_meta[] = {
     {.name = "name", .type = SPEC_TYPE_STRING, .required = true},
     {.name = "generateName",
      .type = SPEC_TYPE_STRING,
-     .support = SPEC_SERVER}, /* the API made a name of it */
+     .support = SPEC_SERVER}, /* The API has already turned it into a name. */
     {.name = "namespace", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
     {.name = "selfLink", .support = SPEC_SERVER},
     {.name = "uid", .type = SPEC_TYPE_STRING, .support = SPEC_SERVER},
@@ -68,9 +68,9 @@ static const struct spec_schema_field object_meta[] = {
 const struct spec_schema_object spec_schema_object_meta = {
     "ObjectMeta", object_meta, SPEC_COUNT(object_meta), spec_check_object_meta};
 
-#define NAMED_BY_OWNER "what is made from a template is named after the owner of the template"
+#define NAMED_BY_OWNER "objects created from a template are named after its owner"
 
-/* The fields of every template's metadata behind the name. */
+/* The metadata fields of every template, except the name. */
 /* clang-format off */
 #define TEMPLATE_META_REST                                                                         \
     {.name = "generateName",                                                                       \
@@ -80,7 +80,7 @@ const struct spec_schema_object spec_schema_object_meta = {
     {.name = "namespace",                                                                          \
      .type = SPEC_TYPE_STRING,                                                                     \
      .support = SPEC_IGNORED,                                                                      \
-     .reason = "the pods live in the namespace of the object that makes them"},                    \
+     .reason = "pods are created in their workload's namespace"},                                  \
     {.name = "selfLink", .support = SPEC_SERVER},                                                  \
     {.name = "uid", .support = SPEC_SERVER},                                                       \
     {.name = "resourceVersion", .support = SPEC_SERVER},                                           \
@@ -102,12 +102,12 @@ const struct spec_schema_object spec_schema_object_meta = {
      .shape = SPEC_SHAPE_LIST,                                                                     \
      .support = SPEC_REFUSED,                                                                      \
      .merge_key = "uid",                                                                           \
-     .reason = "a template has no owner"},                                                         \
+     .reason = "a template cannot have owners"},                                                   \
     {.name = "finalizers",                                                                         \
      .type = SPEC_TYPE_STRING,                                                                     \
      .shape = SPEC_SHAPE_LIST,                                                                     \
      .support = SPEC_REFUSED,                                                                      \
-     .reason = "what is made from a template has none; its owner may"},                            \
+     .reason = "a template cannot have finalizers; set them on its owner"},                        \
     {.name = "managedFields", .support = SPEC_SERVER}
 /* clang-format on */
 
@@ -116,7 +116,7 @@ static const struct spec_schema_field template_meta[] = {
     TEMPLATE_META_REST,
 };
 
-/* Of a claim's template: volumes go by its name. */
+/* A PVC template needs a name, which volume mounts refer to. */
 static const struct spec_schema_field claim_template_meta[] = {
     {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME, .required = true},
     TEMPLATE_META_REST,

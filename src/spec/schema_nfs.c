@@ -1,4 +1,4 @@
-/* core/v1: NFSVolumeSource, of pods and of PersistentVolumes, and the options of such a mount. */
+/* Schema of core/v1 NFSVolumeSource, and validation of NFS mount options. */
 #include <string.h>
 
 #include "check.h"
@@ -8,7 +8,7 @@
 #define SERVER_CHARS_MAX 253
 #define SERVER_CHARS     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:"
 
-/* A name in DNS or an address: neither ends the server's part of "server:/path", nor an option. */
+/* Requires a hostname or IP address, so that the value cannot inject a path or mount option. */
 static void check_nfs(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     const char *server = spec_json_text(object, "server");
@@ -17,11 +17,12 @@ static void check_nfs(struct spec_checker *checker, json_t *object, const struct
                  (server == NULL || strspn(server, SERVER_CHARS) == length);
     const char *colon = server != NULL ? strchr(server, ':') : NULL;
     if (colon != NULL && strchr(colon + 1, ':') == NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "server"), SPEC_REASON_INVALID,
-                          "must not have a port; a PersistentVolume can name one in mountOptions");
+        spec_check_report(
+            checker, SPEC_PATH_KEY(path, "server"), SPEC_REASON_INVALID,
+            "must not include a port; set the port in a PersistentVolume's mountOptions");
     else if (!valid)
         spec_check_report(checker, SPEC_PATH_KEY(path, "server"), SPEC_REASON_INVALID,
-                          "must be a host's name or address, for example files.example.com");
+                          "must be a hostname or IP address, such as files.example.com");
 }
 
 static const struct spec_schema_field nfs[] = {
@@ -32,7 +33,7 @@ static const struct spec_schema_field nfs[] = {
 const struct spec_schema_object spec_schema_nfs = {"NFSVolumeSource", nfs, SPEC_COUNT(nfs),
                                                    check_nfs};
 
-/* ---- options, as in nfs(5): those that the kernel knows itself */
+/* ---- the nfs(5) options that the kernel handles without mount.nfs */
 
 enum option_value { VALUE_NONE, VALUE_NUMBER, VALUE_VERSION };
 
@@ -53,9 +54,9 @@ static const struct {
 };
 
 #define KNOWN_OPTIONS                                                                              \
-    "is not offered; there are ro, noatime, nodiratime, noexec, sync, hard, soft, softerr, noac, " \
-    "nocto, noresvport, nfsvers, port, rsize, wsize, timeo, retrans, nconnect, actimeo, and "      \
-    "those that begin with acreg or acdir"
+    "is not supported; use ro, noatime, nodiratime, noexec, sync, hard, soft, softerr, noac, "     \
+    "nocto, noresvport, nfsvers, port, rsize, wsize, timeo, retrans, nconnect, actimeo, "          \
+    "acregmin, acregmax, acdirmin or acdirmax"
 
 static const char *problem_of(enum option_value wanted, const char *value)
 {
@@ -66,11 +67,11 @@ static const char *problem_of(enum option_value wanted, const char *value)
         return value != NULL && value[0] != '\0' && strlen(value) < 10 &&
                        value[strspn(value, "0123456789")] == '\0'
                    ? NULL
-                   : "needs a number";
+                   : "requires a number";
     for (size_t i = 0; value != NULL && i < SPEC_COUNT(versions); i++)
         if (strcmp(value, versions[i]) == 0)
             return NULL;
-    return "must be 4, 4.0, 4.1 or 4.2: older versions need programs on the machines";
+    return "must be 4, 4.0, 4.1 or 4.2: older versions need helper programs on the nodes";
 }
 
 void spec_check_nfs_options(struct spec_checker *checker, const json_t *list,

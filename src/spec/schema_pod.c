@@ -1,4 +1,4 @@
-/* core/v1: PodSpec. */
+/* Schema of core/v1 PodSpec. */
 #include "base/podrules.h"
 #include "schema.h"
 
@@ -54,7 +54,7 @@ static const struct spec_schema_field sysctl[] = {
 static const struct spec_schema_object schema_sysctl = {"Sysctl", sysctl, SPEC_COUNT(sysctl),
                                                         spec_check_sysctl};
 
-/* Volumes are given to the group when they are made, which both ask for. */
+/* Volumes get the group when they are created, which satisfies both policies. */
 static const char *const group_policies[] = {"Always", "OnRootMismatch", NULL};
 
 static const struct spec_schema_field pod_security[] = {
@@ -74,9 +74,7 @@ static const struct spec_schema_field pod_security[] = {
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_sysctl,
      .items_max = POD_SYSCTLS_MAX},
-    {.name = "windowsOptions",
-     .support = SPEC_REFUSED,
-     .reason = "containers are Linux containers"},
+    {.name = "windowsOptions", .support = SPEC_REFUSED, .reason = "only Linux containers can run"},
     {.name = "fsGroupChangePolicy", .type = SPEC_TYPE_STRING, .values = group_policies},
     {.name = "seccompProfile", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_seccomp_profile},
     {.name = "appArmorProfile",
@@ -97,8 +95,8 @@ static const struct spec_schema_field pod_security[] = {
 static const struct spec_schema_object schema_pod_security = {"PodSecurityContext", pod_security,
                                                               SPEC_COUNT(pod_security), NULL};
 
-#define BY_CLASS     "the PriorityClass that priorityClassName names says it"
-#define OWN_HOSTNAME "containers see the short name; `hostname -f` shows the full one"
+#define BY_CLASS     "it is taken from the PriorityClass in priorityClassName"
+#define OWN_HOSTNAME "containers always get the short hostname; `hostname -f` shows the FQDN"
 
 static const char *const dns_policies[] = {"ClusterFirst", "ClusterFirstWithHostNet", "Default",
                                            "None", NULL};
@@ -111,7 +109,7 @@ static const struct spec_schema_field dns_option[] = {
 static const struct spec_schema_object schema_dns_option = {"PodDNSConfigOption", dns_option,
                                                             SPEC_COUNT(dns_option), NULL};
 
-/* resolv.conf(5) has 3 servers; Kubernetes allows 32 domains. */
+/* resolv.conf(5) allows 3 servers, and Kubernetes allows 32 search domains. */
 static const struct spec_schema_field dns_config[] = {
     {.name = "nameservers",
      .type = SPEC_TYPE_STRING,
@@ -161,7 +159,7 @@ static const struct spec_schema_field pod_spec[] = {
     {.name = "activeDeadlineSeconds", .type = SPEC_TYPE_INT, .min = 1, .max = SECONDS_MAX},
     {.name = "dnsPolicy",
      .type = SPEC_TYPE_STRING,
-     .values = dns_policies}, /* none: ClusterFirst */
+     .values = dns_policies}, /* Defaults to ClusterFirst. */
     {.name = "nodeSelector",
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
@@ -169,7 +167,7 @@ static const struct spec_schema_field pod_spec[] = {
      .format = SPEC_FORMAT_LABEL_VALUE,
      .atomic = true},
     {.name = "serviceAccountName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
-    {.name = "serviceAccount", /* its former name */
+    {.name = "serviceAccount", /* Deprecated alias. */
      .type = SPEC_TYPE_STRING,
      .format = SPEC_FORMAT_SUBDOMAIN},
     {.name = "nodeName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
@@ -190,7 +188,7 @@ static const struct spec_schema_field pod_spec[] = {
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
      .fallback = "default-scheduler",
-     .reason = "nodes place pods themselves; there are no other schedulers"},
+     .reason = "nodes place pods themselves, so there are no other schedulers"},
     {.name = "initContainers",
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
@@ -220,11 +218,11 @@ static const struct spec_schema_field pod_spec[] = {
     {.name = "readinessGates",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
-     .reason = "a pod is ready when its containers are"},
+     .reason = "a pod is ready when all of its containers are ready"},
     {.name = "runtimeClassName",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
-     .reason = "there is one runtime"},
+     .reason = "all containers use the same runtime"},
     {.name = "enableServiceLinks", .type = SPEC_TYPE_BOOL, .keep_zero = true},
     {.name = "preemptionPolicy",
      .type = SPEC_TYPE_STRING,
@@ -233,7 +231,7 @@ static const struct spec_schema_field pod_spec[] = {
      .reason = BY_CLASS},
     {.name = "overhead",
      .support = SPEC_REFUSED,
-     .reason = "a pod costs what its containers ask for"},
+     .reason = "a pod reserves only what its containers request"},
     {.name = "topologySpreadConstraints",
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
@@ -245,7 +243,7 @@ static const struct spec_schema_field pod_spec[] = {
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
      .merge_key = "name",
-     .reason = "they are added to a running pod, by `shoal debug` or `kubectl debug`"},
+     .reason = "add them to a running pod with `shoal debug` or `kubectl debug`"},
     {.name = "setHostnameAsFQDN",
      .type = SPEC_TYPE_BOOL,
      .support = SPEC_REFUSED,
@@ -253,36 +251,34 @@ static const struct spec_schema_field pod_spec[] = {
     {.name = "os",
      .support = SPEC_REFUSED,
      .harmless = "{\"name\":\"linux\"}",
-     .reason = "containers are Linux containers"},
+     .reason = "only Linux containers can run"},
     {.name = "hostUsers", .type = SPEC_TYPE_BOOL, .keep_zero = true},
     {.name = "schedulingGates",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
      .merge_key = "name",
-     .reason = "placement cannot be held back"},
+     .reason = "scheduling cannot be deferred"},
     {.name = "resourceClaims",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
      .merge_key = "name",
-     .reason = "resource claims are not offered; name a device under a container's limits"},
-    {.name = "resources",
-     .support = SPEC_REFUSED,
-     .reason = "give each container its own resources"},
+     .reason = "request devices in a container's limits instead of using resource claims"},
+    {.name = "resources", .support = SPEC_REFUSED, .reason = "set resources on each container"},
     {.name = "hostnameOverride",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
      .reason = OWN_HOSTNAME},
-    {.name = "schedulingGroup", .support = SPEC_REFUSED, .reason = "pods are placed one by one"},
+    {.name = "schedulingGroup", .support = SPEC_REFUSED, .reason = "pods are placed individually"},
     {.name = "evictionResponders",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
-     .reason = "nobody is asked before an eviction"},
+     .reason = "evictions do not wait for responders"},
 };
 
 const struct spec_schema_object spec_schema_pod_spec = {"PodSpec", pod_spec, SPEC_COUNT(pod_spec),
                                                         spec_check_pod_spec};
 
-/* The pods that a workload makes. */
+/* A workload's pod template. */
 static const struct spec_schema_field pod_template[] = {
     {.name = "metadata", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_template_meta},
     {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_pod_spec, .required = true},

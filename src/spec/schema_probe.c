@@ -1,4 +1,4 @@
-/* core/v1: Probe and its actions. */
+/* Schema of core/v1 Probe, Lifecycle and their actions. */
 #include "base/podrules.h"
 #include "schema.h"
 
@@ -39,7 +39,7 @@ static const struct spec_schema_field http_get[] = {
     {.name = "protocol",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
-     .reason = "probes speak HTTP/1.1"},
+     .reason = "probes always use HTTP/1.1"},
 };
 
 static const struct spec_schema_object schema_http_get = {"HTTPGetAction", http_get,
@@ -59,7 +59,7 @@ static const struct spec_schema_field grpc[] = {
     {.name = "mode",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
-     .reason = "probes speak gRPC without TLS"},
+     .reason = "gRPC probes do not use TLS"},
 };
 
 static const struct spec_schema_object schema_grpc = {"GRPCAction", grpc, SPEC_COUNT(grpc),
@@ -110,14 +110,14 @@ static const struct spec_schema_field hook[] = {
     {.name = "httpGet", .type = SPEC_TYPE_OBJECT, .object = &schema_http_get},
     {.name = "tcpSocket",
      .support = SPEC_REFUSED,
-     .reason = "a connection alone tells a container nothing; Kubernetes has no such hooks either"},
+     .reason = "Kubernetes does not implement TCP hooks either; use exec or httpGet"},
     {.name = "sleep", .type = SPEC_TYPE_OBJECT, .object = &schema_sleep},
 };
 
 static const struct spec_schema_object schema_hook = {"LifecycleHandler", hook, SPEC_COUNT(hook),
                                                       spec_check_hook};
 
-/* Those with which programs are asked to end; image_stop_signal knows them. */
+/* The signals commonly used to stop programs. `image_stop_signal` must recognize each of them. */
 static const char *const stop_signals[] = {"SIGTERM", "SIGINT",  "SIGQUIT",    "SIGHUP",
                                            "SIGKILL", "SIGUSR1", "SIGUSR2",    "SIGWINCH",
                                            "SIGABRT", "SIGPWR",  "SIGRTMIN+3", NULL};

@@ -1,4 +1,4 @@
-/* core/v1: Volume. */
+/* Schema of core/v1 Volume. */
 #include "check.h"
 #include "json.h"
 #include "names.h"
@@ -14,7 +14,7 @@ static const struct spec_schema_field empty_dir[] = {
     {.name = "mode",
      .type = SPEC_TYPE_INT,
      .support = SPEC_REFUSED,
-     .reason = "an empty directory has mode 0777, as usual"},
+     .reason = "an emptyDir always has mode 0777"},
 };
 
 static const struct spec_schema_object schema_empty_dir = {
@@ -48,8 +48,8 @@ static void check_claim_template(struct spec_checker *checker, json_t *object,
         if (json_object_get(spec, sources[i]) != NULL)
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "spec"), sources[i]),
                               SPEC_REASON_NOT_SUPPORTED,
-                              "not offered: an ephemeral volume begins empty; mount a claim that "
-                              "has this, or copy in an init container");
+                              "not supported: an ephemeral volume starts empty; mount a cloned "
+                              "claim, or copy the data in an init container");
 }
 
 static const struct spec_schema_field claim_template[] = {
@@ -60,7 +60,8 @@ static const struct spec_schema_object schema_claim_template = {
     "PersistentVolumeClaimTemplate", claim_template, SPEC_COUNT(claim_template),
     check_claim_template};
 
-/* It lives as long as the pod, as an emptyDir does: so it is one, of the size that is asked for. */
+/* An ephemeral volume has the pod's lifetime, so it is implemented as an emptyDir of the requested
+ * size. */
 static const struct spec_schema_field ephemeral[] = {
     {.name = "volumeClaimTemplate",
      .type = SPEC_TYPE_OBJECT,
@@ -70,7 +71,7 @@ static const struct spec_schema_field ephemeral[] = {
 static const struct spec_schema_object schema_ephemeral = {"EphemeralVolumeSource", ephemeral,
                                                            SPEC_COUNT(ephemeral), NULL};
 
-/* The same default as for a container's image. */
+/* Defaults pullPolicy in the same way as for a container's image. */
 static void check_image(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     const char *reference = spec_json_text(object, "reference");
@@ -87,12 +88,12 @@ static const struct spec_schema_field image[] = {
 static const struct spec_schema_object schema_image = {"ImageVolumeSource", image,
                                                        SPEC_COUNT(image), check_image};
 
-/* A kind of storage that is not offered. */
+/* An unsupported volume source. */
 #define REFUSED_SOURCE(name_, reason_)                                                             \
     {                                                                                              \
         .name = (name_), .support = SPEC_REFUSED, .reason = (reason_)                              \
     }
-#define NO_NETWORK_STORAGE "of network storage, only nfs is mounted"
+#define NO_NETWORK_STORAGE "nfs is the only network storage"
 
 #define FILES(name_, object_)                                                                      \
     {                                                                                              \
@@ -105,7 +106,8 @@ static const struct spec_schema_field volume[] = {
     {.name = "emptyDir", .type = SPEC_TYPE_OBJECT, .object = &schema_empty_dir, .keep_zero = true},
     REFUSED_SOURCE("gcePersistentDisk", NO_NETWORK_STORAGE),
     REFUSED_SOURCE("awsElasticBlockStore", NO_NETWORK_STORAGE),
-    REFUSED_SOURCE("gitRepo", "Kubernetes has withdrawn it; clone in an init container"),
+    REFUSED_SOURCE("gitRepo",
+                   "it was removed from Kubernetes; clone the repository in an init container"),
     FILES("secret", &spec_schema_secret_volume),
     {.name = "nfs", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_nfs},
     REFUSED_SOURCE("iscsi", NO_NETWORK_STORAGE),

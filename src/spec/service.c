@@ -164,7 +164,7 @@ int spec_pod_face_decode(struct bytes canonical, struct spec_pod_face *ret_face,
         .host_prefix = "",
         .subdomain = spec_decode_text(&decoder, spec, "subdomain"),
     };
-    /* The pods of a StatefulSet have names under its Service. */
+    /* A StatefulSet's pods get DNS names under its Service. */
     if (face.subdomain[0] == '\0')
         face.subdomain = spec_decode_text(&decoder, json_object_get(root, "spec"), "serviceName");
     const struct spec_kind_info *info = spec_kind_info(kind);

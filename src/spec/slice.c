@@ -6,7 +6,7 @@
 #include "base/jsontext.h"
 #include "json.h"
 
-/* Returns the place behind the string that begins at `at`. */
+/* Returns the offset after the string that starts at `at`. */
 static size_t skip_string(struct bytes text, size_t at)
 {
     for (at++; at < text.size_bytes && text.data[at] != '"'; at++)
@@ -15,7 +15,7 @@ static size_t skip_string(struct bytes text, size_t at)
     return at < text.size_bytes ? at + 1 : text.size_bytes;
 }
 
-/* Returns the value that begins at `begin`; a comma or its parent's bracket ends it. */
+/* Returns the value that starts at `begin` and ends at a comma or its parent's closing bracket. */
 static struct bytes value_at(struct bytes text, size_t begin)
 {
     size_t depth = 0, at = begin;

@@ -1,4 +1,5 @@
-/* A fast path for compact JSON. Whatever it does not recognize is left to jansson's parser. */
+/* A fast parser for compact JSON. It falls back to jansson for any input that it does not
+ * recognize. */
 #include "spec/stored.h"
 
 #include <stdint.h>
@@ -9,7 +10,7 @@
 #include "json.h"
 #include "spec/bounds.h"
 
-/* Any number of this many digits fits json_int_t. */
+/* Any number with this many digits fits in json_int_t. */
 #define DIGITS_MAX 18
 
 struct parser {
@@ -33,7 +34,7 @@ static bool take_word(struct parser *parser, const char *word)
     return is_there;
 }
 
-/* Takes the characters up to the next quote, backslash or control character. */
+/* Consumes characters up to the next quote, backslash or control character. */
 static struct bytes take_plain(struct parser *parser, bool *is_ascii)
 {
     const uint8_t *begin = (const uint8_t *)parser->at, *at = begin;
@@ -46,7 +47,7 @@ static struct bytes take_plain(struct parser *parser, bool *is_ascii)
     return (struct bytes){begin, (size_t)(at - begin)};
 }
 
-/* Takes what follows a backslash. jansson writes \u only for control characters. */
+/* Consumes an escape after its backslash. jansson writes \u only for control characters. */
 static bool take_escape(struct parser *parser)
 {
     static const char names[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
@@ -67,7 +68,7 @@ static bool take_escape(struct parser *parser)
     return true;
 }
 
-/* After the opening quote. */
+/* Parses a string after its opening quote. */
 static json_t *take_string(struct parser *parser)
 {
     bool is_ascii = true;
@@ -111,7 +112,7 @@ static bool take_member(struct parser *parser, json_t *object, int depth)
         return false;
     const char *begin = parser->at;
     struct bytes key = take_plain(parser, &is_ascii);
-    json_t *escaped = NULL; /* as in managedFields */
+    json_t *escaped = NULL; /* Keys in managedFields have escapes. */
     if (!is_ascii || !take(parser, '"')) {
         parser->at = begin;
         escaped = take_string(parser);
@@ -127,7 +128,7 @@ static bool take_member(struct parser *parser, json_t *object, int depth)
     return taken && json_object_size(object) > count;
 }
 
-/* After the opening bracket. Takes `collection`. */
+/* Parses the items after an opening bracket. Takes ownership of `collection`. */
 static json_t *take_items(struct parser *parser, json_t *collection, char closing, int depth)
 {
     bool taken = depth <= SPEC_DEPTH_MAX;

@@ -43,7 +43,7 @@ static bool expression_matches(const struct spec_selector_expression *expression
     switch (expression->operator) {
     case SPEC_SELECTOR_IN:
         return value != NULL && value_listed(expression, value);
-    case SPEC_SELECTOR_NOT_IN: /* an object without the label matches too, as in Kubernetes */
+    case SPEC_SELECTOR_NOT_IN: /* As in Kubernetes, a missing label also matches. */
         return value == NULL || !value_listed(expression, value);
     case SPEC_SELECTOR_EXISTS:
         return value != NULL;

@@ -1,4 +1,4 @@
-/* Which changes an object that exists may see. */
+/* Validates an update against the kind's rules for immutable fields. */
 #include "base/assert.h"
 #include "check.h"
 #include "json.h"
@@ -19,7 +19,7 @@ int spec_check_update(struct bytes canonical_old, struct bytes canonical_new,
         api_version != NULL && kind != NULL ? spec_kind_find_api(api_version, kind) : NULL;
     if (before == NULL || info == NULL)
         spec_check_report(&checker, SPEC_PATH_ROOT, SPEC_REASON_INVALID,
-                          "the stored object cannot be read");
+                          "cannot parse the stored object");
     else if (info->check_update != NULL)
         info->check_update(&checker, before, after);
     json_decref(before);

@@ -10,7 +10,7 @@ static const char *or_empty(const char *text)
     return text != NULL ? text : "";
 }
 
-/* ---- all labels or annotations: lines of key="value", quoted as Go's %q does it */
+/* ---- labels and annotations as key="value" lines, quoted like Go's %q */
 
 static void append_quoted(struct buf *text, const char *value)
 {
@@ -56,7 +56,7 @@ static uint64_t amount_of(enum spec_amount_name name,
                           const struct spec_pod_facts *facts)
 {
     const struct {
-        uint64_t own, node; /* a limit that is missing is all that the node gives */
+        uint64_t own, node; /* A missing limit defaults to the node's allocatable amount. */
     } amounts[] = {
         [SPEC_AMOUNT_CPU_LIMIT] = {resources->cpu_limit_milli, facts->cpu_milli},
         [SPEC_AMOUNT_CPU_REQUEST] = {resources->cpu_request_milli, 0},
@@ -68,13 +68,13 @@ static uint64_t amount_of(enum spec_amount_name name,
     return amounts[name].own != 0 ? amounts[name].own : amounts[name].node;
 }
 
-/* Rounded up, as Kubernetes does. */
+/* Appends the amount divided by the divisor, rounded up as in Kubernetes. */
 static void append_amount(struct buf *text, const struct spec_value *value,
                           const struct spec_container *container,
                           const struct spec_pod_facts *facts)
 {
     if (container == NULL)
-        return; /* the check of manifests has refused it */
+        return; /* Validation rejects unknown containers. */
     uint64_t amount = amount_of(value->amount, &container->resources, facts);
     uint64_t rest = amount % value->divisor != 0 ? 1 : 0;
     buf_printf(text, "%" PRIu64, amount / value->divisor + rest);

@@ -132,7 +132,8 @@ bool spec_binding_confirms_move(const struct spec_binding *binding, uint64_t nod
         return false;
     if (binding->moved_from == node)
         return binding->revision > revision && binding->moved_digest == digest;
-    /* The data has moved again since: one revision completed the first move, two made the next. */
+    /* The data has moved again. Completing the first move took one revision, and the next move took
+     * two. */
     return binding->revision >= (uint64_t)revision + 3;
 }
 

@@ -9,11 +9,11 @@
 #define HOUR_S    (60 * MINUTE_S)
 #define DAY_S     (24 * HOUR_S)
 #define YEAR_S    (365 * DAY_S)
-/* Longer than anything that anybody waits for, short enough to calculate with. */
+/* Longer than any real timeout, but small enough to avoid overflow. */
 #define DURATION_MS_MAX (100 * YEAR_S * SECOND_MS)
 
-/* Days from 1970-01-01 in the Gregorian calendar (H. Hinnant, "chrono-compatible low-level date
- * algorithms", days_from_civil). Years from 1970 on. */
+/* Returns the days since 1970-01-01 for a Gregorian date from 1970 on (H. Hinnant,
+ * "chrono-compatible low-level date algorithms", days_from_civil). */
 static uint64_t days_before(uint64_t year, uint64_t month, uint64_t day)
 {
     year -= month <= 2;
@@ -23,7 +23,7 @@ static uint64_t days_before(uint64_t year, uint64_t month, uint64_t day)
            719468;
 }
 
-/* `text` is "dddd-dd-ddTdd:dd:dd"; fields in the order of their letters. */
+/* Parses "YYYY-MM-DDThh:mm:ss" into its six numbers. */
 static bool take_fields(const char *text, uint64_t ret_fields[static 6])
 {
     static const char shape[] = "0000-11-22T33:44:55";
@@ -45,7 +45,7 @@ uint64_t when_join(const struct when_date *date)
            date->minute * MINUTE_S + date->second;
 }
 
-/* civil_from_days of the same source. */
+/* Uses Hinnant's civil_from_days. */
 struct when_date when_split(uint64_t seconds)
 {
     uint64_t days = seconds / DAY_S + 719468, second = seconds % DAY_S;
@@ -62,7 +62,7 @@ struct when_date when_split(uint64_t seconds)
         .hour = (uint32_t)(second / HOUR_S),
         .minute = (uint32_t)(second % HOUR_S / MINUTE_S),
         .second = (uint32_t)(second % MINUTE_S),
-        .weekday = (uint32_t)((seconds / DAY_S + 4) % 7), /* 1970-01-01 was a Thursday */
+        .weekday = (uint32_t)((seconds / DAY_S + 4) % 7), /* 1970-01-01 was a Thursday. */
     };
 }
 
@@ -96,8 +96,8 @@ bool when_parse(const char *text, wall_ms_t *ret_wall_ms)
 
 const char *when_format_duration(uint64_t duration_ms, char text[static WHEN_TEXT_BYTES_MAX])
 {
-    /* Below `until_s`: the larger unit and, unless it is 0, the smaller (apimachinery's
-     * HumanDuration). */
+    /* Each row applies below `until_s`. The smaller unit is omitted if it is 0 (HumanDuration in
+     * apimachinery). */
     static const struct {
         uint64_t until_s;
         uint64_t unit_s;
@@ -131,7 +131,7 @@ const char *when_format_age(const char *since, wall_ms_t now_wall_ms,
         (void)snprintf(text, WHEN_TEXT_BYTES_MAX, "<unknown>");
         return text;
     }
-    /* The clocks of two machines may differ. */
+    /* Clock skew between nodes can put the timestamp in the future. */
     return when_format_duration(now_wall_ms > since_wall_ms ? now_wall_ms - since_wall_ms : 0,
                                 text);
 }
@@ -178,7 +178,7 @@ int when_parse_duration(const char *text, uint64_t *ret_duration_ms, struct erro
     }
     if (!good)
         return error_set(error, ERROR_INVALID,
-                         "a duration is written as 30s, 5m or 1h30m, not as '%.100s'", text);
+                         "invalid duration '%.100s': use a form such as 30s, 5m or 1h30m", text);
     *ret_duration_ms = duration_ms;
     return 0;
 }

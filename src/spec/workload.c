@@ -15,7 +15,7 @@
 
 #define TEMPLATE_HASH_SEED 0
 
-/* Percentages of large counts must not wrap. */
+/* Computes in 64 bits so that percentages of large counts cannot overflow. */
 uint64_t spec_share_resolve(struct spec_share share, uint32_t total, bool up)
 {
     if (!share.percent)
@@ -71,7 +71,7 @@ struct spec_strategy spec_decode_strategy(struct spec_decoder *decoder, const js
 
 /* --- effective requests --- */
 
-/* One container's: a request, else its limit. */
+/* Returns a container's request, which defaults to its limit. */
 static uint64_t effective(uint64_t request, uint64_t limit, const json_t *requests,
                           const char *name)
 {
@@ -92,7 +92,7 @@ static void container_requests(struct spec_decoder *decoder, json_t *container,
     requests->ephemeral_bytes = effective(spec_decode_whole(decoder, wanted, "ephemeral-storage"),
                                           spec_decode_whole(decoder, limits, "ephemeral-storage"),
                                           wanted, "ephemeral-storage");
-    /* Devices: requests and limits are the same (checked when the document came in). */
+    /* Validation ensures that device requests equal their limits. */
     requests->extended = spec_decode_extended(decoder, limits, &requests->extended_count);
 }
 
@@ -143,9 +143,9 @@ static void combine_requests(struct spec_decoder *decoder, struct spec_requests 
     combine_extended(decoder, total, more, sum);
 }
 
-/* Kubernetes, "resource sharing within containers": each init container runs alone beside the
- * sidecars before it, so of those only the largest counts; the main containers run beside all
- * sidecars. */
+/* Follows "Resource sharing within containers" in the Kubernetes documentation. Each init container
+ * runs only with the earlier sidecars, so only the largest such total counts. Main containers run
+ * with all sidecars. */
 static struct spec_requests pod_requests(struct spec_decoder *decoder, const json_t *pod_spec)
 {
     struct spec_requests total = {.extended = NULL}, sidecars = total, largest = total;
@@ -278,7 +278,8 @@ bool spec_claim_of_slot(const struct spec_workload *workload, const struct spec_
            spec_key_set(ret_key, SPEC_KIND_PERSISTENTVOLUMECLAIM, workload->namespace_name, name);
 }
 
-/* What is made of objects, of an image, or on a server, comes again with the next pod. */
+/* Returns true if the pod has a volume with local data. Volumes from objects, images or NFS are
+ * recreated for the next pod. */
 static bool has_data(const json_t *pod_spec)
 {
     static const char *const made[] = {"configMap", "secret", "downwardAPI",
@@ -324,8 +325,8 @@ static void decode_pod(struct spec_decoder *decoder, const json_t *template,
         decoder, spec, "restartPolicy", spec_restart_names, SPEC_RESTART_ALWAYS);
 }
 
-/* A Pod's own labels and annotations may change without a restart; a template's are part of what it
- * makes. */
+/* Includes a template's labels and annotations, but not a Pod's, which may change without a
+ * restart. */
 static uint64_t template_hash(bool is_pod, const json_t *template)
 {
     static const char *const meta_keys[] = {"labels", "annotations"};

@@ -9,8 +9,7 @@
 #include "json.h"
 #include "scalar.h"
 
-/* JSON from outside nests at most as deep as documents may (spec_limits.depth_max), a List one
- * more. */
+/* Exceeds the depth limit for documents (`model_limits.depth_max`) plus an enclosing List. */
 #define DEPTH_MAX 80
 
 struct writer {
@@ -41,7 +40,8 @@ static bool emit_scalar(struct writer *writer, const char *text, size_t size_byt
                                              (int)size_bytes, plain, !plain, style));
 }
 
-/* Tabs, line ends at odd places and the like are only exact in double quotes. */
+/* Chooses a scalar style. Only double quotes preserve control characters and leading whitespace in
+ * multiline strings. */
 static yaml_scalar_style_t text_style(const char *text, size_t size_bytes)
 {
     bool lines = memchr(text, '\n', size_bytes) != NULL;
@@ -132,10 +132,11 @@ int spec_yaml_write(json_t *json, struct buf *text, struct error *error)
     ASSERT(made);
     yaml_emitter_set_output(&writer.emitter, write_text, text);
     yaml_emitter_set_unicode(&writer.emitter, 1);
-    yaml_emitter_set_width(&writer.emitter, -1); /* never breaks lines by itself */
+    yaml_emitter_set_width(&writer.emitter, -1); /* Never wrap lines. */
     bool written = write_document(&writer, json, text->size_bytes == 0);
     yaml_emitter_delete(&writer.emitter);
     if (written && !text->overflowed)
         return 0;
-    return error_set(error, ERROR_LIMIT, "too large or too deeply nested to be written as YAML");
+    return error_set(error, ERROR_LIMIT,
+                     "the object is too large or too deeply nested to write as YAML");
 }

@@ -19,14 +19,14 @@ const struct zone *zone_find(const char *name)
     return NULL;
 }
 
-/* The minute of a change by the clock before it. */
+/* Returns the minute of a transition, in the local time before it. */
 static int64_t change_in(const struct zone_change *change, uint32_t year)
 {
     struct when_date day = {.year = year, .month = change->month, .day = 1};
     uint32_t first = when_split(when_join(&day)).weekday;
     day.day = 1 + (change->weekday + 7 - first) % 7 + 7 * (change->week - 1U);
     while (when_split(when_join(&day)).month != change->month)
-        day.day -= 7; /* a month has no fifth such day */
+        day.day -= 7; /* The month has no fifth such weekday. */
     return (int64_t)(when_join(&day) / 60) + change->minute;
 }
 
@@ -40,6 +40,6 @@ int32_t zone_offset(const struct zone *zone, uint64_t minute_utc)
     int64_t begins = change_in(&zone->summer_begins, year) - zone->standard_minutes;
     int64_t ends = change_in(&zone->summer_ends, year) - zone->summer_minutes;
     bool is_summer = begins < ends ? minute >= begins && minute < ends
-                                   : minute >= begins || minute < ends; /* in the south */
+                                   : minute >= begins || minute < ends; /* Southern hemisphere. */
     return is_summer ? zone->summer_minutes : zone->standard_minutes;
 }

@@ -1,28 +1,29 @@
-/* The time zones of the tz database, by the rules that hold now and for the years to come. */
+/* Time zones from the tz database, with only the current and future rules. */
 #ifndef SHOAL_SPEC_ZONES_H
 #define SHOAL_SPEC_ZONES_H
 
 #include <stddef.h>
 #include <stdint.h>
 
-/* Clocks change in a month's first to fourth such weekday (0: Sunday), or in the last one (5). */
+/* A daylight saving transition on the first to fourth, or last (5), `weekday` of a month. Sunday is
+ * 0. */
 struct zone_change {
-    uint8_t month, week, weekday; /* month 0: never */
-    int16_t minute;               /* from that day's midnight, by the clock before the change */
+    uint8_t month, week, weekday; /* Month 0 means never. */
+    int16_t minute;               /* Minutes after midnight, in the local time before the change. */
 };
 
 struct zone {
-    int16_t standard_minutes, summer_minutes; /* ahead of UTC */
+    int16_t standard_minutes, summer_minutes; /* Offsets from UTC. */
     struct zone_change summer_begins, summer_ends;
-    const char *names; /* with a space before and after each */
+    const char *names; /* Each name has a space before and after it. */
 };
 
 extern const struct zone zones[];
 extern const size_t zones_count;
 
-/* "Europe/Berlin", exact; NULL: unknown. */
+/* Looks up an exact name such as "Europe/Berlin". Returns NULL if it is unknown. */
 const struct zone *zone_find(const char *name);
-/* How far its clocks are ahead of UTC, in minutes. */
+/* Returns the zone's offset from UTC in minutes. */
 int32_t zone_offset(const struct zone *zone, uint64_t minute_utc);
 
 #endif

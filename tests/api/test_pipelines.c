@@ -50,7 +50,7 @@ START_TEST(a_run_keeps_what_it_began_with)
     again("PUT", RUNS "/r", RUN("r", DATA), 200); /* applied again: nothing changes */
     expect_text("{\"name\":\"epochs\",\"value\":\"3\"}");
     again("PUT", RUNS "/r", RUN("r", "{\"name\":\"data\",\"value\":\"y\"}"), 422);
-    expect_text("cannot change; start another run");
+    expect_text("field is immutable; start a new run");
 }
 END_TEST
 
@@ -60,7 +60,7 @@ START_TEST(parameters_must_fit)
     expect_text("pipeline 'p' not found in this namespace");
     again("POST", PIPELINES, PIPELINE("3"), 201);
     again("POST", RUNS, RUN("r", ""), 422);
-    expect_text("parameter 'data' has no default: set it to a value");
+    expect_text("parameter 'data' has no default and must be set");
     again("POST", RUNS, RUN("r", DATA ",{\"name\":\"epoch\",\"value\":\"4\"}"), 422);
     expect_text("pipeline p has no parameter 'epoch'; did you mean 'epochs'?");
 }

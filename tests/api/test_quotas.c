@@ -90,7 +90,7 @@ START_TEST(what_passes_a_range_is_refused_with_its_field)
     expect_text("maximum memory usage per Pod is 1Gi, but limit is 2Gi");
     again("POST", PODS, POD("good", "\"limits\":{\"cpu\":\"800m\",\"memory\":\"1Gi\"}"), 201);
     again("POST", RANGES, RANGE("{\"type\":\"Pod\",\"default\":{\"cpu\":\"1\"}}"), 422);
-    expect_text("only containers get defaults");
+    expect_text("is allowed only when type is Container");
 }
 END_TEST
 
@@ -178,7 +178,7 @@ START_TEST(quotas_count_objects_and_heed_scopes)
     again("POST", "/api/v1/namespaces/default/configmaps",
           "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"b\"}}", 403);
     again("PUT", QUOTAS "/q", QUOTA("\"hard\":{\"unicorns\":\"1\"}"), 422);
-    expect_text("is nothing that is counted");
+    expect_text("is not a supported quota resource");
 }
 END_TEST
 

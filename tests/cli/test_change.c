@@ -77,7 +77,7 @@ static const struct {
     {"apiVersion: v1\nkind: Podd\n",
      "bad.yaml:2:1: kind: unknown kind 'Podd'; did you mean Pod?\n"},
     {"a: [", "bad.yaml:"},
-    {"", "bad.yaml: nothing in it"},
+    {"", "bad.yaml: no objects found"},
     {POD_YAML("a") "---\n" POD_YAML("a"), "bad.yaml:"},
     {"apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec:\n  containers:\n  - name: a\n"
      "    imagee: x\n",

@@ -128,7 +128,7 @@ START_TEST(test_explain)
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("explain", "pod.spec");
     EXPECT_HAS(run.out, "  containers  <[]Container>  required\n");
-    EXPECT_HAS(run.out, "Refused: ");
+    EXPECT_HAS(run.out, "Not supported: ");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("explain", "pod.spec.contaners");
     ck_assert_int_eq(run.code, 1);

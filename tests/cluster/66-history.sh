@@ -80,7 +80,7 @@ YAML
     k m2 delete configmap guarded --wait=false
     expect_match "it is marked" "^20" "$(k m3 get configmap guarded -o 'jsonpath={.metadata.deletionTimestamp}')"
     said=$(k m4 patch configmap guarded --type merge -p '{"metadata":{"finalizers":["example.com/guard","b.c/d"]}}' || true)
-    expect_match "nobody joins them now" "cannot be added" "$said"
+    expect_match "nobody joins them now" "is being deleted" "$said"
     k m5 patch configmap guarded --type merge -p '{"metadata":{"finalizers":null}}'
     expect_soon 10 "it goes" _is_gone m1 configmaps
     expect_soon 10 "a watch saw all" _has_said "ADDED +guarded.*MODIFIED +guarded.*DELETED +guarded" "$watch.said"

@@ -182,8 +182,8 @@ START_TEST(a_missing_value_fails_the_step)
     apply(
         STEP("train", "", "a") "," STEP("test", "after: [train],", "$(steps.train.outputs.model)"));
     end_step("train", "Complete", "accuracy=0.89\n");
-    expect_status("Failed: step test failed: step train wrote no line 'model=...' to "
-                  "$SHOAL_OUTPUTS; train Succeeded () test Failed (step train wrote no line "
+    expect_status("Failed: step test failed: step train did not write 'model=...' to "
+                  "$SHOAL_OUTPUTS; train Succeeded () test Failed (step train did not write "
                   "'model=...' to $SHOAL_OUTPUTS)");
 }
 END_TEST

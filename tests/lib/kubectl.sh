@@ -108,7 +108,7 @@ _kubectl_endings() {
     try "$plural: a finalizer" "patched" patch "$one" --type merge -p '{"metadata":{"finalizers":["example.com/guard"]}}'
     try "$plural: delete what has one" "deleted" delete "$one" --wait=false
     try "$plural: it is marked" "^20" get "$one" -o 'jsonpath={.metadata.deletionTimestamp}'
-    refused "$plural: no more finalizers" "cannot be added" patch "$one" --type merge \
+    refused "$plural: no more finalizers" "is being deleted" patch "$one" --type merge \
         -p '{"metadata":{"finalizers":["example.com/guard","example.com/other"]}}'
     try "$plural: without it" "patched" patch "$one" --type json -p '[{"op":"remove","path":"/metadata/finalizers"}]'
     try "$plural: it goes" "^$" delete "$one" --ignore-not-found --timeout=60s

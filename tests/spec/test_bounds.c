@@ -86,7 +86,7 @@ START_TEST(a_field_without_a_limit_has_the_default)
 {
     json_t *document = job(), *labels = json_object();
     json_object_set_new(container_of(document), "workingDir", repeated("/a", 2049));
-    expect(document, false, "has 4098 bytes; at most 4096");
+    expect(document, false, "is 4098 bytes long; the limit is 4096");
     for (int i = 0; i < 1001; i++) {
         json_t *key = json_sprintf("k%d", i);
         json_object_set_new(labels, json_string_value(key), key);
@@ -132,7 +132,7 @@ START_TEST(rules_about_other_pods_are_limited_together)
     expect(json_incref(document), true, NULL);
     json_object_set_new(field_at(document, "spec.template.spec.affinity"), "podAntiAffinity",
                         rules);
-    expect(document, false, "more than 1024 values together");
+    expect(document, false, "more than 1024 values in total");
 }
 END_TEST
 
@@ -140,7 +140,7 @@ START_TEST(checks_between_fields_wait_until_the_fields_are_valid)
 {
     json_t *document = job();
     json_object_set_new(field_at(document, "spec.template.spec"), "restartPolicy", json_integer(7));
-    expect(document, false, "must be text");
+    expect(document, false, "must be a string");
 }
 END_TEST
 
@@ -160,8 +160,8 @@ static const struct {
     {"shoal.dev/grid", "[{\"name\": \"a\", \"values\": [\"1\"]}]", true, NULL},
     {"shoal.dev/grid", "[{\"name\": \"a\", \"values\": [1]}]", false, "must be JSON"},
     {"shoal.dev/grid", "[{\"name\": \"a\", \"values\": []}]", false, "must be JSON"},
-    {"shoal.dev/undo-on-failure", "yes", false, "not one of true or false"},
-    {"shoal.dev/slot", "-1", false, "a whole number"},
+    {"shoal.dev/undo-on-failure", "yes", false, "must be true or false"},
+    {"shoal.dev/slot", "-1", false, "an integer"},
     {"shoal.dev/placment", "pack", true, "did you mean shoal.dev/placement?"},
     {"Shoal.dev/placement", "pack", true, "unknown annotation"},
     {"example.com/files", "[]", true, NULL},
@@ -190,7 +190,7 @@ START_TEST(a_grid_cannot_blow_up_its_template)
                         json_pack("{s:o}", "shoal.dev/grid", grid));
     json_object_set_new(container_of(document), "args",
                         json_pack("[o]", repeated("$(params.p)", 1000)));
-    expect(document, false, "the values of the grid make it too large");
+    expect(document, false, "too large after the grid values are substituted");
     json_decref(value);
 }
 END_TEST

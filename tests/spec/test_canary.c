@@ -22,14 +22,14 @@ END_TEST
 START_TEST(wrong_steps_are_refused)
 {
     static const char *const rows[][2] = {
-        {"", "for example"},
-        {"5, 10", "for example"},
-        {"5:1m", "for example"},
-        {"5:1m,", "for example"},
-        {"5:10, 20", "for example"},
-        {"5%:1m, 20%", "for example"},
-        {"4294967297", "for example"},
-        {"5:1s1s1s1s1s1s1s1s1s1s1s1s1s1s1s1s1s, 9", "for example"},
+        {"", "such as"},
+        {"5, 10", "such as"},
+        {"5:1m", "such as"},
+        {"5:1m,", "such as"},
+        {"5:10, 20", "such as"},
+        {"5%:1m, 20%", "such as"},
+        {"4294967297", "such as"},
+        {"5:1s1s1s1s1s1s1s1s1s1s1s1s1s1s1s1s1s, 9", "such as"},
         {"5:1m, 5", "rise"},
         {"5:1m, 101", "at most 100"},
         {"1:1s,2:1s,3:1s,4:1s,5:1s,6:1s,7:1s,8:1s,9:1s,10:1s,11:1s,12:1s,13:1s,14:1s,15:1s,"

@@ -95,7 +95,8 @@ START_TEST(names_and_what_is_missing)
         {"{\"binaryData\":{\"bin\":\"\"}}", S, "configmap \"a\" has no key \"level\""},
         {A, "{}", "secret \"s\" has no key \"password\""},
         {A, "{\"data\":{\"password\":\"AAAA\"}}",
-         "key \"password\" of secrets/s has a NUL byte and cannot be a variable; mount it"},
+         "key \"password\" of secrets/s contains a NUL byte and cannot be an environment variable; "
+         "mount it as a file"},
     };
     json_t *names = spec_config_names(&pod);
     ck_assert_uint_eq(json_object_size(names), 4);

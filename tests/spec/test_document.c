@@ -196,7 +196,7 @@ START_TEST(errors_carry_line_and_column)
     struct error error = ERROR_INIT;
     static const char text[] = "a: 1\nb: 2\na: 3\n";
     ck_assert_int_eq(spec_documents_parse(text, strlen(text), &limits, &documents, &error), -1);
-    ck_assert_str_eq(error.message, "3:1: the key \"a\" is given twice, first in line 1");
+    ck_assert_str_eq(error.message, "3:1: duplicate key \"a\", first defined on line 1");
 }
 END_TEST
 

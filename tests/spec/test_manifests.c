@@ -170,7 +170,7 @@ static char *first_complaint(const void *text, size_t size_bytes, const char *na
 START_TEST(a_file_too_large_is_refused_by_its_size_alone)
 {
     char *complaint = first_complaint(NULL, (size_t)50 << 20, NULL, NULL);
-    ck_assert_str_eq(complaint, "f: 52428800 bytes are too large; at most 8388608 are read");
+    ck_assert_str_eq(complaint, "f: input is too large: 52428800 bytes; the limit is 8388608");
     mem_free(complaint);
 }
 END_TEST
@@ -183,25 +183,25 @@ START_TEST(limits_are_limits)
         const char *complaint; /* NULL: good */
     } cases[] = {
         {"a: b", {4, 9, 9, 9, 9}, "f:1:1: kind"}, /* good YAML, no document of ours */
-        {"a: bc", {4, 9, 9, 9, 9}, "f: 5 bytes are too large"},
-        {"[[[1]]]", {99, 3, 9, 9, 9}, "f:1:1: a document is a map"},
+        {"a: bc", {4, 9, 9, 9, 9}, "f: input is too large: 5 bytes"},
+        {"[[[1]]]", {99, 3, 9, 9, 9}, "f:1:1: a document must be a map"},
         {"[[[1]]]", {99, 2, 9, 9, 9}, "f:1:3: nested more than 2 levels deep"},
-        {"[1, 2]", {99, 9, 9, 3, 9}, "f:1:1: a document is a map"},
+        {"[1, 2]", {99, 9, 9, 3, 9}, "f:1:1: a document must be a map"},
         {"[1, 2]", {99, 9, 9, 2, 9}, "f:1:5: more than 2 values in one file"},
-        {"[&a [1], *a]", {99, 9, 9, 5, 9}, "f:1:1: a document is a map"},
+        {"[&a [1], *a]", {99, 9, 9, 5, 9}, "f:1:1: a document must be a map"},
         {"[&a [1], *a]", {99, 9, 9, 4, 9}, "f:1:10: more than 4 values in one file"},
-        {"[&a [1], *a]", {99, 2, 9, 9, 9}, "f:1:1: a document is a map"},
+        {"[&a [1], *a]", {99, 2, 9, 9, 9}, "f:1:1: a document must be a map"},
         {"[&a [1], [*a]]", {99, 2, 9, 9, 9}, "f:1:11: nested more than 2 levels deep"},
-        {"[&a 123456, *a]", {15, 9, 9, 9, 9}, "f:1:1: a document is a map"},
-        {"[&a 12345678, *a]", {15, 9, 9, 9, 9}, "f: 17 bytes are too large"},
-        {"[&a 1234, *a, *a, *a]", {21, 9, 9, 9, 9}, "f:1:1: a document is a map"},
-        {"[&a 1234, *a, *a, *a, *a, *a]", {29, 9, 9, 9, 9}, "f:1:1: a document is a map"},
-        {"[&a 123456, *a,*a,*a,*a]", {24, 9, 9, 9, 9}, "f:1:22: aliases make this file larger"},
+        {"[&a 123456, *a]", {15, 9, 9, 9, 9}, "f:1:1: a document must be a map"},
+        {"[&a 12345678, *a]", {15, 9, 9, 9, 9}, "f: input is too large: 17 bytes"},
+        {"[&a 1234, *a, *a, *a]", {21, 9, 9, 9, 9}, "f:1:1: a document must be a map"},
+        {"[&a 1234, *a, *a, *a, *a, *a]", {29, 9, 9, 9, 9}, "f:1:1: a document must be a map"},
+        {"[&a 123456, *a,*a,*a,*a]", {24, 9, 9, 9, 9}, "f:1:22: the file exceeds the size limit"},
         {"{a: 1, b: 2}", {99, 9, 9, 9, 2}, "f:1:1: kind"},
         {"{a: 1, b: 2}", {99, 9, 9, 9, 1}, "f:1:8: more than 1 keys in one map"},
         {"{<<: {a: 1, b: 2}}", {99, 9, 9, 9, 1}, "f:1:13: more than 1 keys in one map"},
         {"{<<: [{a: 1}, {b: 2}]}", {99, 9, 9, 9, 1}, "f:1:2: more than 1 keys in one map"},
-        {"--- 1\n--- 2\n", {99, 9, 2, 9, 9}, "f:1:5: a document is a map"},
+        {"--- 1\n--- 2\n", {99, 9, 2, 9, 9}, "f:1:5: a document must be a map"},
         {"--- 1\n--- 2\n", {99, 9, 1, 9, 9}, "f:2:5: more than 1 documents in one file"},
         {"{kind: List, items: [1, 2]}", {99, 9, 1, 9, 9}, "f:1:25: more than 1 documents"},
     };
@@ -224,7 +224,7 @@ START_TEST(the_default_namespace_is_the_callers)
     spec_objects_fini(&objects);
     spec_issues_fini(&issues);
     char *complaint = first_complaint(pod, strlen(pod), "not/one", NULL);
-    ck_assert_ptr_nonnull(strstr(complaint, "metadata.namespace: 'not/one' is not valid"));
+    ck_assert_ptr_nonnull(strstr(complaint, "metadata.namespace: invalid value 'not/one'"));
     mem_free(complaint);
 }
 END_TEST
@@ -261,7 +261,7 @@ START_TEST(an_object_larger_than_the_wire_carries_is_refused)
     }
     buf_append_text(&text, "]}]}}");
     char *complaint = first_complaint(text.data, text.size_bytes, NULL, NULL);
-    ck_assert_ptr_nonnull(strstr(complaint, "an object has at most 1048576"));
+    ck_assert_ptr_nonnull(strstr(complaint, "the limit is 1048576"));
     mem_free(complaint);
     buf_fini(&text);
 }

@@ -96,9 +96,9 @@ START_TEST(a_server_that_does_not_answer_is_given_up)
     spec_mlflow_begin(status, now);
     spec_mlflow_note(status, NULL, "nobody answers", now);
     ck_assert_uint_eq(spec_mlflow_due(run, status), SPEC_MLFLOW_NEVER);
-    ck_assert_str_eq(field_text(status, "mlflow.message"), "nobody answers; given up");
+    ck_assert_str_eq(field_text(status, "mlflow.message"), "nobody answers; giving up");
     expect(json_incref(json_object_get(status, "conditions")),
-           "[{\"message\":\"nobody answers; given up\",\"reason\":\"GivenUp\",\"status\":"
+           "[{\"message\":\"nobody answers; giving up\",\"reason\":\"GivenUp\",\"status\":"
            "\"False\",\"type\":\"SentToMLflow\"}]");
 }
 END_TEST

@@ -38,8 +38,8 @@ static const struct {
     {"$(steps.test.outputs.accuracy)<9.4e-1", "yes"},
     {"$(steps.test.outputs.name) == 'a > b'", "yes"},
     {"$(steps.test.outputs.name) != \"a > b\"", "no"},
-    {"$(steps.test.outputs.name) > 1", "'a > b' is no number, which > needs"},
-    {"1 <= $(steps.test.outputs.loss)", "step test wrote no line 'loss=...' to $SHOAL_OUTPUTS"},
+    {"$(steps.test.outputs.name) > 1", "'a > b' is not a number, which operator > requires"},
+    {"1 <= $(steps.test.outputs.loss)", "step test did not write 'loss=...' to $SHOAL_OUTPUTS"},
     {"10 > 9", "yes"},
     {"-10 > -9", "no"},
     {"-1 < 0.0", "yes"},
@@ -52,8 +52,8 @@ static const struct {
     {"1.2.3 == 1.20.3", "no"},
     {"1e == 1", "no"},
     {". == 0", "no"},
-    {"nan >= 0", "'nan' is no number, which >= needs"},
-    {"1e999999999999 > 0", "'1e999999999999' is no number, which > needs"},
+    {"nan >= 0", "'nan' is not a number, which operator >= requires"},
+    {"1e999999999999 > 0", "'1e999999999999' is not a number, which operator > requires"},
     {"yes == yes", "yes"},
     {"yes == ", "no"},
 };
@@ -111,7 +111,7 @@ START_TEST(a_run_takes_steps_and_defaults_from_its_pipeline)
                 "{\"parameters\":[{\"name\":\"data\",\"value\":\"x\"},{\"name\":\"epochs\","
                 "\"value\":\"3\"}],\"steps\":[{\"name\":\"train\"}]}");
     expect_fill("[{\"name\":\"epochs\",\"value\":\"4\"}]",
-                "parameter 'data' has no default: set it to a value");
+                "parameter 'data' has no default and must be set");
     expect_fill("[{\"name\":\"epoch\",\"value\":\"4\"}]",
                 "pipeline p has no parameter 'epoch'; did you mean 'epochs'?");
 }

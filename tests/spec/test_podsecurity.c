@@ -195,7 +195,7 @@ START_TEST(a_template_is_checked_where_it_stands)
     ck_assert_uint_eq(spec_pod_security_check(bytes_of(deployment), &security, true, &issues), 2);
     ck_assert_str_eq(issues.items[0].path, "spec.template.spec.hostNetwork");
     ck_assert_str_eq(issues.items[0].message, "would violate PodSecurity \"baseline:v1.30\": host "
-                                              "namespaces; leave hostNetwork out");
+                                              "namespaces; remove hostNetwork");
     ck_assert(issues.items[0].warning && issues.errors_count == 0);
     ck_assert_str_eq(issues.items[1].path, "spec.template.metadata.annotations"
                                            "[container.apparmor.security.beta.kubernetes.io/c]");

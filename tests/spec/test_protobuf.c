@@ -80,7 +80,7 @@ static const struct {
     {                                                                                              \
         body_, sizeof(body_) - 1, result_                                                          \
     }
-    CASE("{}", "!does not begin"),
+    CASE("{}", "!does not start"),
     CASE("k8s\0", "!is not supported in protobuf"),
     CASE("k8s\0\x0a\x0e\x0a\x02v1\x12\x08Unicorns", "!Unicorns (v1)"),
     CASE("k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x05\x0a", "!truncated"),

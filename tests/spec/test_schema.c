@@ -146,7 +146,7 @@ END_TEST
 static const char *const support_names[] = {
     [SPEC_SUPPORTED] = "yes",
     [SPEC_IGNORED] = "ignored",
-    [SPEC_REFUSED] = "refused",
+    [SPEC_REFUSED] = "rejected",
     [SPEC_SERVER] = "dropped",
 };
 
@@ -158,7 +158,7 @@ static void write_rows(const struct spec_schema_object *object, const char *path
         buf_printf(&name, "%s%s%s%s", path, path[0] != '\0' ? "." : "", field->name,
                    field->shape == SPEC_SHAPE_LIST ? "[]" : "");
         const char *note = field->reason != NULL           ? field->reason
-                           : field->support == SPEC_SERVER ? "written by the cluster"
+                           : field->support == SPEC_SERVER ? "set by the cluster"
                            : field->required               ? "required"
                                                            : "";
         buf_printf(table, "| `%s` | %s | %s", buf_text(&name), support_names[field->support], note);
@@ -166,7 +166,7 @@ static void write_rows(const struct spec_schema_object *object, const char *path
             field->fallback[0] != '{')
             buf_printf(table, "default %s", field->fallback);
         else if (field->support == SPEC_REFUSED && field->fallback != NULL)
-            buf_printf(table, "; %s may be said", field->fallback);
+            buf_printf(table, "; %s is accepted", field->fallback);
         buf_append_text(table, " |\n");
         if (field->object != NULL && strcmp(field->name, "template") != 0 &&
             strcmp(field->name, "initContainers") != 0 &&
@@ -179,18 +179,22 @@ static void write_rows(const struct spec_schema_object *object, const char *path
 START_TEST(the_published_table_is_what_the_schema_says)
 {
     struct buf table = BUF_INIT;
-    buf_append_text(&table, "# What manifests may say\n\n"
-                            "Every field that Kubernetes has for these kinds. Refused: an error "
-                            "with the reason, unless the\n"
-                            "value is empty or says what happens anyway. Ignored: kept, with a "
-                            "warning. A field that is not\n"
-                            "here is a mistake. Written by `tests/spec/test_schema.c` from the "
-                            "tables in `src/spec`.\n");
+    buf_append_text(
+        &table,
+        "# Supported manifest fields\n\n"
+        "This page lists every Kubernetes field of the supported kinds. Any other field is an "
+        "error.\n\n"
+        "- `yes`: the field is supported.\n"
+        "- `rejected`: the field is an error, unless its value is empty or matches Shoal's "
+        "behavior.\n"
+        "- `ignored`: the field is stored with a warning, but has no effect.\n"
+        "- `dropped`: the field is managed by the cluster and removed from input.\n\n"
+        "`tests/spec/test_schema.c` generates this page from the schema tables. Do not edit it.\n");
     for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
         const struct spec_schema_object *root = spec_kind_info((enum spec_kind)kind)->schema;
         if (root == NULL)
             continue;
-        buf_printf(&table, "\n## %s\n\n| field | | |\n|---|---|---|\n", root->name);
+        buf_printf(&table, "\n## %s\n\n| field | support | notes |\n|---|---|---|\n", root->name);
         write_rows(root, "", &table);
         if (kind == SPEC_KIND_POD)
             buf_append_text(&table, "\n`spec.initContainers[]` has the fields of "

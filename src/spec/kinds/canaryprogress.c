@@ -1,5 +1,5 @@
-/* shoal.dev/v1 CanaryProgress: the step that a canary has reached (spec/canary.h). Made by its
- * controller. */
+/* shoal.dev/v1 CanaryProgress: the step that a canary has reached (spec/canary.h). Written by the
+ * canary controller. */
 #include "common.h"
 
 static const struct spec_column columns[] = {

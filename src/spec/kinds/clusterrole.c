@@ -1,5 +1,5 @@
-/* rbac.authorization.k8s.io/v1 ClusterRole: what may be done everywhere, or where a RoleBinding
- * says. */
+/* rbac.authorization.k8s.io/v1 ClusterRole: permissions that apply cluster-wide or in the namespace
+ * of a RoleBinding. */
 #include "rbac.h"
 
 static const struct spec_schema_field fields[] = {
@@ -11,7 +11,7 @@ static const struct spec_schema_field fields[] = {
      .items_max = 1000},
     {.name = "aggregationRule",
      .support = SPEC_REFUSED,
-     .reason = "roles are not put together from others; write the rules out"},
+     .reason = "role aggregation is not implemented; list the rules explicitly"},
 };
 
 static const struct spec_schema_object schema = {"ClusterRole", fields, SPEC_COUNT(fields), NULL};

@@ -1,4 +1,4 @@
-/* rbac.authorization.k8s.io/v1 ClusterRoleBinding: who has a role everywhere. */
+/* rbac.authorization.k8s.io/v1 ClusterRoleBinding: grants a role cluster-wide. */
 #include "rbac.h"
 
 static void check(struct spec_checker *checker, json_t *object, const struct spec_path *path)

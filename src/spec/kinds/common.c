@@ -109,8 +109,8 @@ void spec_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct spec
 
 /* ---- checks */
 
-/* The first label that is wanted but not there, for the message; "" when it is an expression that
- * fails. */
+/* Appends the first label that the selector requires but `labels` lacks. Appends nothing if only an
+ * expression fails. */
 static void describe_mismatch(const struct spec_selector *selector, const struct spec_pairs *labels,
                               struct buf *text)
 {
@@ -118,7 +118,7 @@ static void describe_mismatch(const struct spec_selector *selector, const struct
         const struct spec_pair *wanted = &selector->match_labels.items[i];
         const char *value = spec_pairs_get(labels, wanted->key);
         if (value == NULL || strcmp(value, wanted->value) != 0) {
-            buf_printf(text, ", which wants %s: %s", wanted->key, wanted->value);
+            buf_printf(text, ", which requires %s: %s", wanted->key, wanted->value);
             return;
         }
     }
@@ -151,22 +151,23 @@ void spec_check_unchanged(struct spec_checker *checker, const json_t *before, co
     json_t *is = json_object_get(json_object_get(after, "spec"), field);
     if (was != is && !json_equal(was, is))
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, "spec"), field),
-                          SPEC_REASON_INVALID, "cannot change; %s", why);
+                          SPEC_REASON_INVALID, "field is immutable; %s", why);
 }
 
-/* As Kubernetes does (ValidateEndpointIP): what is only a machine's own leads to another place on
- * each. A virtual address would have to be translated twice. */
+/* Returns why `address` cannot be an endpoint, or NULL. As in Kubernetes (ValidateEndpointIP),
+ * host-local addresses are rejected because they differ on each node. A cluster IP would have to be
+ * translated twice. */
 static const char *problem_of(const struct address *address)
 {
     const uint8_t *ip = address->ip + 12;
     uint32_t number = (uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3];
     if (!address_is_ipv4(address))
-        return "must be IPv4; Services have no IPv6 addresses yet";
+        return "must be an IPv4 address; Services do not support IPv6";
     if (number >> (32 - SPEC_SERVICE_PREFIX_BITS) ==
         SPEC_SERVICE_NETWORK >> (32 - SPEC_SERVICE_PREFIX_BITS))
-        return "is the virtual address of a Service; use one behind it";
+        return "is a cluster IP; use the address of one of the Service's endpoints";
     if (ip[0] == 0 || ip[0] == 127 || ip[0] >= 224 || (ip[0] == 169 && ip[1] == 254))
-        return "is not an address that all machines reach";
+        return "is not reachable from all nodes";
     return NULL;
 }
 
@@ -177,7 +178,7 @@ void spec_check_endpoint_address(struct spec_checker *checker, const json_t *add
     struct address parsed;
     struct error ignored = ERROR_INIT;
     if (text == NULL || address_parse(text, 0, &parsed, &ignored) < 0 || parsed.port != 0)
-        return; /* the schema has said so */
+        return; /* Schema validation has already reported it. */
     const char *problem = problem_of(&parsed);
     if (problem != NULL)
         spec_check_report(checker, path, SPEC_REASON_INVALID, "'%.*s' %s", SPEC_SHOWN_CHARS_MAX,
@@ -208,7 +209,7 @@ void spec_check_data_size(struct spec_checker *checker, size_t size_bytes,
                           "Too long: may not be more than %zu bytes", SPEC_DATA_BYTES_MAX);
 }
 
-/* ---- changes */
+/* ---- updates */
 
 void spec_check_immutable(struct spec_checker *checker, const json_t *before, const json_t *after,
                           const char *const *fields, size_t count, const char *kind)
@@ -221,6 +222,6 @@ void spec_check_immutable(struct spec_checker *checker, const json_t *before, co
         if (was != is && !json_equal(was, is))
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, fields[i]),
                               SPEC_REASON_FORBIDDEN,
-                              "the %s is immutable; make one with another name", kind);
+                              "the %s is immutable; create a new one with another name", kind);
     }
 }

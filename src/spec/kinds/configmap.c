@@ -1,9 +1,9 @@
-/* core/v1 ConfigMap: texts and bytes that pods are given as variables and files. */
+/* core/v1 ConfigMap: strings and binary data that pods use as environment variables and files. */
 #include "base/base64.h"
 #include "base/jsontext.h"
 #include "common.h"
 
-/* Beside each other in one folder, so a key stands in one of the two maps only. */
+/* The keys of both maps become files in one directory, so they must not overlap. */
 static void check(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     const char *key = NULL;
@@ -21,7 +21,7 @@ static void check(struct spec_checker *checker, json_t *object, const struct spe
         size_bytes += binary.size_bytes;
         if (json_object_get(json_object_get(object, "data"), key) != NULL)
             spec_check_report(checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "binaryData"), key),
-                              SPEC_REASON_DUPLICATE, "stands in data already");
+                              SPEC_REASON_DUPLICATE, "duplicates a key in data");
     }
     buf_fini(&binary);
     spec_check_data_size(checker, size_bytes, path);

@@ -1,8 +1,8 @@
-/* apps/v1 ControllerRevision: a version of the pod template of a workload, such as a DaemonSet.
- * Made by control, so that clients of any peer can list them and go back to one. */
+/* apps/v1 ControllerRevision: one revision of the pod template of a workload such as a DaemonSet. A
+ * controller writes it so that clients of any node can list revisions and roll back. */
 #include "common.h"
 
-/* "daemonset.apps/agent" */
+/* Shows the owner, such as "daemonset.apps/agent". */
 static void fill_controller(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
 {
     const json_t *owner = json_array_get(field_at(object, "metadata.ownerReferences"), 0);

@@ -1,14 +1,14 @@
-/* batch/v1 CronJob: a Job for each time of a schedule. */
+/* batch/v1 CronJob: creates Jobs on a schedule. */
 #include <string.h>
 
 #include "../decode.h"
 #include "common.h"
 #include "spec/when.h"
 
-/* "-" and the minute of the schedule follow in its Jobs' names, which are labels. */
+/* Job names add "-" and the scheduled minute, and must fit in a label value. */
 #define NAME_CHARS_MAX 52
 
-/* ---- checks between fields */
+/* ---- cross-field validation */
 
 static void check_cronjob(struct spec_checker *checker, json_t *object,
                           const struct spec_path *path)
@@ -17,12 +17,13 @@ static void check_cronjob(struct spec_checker *checker, json_t *object,
     if (name != NULL && strlen(name) > NAME_CHARS_MAX)
         spec_check_report(
             checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "name"), SPEC_REASON_TOO_LONG,
-            "at most %d characters: the names of its Jobs begin with it", NAME_CHARS_MAX);
+            "must be at most %d characters: it is the prefix of its Jobs' names", NAME_CHARS_MAX);
 }
 
-/* ---- what others need */
+/* ---- decoding */
 
-/* A suspended one makes no pods: so anybody may suspend what only administrators may start. */
+/* A suspended CronJob has no pods, so any user may suspend one that only administrators may
+ * start. */
 static void decode(struct spec_decoder *decoder, const json_t *spec, struct spec_workload *workload)
 {
     workload->replicas = spec_decode_boolean(decoder, spec, "suspend", false) ? 0 : 1;
@@ -100,7 +101,7 @@ static void fill_last(const json_t *object, wall_ms_t now_wall_ms, struct spec_c
         buf_append_text(&cell->text, when_format_age(last, now_wall_ms, text));
 }
 
-/* Its jobTemplate has a pod template where a Job has it. */
+/* A jobTemplate has the same layout as a Job. */
 static void fill_containers(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
 {
     spec_cell_containers(field_at(object, "spec.jobTemplate"), now_wall_ms, cell);

@@ -1,5 +1,5 @@
-/* shoal.dev/v1 CronJobProgress: which time of its schedule a CronJob or Pipeline has had last, so
- * that no member makes that Job or run again. It is its status, and made by its controller. */
+/* shoal.dev/v1 CronJobProgress: the last scheduled time that a CronJob or Pipeline handled, so that
+ * no node starts that run again. The controller writes it, and it serves as the owner's status. */
 #include "common.h"
 
 static const struct spec_column columns[] = {

@@ -1,17 +1,17 @@
-/* apps/v1 DaemonSet: one pod on every node that it fits, also on those that join later. */
+/* apps/v1 DaemonSet: runs one pod on every eligible node, including nodes that join later. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "../decode.h"
 #include "common.h"
 
-/* Beside its own tolerations a DaemonSet has these, as in Kubernetes: what watches over a node or
- * carries its traffic stays when the node is in trouble. */
+/* Tolerations that every DaemonSet gets, as in Kubernetes, so that monitoring and networking pods
+ * keep running on unhealthy nodes. */
 static const struct {
     const char *key;
     const char *effect;
     enum spec_taint_effect effect_kind;
-    bool host_network; /* only of pods with the node's network */
+    bool host_network; /* Only for pods with hostNetwork. */
 } automatic[] = {
     {"node.kubernetes.io/not-ready", "NoExecute", SPEC_TAINT_NO_EXECUTE, false},
     {"node.kubernetes.io/unreachable", "NoExecute", SPEC_TAINT_NO_EXECUTE, false},
@@ -22,7 +22,7 @@ static const struct {
     {"node.kubernetes.io/network-unavailable", "NoSchedule", SPEC_TAINT_NO_SCHEDULE, true},
 };
 
-/* ---- checks between fields */
+/* ---- cross-field validation */
 
 static long amount_of(const json_t *share)
 {
@@ -30,7 +30,7 @@ static long amount_of(const json_t *share)
     return text != NULL ? strtol(text, NULL, 10) : (long)json_integer_value(share);
 }
 
-/* Two pods of one node cannot have the same port of it. */
+/* Surge is impossible with host ports, because two pods on one node cannot use the same port. */
 static void check_surge(struct spec_checker *checker, const json_t *object,
                         const struct spec_path *path)
 {
@@ -45,8 +45,8 @@ static void check_surge(struct spec_checker *checker, const json_t *object,
     }
     if (has_port && amount_of(field_at(object, "updateStrategy.rollingUpdate.maxSurge")) > 0)
         spec_check_report(checker, SPEC_PATH_KEY(rolling, "maxSurge"), SPEC_REASON_INVALID,
-                          "must be 0 where pods have ports of their node (hostPort, hostNetwork): "
-                          "two of them cannot run side by side");
+                          "must be 0 when pods use hostPort or hostNetwork: two of them cannot run "
+                          "on the same node");
 }
 
 static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -60,10 +60,10 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
         spec_check_selection(checker, object, path);
     if (restart != NULL && strcmp(restart, "Always") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(pod, "restartPolicy"), SPEC_REASON_NOT_SUPPORTED,
-                          "must be Always in a DaemonSet, whose pods run for ever");
+                          "must be Always in a DaemonSet");
     if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(pod, "activeDeadlineSeconds"),
-                          SPEC_REASON_FORBIDDEN, "not in a DaemonSet, whose pods run for ever");
+                          SPEC_REASON_FORBIDDEN, "is not allowed in a DaemonSet");
     check_surge(checker, object, path);
 }
 
@@ -78,7 +78,7 @@ static void check_strategy(struct spec_checker *checker, json_t *object,
                       json_pack("{s:i, s:i}", "maxSurge", 0, "maxUnavailable", 1));
 }
 
-/* As Kubernetes has it: the old pod of a node stops first, or the new one starts first. */
+/* As in Kubernetes, exactly one of maxUnavailable and maxSurge must be nonzero. */
 static void check_rolling_update(struct spec_checker *checker, json_t *object,
                                  const struct spec_path *path)
 {
@@ -93,19 +93,19 @@ static void check_rolling_update(struct spec_checker *checker, json_t *object,
     }
     if (amounts[0] == 0 && amounts[1] == 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "maxUnavailable"), SPEC_REASON_INVALID,
-                          "must not be 0 when maxSurge is 0: nothing could ever be replaced");
+                          "must not be 0 when maxSurge is 0: no pod could be replaced");
     else if (amounts[0] != 0 && amounts[1] != 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "maxSurge"), SPEC_REASON_INVALID,
-                          "must be 0 unless maxUnavailable is 0, which is 1 where it is left out");
+                          "must be 0 unless maxUnavailable is set to 0 (its default is 1)");
 }
 
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
 {
     spec_check_unchanged(checker, before, after, "selector",
-                         "delete the DaemonSet first or give it another name");
+                         "delete the DaemonSet first or use another name");
 }
 
-/* ---- what its controller needs */
+/* ---- decoding */
 
 static void add_tolerations(struct spec_decoder *decoder, struct spec_workload *workload)
 {
@@ -137,7 +137,7 @@ static void decode(struct spec_decoder *decoder, const json_t *spec, struct spec
     add_tolerations(decoder, workload);
 }
 
-/* Users see the automatic tolerations in the pods, as Kubernetes shows them. */
+/* Adds the automatic tolerations to each pod, so that users see them as in Kubernetes. */
 static void individualize(const json_t *object, const struct spec_pod_place *place,
                           json_t *metadata, json_t *pod_spec)
 {
@@ -219,7 +219,7 @@ static const struct spec_schema_field fields[] = {
 
 static const struct spec_schema_object schema = {"DaemonSet", fields, SPEC_COUNT(fields), NULL};
 
-/* ---- columns: those of kubectl */
+/* ---- columns */
 
 static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
 {

@@ -1,4 +1,4 @@
-/* apps/v1 Deployment: replicas of a pod, replaced step by step when its template changes. */
+/* apps/v1 Deployment: runs replicas of a pod, with rolling updates when the template changes. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "common.h"
 #include "spec/revision.h"
 
-/* ---- checks between fields */
+/* ---- cross-field validation */
 
 static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
@@ -18,20 +18,20 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
         json_object_get(json_object_get(object, "template"), "spec"), "restartPolicy");
     if (restart != NULL && strcmp(restart, "Always") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(pod, "restartPolicy"), SPEC_REASON_NOT_SUPPORTED,
-                          "must be Always in a Deployment, whose pods run for ever");
+                          "must be Always in a Deployment");
     if (json_object_get(json_object_get(json_object_get(object, "template"), "spec"),
                         "activeDeadlineSeconds") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(pod, "activeDeadlineSeconds"),
-                          SPEC_REASON_FORBIDDEN, "not in a Deployment, whose pods run for ever");
+                          SPEC_REASON_FORBIDDEN, "is not allowed in a Deployment");
     json_int_t deadline = json_integer_value(json_object_get(object, "progressDeadlineSeconds"));
     json_int_t ready = json_integer_value(json_object_get(object, "minReadySeconds"));
     if (deadline <= ready)
         spec_check_report(
             checker, SPEC_PATH_KEY(path, "progressDeadlineSeconds"), SPEC_REASON_INVALID,
-            "must be more than minReadySeconds, which is %" JSON_INTEGER_FORMAT, ready);
+            "must be greater than minReadySeconds, which is %" JSON_INTEGER_FORMAT, ready);
 }
 
-/* What the API shows beside the user's annotations: it is not stored, as it changes by itself. */
+/* Drops the revision annotation. The API computes it on each read, so it is not stored. */
 static void check_deployment(struct spec_checker *checker, json_t *object,
                              const struct spec_path *path)
 {
@@ -51,13 +51,13 @@ static void check_strategy(struct spec_checker *checker, json_t *object,
     const json_t *rolling = json_object_get(object, "rollingUpdate");
     if (recreate && rolling != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "rollingUpdate"), SPEC_REASON_FORBIDDEN,
-                          "not when type is Recreate");
+                          "is not allowed when type is Recreate");
     else if (!recreate && rolling == NULL)
         spec_json_put(object, "rollingUpdate",
                       json_pack("{ssss}", "maxSurge", "25%", "maxUnavailable", "25%"));
 }
 
-/* 0 and "0%" */
+/* Returns true for 0 and "0%". */
 static bool is_nothing(const json_t *share)
 {
     const char *text = json_string_value(share);
@@ -75,13 +75,13 @@ static void check_rolling_update(struct spec_checker *checker, json_t *object,
                           "must not be more than 100%%");
     if (is_nothing(unavailable) && is_nothing(json_object_get(object, "maxSurge")))
         spec_check_report(checker, SPEC_PATH_KEY(path, "maxUnavailable"), SPEC_REASON_INVALID,
-                          "must not be 0 when maxSurge is 0: nothing could ever be replaced");
+                          "must not be 0 when maxSurge is 0: no pod could be replaced");
 }
 
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
 {
     spec_check_unchanged(checker, before, after, "selector",
-                         "delete the Deployment first or give it another name");
+                         "delete the Deployment first or use another name");
 }
 
 static void decode(struct spec_decoder *decoder, const json_t *spec, struct spec_workload *workload)

@@ -1,5 +1,5 @@
-/* core/v1 Endpoints: what is behind the Service of the same name. For one with a selector it is
- * made from the pods; for others users write it. */
+/* core/v1 Endpoints: the backends of the Service with the same name. They are derived from pods if
+ * the Service has a selector, and written by users otherwise. */
 #include "spec/endpoints.h"
 #include "common.h"
 
@@ -61,7 +61,7 @@ static const struct spec_schema_object schema = {"Endpoints", fields, SPEC_COUNT
 
 /* ---- columns */
 
-/* As many as kubectl shows. */
+/* The number that kubectl shows. */
 #define SHOWN_MAX 3
 
 static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)

@@ -1,5 +1,5 @@
-/* discovery.k8s.io/v1 EndpointSlice: addresses with the same ports, behind the Service that its
- * label kubernetes.io/service-name names. Those of pods are made; others users write. */
+/* discovery.k8s.io/v1 EndpointSlice: backends with the same ports for the Service in the label
+ * kubernetes.io/service-name. Slices for pods are generated, and users write the others. */
 #include <string.h>
 
 #include "common.h"
@@ -25,7 +25,7 @@ static void check_endpoint(struct spec_checker *checker, json_t *object,
 }
 
 static const struct spec_schema_field endpoint[] = {
-    /* More have no meaning, and kube-proxy leaves them out. */
+    /* Additional addresses have no defined meaning, and kube-proxy ignores them. */
     {.name = "addresses",
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
@@ -35,12 +35,10 @@ static const struct spec_schema_field endpoint[] = {
     {.name = "conditions", .type = SPEC_TYPE_OBJECT, .object = &schema_conditions},
     {.name = "hostname", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
     {.name = "targetRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_object_reference},
-    {.name = "deprecatedTopology",
-     .support = SPEC_IGNORED,
-     .reason = "nodeName has taken its place"},
+    {.name = "deprecatedTopology", .support = SPEC_IGNORED, .reason = "use nodeName instead"},
     {.name = "nodeName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
     {.name = "zone", .type = SPEC_TYPE_STRING},
-    {.name = "hints", .support = SPEC_IGNORED, .reason = "clients of all zones use all addresses"},
+    {.name = "hints", .support = SPEC_IGNORED, .reason = "clients in every zone use all endpoints"},
 };
 static const struct spec_schema_object schema_endpoint = {"Endpoint", endpoint,
                                                           SPEC_COUNT(endpoint), check_endpoint};
@@ -54,7 +52,7 @@ static const struct spec_schema_field port[] = {
     {.name = "port", .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
     {.name = "appProtocol", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
 };
-/* Kubernetes calls it EndpointPort, as another one of core/v1. */
+/* Kubernetes calls this EndpointPort, which collides with the core/v1 type. */
 static const struct spec_schema_object schema_port = {"EndpointSlicePort", port, SPEC_COUNT(port),
                                                       NULL};
 
@@ -66,11 +64,12 @@ static void check_slice(struct spec_checker *checker, json_t *object, const stru
         spec_check_report(checker, SPEC_PATH_KEY(path, "addressType"), SPEC_REASON_NOT_SUPPORTED,
                           "must be IPv4%s",
                           strcmp(type, "FQDN") == 0
-                              ? "; for a name, make a Service of type ExternalName"
-                              : "; Services have no IPv6 addresses yet");
+                              ? "; for a DNS name, create a Service of type ExternalName"
+                              : "; Services do not support IPv6");
     if (json_object_get(labels, SPEC_LABEL_SERVICE_NAME) == NULL && spec_check_clean(checker))
         spec_check_warn(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "labels"),
-                        "belongs to no Service without the label %s", SPEC_LABEL_SERVICE_NAME);
+                        "the label %s is missing, so the slice belongs to no Service",
+                        SPEC_LABEL_SERVICE_NAME);
 }
 
 static const char *const types[] = {"IPv4", "IPv6", "FQDN", NULL};
@@ -96,12 +95,13 @@ static void check_update(struct spec_checker *checker, json_t *before, json_t *a
 {
     if (!json_equal(json_object_get(before, "addressType"), json_object_get(after, "addressType")))
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "addressType"),
-                          SPEC_REASON_INVALID, "cannot change; make one with another name");
+                          SPEC_REASON_INVALID,
+                          "field is immutable; create a new slice with another name");
 }
 
 /* ---- columns */
 
-/* As many as kubectl shows. */
+/* The number that kubectl shows. */
 #define SHOWN_MAX 3
 
 static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)

@@ -1,4 +1,4 @@
-/* core/v1 Event: what happened to an object. Made by the nodes, so nobody writes it. */
+/* core/v1 Event: a report about an object. Nodes generate events, and users cannot write them. */
 #include <string.h>
 
 #include "common.h"
@@ -25,7 +25,7 @@ static void fill_type(const json_t *event, wall_ms_t now_wall_ms, struct spec_ce
     cell->tone = strcmp(field_text(event, "type"), "Warning") == 0 ? TONE_WARN : TONE_NONE;
 }
 
-/* "pod/web-1": in small letters, as kubectl shows it. */
+/* Shows the object in lowercase, as kubectl does: "pod/web-1". */
 static void fill_object(const json_t *event, wall_ms_t now_wall_ms, struct spec_cell *cell)
 {
     (void)now_wall_ms;

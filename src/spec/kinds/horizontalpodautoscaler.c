@@ -1,5 +1,5 @@
-/* autoscaling/v2 HorizontalPodAutoscaler: as many pods as their use of processor and memory needs,
- * or the requests that the machines' proxies count. */
+/* autoscaling/v2 HorizontalPodAutoscaler: scales a workload by CPU usage, memory usage or the
+ * request rate at the proxies. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,10 +11,10 @@
 #include "spec/workload.h"
 
 #define NOT_METERED                                                                                \
-    "processor and memory of pods are metered, and the requests for an Ingress or a Service: use " \
+    "only pod CPU, pod memory and the request rate of an Ingress or Service are measured; use "    \
     "type Object with the metric " SPEC_METRIC_REQUESTS
 
-/* ---- checks between fields */
+/* ---- cross-field validation */
 
 static void check_target_kind(struct spec_checker *checker, json_t *object,
                               const struct spec_path *path)
@@ -26,14 +26,14 @@ static void check_target_kind(struct spec_checker *checker, json_t *object,
     if (version == NULL)
         version = "apps/v1";
     const struct spec_kind_info *info = spec_kind_find_api(version, kind);
-    /* In Kubernetes, too, the version does not matter. */
+    /* As in Kubernetes, the version of the target does not matter. */
     if (info == NULL && spec_outdated_find(version, kind) != NULL) {
         info = spec_outdated_find(version, kind);
         spec_json_put(object, "apiVersion", json_string(info->api_version));
     }
     if (spec_check_clean(checker) && (info == NULL || !info->scalable))
         spec_check_report(checker, SPEC_PATH_KEY(path, "kind"), SPEC_REASON_NOT_SUPPORTED,
-                          "must be of a kind that has replicas, such as Deployment in apps/v1");
+                          "must be a scalable kind, such as Deployment in apps/v1");
 }
 
 static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -54,10 +54,10 @@ static void check_metric(struct spec_checker *checker, json_t *object, const str
         return;
     if (json_object_get(object, requests ? "object" : "resource") == NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, requests ? "object" : "resource"),
-                          SPEC_REASON_REQUIRED, "must be there with type %s", type);
+                          SPEC_REASON_REQUIRED, "is required when type is %s", type);
     if (json_object_get(object, requests ? "resource" : "object") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, requests ? "resource" : "object"),
-                          SPEC_REASON_FORBIDDEN, "not with type %s", type);
+                          SPEC_REASON_FORBIDDEN, "is not allowed when type is %s", type);
 }
 
 static void check_described(struct spec_checker *checker, json_t *object,
@@ -68,25 +68,25 @@ static void check_described(struct spec_checker *checker, json_t *object,
         spec_kind_find_api(version != NULL ? version : "v1", spec_json_text(object, "kind"));
     if (spec_check_clean(checker) && info != &spec_kind_ingress && info != &spec_kind_service)
         spec_check_report(checker, SPEC_PATH_KEY(path, "kind"), SPEC_REASON_NOT_SUPPORTED,
-                          "must be Ingress in networking.k8s.io/v1 or Service in v1: for these "
-                          "requests are counted");
+                          "must be Ingress in networking.k8s.io/v1 or Service in v1: requests are "
+                          "counted only for these kinds");
 }
 
-/* Checks that a target has the field `wanted`, with more than 0, and lacks the field `other`. */
+/* Checks that a target sets `wanted` to a positive value and does not set `other`. */
 static void check_amount(struct spec_checker *checker, const json_t *object,
                          const struct spec_path *path, const char *wanted, const char *other)
 {
     const char *type = spec_json_text(object, "type");
     if (json_object_get(object, wanted) == NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, wanted), SPEC_REASON_REQUIRED,
-                          "must be there with type %s", type);
-    /* Quantities have one spelling by now, and are not negative. */
+                          "is required when type is %s", type);
+    /* Quantities are already normalized and nonnegative. */
     if (strcmp(field_text(object, wanted), "0") == 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, wanted), SPEC_REASON_INVALID,
                           "must be greater than 0");
     if (json_object_get(object, other) != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, other), SPEC_REASON_FORBIDDEN,
-                          "not with type %s", type);
+                          "is not allowed when type is %s", type);
 }
 
 static void check_requests_target(struct spec_checker *checker, json_t *object,
@@ -112,20 +112,21 @@ static void check_target(struct spec_checker *checker, json_t *object, const str
         check_amount(checker, object, path, "averageValue", "averageUtilization");
 }
 
-/* Refuses an empty list of policies, as Kubernetes does. A missing list means the defaults. */
+/* Rejects an empty list of policies, as Kubernetes does. A missing list means the defaults. */
 static void check_rules(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     const json_t *given = spec_check_given(checker, "policies");
     (void)object;
     if (json_is_array(given) && json_array_size(given) == 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "policies"), SPEC_REASON_REQUIRED,
-                          "must have at least one policy; leave it out for the defaults, or write "
-                          "selectPolicy: Disabled for no scaling");
+                          "must have at least one policy; omit it for the defaults, or set "
+                          "selectPolicy: Disabled to turn off scaling");
 }
 
-/* ---- autoscaling/v1, which knows one metric, how much of the requested processor time is used */
+/* ---- autoscaling/v1, whose only metric is CPU utilization */
 
-/* What v1 has no fields for goes through its clients as text, and comes back with a replace. */
+/* Fields that v1 lacks are carried in annotations, so that they survive a replace by a v1
+ * client. */
 static const char *const kept[] = {"metrics", "behavior"};
 #define KEPT_PREFIX "autoscaling.alpha.kubernetes.io/"
 
@@ -231,7 +232,7 @@ static const struct spec_schema_field target[] = {
     {.name = "value",
      .type = SPEC_TYPE_QUANTITY,
      .support = SPEC_REFUSED,
-     .reason = "what all pods use together says nothing of one; use averageValue"},
+     .reason = "resource metrics are averaged per pod; use averageValue"},
     {.name = "averageValue", .type = SPEC_TYPE_QUANTITY, .milli = true},
     {.name = "averageUtilization", .type = SPEC_TYPE_INT, .min = 1, .max = 1000000},
 };
@@ -254,7 +255,7 @@ static const struct spec_schema_field requests_target[] = {
     {.name = "averageValue", .type = SPEC_TYPE_QUANTITY, .milli = true},
     {.name = "averageUtilization",
      .support = SPEC_REFUSED,
-     .reason = "requests are no share of something; use averageValue"},
+     .reason = "a request rate has no utilization; use averageValue"},
 };
 static const struct spec_schema_object schema_requests_target = {
     "MetricTarget", requests_target, SPEC_COUNT(requests_target), check_requests_target};
@@ -263,7 +264,7 @@ static const struct spec_schema_field identifier[] = {
     {.name = "name", .type = SPEC_TYPE_STRING, .values = metric_names, .required = true},
     {.name = "selector",
      .support = SPEC_REFUSED,
-     .reason = "an Ingress or a Service has one number of requests"},
+     .reason = "an Ingress or Service has only one request metric"},
 };
 static const struct spec_schema_object schema_identifier = {"MetricIdentifier", identifier,
                                                             SPEC_COUNT(identifier), NULL};
@@ -290,7 +291,7 @@ static const struct spec_schema_field metric[] = {
     {.name = "external", .support = SPEC_REFUSED, .reason = NOT_METERED},
     {.name = "containerResource",
      .support = SPEC_REFUSED,
-     .reason = "pods are metered as a whole here; use resource"},
+     .reason = "usage is measured per pod, not per container; use resource"},
 };
 static const struct spec_schema_object schema_metric = {"MetricSpec", metric, SPEC_COUNT(metric),
                                                         check_metric};
@@ -363,7 +364,7 @@ static const struct spec_schema_field fields[] = {
 static const struct spec_schema_object schema = {"HorizontalPodAutoscaler", fields,
                                                  SPEC_COUNT(fields), NULL};
 
-/* ---- the older version */
+/* ---- legacy version */
 
 static const struct spec_former former = {.version = "v1",
                                           .api_version = "autoscaling/v1",
@@ -392,7 +393,7 @@ static void put_value(const json_t *value, struct buf *text)
         buf_append_text(text, "<unknown>");
 }
 
-/* "cpu: 35%/80%": what is, and what should be. */
+/* Shows current and target values, such as "cpu: 35%/80%". */
 static void fill_targets(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
 {
     const json_t *metrics = field_at(object, "spec.metrics");

@@ -1,4 +1,4 @@
-/* networking.k8s.io/v1 Ingress: which Service answers the requests for a host and path. */
+/* networking.k8s.io/v1 Ingress: routes HTTP requests to Services by host and path. */
 #include "spec/ingress.h"
 
 #include <stdlib.h>
@@ -9,9 +9,9 @@
 #include "base/jsontext.h"
 #include "common.h"
 
-/* ---- annotations of ingress-nginx, which manifests in the wild have */
+/* ---- ingress-nginx annotations, which are common in real manifests */
 
-/* It becomes a part of the request line. */
+/* Returns true if `text` is safe to put in an HTTP request line. */
 static bool is_path_text(const char *text)
 {
     size_t length = 0;
@@ -42,7 +42,7 @@ static bool is_total(const char *text)
     return is_number(text) && strtoul(text, NULL, 10) >= SPEC_INGRESS_WEIGHT_TOTAL;
 }
 
-/* Of a header or cookie. */
+/* Returns true for a valid header or cookie name. */
 static bool is_name(const char *text)
 {
     static const char letters[] =
@@ -51,7 +51,7 @@ static bool is_name(const char *text)
     return length > 0 && length <= 128 && strspn(text, letters) == length;
 }
 
-/* Of a header, as it arrives: without spaces around it. */
+/* Returns true for a valid header value without surrounding spaces. */
 static bool is_header_value(const char *text)
 {
     size_t length = strlen(text);
@@ -62,39 +62,40 @@ static bool is_header_value(const char *text)
 }
 
 #define FLAG    is_flag, "must be \"true\" or \"false\""
-#define SECONDS is_number, "must be a number of seconds, for example \"60\""
-#define NAME    is_name, "must be a name of letters, digits, '-' and '_'"
+#define SECONDS is_number, "must be a number of seconds, such as \"60\""
+#define NAME    is_name, "must consist of letters, digits, '-' and '_'"
 
-/* What would be open to the world without its annotation is refused; the rest is warned of. */
+/* Annotations that would be unsafe to ignore are rejected. Unlisted ones cause a warning. */
 static const struct {
-    const char *name; /* or, ended by "-", the beginning of many */
+    const char *name; /* A trailing "-" matches any suffix. */
     bool (*fits)(const char *value);
-    const char *reason; /* that the value does not fit; without `fits`: why it is not offered */
+    /* The error for an invalid value, or if `fits` is NULL, why it is not supported. */
+    const char *reason;
 } annotations[] = {
     {"rewrite-target", is_path_text, "must be a path of at most 4096 bytes, without spaces"},
     {"use-regex", FLAG},
     {"ssl-redirect", FLAG},
     {"force-ssl-redirect", FLAG},
-    {"proxy-body-size", is_size, "must be a size, for example \"8m\""},
+    {"proxy-body-size", is_size, "must be a size, such as \"8m\""},
     {"proxy-read-timeout", SECONDS},
     {"proxy-send-timeout", SECONDS},
     {"canary", FLAG},
-    {"canary-weight", is_number, "must be a whole number, for example \"20\""},
-    {"canary-weight-total", is_total, "must be a whole number from 100 to 999999"},
+    {"canary-weight", is_number, "must be an integer, such as \"20\""},
+    {"canary-weight-total", is_total, "must be an integer from 100 to 999999"},
     {"canary-by-header", NAME},
     {"canary-by-header-value", is_header_value,
-     "must be a header's value: ASCII without spaces around it"},
+     "must be a header value: ASCII without surrounding spaces"},
     {"canary-by-cookie", NAME},
     {"canary-by-header-pattern", NULL,
-     "headers are compared with one value; canary-by-header-value names it"},
-    {"auth-", NULL, "nobody would be asked who he is"},
-    {"whitelist-source-range", NULL, "every address would be let in"},
-    {"allowlist-source-range", NULL, "every address would be let in"},
-    {"denylist-source-range", NULL, "every address would be let in"},
-    {"permanent-redirect", NULL, "requests are not sent to other places"},
-    {"temporal-redirect", NULL, "requests are not sent to other places"},
-    {"configuration-snippet", NULL, "nginx is not what serves here"},
-    {"server-snippet", NULL, "nginx is not what serves here"},
+     "headers can only be matched exactly; use canary-by-header-value"},
+    {"auth-", NULL, "requests would not be authenticated"},
+    {"whitelist-source-range", NULL, "requests from every address would be allowed"},
+    {"allowlist-source-range", NULL, "requests from every address would be allowed"},
+    {"denylist-source-range", NULL, "requests from every address would be allowed"},
+    {"permanent-redirect", NULL, "requests would not be redirected"},
+    {"temporal-redirect", NULL, "requests would not be redirected"},
+    {"configuration-snippet", NULL, "the ingress proxy is not nginx"},
+    {"server-snippet", NULL, "the ingress proxy is not nginx"},
 };
 
 static void check_annotation(struct spec_checker *checker, const char *name, const char *value,
@@ -111,9 +112,9 @@ static void check_annotation(struct spec_checker *checker, const char *name, con
     if (i == SPEC_COUNT(annotations)) {
         bool known = strcmp(value, "HTTP") == 0 || strcmp(value, "GRPC") == 0;
         if (strcmp(name, "backend-protocol") != 0 || !known)
-            spec_check_warn(checker, path, "is not followed");
+            spec_check_warn(checker, path, "is ignored");
     } else if (annotations[i].fits == NULL) {
-        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "is not offered: %s",
+        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "is not supported: %s",
                           annotations[i].reason);
     } else if (!annotations[i].fits(value)) {
         spec_check_report(checker, path, SPEC_REASON_INVALID, "%s", annotations[i].reason);
@@ -127,7 +128,7 @@ static void check_steps(struct spec_checker *checker, const char *text, bool has
     struct error error = ERROR_INIT;
     if (has_weight)
         spec_check_report(checker, path, SPEC_REASON_FORBIDDEN,
-                          "sets the weight; leave canary-weight out");
+                          "cannot be set together with canary-weight");
     else if (spec_canary_steps_parse(text, weight_total, &steps, &error) < 0)
         spec_check_report(checker, path, SPEC_REASON_INVALID, "%s", error.message);
 }
@@ -146,20 +147,21 @@ static void check_canary(struct spec_checker *checker, const json_t *pairs,
     unsigned long most = total != NULL ? strtoul(total, NULL, 10) : SPEC_INGRESS_WEIGHT_TOTAL;
     if (weight != NULL && spec_check_clean(checker) && strtoul(weight, NULL, 10) > most)
         spec_check_report(checker, SPEC_PATH_MAP_KEY(path, SPEC_INGRESS_ANNOTATION "canary-weight"),
-                          SPEC_REASON_INVALID, "must be at most %lu, which is canary-weight-total",
+                          SPEC_REASON_INVALID, "must not exceed canary-weight-total, which is %lu",
                           most);
     if (value != NULL && header == NULL)
         spec_check_report(checker,
                           SPEC_PATH_MAP_KEY(path, SPEC_INGRESS_ANNOTATION "canary-by-header-value"),
-                          SPEC_REASON_INVALID, "needs canary-by-header, the name of the header");
+                          SPEC_REASON_INVALID, "requires canary-by-header, which names the header");
     if (steps != NULL)
         check_steps(checker, steps, weight != NULL, (uint32_t)most,
                     SPEC_PATH_MAP_KEY(path, SPEC_ANNOTATION_CANARY_STEPS));
     if (canary == NULL &&
         (weight != NULL || steps != NULL || header != NULL || errors != NULL || mirror != NULL))
-        spec_check_warn(checker, path,
-                        "a canary needs " SPEC_INGRESS_ANNOTATION "canary: \"true\", too; "
-                        "without it this Ingress gets all requests of its paths");
+        spec_check_warn(
+            checker, path,
+            "a canary also requires " SPEC_INGRESS_ANNOTATION
+            "canary: \"true\"; without it, this Ingress gets all requests for its paths");
 }
 
 static void check_annotations(struct spec_checker *checker, const json_t *object,
@@ -180,7 +182,7 @@ static void check_annotations(struct spec_checker *checker, const json_t *object
     spec_check_foreign_annotations(checker, object, true, path);
 }
 
-/* ---- checks between fields */
+/* ---- cross-field validation */
 
 static void check_backend(struct spec_checker *checker, json_t *object,
                           const struct spec_path *path)
@@ -196,7 +198,7 @@ static void check_port(struct spec_checker *checker, json_t *object, const struc
     bool numbered = json_object_get(object, "number") != NULL;
     if (named == numbered && spec_check_clean(checker))
         spec_check_report(checker, path, named ? SPEC_REASON_FORBIDDEN : SPEC_REASON_REQUIRED,
-                          "needs either the number of the Service's port or its name");
+                          "must have either the number or the name of a Service port");
 }
 
 static void check_path(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -213,13 +215,13 @@ static void check_path(struct spec_checker *checker, json_t *object, const struc
     if (text[0] != '/' || strstr(text, "//") != NULL || strstr(text, "/./") != NULL ||
         strstr(text, "/../") != NULL || strpbrk(text, "?#") != NULL || !is_path_text(text))
         spec_check_report(checker, at, SPEC_REASON_INVALID,
-                          "'%.*s' must be a plain path that begins with '/'", SPEC_SHOWN_CHARS_MAX,
+                          "'%.*s' must be a plain path that starts with '/'", SPEC_SHOWN_CHARS_MAX,
                           text);
     else if (!spec_ingress_pattern(text, &path_bytes, &rest) || (exact && text[path_bytes] != '\0'))
-        spec_check_report(checker, at, SPEC_REASON_NOT_SUPPORTED,
-                          "'%.*s' is a pattern; of these only a plain path with (/|$)(.*) at its "
-                          "end is offered",
-                          SPEC_SHOWN_CHARS_MAX, text);
+        spec_check_report(
+            checker, at, SPEC_REASON_NOT_SUPPORTED,
+            "'%.*s' is an unsupported pattern; use a plain path, optionally followed by (/|$)(.*)",
+            SPEC_SHOWN_CHARS_MAX, text);
 }
 
 static void check_host(struct spec_checker *checker, const char *host, const struct spec_path *path)
@@ -228,8 +230,8 @@ static void check_host(struct spec_checker *checker, const char *host, const str
     if (host != NULL && (!spec_format_fits(SPEC_FORMAT_SUBDOMAIN, plain) ||
                          spec_format_fits(SPEC_FORMAT_IP, plain)))
         spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "'%.*s' must be a host name, for example www.example.com or "
-                          "*.example.com; leave it out for all",
+                          "'%.*s' must be a hostname, such as www.example.com or *.example.com; "
+                          "omit it to match all hosts",
                           SPEC_SHOWN_CHARS_MAX, host);
 }
 
@@ -246,7 +248,7 @@ static void check_tls(struct spec_checker *checker, json_t *object, const struct
         check_host(checker, json_text(json_array_get(hosts, i)), SPEC_PATH_INDEX(at, i));
     if (json_object_get(object, "secretName") == NULL)
         spec_check_warn(checker, path,
-                        "has no secretName: there is no certificate for all, so these hosts are "
+                        "has no secretName and there is no default certificate, so these hosts are "
                         "served without TLS");
 }
 
@@ -265,8 +267,8 @@ static void check_rewrite(struct spec_checker *checker, const json_t *object, co
             !spec_ingress_rewrite(target, rest, &bytes, &all))
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(path, i), "path"),
                               SPEC_REASON_INVALID,
-                              "does not fit the rewrite-target '%.*s', which must end with the "
-                              "group of the path's end, for example /api(/|$)(.*) with /$2",
+                              "does not match rewrite-target '%.*s', which must end with the "
+                              "path's last capture group, such as /$2 for /api(/|$)(.*)",
                               SPEC_SHOWN_CHARS_MAX, target);
     }
 }
@@ -286,7 +288,7 @@ static void check(struct spec_checker *checker, json_t *object, const struct spe
     }
     if (json_array_size(rules) == 0 && json_object_get(spec, "defaultBackend") == NULL &&
         spec_check_clean(checker))
-        spec_check_report(checker, at, SPEC_REASON_REQUIRED, "needs rules or a defaultBackend");
+        spec_check_report(checker, at, SPEC_REASON_REQUIRED, "must have rules or a defaultBackend");
 }
 
 /* ---- schema */
@@ -308,7 +310,7 @@ static const struct spec_schema_object schema_service = {"IngressServiceBackend"
                                                          SPEC_COUNT(service), NULL};
 
 static const struct spec_schema_field backend[] = {
-    {.name = "resource", .support = SPEC_REFUSED, .reason = "requests go to Services only"},
+    {.name = "resource", .support = SPEC_REFUSED, .reason = "backends must be Services"},
     {.name = "service", .type = SPEC_TYPE_OBJECT, .object = &schema_service},
 };
 static const struct spec_schema_object schema_backend = {"IngressBackend", backend,

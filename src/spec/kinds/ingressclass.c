@@ -1,4 +1,4 @@
-/* networking.k8s.io/v1 IngressClass: who serves the Ingresses that name it. */
+/* networking.k8s.io/v1 IngressClass: names the controller that serves Ingresses of this class. */
 #include "common.h"
 #include "spec/ingress.h"
 
@@ -9,7 +9,7 @@ static const struct spec_schema_field class_spec[] = {
      .fallback = SPEC_INGRESS_CONTROLLER},
     {.name = "parameters",
      .support = SPEC_IGNORED,
-     .reason = "Ingresses are set up by their own annotations"},
+     .reason = "configure each Ingress with annotations"},
 };
 static const struct spec_schema_object schema_spec = {"IngressClassSpec", class_spec,
                                                       SPEC_COUNT(class_spec), NULL};

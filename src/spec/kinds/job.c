@@ -1,4 +1,4 @@
-/* batch/v1 Job: pods that run to their end, so often as it says. */
+/* batch/v1 Job: runs pods until a number of them complete successfully. */
 #include <stdio.h>
 #include <string.h>
 
@@ -6,13 +6,13 @@
 #include "common.h"
 #include "spec/grid.h"
 
-/* More slots than this no workload has (control). */
+/* The controllers support no more slots per workload. */
 #define COMPLETIONS_MAX 10000
 #define RETRIES_MAX     1000
 
-/* ---- checks between fields */
+/* ---- cross-field validation */
 
-/* Kubernetes names the Job in its pods' labels, and selects them by that. */
+/* Adds the job-name labels and the matching selector, as Kubernetes does. */
 static void put_labels(const json_t *job, json_t *spec)
 {
     static const char *const labels[] = {"batch.kubernetes.io/job-name", "job-name"};
@@ -35,10 +35,10 @@ static void put_labels(const json_t *job, json_t *spec)
     spec_json_put(spec, "selector", json_pack("{s:{s:s}}", "matchLabels", labels[0], name));
 }
 
-/* ---- gangs: pods that start together and find each other */
+/* ---- gang scheduling: pods that start together and discover each other */
 
 #define GANG_NAME   "shoal.dev/gang"
-#define MASTER_PORT "29500" /* torchrun's */
+#define MASTER_PORT "29500" /* The default of torchrun. */
 
 static bool is_gang(const json_t *metadata)
 {
@@ -47,7 +47,7 @@ static bool is_gang(const json_t *metadata)
     return value != NULL && strcmp(value, "true") == 0;
 }
 
-/* Its pods have a Service of the Job's name, by which they find the first of them. */
+/* Validates a gang. Its pods find the first pod through a Service named after the Job. */
 static void check_gang(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     const json_t *spec = json_object_get(object, "spec");
@@ -59,15 +59,16 @@ static void check_gang(struct spec_checker *checker, json_t *object, const struc
         return;
     if (mode == NULL || strcmp(mode, "Indexed") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(here, "completionMode"), SPEC_REASON_INVALID,
-                          "must be Indexed in a gang (" GANG_NAME "): each pod has its rank");
+                          "must be Indexed in a gang Job (" GANG_NAME "): each pod needs a rank");
     if (json_integer_value(json_object_get(spec, "parallelism")) !=
         json_integer_value(json_object_get(spec, "completions")))
         spec_check_report(checker, SPEC_PATH_KEY(here, "parallelism"), SPEC_REASON_INVALID,
-                          "must be equal to completions in a gang: all pods run at once");
+                          "must equal completions in a gang Job: all pods run at once");
     if (name != NULL && (strchr(name, '.') != NULL || (name[0] >= '0' && name[0] <= '9')))
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "name"),
                           SPEC_REASON_INVALID,
-                          "of a gang must begin with a letter and have no dot: a Service has it");
+                          "must start with a letter and contain no dots in a gang Job: it is also "
+                          "a Service name");
     json_t *metadata = json_object_get(template, "metadata");
     json_t *annotations = json_object_get(metadata, "annotations");
     if (metadata == NULL)
@@ -88,7 +89,7 @@ static void check_job(struct spec_checker *checker, json_t *object, const struct
     if (name != NULL && strlen(name) > SPEC_NAMESPACE_CHARS_MAX)
         spec_check_report(
             checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "name"), SPEC_REASON_TOO_LONG,
-            "at most %d characters: its pods have it as a label", SPEC_NAMESPACE_CHARS_MAX);
+            "must be at most %d characters: it is used as a pod label", SPEC_NAMESPACE_CHARS_MAX);
     put_labels(object, json_object_get(object, "spec"));
     check_gang(checker, object, path);
 }
@@ -101,13 +102,14 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
     const char *restart = spec_json_text(
         json_object_get(json_object_get(object, "template"), "spec"), "restartPolicy");
     if (!spec_grid_fits(json_object_get(object, "template")))
-        spec_check_report(checker, SPEC_PATH_KEY(path, "template"), SPEC_REASON_TOO_LONG,
-                          "the values of the grid make it too large; refer to them less often");
+        spec_check_report(
+            checker, SPEC_PATH_KEY(path, "template"), SPEC_REASON_TOO_LONG,
+            "is too large after the grid values are substituted; use fewer references to them");
     if (restart == NULL || strcmp(restart, "Always") == 0)
         spec_check_report(
             checker,
             SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_KEY(path, "template"), "spec"), "restartPolicy"),
-            SPEC_REASON_NOT_SUPPORTED, "must be Never or OnFailure in a Job, whose pods end");
+            SPEC_REASON_NOT_SUPPORTED, "must be Never or OnFailure in a Job");
     if (completions == NULL && json_object_get(object, "parallelism") == NULL)
         spec_json_put(object, "completions", json_integer(1));
     if (json_object_get(object, "parallelism") == NULL)
@@ -118,10 +120,10 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
     if (json_object_get(object, "podFailurePolicy") != NULL && restart != NULL &&
         strcmp(restart, "Never") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "podFailurePolicy"), SPEC_REASON_INVALID,
-                          "needs restartPolicy Never: only then do pods fail");
+                          "requires restartPolicy: Never");
     if (!indexed && json_object_get(object, "backoffLimitPerIndex") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "backoffLimitPerIndex"),
-                          SPEC_REASON_FORBIDDEN, "only when completionMode is Indexed");
+                          SPEC_REASON_FORBIDDEN, "is allowed only when completionMode is Indexed");
     if (json_object_get(object, "backoffLimit") == NULL)
         spec_json_put(object, "backoffLimit",
                       json_integer(json_object_get(object, "backoffLimitPerIndex") != NULL
@@ -135,10 +137,10 @@ static void check_update(struct spec_checker *checker, json_t *before, json_t *a
                                          "backoffLimitPerIndex"};
     for (size_t i = 0; i < SPEC_COUNT(fields); i++)
         spec_check_unchanged(checker, before, after, fields[i],
-                             "delete the Job first or give it another name");
+                             "delete the Job first or use another name");
 }
 
-/* ---- what differs between its pods */
+/* ---- per-pod fields */
 
 #define INDEX_NAME     "batch.kubernetes.io/job-completion-index"
 #define INDEX_VARIABLE "JOB_COMPLETION_INDEX"
@@ -163,7 +165,8 @@ static bool is_indexed(const json_t *job)
     return strcmp(field_text(job, "spec.completionMode"), "Indexed") == 0;
 }
 
-/* What torchrun, MPI and others want to know, of one process a pod. */
+/* Sets the environment variables that torchrun, MPI and similar tools expect, assuming one process
+ * per pod. */
 static void join_gang(const json_t *object, const char *index, json_t *pod_spec)
 {
     const char *name = field_text(object, "metadata.name");
@@ -179,8 +182,8 @@ static void join_gang(const json_t *object, const char *index, json_t *pod_spec)
         add_variable(json_object_get(pod_spec, "containers"), variables[i][0], variables[i][1]);
 }
 
-/* A pod of an Indexed Job knows its index, and has it in its host name, so that the others find it.
- */
+/* Gives each pod of an Indexed Job its index, which is also part of its hostname so that other pods
+ * can find it. */
 static void individualize(const json_t *object, const struct spec_pod_place *place,
                           json_t *metadata, json_t *pod_spec)
 {
@@ -201,7 +204,7 @@ static void individualize(const json_t *object, const struct spec_pod_place *pla
         join_gang(object, index, pod_spec);
 }
 
-/* ---- what its controller needs */
+/* ---- decoding */
 
 static const char *const actions[] = {
     [SPEC_FAILURE_COUNT] = "Count",
@@ -296,7 +299,7 @@ static void check_codes(struct spec_checker *checker, json_t *object, const stru
         if (json_integer_value(json_array_get(values, i)) == 0 && operator!= NULL &&
                                                                       strcmp(operator, "In") == 0)
             spec_check_report(checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "values"), i),
-                              SPEC_REASON_INVALID, "must not be 0, which is no failure");
+                              SPEC_REASON_INVALID, "must not be 0, which means success");
 }
 
 static const struct spec_schema_field exit_codes[] = {
@@ -357,11 +360,11 @@ static const struct spec_schema_field job_spec[] = {
      .min = 0,
      .max = COMPLETIONS_MAX},
     {.name = "activeDeadlineSeconds", .type = SPEC_TYPE_INT, .min = 1, .max = SPEC_SECONDS_MAX},
-    {.name = "selector", .support = SPEC_SERVER}, /* follows from the name */
+    {.name = "selector", .support = SPEC_SERVER}, /* Derived from the name. */
     {.name = "manualSelector",
      .support = SPEC_REFUSED,
      .harmless = "false",
-     .reason = "the pods of a Job are found by its name"},
+     .reason = "a Job always selects its pods by its name"},
     {.name = "template",
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_pod_template,
@@ -396,13 +399,13 @@ static const struct spec_schema_field job_spec[] = {
     {.name = "managedBy",
      .support = SPEC_REFUSED,
      .harmless = "\"kubernetes.io/job-controller\"",
-     .reason = "no other controller runs Jobs"},
+     .reason = "external Job controllers cannot be used"},
     {.name = "successPolicy",
      .support = SPEC_REFUSED,
-     .reason = "a Job succeeds when all of its completions have"},
+     .reason = "a Job succeeds only when all of its completions succeed"},
     {.name = "scheduling",
      .support = SPEC_REFUSED,
-     .reason = "the pods of a Job are placed one by one"},
+     .reason = "the pods of a Job are placed individually"},
 };
 
 const struct spec_schema_object spec_schema_job_spec = {"JobSpec", job_spec, SPEC_COUNT(job_spec),

@@ -1,6 +1,5 @@
-/* shoal.dev/v1 JobProgress: which completions of a Job are done, so that no member runs one again.
- * Made by the Job's controller. Records about single pods have this kind, too (control/permits.h).
- */
+/* shoal.dev/v1 JobProgress: the finished completions of a Job, so that no node runs one again. The
+ * Job controller writes it. Per-pod records also use this kind (control/permits.h). */
 #include "common.h"
 
 static const struct spec_column columns[] = {

@@ -1,5 +1,5 @@
-/* core/v1 LimitRange: what the containers and pods of a namespace may ask for, and what they get
- * that say nothing (spec/limitrange.h). */
+/* core/v1 LimitRange: bounds and defaults for the resources of containers and pods in a namespace
+ * (spec/limitrange.h). */
 #include <string.h>
 
 #include "../amounts.h"
@@ -8,7 +8,8 @@
 
 static const char *const types[] = {"Container", "Pod", "PersistentVolumeClaim", NULL};
 
-/* Kubernetes' SetDefaults_LimitRangeItem: without a default the maximum is one, and so on. */
+/* Follows SetDefaults_LimitRangeItem in Kubernetes: default falls back to max, and defaultRequest
+ * to default and then min. */
 static void settle_defaults(json_t *item)
 {
     static const char *const steps[][2] = {
@@ -29,7 +30,7 @@ static void settle_defaults(json_t *item)
     }
 }
 
-/* Each amount of `low` is at most that of `high`. */
+/* Checks that no amount in `low` exceeds the same amount in `high`. */
 static void check_order(struct spec_checker *checker, const json_t *item,
                         const struct spec_path *path, const char *low, const char *high)
 {
@@ -40,8 +41,8 @@ static void check_order(struct spec_checker *checker, const json_t *item,
         const json_t *other = json_object_get(json_object_get(item, high), name);
         if (other != NULL && spec_amount_milli(amount) > spec_amount_milli(other))
             spec_check_report(checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, low), name),
-                              SPEC_REASON_INVALID, "%s is more than %s, which is %s",
-                              json_text(amount), high, json_text(other));
+                              SPEC_REASON_INVALID, "%s exceeds %s, which is %s", json_text(amount),
+                              high, json_text(other));
     }
 }
 
@@ -60,7 +61,7 @@ static void check_item(struct spec_checker *checker, json_t *object, const struc
     for (size_t i = 0; i < SPEC_COUNT(defaults) && !container; i++)
         if (json_object_get(object, defaults[i]) != NULL)
             spec_check_report(checker, SPEC_PATH_KEY(path, defaults[i]), SPEC_REASON_FORBIDDEN,
-                              "only containers get defaults; write it under type: Container");
+                              "is allowed only when type is Container");
     check_order(checker, object, path, "min", "max");
     if (!spec_check_clean(checker))
         return;
@@ -96,7 +97,7 @@ static const struct spec_schema_field spec_fields[] = {
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_item,
-     .items_max = 10, /* all are looked at for each container of the namespace */
+     .items_max = 10, /* Each is checked for every container. */
      .required = true},
 };
 static const struct spec_schema_object schema_spec = {"LimitRangeSpec", spec_fields,

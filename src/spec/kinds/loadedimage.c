@@ -1,6 +1,5 @@
-/* shoal.dev/v1 LoadedImage: what a name means that no registry knows, because somebody loaded the
- * image by hand or a step of a pipeline left it. Made by the node that has it (src/loop/loaded.h).
- */
+/* shoal.dev/v1 LoadedImage: maps an image name that no registry has to its manifest. The node that
+ * loaded the image, manually or from a pipeline step, writes it (src/loop/loaded.h). */
 #include <stdio.h>
 #include <string.h>
 

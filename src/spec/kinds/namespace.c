@@ -1,4 +1,4 @@
-/* core/v1 Namespace: a room for names. Deleting it deletes what is in it. */
+/* core/v1 Namespace: a scope for object names. Deleting it deletes the objects in it. */
 #include "../podsecurity.h"
 #include "common.h"
 

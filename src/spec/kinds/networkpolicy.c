@@ -1,4 +1,5 @@
-/* networking.k8s.io/v1 NetworkPolicy: who may talk to pods (spec/network_policy.h). */
+/* networking.k8s.io/v1 NetworkPolicy: restricts traffic to and from pods
+ * (spec/network_policy.h). */
 #include "base/jsontext.h"
 #include "common.h"
 #include "spec/network_policy.h"
@@ -9,7 +10,7 @@
 
 static const char *const types[] = {"Ingress", "Egress", NULL};
 
-/* ---- an address block */
+/* ---- IP blocks */
 
 static void check_block(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
@@ -17,11 +18,11 @@ static void check_block(struct spec_checker *checker, json_t *object, const stru
     struct spec_subnet whole = {0}, part;
     size_t i;
     if (!json_is_string(cidr))
-        return; /* reported by its table */
+        return; /* Schema validation reports it. */
     bool is_ipv6 = spec_subnet_is_ipv6(json_text(cidr));
     if (!is_ipv6 && !spec_subnet_parse(json_text(cidr), &whole)) {
         spec_check_report(checker, SPEC_PATH_KEY(path, "cidr"), SPEC_REASON_INVALID,
-                          "'%s' is not a network, for example 10.1.0.0/16", json_text(cidr));
+                          "'%s' is not a CIDR, such as 10.1.0.0/16", json_text(cidr));
         return;
     }
     json_array_foreach(json_object_get(object, "except"), i, except)
@@ -34,8 +35,8 @@ static void check_block(struct spec_checker *checker, json_t *object, const stru
                 : is_ipv6 && spec_subnet_is_ipv6(text);
         if (!lies_inside)
             spec_check_report(checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "except"), i),
-                              SPEC_REASON_INVALID, "'%s' must be a network that is a part of %s",
-                              text, json_text(cidr));
+                              SPEC_REASON_INVALID, "'%s' must be a CIDR within %s", text,
+                              json_text(cidr));
     }
 }
 
@@ -46,7 +47,7 @@ static const struct spec_schema_field block_fields[] = {
 static const struct spec_schema_object schema_block = {"IPBlock", block_fields,
                                                        SPEC_COUNT(block_fields), check_block};
 
-/* ---- who is talked to */
+/* ---- peers and ports */
 
 static void check_peer(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
@@ -55,10 +56,10 @@ static void check_peer(struct spec_checker *checker, json_t *object, const struc
     bool is_block = json_object_get(object, "ipBlock") != NULL;
     if (selects && is_block)
         spec_check_report(checker, SPEC_PATH_KEY(path, "ipBlock"), SPEC_REASON_FORBIDDEN,
-                          "must be an item of its own, without selectors beside it");
+                          "cannot be set together with selectors; use a separate list item");
     else if (!selects && !is_block && spec_check_clean(checker))
         spec_check_report(checker, path, SPEC_REASON_REQUIRED,
-                          "needs podSelector, namespaceSelector or ipBlock");
+                          "must have podSelector, namespaceSelector or ipBlock");
 }
 
 static const struct spec_schema_field peer_fields[] = {
@@ -82,10 +83,10 @@ static void check_port(struct spec_checker *checker, json_t *object, const struc
         return;
     if (!json_is_integer(port))
         spec_check_report(checker, SPEC_PATH_KEY(path, "endPort"), SPEC_REASON_FORBIDDEN,
-                          "needs a port that is a number, where the range begins");
+                          "requires a numeric port as the start of the range");
     else if (json_integer_value(end) < json_integer_value(port))
         spec_check_report(checker, SPEC_PATH_KEY(path, "endPort"), SPEC_REASON_INVALID,
-                          "must not be below port");
+                          "must not be less than port");
 }
 
 static const struct spec_schema_field port_fields[] = {
@@ -118,7 +119,7 @@ static const struct spec_schema_field egress_fields[] = {PORTS, PEERS("to")};
 static const struct spec_schema_object schema_egress = {"NetworkPolicyEgressRule", egress_fields,
                                                         SPEC_COUNT(egress_fields), NULL};
 
-/* As Kubernetes fills in policyTypes. */
+/* Defaults policyTypes as Kubernetes does. */
 static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     (void)checker;

@@ -1,4 +1,5 @@
-/* core/v1 Node: a member of the cluster. Made from membership; users change what marks it. */
+/* core/v1 Node: a node of the cluster, derived from membership. Users may edit its labels and
+ * taints. */
 #include <string.h>
 
 #include "../names.h"
@@ -17,7 +18,7 @@ static void fill_status(const json_t *node, wall_ms_t now_wall_ms, struct spec_c
     cell->tone = is_ready ? TONE_GOOD : TONE_BAD;
 }
 
-/* Labels node-role.kubernetes.io/ROLE, as kubectl shows them. */
+/* Shows the node-role.kubernetes.io/ROLE labels, as kubectl does. */
 static void fill_roles(const json_t *node, wall_ms_t now_wall_ms, struct spec_cell *cell)
 {
     static const char prefix[] = "node-role.kubernetes.io/";
@@ -83,14 +84,14 @@ static const struct spec_column columns[] = {
     {"OS-Image", "string", true, NULL, "status.nodeInfo.osImage"},
     {"Kernel-Version", "string", true, NULL, "status.nodeInfo.kernelVersion"},
     {"Container-Runtime", "string", true, NULL, "status.nodeInfo.containerRuntimeVersion"},
-    /* Beside Kubernetes' own: what other members think of it, and what is taken. */
+    /* Shoal adds the membership state and the allocated resources. */
     {"State", "string", true, NULL, "status.shoal.state"},
     {"CPU", "string", true, fill_cpu, NULL},
     {"Memory", "string", true, fill_memory, NULL},
     {"Pods", "string", true, fill_pods, NULL},
 };
 
-/* ---- marks */
+/* ---- labels and taints */
 
 static int check_text(const char *field, enum spec_format format, const char *text,
                       struct error *error)
@@ -125,9 +126,11 @@ int spec_node_check_marks(const json_t *node, struct error *error)
     const json_t *taints = field_at(node, "spec.taints");
     const char *name = NULL;
     if (json_object_size(labels) > SPEC_NODE_LABELS_MAX)
-        return error_set(error, ERROR_INVALID, "metadata.labels: at most %d", SPEC_NODE_LABELS_MAX);
+        return error_set(error, ERROR_INVALID, "metadata.labels: must have at most %d items",
+                         SPEC_NODE_LABELS_MAX);
     if (json_array_size(taints) > SPEC_NODE_TAINTS_MAX)
-        return error_set(error, ERROR_INVALID, "spec.taints: at most %d", SPEC_NODE_TAINTS_MAX);
+        return error_set(error, ERROR_INVALID, "spec.taints: must have at most %d items",
+                         SPEC_NODE_TAINTS_MAX);
     json_object_foreach(labels, name, value)
     {
         if (check_text("metadata.labels", SPEC_FORMAT_QUALIFIED, name, error) < 0 ||

@@ -1,5 +1,5 @@
-/* core/v1 PersistentVolume: where the data of a claim is. Those of claims without a volume of their
- * own are made when the first pod starts; users write others for folders that exist. */
+/* core/v1 PersistentVolume: the storage behind a PVC. Shoal provisions one when the first pod of an
+ * unbound PVC starts. Users write others for existing directories. */
 #include <string.h>
 
 #include "common.h"
@@ -12,14 +12,14 @@ static const struct spec_schema_field local[] = {
     {.name = "fsType",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
-     .reason = "devices are not mounted; mount it on the machine and name the folder"},
+     .reason = "block devices are not mounted; mount the device on the node and use its directory"},
 };
 static const struct spec_schema_object schema_local = {"LocalVolumeSource", local,
                                                        SPEC_COUNT(local), NULL};
 
 #define NO_NETWORK                                                                                 \
-    "of network storage, only nfs is mounted; leave the PersistentVolume out, and its claim gets " \
-    "a machine's disk"
+    "nfs is the only network storage; omit the PersistentVolume to provision its claim on "        \
+    "a node's disk"
 
 static void check_driver(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
@@ -30,7 +30,7 @@ static void check_driver(struct spec_checker *checker, json_t *object, const str
 
 #define DRIVER_IGNORED(name_)                                                                      \
     {                                                                                              \
-        .name = (name_), .support = SPEC_IGNORED, .reason = "a folder of a machine needs none"     \
+        .name = (name_), .support = SPEC_IGNORED, .reason = "a local directory does not use it"    \
     }
 static const struct spec_schema_field driver[] = {
     {.name = "driver", .type = SPEC_TYPE_STRING, .required = true},
@@ -67,15 +67,16 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
         return;
     if (sources != 1)
         spec_check_report(checker, path, SPEC_REASON_REQUIRED,
-                          "needs one source: hostPath, local or nfs");
+                          "must have exactly one source: hostPath, local or nfs");
     else if (is_local && json_object_get(object, "nodeAffinity") == NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "nodeAffinity"), SPEC_REASON_REQUIRED,
-                          "is required with local: which machine has the folder");
+        spec_check_report(
+            checker, SPEC_PATH_KEY(path, "nodeAffinity"), SPEC_REASON_REQUIRED,
+            "is required for a local volume, to select the node that has the directory");
     if (is_nfs)
         spec_check_nfs_options(checker, options, SPEC_PATH_KEY(path, "mountOptions"));
     else if (options != NULL)
         spec_check_warn(checker, SPEC_PATH_KEY(path, "mountOptions"),
-                        "ignored: a folder of a machine is not mounted anew");
+                        "ignored: mount options do not apply to a local directory");
 }
 
 #define SOURCE_REFUSED(name_)                                                                      \
@@ -129,7 +130,7 @@ static const struct spec_schema_field spec_fields[] = {
     {.name = "volumeAttributesClassName",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_IGNORED,
-     .reason = "a machine's disk has no attributes to choose"},
+     .reason = "local disks have no volume attributes"},
 };
 static const struct spec_schema_object schema_spec = {"PersistentVolumeSpec", spec_fields,
                                                       SPEC_COUNT(spec_fields), check_spec};

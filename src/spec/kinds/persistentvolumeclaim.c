@@ -13,7 +13,7 @@ static uint64_t size_of(const json_t *claim)
     return bytes;
 }
 
-/* Kubernetes lets a claim grow, and change nothing else. */
+/* As in Kubernetes, a PVC can grow but cannot change otherwise. */
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fixed[] = {"accessModes",  "selector",   "storageClassName",
@@ -21,11 +21,11 @@ static void check_update(struct spec_checker *checker, json_t *before, json_t *a
                                         "dataSourceRef"};
     for (size_t i = 0; i < SPEC_COUNT(fixed); i++)
         spec_check_unchanged(checker, before, after, fixed[i],
-                             "its data would not follow; make a new claim and copy");
+                             "create a new claim and copy the data");
     if (size_of(after) < size_of(before))
         spec_check_report(checker,
                           SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, "spec"), "resources"),
-                          SPEC_REASON_INVALID, "a claim can grow, but not shrink");
+                          SPEC_REASON_INVALID, "the storage request cannot be decreased");
 }
 
 static const struct spec_schema_field fields[] = {

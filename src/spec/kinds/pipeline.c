@@ -1,8 +1,7 @@
-/* shoal.dev/v1 Pipeline: steps that wait for each other, with parameters. A PipelineRun runs them.
- */
+/* shoal.dev/v1 Pipeline: a graph of steps with parameters. A PipelineRun executes it. */
 #include "steps.h"
 
-/* What is added to its name for a run: "-x8k2p", or "-29459520" for a time of the schedule. */
+/* Length of a run's name suffix: "-x8k2p", or "-29459520" for a scheduled run. */
 #define RUN_CHARS       6
 #define SCHEDULED_CHARS 9
 
@@ -13,7 +12,7 @@ static void check_pipeline(struct spec_checker *checker, json_t *object,
     spec_check_steps(checker, object, path, scheduled ? SCHEDULED_CHARS : RUN_CHARS);
 }
 
-/* Nobody sets parameters for a run that the schedule starts. */
+/* Requires a default for every parameter, because scheduled runs cannot set any. */
 static void check_defaults(struct spec_checker *checker, const json_t *object,
                            const struct spec_path *path)
 {
@@ -22,7 +21,7 @@ static void check_defaults(struct spec_checker *checker, const json_t *object,
     for (size_t i = 0; i < json_array_size(parameters); i++)
         if (json_object_get(json_array_get(parameters, i), "value") == NULL)
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "value"),
-                              SPEC_REASON_REQUIRED, "is required with a schedule");
+                              SPEC_REASON_REQUIRED, "is required when schedule is set");
 }
 
 static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -34,7 +33,7 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
         for (size_t i = 0; i < SPEC_COUNT(others); i++)
             if (json_object_get(object, others[i]) != NULL)
                 spec_check_report(checker, SPEC_PATH_KEY(path, others[i]), SPEC_REASON_FORBIDDEN,
-                                  "only with a schedule");
+                                  "is allowed only when schedule is set");
         return;
     }
     spec_check_schedule(checker, object, path);
@@ -45,7 +44,7 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
         spec_json_put(object, "failedRunsHistoryLimit", json_integer(1));
 }
 
-/* Those of the schedule are a CronJob's. */
+/* The scheduling fields match those of a CronJob. */
 static const struct spec_schema_field spec_fields[] = {
     SPEC_FIELD_PARAMETERS,
     SPEC_FIELD_STEPS(true),

@@ -1,6 +1,4 @@
-/* shoal.dev/v1 PipelineRun: one run of a Pipeline, with the steps and parameters that it began
- * with.
- */
+/* shoal.dev/v1 PipelineRun: one run of a Pipeline, with a copy of its steps and parameters. */
 #include <string.h>
 
 #include "steps.h"
@@ -13,20 +11,19 @@ static void check_run(struct spec_checker *checker, json_t *object, const struct
     for (size_t i = 0; i < json_array_size(parameters) && spec_check_clean(checker); i++)
         if (json_object_get(json_array_get(parameters, i), "value") == NULL)
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "value"),
-                              SPEC_REASON_REQUIRED, "is required in a run");
+                              SPEC_REASON_REQUIRED, "is required in a PipelineRun");
     if (json_object_get(spec, "steps") != NULL)
         spec_check_steps(checker, object, path, 0);
     else if (json_object_get(spec, "pipeline") == NULL && spec_check_clean(checker))
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "spec"), "pipeline"),
-                          SPEC_REASON_REQUIRED,
-                          "names the Pipeline to run, unless steps are given");
+                          SPEC_REASON_REQUIRED, "is required unless steps is set");
 }
 
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fields[] = {"pipeline", "parameters", "steps"};
     for (size_t i = 0; i < SPEC_COUNT(fields); i++)
-        spec_check_unchanged(checker, before, after, fields[i], "start another run");
+        spec_check_unchanged(checker, before, after, fields[i], "start a new run");
 }
 
 static const struct spec_schema_field spec_fields[] = {
@@ -60,7 +57,7 @@ static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct spec
                                                    : TONE_NONE;
 }
 
-/* Those that have ended, of all; skipped ones, too. */
+/* Shows finished steps, including skipped ones, out of the total. */
 static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
 {
     const json_t *steps = field_at(object, "status.steps");

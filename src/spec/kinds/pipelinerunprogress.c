@@ -1,5 +1,5 @@
-/* shoal.dev/v1 PipelineRunProgress: which steps of a PipelineRun have ended, and how. It is the
- * run's status, and made by its controller. */
+/* shoal.dev/v1 PipelineRunProgress: the results of a PipelineRun's steps. The controller writes it,
+ * and it serves as the run's status. */
 #include "common.h"
 
 static const struct spec_column columns[] = {

@@ -2,14 +2,14 @@
 #include "common.h"
 #include "spec/pod_state.h"
 
-/* ---- what may change */
+/* ---- updates */
 
-/* Kubernetes' ValidatePodUpdate, less the deadline that is not offered. */
+/* Follows ValidatePodUpdate in Kubernetes, except that activeDeadlineSeconds cannot change. */
 #define POD_MAY_CHANGE                                                                             \
-    "a pod's spec cannot change but for images, added tolerations and "                            \
+    "pod updates may only change images, add tolerations or change "                               \
     "terminationGracePeriodSeconds; delete the pod first"
 
-/* Reports the innermost place where the two differ; array items may be missing on one side. */
+/* Reports the innermost field that differs. Either value may be NULL. */
 static void report_difference(struct spec_checker *checker, json_t *before, json_t *after,
                               const struct spec_path *path)
 {
@@ -53,7 +53,7 @@ static bool contains(const json_t *list, json_t *item)
     return false;
 }
 
-/* Makes `after` as `before` was in everything that may change. */
+/* Resets the mutable fields of `after` to their values in `before`. */
 static void undo_allowed(json_t *before, json_t *after)
 {
     static const char *const lists[] = {"containers", "initContainers"};
@@ -132,7 +132,7 @@ static const struct spec_column columns[] = {
     {"IP", "string", true, NULL, "status.podIP"},
     {"Node", "string", true, NULL, "spec.nodeName"},
     {"Nominated Node", "string", true, NULL, "status.nominatedNodeName"},
-    {"Readiness Gates", "string", true, NULL, "status.readinessGates"}, /* never any */
+    {"Readiness Gates", "string", true, NULL, "status.readinessGates"}, /* Always empty. */
 };
 
 static const char *const pod_keys[] = {NULL};

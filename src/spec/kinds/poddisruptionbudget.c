@@ -1,4 +1,4 @@
-/* policy/v1 PodDisruptionBudget: how many pods may be missing while machines are worked on
+/* policy/v1 PodDisruptionBudget: limits how many pods may be evicted during node maintenance
  * (spec/budget.h). */
 #include <stdlib.h>
 #include <string.h>
@@ -21,10 +21,10 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
     }
     if (given_count == 2)
         spec_check_report(checker, SPEC_PATH_KEY(path, "maxUnavailable"), SPEC_REASON_INVALID,
-                          "must be left out when minAvailable is given");
+                          "cannot be set together with minAvailable");
     else if (given_count == 0 && spec_check_clean(checker))
         spec_check_report(checker, path, SPEC_REASON_REQUIRED,
-                          "needs minAvailable or maxUnavailable, for example maxUnavailable: 1");
+                          "must have minAvailable or maxUnavailable, such as maxUnavailable: 1");
 }
 
 static const struct spec_schema_field spec_fields[] = {

@@ -1,4 +1,4 @@
-/* scheduling.k8s.io/v1 PriorityClass: which pods make room for which. */
+/* scheduling.k8s.io/v1 PriorityClass: decides which pods may preempt others. */
 #include "common.h"
 #include "spec/priority.h"
 
@@ -20,14 +20,15 @@ static const struct spec_schema_field fields[] = {
      .fallback = "PreemptLowerPriority"},
 };
 
-/* As in Kubernetes: those who plan with a class rely on it. */
+/* As in Kubernetes, value and preemptionPolicy are immutable, because existing pods rely on
+ * them. */
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fixed[] = {"value", "preemptionPolicy"};
     for (size_t i = 0; i < SPEC_COUNT(fixed); i++)
         if (!json_equal(json_object_get(before, fixed[i]), json_object_get(after, fixed[i])))
             spec_check_report(checker, SPEC_PATH_KEY(NULL, fixed[i]), SPEC_REASON_INVALID,
-                              "cannot be changed; delete the class and make it again");
+                              "field is immutable; delete the class and create it again");
 }
 
 static const struct spec_schema_object schema = {"PriorityClass", fields, SPEC_COUNT(fields), NULL};

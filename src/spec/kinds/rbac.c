@@ -1,4 +1,4 @@
-/* Rules of roles, and subjects of bindings, with the checks of Kubernetes' pkg/apis/rbac. */
+/* Validates role rules and binding subjects, following pkg/apis/rbac in Kubernetes. */
 #include "rbac.h"
 
 #include <string.h>
@@ -22,10 +22,10 @@ static void check_rule(struct spec_checker *checker, json_t *object, const struc
     require(checker, object, "verbs", path, "[get, list, watch]");
     if (has_urls && checker->kind == SPEC_KIND_ROLE) {
         spec_check_report(checker, SPEC_PATH_KEY(path, "nonResourceURLs"), SPEC_REASON_FORBIDDEN,
-                          "only in a ClusterRole: URLs belong to no namespace");
+                          "is allowed only in a ClusterRole: URLs are not namespaced");
     } else if (has_urls && has_resources) {
         spec_check_report(checker, SPEC_PATH_KEY(path, "nonResourceURLs"), SPEC_REASON_FORBIDDEN,
-                          "not beside resources; make two rules of it");
+                          "cannot be set together with resources; use two rules");
     } else if (!has_urls) {
         require(checker, object, "apiGroups", path, "[\"\"] for pods, [apps] for deployments");
         require(checker, object, "resources", path, "[pods]");
@@ -77,7 +77,7 @@ static void check_subject(struct spec_checker *checker, json_t *object,
                           "is required for a ServiceAccount");
     else if (!is_account && has_namespace)
         spec_check_report(checker, SPEC_PATH_KEY(path, "namespace"), SPEC_REASON_FORBIDDEN,
-                          "a %s belongs to no namespace", kind);
+                          "must be empty: a %s is not namespaced", kind);
 }
 
 void spec_rbac_check_subjects(struct spec_checker *checker, json_t *object,
@@ -89,7 +89,7 @@ void spec_rbac_check_subjects(struct spec_checker *checker, json_t *object,
         check_subject(checker, json_array_get(subjects, i), SPEC_PATH_INDEX(at, i), namespaced);
 }
 
-/* ---- which role */
+/* ---- role references */
 
 static const char *const role_kinds[] = {"Role", "ClusterRole", NULL};
 
@@ -102,7 +102,7 @@ static void check_role_ref(struct spec_checker *checker, json_t *object,
                           "must be " SPEC_RBAC_GROUP);
     if (kind != NULL && strcmp(kind, "Role") == 0 && checker->kind == SPEC_KIND_CLUSTERROLEBINDING)
         spec_check_report(checker, SPEC_PATH_KEY(path, "kind"), SPEC_REASON_NOT_SUPPORTED,
-                          "must be ClusterRole: a Role belongs to a namespace");
+                          "must be ClusterRole: a Role is namespaced");
 }
 
 static const struct spec_schema_field role_ref[] = {
@@ -118,7 +118,7 @@ void spec_rbac_check_update(struct spec_checker *checker, json_t *before, json_t
 {
     if (!json_equal(json_object_get(before, "roleRef"), json_object_get(after, "roleRef")))
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "roleRef"), SPEC_REASON_INVALID,
-                          "never changes; delete the binding first");
+                          "field is immutable; delete the binding first");
 }
 
 /* ---- columns */

@@ -1,4 +1,4 @@
-/* What the four kinds of rbac.authorization.k8s.io/v1 share (rbac.c). */
+/* Definitions shared by the four rbac.authorization.k8s.io/v1 kinds. */
 #ifndef SHOAL_SPEC_KINDS_RBAC_H
 #define SHOAL_SPEC_KINDS_RBAC_H
 
@@ -10,11 +10,11 @@ extern const struct spec_schema_object spec_schema_policy_rule;
 extern const struct spec_schema_object spec_schema_subject;
 extern const struct spec_schema_object spec_schema_role_ref;
 
-/* Completes the subjects of a binding. Reports a service account without a namespace unless the
- * binding has one. */
+/* Validates and defaults a binding's subjects. A service account needs a namespace unless the
+ * binding is namespaced. */
 void spec_rbac_check_subjects(struct spec_checker *checker, json_t *object,
                               const struct spec_path *path, bool namespaced);
-/* `check_update` of both bindings: roleRef never changes. */
+/* The `check_update` of both binding kinds. roleRef is immutable. */
 void spec_rbac_check_update(struct spec_checker *checker, json_t *before, json_t *after);
 
 /* Columns. */

@@ -1,14 +1,12 @@
-/*
- * apps/v1 ReplicaSet and core/v1 ReplicationController: so many equal pods. A changed template
- * counts for pods that are made later. The ReplicaSets of a Deployment show its versions and make
- * no pods (spec/revision.h); control writes them.
- */
+/* apps/v1 ReplicaSet and core/v1 ReplicationController: run a fixed number of identical pods. A
+ * template change affects only pods created later. ReplicaSets owned by a Deployment are only
+ * revision records and have no pods (spec/revision.h). */
 #include <string.h>
 
 #include "../decode.h"
 #include "common.h"
 
-/* ---- checks between fields */
+/* ---- cross-field validation */
 
 static void check_pods(struct spec_checker *checker, const json_t *object,
                        const struct spec_path *path)
@@ -18,10 +16,10 @@ static void check_pods(struct spec_checker *checker, const json_t *object,
     const char *restart = spec_json_text(pod_spec, "restartPolicy");
     if (restart != NULL && strcmp(restart, "Always") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(pod, "restartPolicy"), SPEC_REASON_NOT_SUPPORTED,
-                          "must be Always where pods run for ever; a Job has pods that end");
+                          "must be Always; use a Job for pods that run to completion");
     if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(pod, "activeDeadlineSeconds"),
-                          SPEC_REASON_FORBIDDEN, "not where pods run for ever");
+                          SPEC_REASON_FORBIDDEN, "is not allowed for long-running pods");
 }
 
 static void check_set(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -32,7 +30,7 @@ static void check_set(struct spec_checker *checker, json_t *object, const struct
     check_pods(checker, object, path);
 }
 
-/* Its selector is a plain map, and the template's labels where it is left out. */
+/* A ReplicationController's selector is a plain map that defaults to the template's labels. */
 static void check_controller(struct spec_checker *checker, json_t *object,
                              const struct spec_path *path)
 {
@@ -40,14 +38,14 @@ static void check_controller(struct spec_checker *checker, json_t *object,
     const char *name = NULL;
     if (json_object_size(labels) == 0 && json_object_get(object, "template") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "template"), SPEC_REASON_REQUIRED,
-                          "needs metadata.labels, by which the pods are found");
+                          "must have metadata.labels, which are used to select the pods");
     else if (json_object_size(json_object_get(object, "selector")) == 0 && labels != NULL)
         spec_json_put(object, "selector", json_deep_copy(labels));
     json_object_foreach(json_object_get(object, "selector"), name, value)
     {
         if (labels != NULL && !json_equal(value, json_object_get(labels, name)))
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "selector"), name),
-                              SPEC_REASON_INVALID, "must be among spec.template.metadata.labels");
+                              SPEC_REASON_INVALID, "does not match spec.template.metadata.labels");
     }
     check_pods(checker, object, path);
 }
@@ -55,20 +53,20 @@ static void check_controller(struct spec_checker *checker, json_t *object,
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
 {
     spec_check_unchanged(checker, before, after, "selector",
-                         "delete the ReplicaSet first or give it another name");
+                         "delete the ReplicaSet first or use another name");
 }
 
-/* ---- what their controllers need */
+/* ---- decoding */
 
 static void decode_count(struct spec_decoder *decoder, const json_t *spec,
                          struct spec_workload *workload)
 {
-    /* A version of a Deployment has none, and no pods of its own. */
+    /* A Deployment's revisions have no replicas field and no pods. */
     workload->replicas =
         (uint32_t)spec_decode_integer(decoder, spec, "replicas", 0, 0, SPEC_REPLICAS_MAX);
     workload->min_ready_seconds =
         (uint32_t)spec_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
-    /* A pod that has to leave its node is followed by another one first. */
+    /* When a pod must leave its node, start its replacement first. */
     workload->strategy.surge = (struct spec_share){.amount = 1};
 }
 

@@ -1,4 +1,4 @@
-/* core/v1 ResourceQuota: how much the objects of a namespace may take together (spec/quota.h). */
+/* core/v1 ResourceQuota: limits the total resources of a namespace (spec/quota.h). */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -20,8 +20,8 @@ static void check_expression(struct spec_checker *checker, json_t *object,
     else if (valued != (json_array_size(json_object_get(object, "values")) > 0) &&
              spec_check_clean(checker))
         spec_check_report(checker, SPEC_PATH_KEY(path, "values"), SPEC_REASON_INVALID,
-                          valued ? "are required with In and NotIn"
-                                 : "must be left out with Exists and DoesNotExist");
+                          valued ? "is required when operator is In or NotIn"
+                                 : "must be empty when operator is Exists or DoesNotExist");
 }
 
 static const struct spec_schema_field expression[] = {
@@ -51,8 +51,8 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
         if (!spec_quota_counts(resource))
             spec_check_report(checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "hard"), resource),
                               SPEC_REASON_NOT_SUPPORTED,
-                              "is nothing that is counted; there are requests.cpu, limits.memory, "
-                              "pods, services, count/deployments.apps and the like");
+                              "is not a supported quota resource; examples are requests.cpu, "
+                              "limits.memory, pods, services and count/deployments.apps");
     }
 }
 
@@ -81,7 +81,7 @@ static const struct spec_schema_object schema = {"ResourceQuota", fields, SPEC_C
 
 /* ---- columns */
 
-/* "pods: 2/10, requests.cpu: 1/4" */
+/* Shows usage and limits, such as "pods: 2/10, requests.cpu: 1/4". */
 static void fill(const json_t *object, bool limits, struct spec_cell *cell)
 {
     const json_t *used = field_at(object, "status.used");

@@ -1,4 +1,4 @@
-/* rbac.authorization.k8s.io/v1 Role: what may be done in one namespace. */
+/* rbac.authorization.k8s.io/v1 Role: permissions within one namespace. */
 #include "rbac.h"
 
 static const struct spec_schema_field fields[] = {

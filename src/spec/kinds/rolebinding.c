@@ -1,4 +1,4 @@
-/* rbac.authorization.k8s.io/v1 RoleBinding: who has a role in one namespace. */
+/* rbac.authorization.k8s.io/v1 RoleBinding: grants a role within one namespace. */
 #include "rbac.h"
 
 static void check(struct spec_checker *checker, json_t *object, const struct spec_path *path)

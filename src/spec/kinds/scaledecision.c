@@ -1,5 +1,5 @@
-/* shoal.dev/v1 ScaleDecision: how many pods an autoscaler wants (spec/scaling.h). Made by its
- * controller; users look at it when they wonder. */
+/* shoal.dev/v1 ScaleDecision: the replica count that an autoscaler chose, and why (spec/scaling.h).
+ * The autoscaler controller writes it. */
 #include "common.h"
 
 static const struct spec_column columns[] = {

@@ -1,4 +1,5 @@
-/* core/v1 Secret: bytes that pods are given as variables and files, and that no disk shows. */
+/* core/v1 Secret: sensitive data that pods use as environment variables and files. It is never
+ * written to disk in plaintext. */
 #include <string.h>
 
 #include "base/base64.h"
@@ -8,10 +9,10 @@
 
 /* ---- types */
 
-/* What a type is for says which keys it has; Kubernetes checks the same. */
+/* The keys that each Secret type requires, as in Kubernetes. */
 static const struct {
     const char *type;
-    const char *keys[3]; /* ended by NULL */
+    const char *keys[3]; /* NULL-terminated. */
     bool one_is_enough;
     bool json;
 } types[] = {
@@ -32,7 +33,7 @@ static void check_json(struct spec_checker *checker, const char *encoded,
                                       SPEC_OBJECT_VALUES_MAX, &ignored);
     if (!json_is_object(json))
         spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "must be the JSON of a docker configuration, in base64");
+                          "must be a base64-encoded Docker configuration in JSON");
     json_decref(json);
     buf_fini(&text);
 }
@@ -50,7 +51,7 @@ static void check_type(struct spec_checker *checker, const json_t *object,
         spec_json_text(annotations, ACCOUNT_ANNOTATION) == NULL)
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "annotations"),
                           SPEC_REASON_REQUIRED,
-                          "must name the account whose token this is: " ACCOUNT_ANNOTATION);
+                          "must name the token's service account in " ACCOUNT_ANNOTATION);
     for (size_t i = 0; i < SPEC_COUNT(types) && type != NULL; i++) {
         size_t found = 0;
         const char *missing = NULL;
@@ -66,13 +67,14 @@ static void check_type(struct spec_checker *checker, const json_t *object,
         }
         if (missing != NULL && !(types[i].one_is_enough && found > 0) && spec_check_clean(checker))
             spec_check_report(checker, SPEC_PATH_MAP_KEY(at, missing), SPEC_REASON_REQUIRED,
-                              "is required for the type %s", type);
+                              "is required for type %s", type);
     }
 }
 
 /* ---- the object */
 
-/* stringData is for writing only: it becomes data. Values get one spelling, without line breaks. */
+/* Merges the write-only stringData into data and normalizes the base64 encoding. Returns the
+ * decoded size. */
 static size_t settle(json_t *object)
 {
     json_t *data = json_object_get(object, "data"), *texts = json_object_get(object, "stringData");
@@ -122,7 +124,7 @@ static void check_update(struct spec_checker *checker, json_t *before, json_t *a
     const char *was = spec_json_text(before, "type"), *is = spec_json_text(after, "type");
     if (was != NULL && is != NULL && strcmp(was, is) != 0)
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "type"), SPEC_REASON_INVALID,
-                          "never changes (it is %.*s); delete the Secret first",
+                          "field is immutable (currently %.*s); delete the Secret first",
                           SPEC_SHOWN_CHARS_MAX, was);
 }
 

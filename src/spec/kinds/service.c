@@ -1,4 +1,4 @@
-/* core/v1 Service: one address, and one name, for the pods that its selector finds. */
+/* core/v1 Service: a stable address and DNS name for the pods that match its selector. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "common.h"
 #include "spec/service.h"
 
-/* ---- checks between fields */
+/* ---- cross-field validation */
 
 static bool is(const json_t *object, const char *key, const char *value)
 {
@@ -30,7 +30,7 @@ static void check_port(struct spec_checker *checker, json_t *object, const struc
         spec_json_put(object, "targetPort", json_integer(json_integer_value(port)));
 }
 
-/* Reports what the port has in common with an earlier one, where only one can have it. */
+/* Reports a name, port or nodePort that an earlier port already uses. */
 static void check_unique(struct spec_checker *checker, const json_t *ports, size_t index,
                          const struct spec_path *path)
 {
@@ -45,7 +45,7 @@ static void check_unique(struct spec_checker *checker, const json_t *ports, size
                                           json_object_get(other, "protocol"))))
                 continue;
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(path, index), fields[field]),
-                              SPEC_REASON_DUPLICATE, "is that of ports[%zu] already", i);
+                              SPEC_REASON_DUPLICATE, "is already used by ports[%zu]", i);
             break;
         }
     }
@@ -74,7 +74,8 @@ static void check_ports(struct spec_checker *checker, const json_t *spec,
                 SPEC_NODE_PORT_MAX, json_integer_value(node_port));
         if (node_port != NULL && !has_node_ports(spec))
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(list, i), "nodePort"),
-                              SPEC_REASON_FORBIDDEN, "only when type is NodePort or LoadBalancer");
+                              SPEC_REASON_FORBIDDEN,
+                              "is allowed only when type is NodePort or LoadBalancer");
         check_unique(checker, ports, i, list);
     }
 }
@@ -97,15 +98,16 @@ static void check_address(struct spec_checker *checker, const json_t *spec,
                 address.port == 0 && address.ip[12] == 10 && (address.ip[13] & 0xf0) == 96;
     if (is(spec, "type", "ExternalName"))
         spec_check_report(checker, SPEC_PATH_KEY(path, "clusterIP"), SPEC_REASON_FORBIDDEN,
-                          "not when type is ExternalName");
+                          "is not allowed when type is ExternalName");
     else if (!fits)
         spec_check_report(checker, SPEC_PATH_KEY(path, "clusterIP"), SPEC_REASON_INVALID,
-                          "'%.*s' must be None or an address of 10.96.0.0/12; leave it out and a "
-                          "free one is chosen",
+                          "'%.*s' must be None or an address in 10.96.0.0/12; omit it to allocate "
+                          "one automatically",
                           SPEC_SHOWN_CHARS_MAX, text);
 }
 
-/* Lists that repeat what other fields say, as they stand in exported documents. */
+/* Validates and drops clusterIPs and ipFamilies, which exported manifests contain but which repeat
+ * other fields. */
 static void check_families(struct spec_checker *checker, json_t *spec, const struct spec_path *path)
 {
     const json_t *addresses = json_object_get(spec, "clusterIPs");
@@ -113,14 +115,14 @@ static void check_families(struct spec_checker *checker, json_t *spec, const str
     const char *family = json_string_value(json_array_get(families, 0));
     if (family != NULL && strcmp(family, "IPv4") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "ipFamilies"), SPEC_REASON_NOT_SUPPORTED,
-                          "must begin with IPv4; Services have no IPv6 addresses yet");
+                          "must start with IPv4; Services do not support IPv6");
     if (json_array_size(addresses) > 0 && json_object_get(spec, "clusterIP") == NULL)
         spec_json_put(spec, "clusterIP", json_incref(json_array_get(addresses, 0)));
     if (json_array_size(addresses) > 0 &&
         !json_equal(json_array_get(addresses, 0), json_object_get(spec, "clusterIP")))
         spec_check_report(checker, SPEC_PATH_KEY(path, "clusterIPs"), SPEC_REASON_INVALID,
-                          "must begin with clusterIP");
-    (void)json_object_del(spec, "clusterIPs"); /* added again when it is read */
+                          "the first item must equal clusterIP");
+    (void)json_object_del(spec, "clusterIPs"); /* The API adds it back on reads. */
     (void)json_object_del(spec, "ipFamilies");
 }
 
@@ -133,10 +135,11 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
                           "is required when type is ExternalName");
     if (!external && named)
         spec_check_report(checker, SPEC_PATH_KEY(path, "externalName"), SPEC_REASON_FORBIDDEN,
-                          "only when type is ExternalName");
+                          "is allowed only when type is ExternalName");
     if (!has_node_ports(object) && json_object_get(object, "externalTrafficPolicy") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "externalTrafficPolicy"),
-                          SPEC_REASON_FORBIDDEN, "only when type is NodePort or LoadBalancer");
+                          SPEC_REASON_FORBIDDEN,
+                          "is allowed only when type is NodePort or LoadBalancer");
     if (has_node_ports(object) && json_object_get(object, "externalTrafficPolicy") == NULL)
         spec_json_put(object, "externalTrafficPolicy", json_string("Cluster"));
     if (!external && json_object_get(object, "internalTrafficPolicy") == NULL)
@@ -156,7 +159,7 @@ static void check_update(struct spec_checker *checker, json_t *before, json_t *a
     const json_t *was = json_object_get(before, "spec"), *now = json_object_get(after, "spec");
     if (!is(was, "type", "ExternalName") && !is(now, "type", "ExternalName"))
         spec_check_unchanged(checker, before, after, "clusterIP",
-                             "delete the Service first or give it another name");
+                             "delete the Service first or use another name");
 }
 
 /* ---- schema */
@@ -174,7 +177,7 @@ static const struct spec_schema_field port[] = {
     {.name = "targetPort", .type = SPEC_TYPE_INT_OR_STRING, .format = SPEC_FORMAT_PORT},
     {.name = "nodePort",
      .type = SPEC_TYPE_INT,
-     .min = 0, /* any; check_ports knows the others */
+     .min = 0, /* 0 means any; `check_ports` checks the minimum. */
      .max = SPEC_NODE_PORT_MAX},
     {.name = "appProtocol", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
 };
@@ -182,7 +185,7 @@ static const struct spec_schema_field port[] = {
 static const struct spec_schema_object schema_port = {"ServicePort", port, SPEC_COUNT(port),
                                                       check_port};
 
-#define OWN_ADDRESSES "the addresses of a Service to the outside are those of the machines"
+#define OWN_ADDRESSES "a Service's external addresses are always the node addresses"
 
 static const struct spec_schema_field service_spec[] = {
     {.name = "ports",
@@ -212,25 +215,25 @@ static const struct spec_schema_field service_spec[] = {
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
-     .reason = "clients cannot be told apart by their addresses yet"},
+     .reason = "clients cannot be filtered by address"},
     {.name = "externalName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_DNS_NAME},
     {.name = "externalTrafficPolicy", .type = SPEC_TYPE_STRING, .values = policies},
     {.name = "healthCheckNodePort",
      .type = SPEC_TYPE_INT,
      .support = SPEC_IGNORED,
-     .reason = "no load balancer in front of the machines is set up"},
+     .reason = "no external load balancer is provisioned"},
     {.name = "publishNotReadyAddresses", .type = SPEC_TYPE_BOOL},
     {.name = "sessionAffinityConfig",
      .support = SPEC_IGNORED,
      .harmless = "{\"clientIP\":{\"timeoutSeconds\":10800}}",
-     .reason = "a client's address chooses its pod, without a timeout; clients can move when pods "
-               "come or go"},
+     .reason = "the pod is chosen by client address without a timeout; clients may move when pods "
+               "are added or removed"},
     {.name = "ipFamilyPolicy",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_IGNORED,
      .fallback = "SingleStack",
      .harmless = "\"PreferDualStack\"",
-     .reason = "Services have IPv4 addresses only"},
+     .reason = "Services have only IPv4 addresses"},
     {.name = "clusterIPs", .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST, .items_max = 2},
     {.name = "ipFamilies",
      .type = SPEC_TYPE_STRING,
@@ -242,7 +245,7 @@ static const struct spec_schema_field service_spec[] = {
      .keep_zero = true,
      .support = SPEC_IGNORED,
      .fallback = "true",
-     .reason = "a LoadBalancer has node ports always"},
+     .reason = "a LoadBalancer always has node ports"},
     {.name = "loadBalancerClass",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_IGNORED,
@@ -251,7 +254,7 @@ static const struct spec_schema_field service_spec[] = {
     {.name = "trafficDistribution",
      .type = SPEC_TYPE_STRING,
      .support = SPEC_IGNORED,
-     .reason = "requests go to all pods alike"},
+     .reason = "traffic is spread evenly over all pods"},
 };
 
 static const struct spec_schema_object schema_spec = {"ServiceSpec", service_spec,

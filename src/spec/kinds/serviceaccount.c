@@ -1,4 +1,4 @@
-/* core/v1 ServiceAccount: who pods are when they use the API. */
+/* core/v1 ServiceAccount: the identity that pods use with the API. */
 #include "base/podrules.h"
 #include "common.h"
 

@@ -1,4 +1,4 @@
-/* apps/v1 StatefulSet: pods with lasting names, of which no two of one name ever run at once. */
+/* apps/v1 StatefulSet: pods with stable names. At most one pod with each name runs at a time. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,12 +9,12 @@
 
 #define LABEL_NAME  "statefulset.kubernetes.io/pod-name"
 #define LABEL_INDEX "apps.kubernetes.io/pod-index"
-/* Pods up to this index have names; control/ keeps as many slots. */
+/* The highest ordinal, which matches the controllers' slot limit. */
 #define INDEX_MAX 9999
 
-/* ---- checks between fields */
+/* ---- cross-field validation */
 
-/* The names of pods are labels and host names, so they have at most 63 characters. */
+/* Pod names are used as labels and hostnames, so they are limited to 63 characters. */
 static void check_statefulset(struct spec_checker *checker, json_t *object,
                               const struct spec_path *path)
 {
@@ -31,13 +31,13 @@ static void check_statefulset(struct spec_checker *checker, json_t *object,
         (strchr(name, '.') != NULL || strlen(name) + (size_t)chars > SPEC_NAMESPACE_CHARS_MAX))
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "name"),
                           SPEC_REASON_INVALID,
-                          "must be at most %d characters without dots: each pod has it as its host "
-                          "name, with %s behind it",
+                          "must be at most %d characters and contain no dots: pod hostnames add a "
+                          "suffix such as %s",
                           SPEC_NAMESPACE_CHARS_MAX - chars, last);
     if (index > INDEX_MAX)
         spec_check_report(checker, SPEC_PATH_KEY(spec_path, "replicas"), SPEC_REASON_INVALID,
                           "the last pod would have index %" JSON_INTEGER_FORMAT
-                          "; at most %d is possible",
+                          "; the maximum is %d",
                           index, INDEX_MAX);
 }
 
@@ -50,7 +50,7 @@ static void check_claim_names(struct spec_checker *checker, const json_t *templa
         if (name[0] != '\0' && json_object_get(seen, name) != NULL)
             spec_check_report(
                 checker, SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_INDEX(path, i), "metadata"), "name"),
-                SPEC_REASON_DUPLICATE, "the name '%s' is used by an earlier template", name);
+                SPEC_REASON_DUPLICATE, "name '%s' is already used by another template", name);
         spec_json_put(seen, name, json_true());
     }
     json_decref(seen);
@@ -69,10 +69,10 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
                       SPEC_PATH_KEY(path, "volumeClaimTemplates"));
     if (restart != NULL && strcmp(restart, "Always") != 0)
         spec_check_report(checker, SPEC_PATH_KEY(pod, "restartPolicy"), SPEC_REASON_NOT_SUPPORTED,
-                          "must be Always in a StatefulSet, whose pods run for ever");
+                          "must be Always in a StatefulSet");
     if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(pod, "activeDeadlineSeconds"),
-                          SPEC_REASON_FORBIDDEN, "not in a StatefulSet, whose pods run for ever");
+                          SPEC_REASON_FORBIDDEN, "is not allowed in a StatefulSet");
 }
 
 static void check_strategy(struct spec_checker *checker, json_t *object,
@@ -82,7 +82,7 @@ static void check_strategy(struct spec_checker *checker, json_t *object,
     bool on_delete = type != NULL && strcmp(type, "OnDelete") == 0;
     if (on_delete && json_object_get(object, "rollingUpdate") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "rollingUpdate"), SPEC_REASON_INVALID,
-                          "only when type is RollingUpdate");
+                          "is allowed only when type is RollingUpdate");
     else if (!on_delete && json_object_get(object, "rollingUpdate") == NULL)
         spec_json_put(object, "rollingUpdate", json_pack("{s:i}", "partition", 0));
 }
@@ -98,17 +98,17 @@ static void check_rolling_update(struct spec_checker *checker, json_t *object,
                           "must be at least 1 pod or 1%%, and at most 100%%");
 }
 
-/* Pods of one name before and after the change must be the same member of the set. */
+/* The fields that define a pod's identity are immutable. */
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fields[] = {"selector", "serviceName", "podManagementPolicy",
                                          "volumeClaimTemplates"};
     for (size_t i = 0; i < SPEC_COUNT(fields); i++)
         spec_check_unchanged(checker, before, after, fields[i],
-                             "delete the StatefulSet first or give it another name");
+                             "delete the StatefulSet first or use another name");
 }
 
-/* ---- what its controller needs */
+/* ---- decoding */
 
 static void decode(struct spec_decoder *decoder, const json_t *spec, struct spec_workload *workload)
 {
@@ -185,7 +185,7 @@ static const struct spec_schema_field ordinals[] = {
 static const struct spec_schema_object schema_ordinals = {"StatefulSetOrdinals", ordinals,
                                                           SPEC_COUNT(ordinals), NULL};
 
-/* As of an object of its own; Kubernetes fills in apiVersion and kind, too. */
+/* Like Kubernetes, default apiVersion and kind in PVC templates. */
 static const char *const claim_versions[] = {"v1", NULL};
 static const char *const claim_kinds[] = {"PersistentVolumeClaim", NULL};
 
@@ -279,7 +279,7 @@ static const struct spec_schema_field fields[] = {
 static const struct spec_schema_object schema = {"StatefulSet", fields, SPEC_COUNT(fields),
                                                  check_statefulset};
 
-/* ---- columns: those of kubectl */
+/* ---- columns */
 
 static void fill_ready(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
 {

@@ -1,6 +1,5 @@
-/* The fields of steps and what each of them may be alone; steps.c checks what they say of each
- * other.
- */
+/* The schema of pipeline steps and the validation of a single step. steps.c validates the
+ * relationships between steps. */
 #include <string.h>
 
 #include "../condition.h"
@@ -18,11 +17,11 @@ static void check_grid(struct spec_checker *checker, const json_t *object,
     const json_t *grid = json_object_get(object, "grid");
     if (grid != NULL && spec_check_clean(checker) && spec_grid_size(grid) > SPEC_GRID_MAX)
         spec_check_report(checker, SPEC_PATH_KEY(path, "grid"), SPEC_REASON_TOO_MANY,
-                          "at most %d combinations", SPEC_GRID_MAX);
+                          "must have at most %d combinations", SPEC_GRID_MAX);
     for (size_t i = 0; i < SPEC_COUNT(others) && grid == NULL; i++)
         if (json_object_get(object, others[i]) != NULL)
             spec_check_report(checker, SPEC_PATH_KEY(path, others[i]), SPEC_REASON_FORBIDDEN,
-                              "only with a grid");
+                              "is allowed only when grid is set");
 }
 
 static void check_step(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -31,7 +30,7 @@ static void check_step(struct spec_checker *checker, json_t *object, const struc
     const char *when = spec_json_text(object, "when");
     struct condition condition;
     struct error error = ERROR_INIT;
-    /* Pods restart by default, which those of a step cannot. */
+    /* Steps must run to completion, so restartPolicy defaults to Never. */
     if (field_text(spec_check_given(checker, "template"), "spec.restartPolicy")[0] == '\0' &&
         field_at(object, "template.spec") != NULL)
         spec_json_put(field_at(object, "template.spec"), "restartPolicy", json_string("Never"));
@@ -57,7 +56,7 @@ static void check_best(struct spec_checker *checker, json_t *object, const struc
 {
     if (json_object_size(object) != 1)
         spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "names one output: either {max: accuracy} or {min: loss}");
+                          "must name exactly one output, such as {max: accuracy} or {min: loss}");
 }
 
 static void check_mlflow(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -65,7 +64,7 @@ static void check_mlflow(struct spec_checker *checker, json_t *object, const str
     const char *uri = spec_json_text(object, "uri");
     if (uri != NULL && strncmp(uri, "http://", 7) != 0 && strncmp(uri, "https://", 8) != 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "uri"), SPEC_REASON_INVALID,
-                          "begins with http:// or https://");
+                          "must start with http:// or https://");
 }
 
 static const struct spec_schema_field mlflow_fields[] = {

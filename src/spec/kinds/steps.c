@@ -8,19 +8,19 @@
 #include "spec/grid.h"
 #include "spec/nearest.h"
 
-/* In all steps together. Each is looked up among the parameters and steps. */
+/* Total for all steps. Each reference needs a search of the parameters or steps. */
 #define REFERENCES_MAX 5000
 
 struct steps {
     struct spec_checker *checker;
-    const struct spec_path *path; /* of the list */
+    const struct spec_path *path; /* Path of the step list. */
     const json_t *parameters, *list;
-    json_t *indexes; /* by name */
+    json_t *indexes; /* Maps step names to indexes. */
     size_t *references_count;
     size_t count;
-    bool after[SPEC_STEPS_MAX][SPEC_STEPS_MAX];  /* [i][j]: step i names step j */
-    bool before[SPEC_STEPS_MAX][SPEC_STEPS_MAX]; /* [i][j]: j has ended when i begins */
-    bool settled[SPEC_STEPS_MAX];                /* its row of `before` is complete */
+    bool after[SPEC_STEPS_MAX][SPEC_STEPS_MAX];  /* [i][j]: step i lists step j in `after`. */
+    bool before[SPEC_STEPS_MAX][SPEC_STEPS_MAX]; /* [i][j]: step j finishes before step i starts. */
+    bool settled[SPEC_STEPS_MAX];                /* The step's row of `before` is complete. */
 };
 
 /* ---- names */
@@ -32,13 +32,13 @@ static void check_names(struct spec_checker *checker, const json_t *list,
         const char *name = spec_json_text(json_array_get(list, i), "name");
         if (name != NULL && json_object_get(indexes, name) != NULL)
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(path, i), "name"),
-                              SPEC_REASON_DUPLICATE, "the name '%s' is used already", name);
+                              SPEC_REASON_DUPLICATE, "name '%s' is already used", name);
         else if (name != NULL)
             spec_json_put(indexes, name, json_integer((json_int_t)i));
     }
 }
 
-/* SIZE_MAX: there is none. */
+/* Returns the index of a step, or SIZE_MAX. */
 static size_t index_of(const struct steps *steps, const char *name)
 {
     const json_t *index = json_object_get(steps->indexes, name);
@@ -55,10 +55,10 @@ static void report_unknown(const struct steps *steps, const struct spec_path *pa
         spec_nearest_offer(&nearest, field_text(json_array_get(known, i), "name"));
     if (nearest.best != NULL)
         spec_check_report(steps->checker, path, SPEC_REASON_INVALID,
-                          "there is no %s '%.*s'; did you mean %s?", what, SPEC_SHOWN_CHARS_MAX,
-                          name, nearest.best);
+                          "unknown %s '%.*s'; did you mean %s?", what, SPEC_SHOWN_CHARS_MAX, name,
+                          nearest.best);
     else
-        spec_check_report(steps->checker, path, SPEC_REASON_INVALID, "there is no %s '%.*s'", what,
+        spec_check_report(steps->checker, path, SPEC_REASON_INVALID, "unknown %s '%.*s'", what,
                           SPEC_SHOWN_CHARS_MAX, name);
 }
 
@@ -78,7 +78,7 @@ static void read_after(struct steps *steps, size_t i)
     }
 }
 
-/* One that the step names and that is not settled; `count`: none. */
+/* Returns an unresolved dependency of step `i`, or `count` if there is none. */
 static size_t blocker_of(const struct steps *steps, size_t i)
 {
     size_t j = 0;
@@ -95,11 +95,12 @@ static void settle(struct steps *steps, size_t i)
     steps->settled[i] = true;
 }
 
-/* "a after c after b after a" */
+/* Reports a cycle, such as "a after c after b after a". */
 static void report_circle(const struct steps *steps, size_t i)
 {
     struct buf circle = BUF_INIT;
-    for (size_t k = 0; k < steps->count; k++) /* it may only lead into the circle */
+    /* Step `i` may only lead to the cycle, so advance into it. */
+    for (size_t k = 0; k < steps->count; k++)
         i = blocker_of(steps, i);
     size_t first = i;
     do {
@@ -107,7 +108,7 @@ static void report_circle(const struct steps *steps, size_t i)
         i = blocker_of(steps, i);
     } while (i != first);
     spec_check_report(steps->checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(steps->path, first), "after"),
-                      SPEC_REASON_INVALID, "steps wait for each other: %s%s", buf_text(&circle),
+                      SPEC_REASON_INVALID, "dependency cycle: %s%s", buf_text(&circle),
                       field_text(json_array_get(steps->list, first), "name"));
     buf_fini(&circle);
 }
@@ -137,7 +138,7 @@ struct referring {
     const struct steps *steps;
     size_t step;
     const struct spec_path *path;
-    const json_t *grid; /* NULL: not where it counts */
+    const json_t *grid; /* NULL where grid parameters are not in scope. */
 };
 
 static bool has_no_best(const json_t *step)
@@ -145,7 +146,7 @@ static bool has_no_best(const json_t *step)
     return json_object_get(step, "grid") != NULL && json_object_get(step, "best") == NULL;
 }
 
-/* Of something that the step `name` leaves. */
+/* Validates a reference to the outputs or files of step `name`. */
 static void check_left(const struct referring *referring, const char *name)
 {
     const struct steps *steps = referring->steps;
@@ -154,10 +155,10 @@ static void check_left(const struct referring *referring, const char *name)
         report_unknown(steps, referring->path, steps->list, "step", name);
     else if (!steps->before[referring->step][other])
         spec_check_report(steps->checker, referring->path, SPEC_REASON_INVALID,
-                          "step %s need not have ended by then: name it in `after`", name);
+                          "step %s may not have finished yet; list it in `after`", name);
     else if (has_no_best(json_array_get(steps->list, other)))
         spec_check_report(steps->checker, referring->path, SPEC_REASON_INVALID,
-                          "step %s runs several times: say there which is the `best`", name);
+                          "step %s has a grid; set its `best` field to choose one result", name);
 }
 
 static const char *check_reference(void *context, const struct reference *reference)
@@ -166,7 +167,7 @@ static const char *check_reference(void *context, const struct reference *refere
     const struct steps *steps = referring->steps;
     if (++*steps->references_count == REFERENCES_MAX + 1)
         spec_check_report(steps->checker, referring->path, SPEC_REASON_TOO_MANY,
-                          "a pipeline has at most %d references to parameters and outputs",
+                          "a pipeline may have at most %d references to parameters and outputs",
                           REFERENCES_MAX);
     if (*steps->references_count > REFERENCES_MAX)
         return "";
@@ -187,8 +188,9 @@ static void check_references(const struct referring *where, const char *text,
     struct buf ignored = BUF_INIT;
     referring.path = path;
     if (!reference_expand(text, false, check_reference, &referring, &ignored))
-        spec_check_report(where->steps->checker, path, SPEC_REASON_INVALID,
-                          "what a step wrote is $(steps.STEP.outputs.NAME)");
+        spec_check_report(
+            where->steps->checker, path, SPEC_REASON_INVALID,
+            "a reference to a step output must have the form $(steps.STEP.outputs.NAME)");
     buf_fini(&ignored);
 }
 
@@ -204,7 +206,7 @@ static void clear_text(void *context, json_t *text, const struct spec_path *path
     (void)json_string_set(text, "");
 }
 
-/* Where it would stay as it is written. */
+/* Returns true if the template has a reference in a field that is not expanded. */
 static bool is_misplaced(const json_t *template)
 {
     json_t *rest = spec_json_made(json_deep_copy(template));
@@ -237,12 +239,12 @@ static void check_step_references(const struct steps *steps, size_t i)
     json_decref(names);
     reference_each_text(template, SPEC_PATH_KEY(path, "template"), check_text, &referring);
     if (is_misplaced(template))
-        spec_check_report(steps->checker, SPEC_PATH_KEY(path, "template"), SPEC_REASON_INVALID,
-                          "$(params...) and $(steps...) stand for values in command, args and the "
-                          "values of env only");
+        spec_check_report(
+            steps->checker, SPEC_PATH_KEY(path, "template"), SPEC_REASON_INVALID,
+            "$(params...) and $(steps...) are allowed only in command, args and env values");
 }
 
-/* ---- the Jobs that they become */
+/* ---- generated Jobs */
 
 static void check_job(const struct steps *steps, const json_t *object, size_t i, size_t name_more)
 {
@@ -256,7 +258,7 @@ static void check_job(const struct steps *steps, const json_t *object, size_t i,
 
     if (name_chars > SPEC_NAMESPACE_CHARS_MAX) {
         spec_check_report(steps->checker, SPEC_PATH_KEY(path, "name"), SPEC_REASON_TOO_LONG,
-                          "%zu characters too long: its Job is called RUN-STEP, in at most %d",
+                          "is %zu characters too long: the Job name RUN-STEP is limited to %d",
                           name_chars - SPEC_NAMESPACE_CHARS_MAX, SPEC_NAMESPACE_CHARS_MAX);
         return;
     }
@@ -278,13 +280,13 @@ json_t *spec_step_jobs(const json_t *object)
 {
     const json_t *steps = field_at(object, "spec.steps");
     json_t *jobs = spec_json_made(json_array());
-    struct error ignored = ERROR_INIT; /* values are not looked for */
+    struct error ignored = ERROR_INIT; /* Cannot fail, because no values are substituted. */
     for (size_t i = 0; i < json_array_size(steps); i++)
         spec_json_push(jobs, spec_pipeline_job(object, json_array_get(steps, i), NULL, &ignored));
     return jobs;
 }
 
-/* ---- all of it */
+/* ---- entry point */
 
 void spec_check_steps(struct spec_checker *checker, const json_t *object,
                       const struct spec_path *path, size_t name_more)
@@ -303,7 +305,7 @@ void spec_check_steps(struct spec_checker *checker, const json_t *object,
     check_names(checker, steps->parameters, SPEC_PATH_KEY(spec, "parameters"), names);
     check_names(checker, steps->list, steps->path, steps->indexes);
     check_order(steps);
-    bool clean = spec_check_clean(checker); /* else one mistake would be told twice */
+    bool clean = spec_check_clean(checker); /* Avoid reporting one mistake twice. */
     for (size_t i = 0; i < steps->count && clean; i++)
         check_step_references(steps, i);
     for (size_t i = 0; i < steps->count && spec_check_clean(checker); i++)

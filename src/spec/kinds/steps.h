@@ -1,4 +1,4 @@
-/* What Pipelines and their runs have in common: parameters and steps. */
+/* Parameters and steps, which Pipeline and PipelineRun share. */
 #ifndef SHOAL_SPEC_KINDS_STEPS_H
 #define SHOAL_SPEC_KINDS_STEPS_H
 
@@ -7,7 +7,7 @@
 
 extern const struct spec_schema_object spec_schema_parameter, spec_schema_step;
 
-/* Of `spec`, of both kinds. */
+/* Fields in the `spec` of both kinds. */
 #define SPEC_FIELD_PARAMETERS                                                                      \
     {                                                                                              \
         .name = "parameters", .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,                  \
@@ -32,16 +32,15 @@ extern const struct spec_schema_object spec_schema_mlflow;
         .name = "mlflow", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_mlflow                  \
     }
 
-/* Checks between the steps of a whole object: their names and order, what they refer to, and the
- * Jobs that they become. `name_more`: so many characters more than the object has its runs' name.
- */
+/* Validates the steps together: names, order, references and the resulting Jobs. `suffix_chars` is
+ * the length that a run's name adds to the object's name. */
 void spec_check_steps(struct spec_checker *checker, const json_t *object,
                       const struct spec_path *path, size_t name_more);
 
-/* struct spec_kind_info.jobs */
+/* Implements `model_kind_info.jobs`. */
 json_t *spec_step_jobs(const json_t *object);
 
-/* "epochs=10,rate=0.1" */
+/* Shows the parameters, such as "epochs=10,rate=0.1". */
 void spec_cell_parameters(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell);
 
 #endif

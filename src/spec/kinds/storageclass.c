@@ -1,11 +1,11 @@
-/* storage.k8s.io/v1 StorageClass: what becomes of the data of the claims that name it. Whatever the
- * provisioner, the data is on a machine's disk. */
+/* storage.k8s.io/v1 StorageClass: sets the reclaim policy for PVCs of this class. Data is stored on
+ * a node's disk regardless of the provisioner. */
 #include "common.h"
 
 static const char *const policies[] = {"Delete", "Retain", NULL};
 static const char *const binding_modes[] = {"WaitForFirstConsumer", "Immediate", NULL};
 
-#define ON_A_DISK "volumes are folders on the disk of the machine that runs the pod"
+#define ON_A_DISK "volumes are directories on the node that runs the pod"
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
@@ -29,7 +29,7 @@ static const struct spec_schema_field fields[] = {
     {.name = "allowedTopologies",
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_IGNORED,
-     .reason = "the first pod chooses the machine; give the pod a nodeSelector"},
+     .reason = "the first pod determines the node; give the pod a nodeSelector"},
 };
 static const struct spec_schema_object schema = {"StorageClass", fields, SPEC_COUNT(fields), NULL};
 

@@ -1,5 +1,5 @@
-/* shoal.dev/v1 VolumeBinding: which machine has the data of a PersistentVolumeClaim
- * (spec/volume.h). Made when the first pod starts that uses the claim. */
+/* shoal.dev/v1 VolumeBinding: the node that has a PersistentVolumeClaim's data (spec/volume.h). It
+ * is created when the first pod that uses the PVC starts. */
 #include "common.h"
 
 static const struct spec_column columns[] = {

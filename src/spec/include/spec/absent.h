@@ -1,7 +1,5 @@
-/*
- * Kinds that Kubernetes has and Shoal does not have yet, so that whoever names one is told so, and
- * not that it is unknown. Those that the table of kinds has meanwhile are left out by themselves.
- */
+/* Kubernetes kinds that Shoal does not support, so that errors can say "not supported" instead of
+ * "unknown". Entries that also appear in the table of supported kinds are skipped. */
 #ifndef SHOAL_SPEC_ABSENT_H
 #define SHOAL_SPEC_ABSENT_H
 
@@ -10,20 +8,20 @@
 
 struct spec_absent {
     const char *group, *version, *name, *plural;
-    const char *short_name; /* NULL: none */
+    const char *short_name; /* NULL if there is none. */
     bool cluster_wide;
 };
 
-/* NULL behind the last. The index of an entry does not change. */
+/* Returns the next entry, or NULL after the last one. The index of an entry is stable. */
 const struct spec_absent *spec_absent_next(size_t *index);
-/* "Job", in any version. */
+/* Looks up a kind by name, such as "Job", in any version. */
 const struct spec_absent *spec_absent_find(const char *name);
-/* As people type it: "jobs", "job", "sts", "jobs.batch", in any letter case. */
+/* Looks up a kind as users type it ("jobs", "job", "sts", "jobs.batch"), ignoring case. */
 const struct spec_absent *spec_absent_find_typed(const char *typed);
 const struct spec_absent *spec_absent_find_resource(const char *group, const char *version,
                                                     const char *plural);
 
-/* Why there is no such kind, and what does its work here: half a sentence. NULL: nothing to say. */
+/* Returns a clause that explains why `kind` is not supported or what to use instead, or NULL. */
 const char *spec_absent_instead(const char *kind);
 
 #endif

@@ -1,37 +1,36 @@
-/*
- * The keys and values of the registers that bind claims and volumes (proto/registers.md 7). A
- * "name" is what spec_binding_register returns: "volume/NAMESPACE/NAME" for a claim, "volume//NAME"
- * for a PersistentVolume.
- */
+/* Keys and values of the registers that bind PVCs to volumes (proto/registers.md 7). A register
+ * name comes from `model_binding_register`: "volume/NAMESPACE/NAME" for a PVC, "volume//NAME" for a
+ * PersistentVolume. */
 #ifndef SHOAL_SPEC_BINDING_REGISTER_H
 #define SHOAL_SPEC_BINDING_REGISTER_H
 
 #include "base/buf.h"
 #include "spec/kind.h"
 
-#define SPEC_BINDING_KEY_CHARS_MAX 253 /* that of a register */
+#define SPEC_BINDING_KEY_CHARS_MAX 253 /* The limit for register keys. */
 
 struct spec_binding_keys {
-    char subject[SPEC_KEY_TEXT_BYTES_MAX]; /* of the claim or volume in the store */
+    char subject[SPEC_KEY_TEXT_BYTES_MAX]; /* Store key of the PVC or volume. */
     bool is_claim;
-    /* The name itself; if that is too long, its beginning, "#" and a hash. It always contains the
-     * whole namespace, so that keys of different namespaces never collide. */
+    /* The register name, or if that is too long, its prefix, "#" and a hash. The key always
+     * contains the whole namespace, so keys of different namespaces never collide. */
     char current[SPEC_BINDING_KEY_CHARS_MAX + 1];
-    /* What builds before schema 10 use: a hash that is not cryptographic. */
+    /* The key used before schema 10: a non-cryptographic hash. */
     char legacy[SPEC_BINDING_KEY_CHARS_MAX + 1];
 };
 
-/* False: it is no name of such a register. */
+/* Returns false if `name` is not the name of a binding register. */
 bool spec_binding_keys(struct bytes name, struct spec_binding_keys *ret_keys);
 
-/* The claim that the value of such a register stands for. */
+/* The PVC that holds a binding register. */
 struct spec_binding_holder {
     uint8_t uid[16];
-    bool in_claim_register; /* otherwise it is the register of a volume, which that claim holds */
-    char key_prefix[SPEC_KEY_TEXT_BYTES_MAX]; /* as much of the claim's key as is known */
+    bool in_claim_register;                   /* False if this is the register of a volume. */
+    char key_prefix[SPEC_KEY_TEXT_BYTES_MAX]; /* The known prefix of the PVC's key. */
 };
 
-/* `key` is a current or a legacy one. False: it is another register, or the value is not valid. */
+/* Finds the holder from a current or legacy `key`. Returns false if the key is not a binding
+ * register's or the value is invalid. */
 bool spec_binding_holder(struct bytes key, struct bytes value,
                          struct spec_binding_holder *ret_holder);
 

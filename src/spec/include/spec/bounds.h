@@ -21,7 +21,7 @@
  */
 #define SPEC_REQUEST_VALUES_MAX 60000
 
-/* Parses JSON that a user wrote. Returns a new reference to a value of any type, or NULL with
+/* Parses user-supplied JSON. Returns a new reference to a value of any type, or NULL with
  * ERROR_LIMIT (checked before anything is allocated) or ERROR_INVALID. */
 json_t *spec_parse_bounded(struct bytes text, size_t values_max, struct error *error);
 

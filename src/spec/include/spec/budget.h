@@ -1,7 +1,5 @@
-/*
- * policy/v1 PodDisruptionBudget: how many of the pods that it selects may be ended at once by those
- * who can wait. Counts as Kubernetes' disruption controller does. Pure.
- */
+/* PodDisruptionBudget (policy/v1): computes how many of the selected pods may be evicted at once,
+ * as the Kubernetes disruption controller does. */
 #ifndef SHOAL_SPEC_BUDGET_H
 #define SHOAL_SPEC_BUDGET_H
 
@@ -11,9 +9,9 @@
 #include "spec/workload.h"
 
 struct spec_budget {
-    bool selects; /* false: it has no selector, and is about no pod */
+    bool selects; /* False if there is no selector, which matches no pods. */
     struct spec_selector selector;
-    bool counts_missing; /* `share` is maxUnavailable; false: minAvailable */
+    bool counts_missing; /* True if `share` is maxUnavailable, false if minAvailable. */
     struct spec_share share;
     bool frees_unhealthy; /* unhealthyPodEvictionPolicy: AlwaysAllow */
     void *memory;
@@ -22,11 +20,11 @@ struct spec_budget {
 /* The pods that a budget selects. */
 struct spec_budget_pods {
     uint32_t count;
-    uint32_t wanted; /* how many their workloads are to have */
+    uint32_t wanted; /* Desired replicas of their workloads. */
     uint32_t healthy_count;
 };
 
-/* What `status` says. */
+/* The counts reported in `status`. */
 struct spec_budget_state {
     uint32_t expected;
     uint32_t desired_healthy;
@@ -34,16 +32,16 @@ struct spec_budget_state {
     uint32_t allowed;
 };
 
-/* `budget`: the object. False, and nothing to free: it is not as canonical ones are. */
+/* Decodes the object `budget`. Returns false, with nothing to free, if it is not canonical. */
 bool spec_budget_decode(const json_t *budget, struct spec_budget *ret_budget);
 void spec_budget_fini(struct spec_budget *budget);
 
-/* `pod`: as the API presents it; of the budget's namespace. */
+/* Returns true if the budget selects `pod`, an API object in the same namespace. */
 bool spec_budget_selects(const struct spec_budget *budget, const json_t *pod);
 struct spec_budget_state spec_budget_count(const struct spec_budget *budget,
                                            const struct spec_budget_pods *pods);
-/* Whether a pod may be evicted. One that is not healthy may also be if nothing is missing without
- * it. */
+/* Returns true if a pod may be evicted. An unhealthy pod may also be evicted if the budget is met
+ * without it. */
 bool spec_budget_allows(const struct spec_budget *budget, const struct spec_budget_state *state,
                         bool pod_is_healthy);
 

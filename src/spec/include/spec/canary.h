@@ -1,7 +1,5 @@
-/*
- * A canary that gets its requests step by step. Its Ingress names the steps; a controller keeps the
- * step that it has reached in a CanaryProgress, which the Ingress owns. Every proxy joins the two.
- */
+/* Progressive canary releases. The Ingress lists the steps, and a controller records the current
+ * step in a CanaryProgress owned by the Ingress. Each proxy reads both objects. */
 #ifndef SHOAL_SPEC_CANARY_H
 #define SHOAL_SPEC_CANARY_H
 
@@ -12,27 +10,27 @@
 #include "base/error.h"
 #include "spec/kind.h"
 
-/* "5:10m, 25:30m, 100": rising weights, each but the last with the pause that follows it. */
+/* Increasing weights, each but the last followed by a pause: "5:10m, 25:30m, 100". */
 #define SPEC_ANNOTATION_CANARY_STEPS "shoal.dev/canary-steps"
-#define SPEC_CANARY_STEPS_MAX        20 /* enough to go to 100 by fives */
+#define SPEC_CANARY_STEPS_MAX        20 /* Enough to reach 100 in steps of 5. */
 
-/* Invariant: weights rise, and only the last step has no pause. */
+/* Invariant: weights increase, and only the last step has no pause. */
 struct spec_canary_steps {
     struct spec_canary_step {
         uint32_t weight;
         uint64_t pause_ms;
     } items[SPEC_CANARY_STEPS_MAX];
-    size_t count; /* 0: the canary has one fixed weight */
+    size_t count; /* 0 if the canary has a fixed weight. */
 };
 
-/* Reads the annotation's value. ERROR_INVALID says what would be right. */
+/* Parses the annotation. Fails with ERROR_INVALID, whose message describes the expected format. */
 int spec_canary_steps_parse(const char *text, uint32_t weight_total,
                             struct spec_canary_steps *ret_steps, struct error *error);
-/* Returns the index of the last step that takes at most `weight`, or else 0. Progress is kept as a
- * weight, so that a user who edits the steps makes the canary skip none. There must be steps. */
+/* Returns the index of the last step whose weight is at most `weight`, or 0. Progress is stored as
+ * a weight so that editing the steps never skips one. `steps` must not be empty. */
 size_t spec_canary_step_at(const struct spec_canary_steps *steps, uint32_t weight);
 
-/* Returns the key of the CanaryProgress of an Ingress. Its name is the Ingress's uid. */
+/* Returns the key of an Ingress's CanaryProgress, which is named after the Ingress's UID. */
 struct spec_key spec_canary_progress_key(const char *namespace_name, const uint8_t uid[static 16]);
 /* Returns the weight that a canonical CanaryProgress has reached. */
 uint32_t spec_canary_progress_weight(struct bytes progress);

@@ -1,5 +1,5 @@
-/* What counts as a new generation of an object, as in Kubernetes: a change of anything but its
- * metadata. */
+/* Detects a new generation of an object. As in Kubernetes, any change outside of metadata
+ * counts. */
 #ifndef SHOAL_SPEC_CHANGED_H
 #define SHOAL_SPEC_CHANGED_H
 
@@ -7,7 +7,8 @@
 
 #include "base/buf.h"
 
-/* Both are canonical bytes. True also when either does not parse. O(size). */
+/* Returns true if two canonical objects differ outside of metadata or if either fails to parse.
+ * O(size). */
 bool spec_changed(struct bytes canonical_old, struct bytes canonical_new);
 
 #endif

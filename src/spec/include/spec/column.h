@@ -1,8 +1,5 @@
-/*
- * What a table shows of an object of some kind: Kubernetes' columns, filled from the object as the
- * API presents it. `shoal get` prints them, and the API serves them as a Table (meta.k8s.io/v1).
- * The column "Name" comes first in every table and stands in no kind's list.
- */
+/* Table columns of a kind, as in Kubernetes, filled from the API object. `shoal get` prints them,
+ * and the API serves them as a Table (meta.k8s.io/v1). The leading "Name" column is implicit. */
 #ifndef SHOAL_SPEC_COLUMN_H
 #define SHOAL_SPEC_COLUMN_H
 
@@ -14,20 +11,20 @@
 #include "spec/tone.h"
 
 struct spec_cell {
-    struct buf text; /* "" is shown as "<none>" */
+    struct buf text; /* "" is shown as "<none>". */
     enum tone tone;
 };
 
 struct spec_column {
     const char *name; /* "Up-to-date" */
-    const char *type; /* of OpenAPI: "string", "integer", "boolean" */
-    bool wide;        /* only with -o wide (Kubernetes' priority 1) */
+    const char *type; /* OpenAPI type: "string", "integer" or "boolean". */
+    bool wide;        /* Shown only with -o wide (priority 1 in Kubernetes). */
     /* Appends to the cell. `object` may lack any field. */
     void (*fill)(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell);
-    const char *path; /* without `fill`: the field to show, such as "spec.type" */
+    const char *path; /* The field to show if `fill` is NULL, such as "spec.type". */
 };
 
-/* Clears the cell and fills it; "<none>" where there is nothing. */
+/* Clears and fills the cell. An empty value becomes "<none>". */
 void spec_column_fill(const struct spec_column *column, const json_t *object, wall_ms_t now_wall_ms,
                       struct spec_cell *cell);
 

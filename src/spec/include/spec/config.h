@@ -1,8 +1,6 @@
-/*
- * What pods take from ConfigMaps and Secrets. The caller has read the objects that spec_pod names
- * and hands them in as one JSON object, "configmaps/NAME" or "secrets/NAME" -> what
- * spec_config_put made of it; one that there is not is missing. Pure.
- */
+/* Resolves a pod's references to ConfigMaps and Secrets. The caller reads the referenced objects
+ * and adds them with `model_config_put` to `configs`, a JSON object keyed by "configmaps/NAME" or
+ * "secrets/NAME". Objects that do not exist are omitted. */
 #ifndef SHOAL_SPEC_CONFIG_H
 #define SHOAL_SPEC_CONFIG_H
 
@@ -11,56 +9,57 @@
 #include "spec/pod.h"
 #include "spec/value.h"
 
-/* The names of all objects that the pod refers to: a new JSON object with null for each. */
+/* Returns a new JSON object that maps the name of each referenced object to null. */
 json_t *spec_config_names(const struct spec_pod *pod);
-/* Finds the key of the object that a name means, in the pod's namespace. Returns false if it means
- * none, as for a token. */
+/* Finds the key of the object `name` in the pod's namespace. Returns false if the name does not
+ * refer to a stored object, as for a token. */
 bool spec_config_object(const struct spec_pod *pod, const char *name, struct spec_key *ret_key);
 
-/* Adds an object as its kind has it, a Secret opened, to what the others take. */
+/* Adds a ConfigMap or an unsealed Secret to `configs`. */
 void spec_config_put(json_t *configs, const char *name, const json_t *object);
 
-/* It is there, but nobody can read it: `why` is what pods that need it are told. */
+/* Records that the object exists but is unreadable. Pods that need it report `why`. */
 void spec_config_put_broken(json_t *configs, const char *name, const char *why);
 
-/* A token of the pod's service account is taken from an object, too, that the caller makes: its
- * name is "tokens/SECONDS/AUDIENCE", and it has one key. */
+/* A service account token is passed as a synthetic object that the caller creates. It is named
+ * "tokens/SECONDS/AUDIENCE" and has one key. */
 #define SPEC_CONFIG_TOKENS    "tokens/"
 #define SPEC_CONFIG_TOKEN_KEY "token"
 struct spec_config_token {
     uint64_t ttl_s;
-    const char *audience; /* "": the API; points into the name */
+    const char *audience; /* Points into the name; "" means the API. */
 };
 struct spec_config_token spec_config_token(const char *name);
-/* Adds an object with one text. */
+/* Adds an object with a single key. */
 void spec_config_put_text(json_t *configs, const char *name, const char *key, const char *text);
 
-/* ERROR_NOT_FOUND names the first object, or key of one, that is missing and not optional;
- * ERROR_INVALID one that cannot be a variable. */
+/* Checks the pod's references. Fails with ERROR_NOT_FOUND for the first missing object or key that
+ * is not optional, or with ERROR_INVALID for a value that cannot be an environment variable. */
 int spec_config_check(const struct spec_pod *pod, const json_t *configs, struct error *error);
 
-/* The same for the files of one volume. */
+/* Like `model_config_check`, but for the files of one volume. */
 int spec_config_check_volume(const struct spec_volume *volume, const json_t *configs,
                              struct error *error);
 
-/* The value of a key, which lives as long as `configs`; false: there is none. `binary`: also those
- * of a ConfigMap's binaryData, which are for files only. */
+/* Looks up a key and returns false if it is missing. The value lives as long as `configs`. `binary`
+ * also searches a ConfigMap's binaryData, which only files may use. */
 bool spec_config_key(const json_t *configs, const char *name, const char *key, bool binary,
                      struct bytes *ret_value);
-/* What envFrom offers: key -> text; NULL: nothing. */
+/* Returns the keys and string values available to envFrom, or NULL. */
 json_t *spec_config_texts(const json_t *configs, const char *name);
 
-/* Of all files of one volume: items may name one key many times. */
+/* Total size of the files in one volume. It needs a limit because items may repeat a key. */
 #define SPEC_CONFIG_VOLUME_BYTES_MAX ((size_t)4 << 20)
 
 struct spec_file {
-    const char *path; /* relative, without ".." */
+    const char *path; /* Relative, without "..". */
     uint32_t mode;
     struct bytes data;
 };
 
-/* Hands out the files of a volume of the kind SPEC_VOLUME_FILES, each valid during the call
- * only. `take` returns -1 with the error to stop. ERROR_LIMIT: all together are too large. */
+/* Calls `take` for each file of a MODEL_VOLUME_FILES volume. The file is valid only during the
+ * call. `take` stops the iteration by returning -1 with an error. Fails with ERROR_LIMIT if the
+ * total size is too large. */
 int spec_config_each_file(const struct spec_volume *volume, const struct spec_pod *pod,
                           const struct spec_pod_facts *facts,
                           int (*take)(void *context, const struct spec_file *file,

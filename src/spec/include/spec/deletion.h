@@ -1,8 +1,5 @@
-/*
- * Deletion in steps (Kubernetes, "Finalizers"): an object with metadata.finalizers stays when it is
- * deleted, marked by metadata.deletionTimestamp, until that list is empty. All bodies are
- * canonical.
- */
+/* Finalizers, as in Kubernetes. A deleted object is marked with metadata.deletionTimestamp and kept
+ * until metadata.finalizers is empty. All bodies are canonical. */
 #ifndef SHOAL_SPEC_DELETION_H
 #define SHOAL_SPEC_DELETION_H
 
@@ -12,26 +9,26 @@
 #include "base/error.h"
 #include "base/time.h"
 
-/* Removed by control when nothing is left of what the object owns. */
+/* A controller removes this finalizer once all dependents are gone. */
 #define SPEC_FINALIZER_FOREGROUND "foregroundDeletion"
 
 struct spec_deletion {
-    bool marked;     /* it was deleted, and is still here */
-    bool waits;      /* for somebody who is named in its finalizers */
-    bool foreground; /* one of these is SPEC_FINALIZER_FOREGROUND */
+    bool marked;     /* Has a deletionTimestamp. */
+    bool waits;      /* Still has finalizers. */
+    bool foreground; /* Has MODEL_FINALIZER_FOREGROUND. */
 };
 
 struct spec_deletion spec_deletion_of_metadata(const json_t *metadata);
-/* Cheap for objects that have no finalizers. */
+/* Returns the deletion state. Cheap for objects without finalizers. */
 struct spec_deletion spec_deletion_of(struct bytes body);
-/* Appends the marked object; `foreground`: with that finalizer, too. */
+/* Appends the object with a deletionTimestamp. `foreground` also adds the foreground finalizer. */
 void spec_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_ms,
                         struct buf *ret_body);
-/* Appends `after`, a new version of the marked object `before`, marked as that is. ERROR_INVALID:
- * it has a finalizer more, which is not allowed by now. */
+/* Appends `after`, an update of the terminating object `before`, with the same deletion mark. Fails
+ * with ERROR_INVALID if the update adds a finalizer. */
 int spec_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
                        struct error *error);
-/* Appends the object without that finalizer. */
+/* Appends the object without `finalizer`. */
 void spec_deletion_release(struct bytes body, const char *finalizer, struct buf *ret_body);
 
 #endif

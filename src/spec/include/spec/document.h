@@ -1,12 +1,10 @@
-/*
- * Text to JSON: multi-document YAML or JSON, read the way Kubernetes' own tools read it (YAML 1.1
- * core scalars, quoted stays text, integers exact to 64 bits, keys always text, "<<" merges), with
- * a position for every field so that later complaints can name file:line:column. Everything is
- * bounded before memory is spent on it.
+/* Parses multi-document YAML or JSON as the Kubernetes tools do: YAML 1.1 scalars, exact 64-bit
+ * integers, string keys and "<<" merges; quoted scalars stay strings. The position of every field
+ * is recorded so that errors can show file:line:column. Limits are checked before memory is
+ * allocated.
  *
- * Refused with one message that carries line and column: what libyaml refuses, a key given twice,
- * tags that are not core YAML, an alias that contains itself, and anything beyond the limits.
- */
+ * Syntax errors, duplicate keys, non-core tags, recursive aliases and exceeded limits fail with one
+ * message that includes the line and column. */
 #ifndef SHOAL_SPEC_DOCUMENT_H
 #define SHOAL_SPEC_DOCUMENT_H
 
@@ -20,10 +18,10 @@
 
 struct spec_limits {
     size_t size_bytes_max;
-    uint32_t depth_max;     /* nested maps and lists */
-    uint32_t documents_max; /* after Lists are flattened */
-    uint32_t nodes_max; /* values in the whole file, each alias counted as often as it is used */
-    uint32_t keys_max;  /* in one map */
+    uint32_t depth_max;     /* Nested maps and lists. */
+    uint32_t documents_max; /* After Lists are flattened. */
+    uint32_t nodes_max;     /* Values in the file; an alias counts each time it is used. */
+    uint32_t keys_max;      /* Per map. */
 };
 
 #define SPEC_LIMITS_DEFAULT                                                                        \
@@ -33,18 +31,19 @@ struct spec_limits {
         .nodes_max = 200000, .keys_max = 4096                                                      \
     }
 
-/* 1-based; line 0: not known. */
+/* 1-based. Line 0 means unknown. */
 struct spec_position {
     uint32_t line;
     uint32_t column;
 };
 
-/* A way into a document, outermost part first in `parent`. Lives on the stack of whoever walks. */
+/* The path of a field in a document, linked from the innermost element outward and kept on the
+ * stack. */
 struct spec_path {
-    const struct spec_path *parent; /* NULL: this is the document itself and the rest is unused */
-    const char *key;                /* a field, or NULL: an item of a list */
+    const struct spec_path *parent; /* NULL for the root, whose other members are unused. */
+    const char *key;                /* Field name, or NULL for a list item. */
     size_t index;
-    bool map_key; /* key of a map that users fill: printed as labels[key] instead of labels.key */
+    bool map_key; /* A user-defined map key, printed as labels[key] instead of labels.key. */
 };
 
 #define SPEC_PATH_ROOT                                                                             \
@@ -57,15 +56,15 @@ struct spec_path {
 #define SPEC_PATH_INDEX(parent_, index_)                                                           \
     (&(const struct spec_path){.parent = (parent_), .index = (index_)})
 
-/* Appends "spec.containers[0].image". */
+/* Appends the path, such as "spec.containers[0].image". */
 void spec_path_format(const struct spec_path *path, struct buf *text);
 
-struct spec_positions; /* where every value of a file stands */
+struct spec_positions; /* The position of every value in a file. */
 
 struct spec_document {
-    json_t *json;       /* owned by the list */
-    uint32_t root;      /* inside the positions */
-    uint32_t list_item; /* 1 + its index when it came out of a List, else 0 */
+    json_t *json;       /* Owned by the list. */
+    uint32_t root;      /* Index into the positions. */
+    uint32_t list_item; /* 1 + its index in the enclosing List, or 0. */
 };
 
 struct spec_documents {
@@ -74,19 +73,20 @@ struct spec_documents {
     struct spec_positions *positions;
 };
 
-/* Empty documents are left out. `error` messages begin with "line:column: " where there is one; the
- * caller prefixes the file. */
+/* Parses a file, skipping empty documents. Error messages start with "line:column: " if the
+ * position is known; the caller adds the file name. */
 int spec_documents_parse(const void *text, size_t size_bytes, const struct spec_limits *limits,
                          struct spec_documents *ret_documents, struct error *error);
 void spec_documents_fini(struct spec_documents *documents);
 
-/* Where the field stands (its key; a list item's beginning), or the nearest enclosing thing that
+/* Returns the position of a field's key or a list item, or else of the nearest ancestor that
  * exists. */
 struct spec_position spec_documents_locate(const struct spec_documents *documents,
                                            const struct spec_document *document,
                                            const struct spec_path *path);
 
-/* A number, true or false as the file has it: "1.10", "0644", "yes". NULL: not there, or text. */
+/* Returns a number or boolean as written in the file ("1.10", "0644", "yes"), or NULL if the value
+ * is missing or a string. */
 const char *spec_documents_source(const struct spec_documents *documents,
                                   const struct spec_document *document,
                                   const struct spec_path *path);

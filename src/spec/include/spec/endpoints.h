@@ -1,32 +1,30 @@
-/*
- * Addresses that users wrote for a Service: an Endpoints or an EndpointSlice. Decoded from
- * canonical bytes; others are refused with ERROR_CORRUPT. One block of memory, freed by _fini.
- */
+/* Decodes user-written Endpoints and EndpointSlices. Input that is not canonical fails with
+ * ERROR_CORRUPT. The result is one allocation, freed by _fini. */
 #ifndef SHOAL_SPEC_ENDPOINTS_H
 #define SHOAL_SPEC_ENDPOINTS_H
 
 #include "spec/service.h"
 
-/* Of one EndpointSlice, and of a subset of Endpoints, as in Kubernetes. */
+/* Addresses per EndpointSlice or Endpoints subset, as in Kubernetes. */
 #define SPEC_ENDPOINTS_MAX 1000
-/* Subsets of Endpoints. */
+/* Subsets per Endpoints object. */
 #define SPEC_ENDPOINT_GROUPS_MAX 100
 #define SPEC_LABEL_SERVICE_NAME  "kubernetes.io/service-name"
 
 struct spec_endpoint {
-    uint32_t ip;           /* host order; never 0 */
-    const char *hostname;  /* "" : none */
-    const char *node_name; /* "" : on none of the cluster's */
+    uint32_t ip;           /* Host byte order; never 0. */
+    const char *hostname;  /* "" if there is none. */
+    const char *node_name; /* "" if not on a cluster node. */
     bool ready, serving, terminating;
 };
 
 struct spec_endpoint_port {
-    const char *name; /* of the Service's port; "" : it has none */
+    const char *name; /* Name of the Service port; "" if unnamed. */
     enum spec_protocol protocol;
     uint16_t port;
 };
 
-/* Each address has each of the ports. */
+/* Every address serves all of the ports. */
 struct spec_endpoint_group {
     const struct spec_endpoint_port *ports;
     size_t ports_count;
@@ -36,7 +34,7 @@ struct spec_endpoint_group {
 
 struct spec_endpoints {
     const char *namespace_name;
-    const char *service; /* "" : none has them */
+    const char *service; /* "" if they belong to no Service. */
     struct spec_endpoint_group *groups;
     size_t groups_count;
 
@@ -46,6 +44,6 @@ struct spec_endpoints {
 /* `canonical` is one canonical Endpoints or EndpointSlice. */
 int spec_endpoints_decode(struct bytes canonical, struct spec_endpoints *ret_endpoints,
                           struct error *error);
-void spec_endpoints_fini(struct spec_endpoints *endpoints); /* zeroed structs are fine */
+void spec_endpoints_fini(struct spec_endpoints *endpoints); /* Accepts a zeroed struct. */
 
 #endif

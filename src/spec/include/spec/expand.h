@@ -4,12 +4,12 @@
 
 #include "base/buf.h"
 
-/* The value of a variable, or NULL when there is none; valid until the next call. */
+/* Returns the value of a variable, valid until the next call, or NULL if it is not defined. */
 typedef const char *spec_expand_lookup(const char *name, void *context);
 
-/* Appends `text` with every $(NAME) that `lookup` knows replaced; an unknown one stays as written,
- * "$$" is "$", and so
- * "$$(NAME)" is the text $(NAME). Values are not expanded again. */
+/* Appends `text` with each $(NAME) that `lookup` defines replaced. Unknown references are left
+ * unchanged. "$$" becomes "$", so "$$(NAME)" yields a literal $(NAME). Values are not expanded
+ * recursively. */
 void spec_expand(const char *text, spec_expand_lookup *lookup, void *context, struct buf *expanded);
 
 #endif

@@ -1,4 +1,4 @@
-/* Reading what may or may not be in a JSON document. Nothing fails: what is not there is empty. */
+/* Reads optional fields of a JSON document by dotted path. Missing fields read as empty values. */
 #ifndef SHOAL_SPEC_FIELD_H
 #define SHOAL_SPEC_FIELD_H
 
@@ -6,16 +6,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* "status.shoal.state"; borrowed, NULL when a part of it is missing. */
+/* Returns the borrowed value at a path such as "status.shoal.state", or NULL. */
 json_t *field_at(const json_t *json, const char *path);
-const char *field_text(const json_t *json, const char *path); /* "" when it is not text */
+const char *field_text(const json_t *json, const char *path); /* "" if not a string. */
 int64_t field_number(const json_t *json, const char *path, int64_t otherwise);
 bool field_true(const json_t *json, const char *path);
-/* The first object of a list whose `key` is the text `value`; NULL: none. */
+/* Returns the first object in `list` whose `key` is the string `value`, or NULL. */
 json_t *field_find(const json_t *list, const char *key, const char *value);
-/* The labels by which a workload selects its pods; NULL: none. */
+/* Returns the labels by which a workload selects its pods, or NULL. */
 json_t *field_selector(const json_t *workload);
-/* A condition of status.conditions: "True", "False", "Unknown"; "" when it has none. */
+/* Returns the status of a condition ("True", "False" or "Unknown"), or "" if it is missing. */
 const char *field_condition(const json_t *object, const char *type);
 
 #endif

@@ -1,8 +1,6 @@
-/*
- * The kinds that Shoal knows, how people type them, and the text key under which the cluster stores
- * an object: "deployments.apps/default/web", "pods/default/x", "namespaces//prod". Pure tables;
- * nothing here allocates.
- */
+/* The supported kinds, the names that users type for them, and the keys under which objects are
+ * stored: "deployments.apps/default/web", "pods/default/x", "namespaces//prod". Nothing here
+ * allocates. */
 #ifndef SHOAL_SPEC_KIND_H
 #define SHOAL_SPEC_KIND_H
 
@@ -13,8 +11,8 @@
 
 #include "base/error.h"
 
-/* All kinds: X(name of the constant, name of the table spec_kind_... in src/spec/kinds). Their
- * order means nothing outside of the program. docs/extending.md says how to add one. */
+/* All kinds, as X(enum suffix, suffix of the `model_kind_*` table in src/spec/kinds). The order is
+ * never stored or sent. */
 #define SPEC_KINDS(X)                                                                              \
     X(POD, pod)                                                                                    \
     X(DEPLOYMENT, deployment)                                                                      \
@@ -70,12 +68,12 @@ enum spec_kind {
 #define SPEC_NAME_CHARS_MAX      253 /* RFC 1123 subdomain */
 #define SPEC_KEY_TEXT_BYTES_MAX  (64 + 1 + SPEC_NAMESPACE_CHARS_MAX + 1 + SPEC_NAME_CHARS_MAX + 1)
 #define SPEC_NAMESPACE_DEFAULT   "default"
-#define SPEC_POD_KEYS_MAX        4 /* a CronJob's: spec.jobTemplate.spec.template */
+#define SPEC_POD_KEYS_MAX        4 /* Deepest in a CronJob: spec.jobTemplate.spec.template. */
 
-/* Which of a workload's pods. */
+/* Identifies one pod of a workload. */
 struct spec_pod_place {
     const char *name;
-    uint32_t ordinal; /* of its slot */
+    uint32_t ordinal; /* Slot number. */
 };
 
 struct spec_checker;
@@ -84,72 +82,73 @@ struct spec_decoder;
 struct spec_schema_object;
 struct spec_workload;
 
-/* An older version of a kind, in which clients still speak: translated at the door. */
+/* An older API version of a kind that clients still use. The API server converts to and from it. */
 struct spec_former {
     const char *version;                /* "v1" */
     const char *api_version;            /* "autoscaling/v1" */
-    void (*to_current)(json_t *object); /* what is wrong stays wrong */
+    void (*to_current)(json_t *object); /* Leaves invalid fields invalid. */
     void (*from_current)(json_t *object);
 };
 
-/* All that is known about a kind. What differs between kinds is a member here, not a branch
+/* Describes a kind. Behavior that differs between kinds belongs in a member here, not in a branch
  * elsewhere. */
 struct spec_kind_info {
     enum spec_kind kind;
-    const char *group;       /* "" for the core group, "apps" */
+    const char *group;       /* "apps", or "" for the core group. */
     const char *version;     /* "v1" */
-    const char *api_version; /* as written in a document: "v1", "apps/v1" */
+    const char *api_version; /* As written in a document: "v1", "apps/v1". */
     const char *name;        /* "Deployment" */
     const char *plural;      /* "deployments" */
     const char *singular;    /* "deployment" */
-    const char *short_name;  /* "deploy"; NULL: none */
-    bool by_group_only;   /* people type "images.shoal.dev": "images" alone means something else */
-    const char *category; /* "all": `get all` lists it; NULL: none */
+    const char *short_name;  /* "deploy"; NULL if there is none. */
+    /* Must be typed with its group ("images.shoal.dev"), because "images" is ambiguous. */
+    bool by_group_only;
+    const char *category; /* "all" if `get all` lists it, or NULL. */
     bool namespaced;
-    bool writable;   /* users may apply and delete it */
-    bool scalable;   /* has spec.replicas, and the subresource "scale" */
-    bool rolled_out; /* its pods are replaced step by step when their template changes */
-    /* Each version of its pod template is kept as an object of this kind, by which any client lists
-     * the history and goes back in it: &spec_kind_controllerrevision, or the ReplicaSets of a
-     * Deployment. Nothing else is to be done for it, but that `decode` reads
-     * revisionHistoryLimit. NULL: no versions are kept. */
+    bool writable;   /* Users may apply and delete it. */
+    bool scalable;   /* Has spec.replicas and the "scale" subresource. */
+    bool rolled_out; /* A template change starts a rolling update. */
+    /* The kind that stores the history of the pod template for rollbacks: ControllerRevision, or
+     * ReplicaSet for a Deployment. NULL if no history is kept. If set, `decode` must read
+     * revisionHistoryLimit. */
     const struct spec_kind_info *revisions;
-    bool places_pods;     /* where pods may run depends on its objects */
-    bool sealed;          /* its values are sealed before they are stored (api/vault.h) */
-    bool holds_data;      /* up to SPEC_DATA_BYTES_MAX, so it may be larger than other objects */
-    bool name_is_label;   /* its names are RFC 1123 labels: no dots, at most 63 characters */
-    bool name_is_segment; /* its names may be all that fits into a URL: "system:auth-delegator" */
-    /* The keys that lead to the object with a pod's metadata and spec, ended by NULL; at most
-     * SPEC_POD_KEYS_MAX. A Pod has none: it is that object. NULL: the kind makes no pods. */
+    bool places_pods;     /* Its objects affect pod placement. */
+    bool sealed;          /* Its values are sealed before they are stored (api/vault.h). */
+    bool holds_data;      /* Holds up to MODEL_DATA_BYTES_MAX, more than other objects. */
+    bool name_is_label;   /* Names are RFC 1123 labels: no dots, at most 63 characters. */
+    bool name_is_segment; /* Names may be any URL path segment: "system:auth-delegator". */
+    /* NULL-terminated path to the pod template, with at most MODEL_POD_KEYS_MAX keys. Empty for a
+     * Pod. NULL if the kind has no pods. */
     const char *const *pod_keys;
-    bool pods_by_others; /* objects that it makes have these pods: a CronJob's Jobs */
-    /* The Jobs that its controller will make of an object, as users would write them: they must be
-     * allowed to whoever writes it. A new array. NULL: none, or those that `pod_keys` leads to. */
+    bool pods_by_others; /* The pods belong to objects that it creates, such as a CronJob's Jobs. */
+    /* Returns a new array of the Jobs that the controller will create for `object`, as manifests,
+     * so that they can be checked against the writer's permissions. NULL if there are none or
+     * `pod_keys` covers them. */
     json_t *(*jobs)(const json_t *object);
-    /* Reads what its controller needs of a canonical object's `spec`, beside the pod's. NULL:
-     * nothing. */
+    /* Decodes the fields of a canonical `spec` that the controller needs, except the pod template.
+     * May be NULL. */
     void (*decode)(struct spec_decoder *decoder, const json_t *spec,
                    struct spec_workload *ret_workload);
-    const struct spec_former *former; /* NULL: none */
-    /* Sets what differs between the pods of one template, such as a label or the host name.
-     * `metadata` (with labels and annotations) and `pod_spec` are the pod's own. NULL: nothing. */
+    const struct spec_former *former; /* NULL if there is none. */
+    /* Sets the fields that differ between pods of one template, such as a label or the hostname.
+     * `metadata` (with labels and annotations) and `pod_spec` belong to the pod. May be NULL. */
     void (*individualize)(const json_t *object, const struct spec_pod_place *place,
                           json_t *metadata, json_t *pod_spec);
-    /* Those of them by which a Service may select a single pod: the labels with its name, and with
-     * the number of its slot. NULL: it has none. */
+    /* Per-pod labels with the pod's name and slot number, by which a Service can select a single
+     * pod. NULL if the kind has none. */
     const char *name_label, *index_label;
-    /* The host name of each pod is the object's name and the number of its slot, unless the
-     * template has one. NULL: the pod's name is. */
+    /* Returns true if pods default to the hostname "NAME-SLOT" instead of the pod name. May be
+     * NULL. */
     bool (*numbers_hosts)(const json_t *object);
-    const struct spec_schema_object *schema; /* NULL: nobody writes it */
-    /* Reports what may not change from one canonical object to the next, and may change both.
-     * NULL: everything may. */
+    const struct spec_schema_object *schema; /* NULL if users cannot write this kind. */
+    /* Reports changes to immutable fields. May modify both canonical objects. NULL if all fields
+     * are mutable. */
     void (*check_update)(struct spec_checker *checker, json_t *before, json_t *after);
-    /* Fields that fieldSelector knows beside metadata.name and metadata.namespace, ended by NULL;
-     * NULL: none. */
+    /* NULL-terminated fields that fieldSelector supports besides metadata.name and
+     * metadata.namespace. May be NULL. */
     const char *const *selectable;
-    bool unnamed;                      /* tables do not begin with its name, which says nothing */
-    const struct spec_column *columns; /* after "Name" */
+    bool unnamed; /* Tables omit the "Name" column, because names are meaningless. */
+    const struct spec_column *columns; /* The columns after "Name". */
     size_t columns_count;
 };
 
@@ -157,41 +156,42 @@ struct spec_kind_info {
 SPEC_KINDS(SPEC_KIND_DECLARATION)
 #undef SPEC_KIND_DECLARATION
 
-/* `kind` must be a known kind (asserted). Never NULL. */
+/* Returns the description of `kind`, which must be valid. Never NULL. */
 const struct spec_kind_info *spec_kind_info(enum spec_kind kind);
-/* Its objects have pods of their own. */
+/* Returns true if objects of this kind directly own pods. */
 bool spec_kind_is_workload(const struct spec_kind_info *info);
-/* What a user typed, in any letter case: "po", "pod", "Pods", "deploy", "deployments.apps",
- * "deployments.v1.apps". NULL: unknown. */
+/* Looks up a kind as users type it, ignoring case: "po", "Pods", "deployments.apps",
+ * "deployments.v1.apps". Returns NULL if it is unknown. */
 const struct spec_kind_info *spec_kind_find(const char *typed);
-/* A document's apiVersion and kind, exact. NULL: unknown. */
+/* Looks up a document's exact apiVersion and kind. Returns NULL if they are unknown. */
 const struct spec_kind_info *spec_kind_find_api(const char *api_version, const char *kind);
-/* "v2", or a former one. */
+/* Returns true if `version` is the kind's current or legacy version. */
 bool spec_kind_has_version(const struct spec_kind_info *info, const char *version);
-/* A request path's group ("" for core), version and plural, exact. NULL: unknown. */
+/* Looks up the exact group ("" for core), version and plural of a request path. Returns NULL if
+ * they are unknown. */
 const struct spec_kind_info *spec_kind_find_resource(const char *group, const char *version,
                                                      const char *plural);
-/* The known word nearest to `typed` for "did you mean"; NULL when nothing is near. */
+/* Returns the kind name closest to `typed` for "did you mean", or NULL if none is close. */
 const char *spec_kind_suggest(const char *typed);
 
-/* Which object. For cluster-wide kinds namespace_name is "". */
+/* Identifies an object. `namespace_name` is "" for cluster-scoped kinds. */
 struct spec_key {
     enum spec_kind kind;
     char namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
     char name[SPEC_NAME_CHARS_MAX + 1];
 };
 
-/* False (and an unusable key) when a part is too long, empty where it must not be or contains '/',
- * or when the kind and the presence of a namespace disagree. NULL as namespace means "". */
+/* Fills `key`. Returns false, leaving it unusable, if a part is too long, missing or contains '/',
+ * or if the namespace does not match the kind's scope. A NULL namespace means "". */
 bool spec_key_set(struct spec_key *key, enum spec_kind kind, const char *namespace_name,
                   const char *name);
-/* Always NUL-terminated; returns `text`. */
+/* Formats the key as a NUL-terminated string. Returns `text`. */
 const char *spec_key_format(const struct spec_key *key, char text[static SPEC_KEY_TEXT_BYTES_MAX]);
-/* The inverse; false when `text` is not a key in this exact form. */
+/* Parses a formatted key. Returns false if `text` is not in exactly that form. */
 bool spec_key_parse(const char *text, struct spec_key *ret_key);
-/* The kind of an object by its key alone; NULL: not a key of a known kind. Cheap. */
+/* Returns the kind of a formatted key, or NULL if it is unknown. Cheap. */
 const struct spec_kind_info *spec_key_kind(const char *text);
-/* What all keys of a kind begin with, or of one namespace when that is not NULL:
+/* Formats the key prefix of a kind, restricted to `namespace_name` unless that is NULL:
  * "deployments.apps/", "pods/default/". Returns `text`. */
 const char *spec_key_prefix(const struct spec_kind_info *info, const char *namespace_name,
                             char text[static SPEC_KEY_TEXT_BYTES_MAX]);

@@ -1,8 +1,5 @@
-/*
- * What the LimitRanges of a namespace do with pods, as Kubernetes' LimitRanger does it, but once,
- * when the object with the pods' template is written: containers that say nothing get the defaults,
- * and what asks for too much or too little is refused. Pure.
- */
+/* Applies LimitRanges like the Kubernetes LimitRanger, but only once, when the workload is written.
+ * Containers get default requests and limits, and amounts out of range are rejected. */
 #ifndef SHOAL_SPEC_LIMITRANGE_H
 #define SHOAL_SPEC_LIMITRANGE_H
 
@@ -10,19 +7,19 @@
 
 #include "spec/load.h"
 
-/* Says of a pod which amounts are defaults, in the words of Kubernetes. */
+/* Lists the amounts of a pod that were defaulted, in the same format as Kubernetes. */
 #define SPEC_ANNOTATION_LIMITS "kubernetes.io/limit-ranger"
 
-/* Puts the defaults of `range`, a canonical LimitRange, into the pods of `document`, which is of
- * the kind `info` and as a user wrote it: what is wrong with it stays. */
+/* Adds the defaults of the canonical LimitRange `range` to the pods of `document`, an unvalidated
+ * object of kind `info`. Invalid fields are left unchanged. */
 void spec_limitrange_complete(const json_t *range, const struct spec_kind_info *info,
                               json_t *document);
-/* Pods cannot change what they ask for: the defaults that those of `before` got stay, whatever the
- * LimitRanges say by now. */
+/* Copies the defaults that `before` received into `document`. A pod's resources are immutable, so
+ * later changes to LimitRanges must not affect them. */
 void spec_limitrange_keep(json_t *before, const struct spec_kind_info *info, json_t *document);
 
-/* Adds an issue for each amount of the canonical `object` that `range` does not allow. Returns how
- * many there are. */
+/* Adds an issue for each amount in the canonical `object` that `range` forbids. Returns the number
+ * of issues. */
 size_t spec_limitrange_check(const json_t *range, json_t *object, const struct spec_kind_info *info,
                              struct spec_issues *issues);
 

@@ -1,11 +1,8 @@
-/*
- * Who manages which fields of an object: metadata.managedFields, and Kubernetes' server-side apply,
- * which merges what one manager wants with what the others have. Pure.
+/* Server-side apply and metadata.managedFields, as in Kubernetes.
  *
- * An object that only `shoal apply` and ordinary writes made has no entry for all its fields: while
- * no entry has the operation Apply, whoever applied it owns what no entry names. That keeps objects
- * small. The first other manager that applies makes Kubernetes' "before-first-apply" of it.
- */
+ * To keep objects small, fields written by `shoal apply` are not listed. While no entry has the
+ * operation Apply, the original applier owns all unlisted fields. When another manager first
+ * applies, those fields move to a "before-first-apply" entry. */
 #ifndef SHOAL_SPEC_MANAGED_H
 #define SHOAL_SPEC_MANAGED_H
 
@@ -15,39 +12,41 @@
 #include "spec/load.h"
 #include "spec/schema.h"
 
-/* The manager of `shoal apply`. */
+/* The field manager of `shoal apply`. */
 #define SPEC_MANAGER_SHOAL "shoal"
-/* Kubernetes' limit of a manager's name. */
+/* The Kubernetes limit for a manager's name. */
 #define SPEC_MANAGER_CHARS_MAX 128
 
 struct spec_writer {
     const char *manager;     /* "kubectl-edit" */
-    const char *subresource; /* "": none */
+    const char *subresource; /* "" if there is none. */
     const char *time;        /* RFC 3339 */
 };
 
-/* The document that results when `config` is applied to `live` (NULL: there is none): `config`
- * wins, and what the manager applied earlier and does not want any more is gone. Both are documents
- * as clients see them. New reference. */
+/* Applies `config` to `live` (NULL if the object does not exist) and returns a new reference.
+ * `config` takes precedence, and fields that the manager applied earlier but now omits are removed.
+ * Both inputs are API objects. */
 json_t *spec_apply_merge(json_t *live, json_t *config, const struct spec_kind_info *kind,
                          const struct spec_writer *writer);
 
-/* A field that `config` changes and another manager owns. */
+/* Called for a field that `config` changes but another manager owns. */
 typedef void (*spec_conflict)(void *context, const char *manager, const char *api_version,
                               const char *path);
 
-/* Of `merged`, checked and with defaults (`after`): calls `conflict` for each field that is
- * another's, unless `force`, and returns the new managedFields: a new reference, NULL when there
- * are none. */
+/* Computes managedFields after an apply. `after` is the merged object, validated and defaulted.
+ * Calls `conflict` for each field owned by another manager unless `force` is set. Returns a new
+ * reference, or NULL if there are no entries. */
 json_t *spec_apply_managed(json_t *live, json_t *config, json_t *after,
                            const struct spec_kind_info *kind, const struct spec_writer *writer,
                            bool force, spec_conflict conflict, void *context);
 
-/* managedFields after any other write. `given`: those that the client sent, may be NULL. */
+/* Computes managedFields after any other write. `given` holds the entries that the client sent, or
+ * NULL. */
 json_t *spec_update_managed(json_t *live, json_t *after, const json_t *given,
                             const struct spec_kind_info *kind, const struct spec_writer *writer);
 
-/* Puts them (may be NULL) into the object's canonical text, which has none. */
+/* Inserts `managed` (may be NULL) into the object's canonical JSON, which must not have
+ * managedFields yet. */
 void spec_object_set_managed(struct spec_object *object, json_t *managed);
 
 #endif

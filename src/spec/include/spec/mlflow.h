@@ -1,7 +1,5 @@
-/*
- * Runs of pipelines as an MLflow tracking server takes them (its REST API 2.0), and when they are
- * sent. Pure; src/loop/mlflow.c sends.
- */
+/* Builds the requests that export pipeline runs to an MLflow tracking server (REST API 2.0) and
+ * schedules retries. src/loop/mlflow.c sends them. */
 #ifndef SHOAL_SPEC_MLFLOW_H
 #define SHOAL_SPEC_MLFLOW_H
 
@@ -9,32 +7,34 @@
 
 #include "base/time.h"
 
-/* A server that does not answer is asked so often, after pauses of 10 s, 40 s, 160 s ... */
+/* Attempts per run, with exponential backoff: 10 s, 40 s, 160 s and so on. */
 #define SPEC_MLFLOW_ATTEMPTS_MAX 6
 #define SPEC_MLFLOW_NEVER        UINT64_MAX
-/* The tag by which a run is found that was sent in part before. */
+/* The tag used to find a partially exported run. */
 #define SPEC_MLFLOW_UID_TAG "shoal.uid"
 
-/* When the run, which has ended, is to be sent: a time that has passed, one to come, or
- * SPEC_MLFLOW_NEVER: it has no server, is there already, or was tried often enough. */
+/* Returns when a finished run is due for export, which may be in the past. Returns
+ * MODEL_MLFLOW_NEVER if the run has no server, was already exported or has no attempts left. */
 wall_ms_t spec_mlflow_due(const json_t *run, const json_t *status);
-/* Notes in `status` that a node sends it now: others wait for what comes of that, for so long. */
+/* How long other nodes wait after `model_mlflow_begin` records in `status` that an export has
+ * started. */
 #define SPEC_MLFLOW_SENDING_MS 90000
 void spec_mlflow_begin(json_t *status, wall_ms_t now_wall_ms);
-/* Notes what came of it: `run_id` is MLflow's, or `trouble` says what went wrong. */
+/* Records the result of an export: MLflow's `run_id` on success, or `problem` on failure. */
 void spec_mlflow_note(json_t *status, const char *run_id, const char *trouble,
                       wall_ms_t now_wall_ms);
 
-/* Bodies of requests; new references. */
-/* For experiments/create, also the name to look for. */
+/* The request bodies below are new references. */
+/* Returns the experiment name, for lookups and experiments/create. */
 const char *spec_mlflow_experiment(const json_t *run);
-/* For runs/create. `uid`: of the PipelineRun. */
+/* Builds the body of runs/create. `uid` is the PipelineRun's UID. */
 json_t *spec_mlflow_create(const json_t *run, const json_t *status, const char *experiment_id,
                            const char *uid);
-/* For runs/log-batch: parameters, what steps wrote (numbers as metrics "STEP/NAME", the rest as
- * tags) and the digests of their images. `part`: from 0 on; NULL: there is no such part. */
+/* Builds batch number `part` (from 0) for runs/log-batch, or returns NULL after the last one.
+ * Batches hold parameters, image digests and step outputs (numbers as metrics "STEP/NAME", the rest
+ * as tags). */
 json_t *spec_mlflow_batch(const json_t *run, const json_t *status, const char *run_id, size_t part);
-/* For runs/update. */
+/* Builds the body of runs/update. */
 json_t *spec_mlflow_end(const json_t *status, const char *run_id);
 
 #endif

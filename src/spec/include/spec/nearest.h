@@ -1,4 +1,4 @@
-/* "Did you mean": the known word nearest to what somebody typed. */
+/* Finds the known word closest to a misspelled one, for "did you mean" hints. */
 #ifndef SHOAL_SPEC_NEAREST_H
 #define SHOAL_SPEC_NEAREST_H
 
@@ -6,8 +6,7 @@
 
 #define SPEC_WORD_CHARS_MAX 63
 
-/* Feed candidates one by one; `best` is then the nearest, or NULL when none is near enough to be
- * meant. */
+/* Offer candidates one at a time. `best` is the closest so far, or NULL if none is close enough. */
 struct spec_nearest {
     const char *typed;
     const char *best;
@@ -17,8 +16,8 @@ struct spec_nearest {
 void spec_nearest_init(struct spec_nearest *nearest, const char *typed);
 void spec_nearest_offer(struct spec_nearest *nearest, const char *candidate);
 
-/* Insertions, deletions, changes and swaps of neighbours, letter case aside. Both at most
- * SPEC_WORD_CHARS_MAX long, else the result is larger than any real distance. */
+/* Returns the number of insertions, deletions, substitutions and transpositions between two words,
+ * ignoring case. Words longer than MODEL_WORD_CHARS_MAX yield a result above any real distance. */
 size_t spec_edit_distance(const char *a, const char *b);
 
 #endif

@@ -1,8 +1,6 @@
-/*
- * networking.k8s.io/v1 NetworkPolicy: who may talk to the pods that it selects, and to whom they
- * may. A pod that no policy selects for a direction may talk to everybody in it; of those that
- * several select, what one allows is allowed. Pure.
- */
+/* Decodes a NetworkPolicy (networking.k8s.io/v1). If no policy selects a pod for a direction, all
+ * traffic in that direction is allowed. Otherwise, traffic is allowed if any selecting policy
+ * allows it. */
 #ifndef SHOAL_SPEC_NETWORK_POLICY_H
 #define SHOAL_SPEC_NETWORK_POLICY_H
 
@@ -10,38 +8,38 @@
 #include "base/error.h"
 #include "spec/workload.h"
 
-/* An IPv4 network, host order. */
+/* An IPv4 network in host byte order. */
 struct spec_subnet {
     uint32_t network;
     uint8_t prefix_bits;
 };
-/* "10.1.0.0/16"; host bits are dropped. False: it is none of IPv4. */
+/* Parses a CIDR such as "10.1.0.0/16" and clears its host bits. Returns false if it is not IPv4. */
 bool spec_subnet_parse(const char *text, struct spec_subnet *ret_subnet);
-/* "2001:db8::/32": no pod has an address in it. */
+/* Returns true for an IPv6 CIDR such as "2001:db8::/32", which can match no pod. */
 bool spec_subnet_is_ipv6(const char *text);
 
-/* Pods, or addresses. */
+/* A pod selector or an IP block. */
 struct spec_policy_peer {
     bool is_block;
     struct spec_subnet block;
-    const struct spec_subnet *except; /* not these parts of it */
+    const struct spec_subnet *except; /* Excluded parts of `block`. */
     size_t except_count;
     struct spec_selector pods;
-    bool selects_namespaces; /* false: pods of the policy's own namespace */
+    bool selects_namespaces; /* False means the policy's own namespace. */
     struct spec_selector namespaces;
 };
 
 struct spec_policy_port {
     enum spec_protocol protocol;
-    const char *name;     /* of the port in the pod that is talked to; "" : by number */
-    uint16_t first, last; /* 0 to 65535: all */
+    const char *name;     /* Named port of the destination pod; "" if numeric. */
+    uint16_t first, last; /* 0 to 65535 means all ports. */
 };
 
 struct spec_policy_rule {
-    bool everybody; /* no peers are named; an IPv6 block alone leaves nobody */
+    bool everybody; /* No peers are listed. A rule with only IPv6 blocks matches nothing. */
     const struct spec_policy_peer *peers;
     size_t peers_count;
-    const struct spec_policy_port *ports; /* none: all ports of all protocols */
+    const struct spec_policy_port *ports; /* Empty means all ports and protocols. */
     size_t ports_count;
 };
 
@@ -52,7 +50,7 @@ struct spec_network_policy {
     const char *name;
     struct spec_selector pods;
     struct spec_policy_side {
-        bool concerned; /* policyTypes has it */
+        bool concerned; /* Listed in policyTypes. */
         const struct spec_policy_rule *rules;
         size_t rules_count;
     } sides[SPEC_POLICY_DIRECTIONS];
@@ -62,6 +60,6 @@ struct spec_network_policy {
 /* `canonical` is one canonical NetworkPolicy. */
 int spec_network_policy_decode(struct bytes canonical, struct spec_network_policy *ret_policy,
                                struct error *error);
-void spec_network_policy_fini(struct spec_network_policy *policy); /* zeroed structs are fine */
+void spec_network_policy_fini(struct spec_network_policy *policy); /* Accepts a zeroed struct. */
 
 #endif

@@ -1,4 +1,4 @@
-/* What users may say of a machine that is there. */
+/* Validates the fields of a Node that users may edit. */
 #ifndef SHOAL_SPEC_NODE_H
 #define SHOAL_SPEC_NODE_H
 
@@ -6,10 +6,11 @@
 
 #include "base/error.h"
 
-#define SPEC_NODE_LABELS_MAX 64 /* as in proto/gossip.toml, member */
+#define SPEC_NODE_LABELS_MAX 64 /* As in proto/gossip.toml, member. */
 #define SPEC_NODE_TAINTS_MAX 32
 
-/* Whether labels and taints of a Node are what Kubernetes allows; ERROR_INVALID names the field. */
+/* Validates a Node's labels and taints by the Kubernetes rules. Fails with ERROR_INVALID, naming
+ * the field. */
 int spec_node_check_marks(const json_t *node, struct error *error);
 
 #endif

@@ -1,9 +1,6 @@
-/*
- * A pod as the node sees it: everything needed to run it, in the order it is needed. Decoded from
- * the canonical bytes of a Pod, or of a Deployment, whose template it then is. References to the
- * pod's own facts (fieldRef) stay unresolved: the runtime knows them. Refused bytes are
- * ERROR_CORRUPT. One block of memory, freed by _fini.
- */
+/* Everything that a node needs to run a pod, decoded from a canonical Pod or a workload's pod
+ * template. fieldRef references are left for the runtime to resolve. Input that is not canonical
+ * fails with ERROR_CORRUPT. The result is one allocation, freed by _fini. */
 #ifndef SHOAL_SPEC_POD_H
 #define SHOAL_SPEC_POD_H
 
@@ -13,15 +10,14 @@
 #include "spec/kind.h"
 #include "spec/types.h"
 
-#define SPEC_ID_NONE (-1) /* no runAsUser / runAsGroup given */
+#define SPEC_ID_NONE (-1) /* runAsUser or runAsGroup is not set. */
 
-/* A list of texts. */
 struct spec_texts {
     const char *const *items;
     size_t count;
 };
 
-/* Where the text of a variable or file comes from. */
+/* The source of an environment variable's or file's value. */
 enum spec_value_source {
     SPEC_VALUE_TEXT = 0,
     SPEC_VALUE_POD_NAME,        /* metadata.name */
@@ -29,17 +25,17 @@ enum spec_value_source {
     SPEC_VALUE_POD_UID,         /* metadata.uid */
     SPEC_VALUE_POD_LABEL,       /* metadata.labels['text'] */
     SPEC_VALUE_POD_ANNOTATION,  /* metadata.annotations['text'] */
-    SPEC_VALUE_POD_LABELS,      /* all of them; in files only */
-    SPEC_VALUE_POD_ANNOTATIONS, /* likewise */
+    SPEC_VALUE_POD_LABELS,      /* All labels; files only. */
+    SPEC_VALUE_POD_ANNOTATIONS, /* All annotations; files only. */
     SPEC_VALUE_NODE_NAME,       /* spec.nodeName */
     SPEC_VALUE_SERVICE_ACCOUNT, /* spec.serviceAccountName */
     SPEC_VALUE_HOST_IP,         /* status.hostIP, also status.hostIPs */
     SPEC_VALUE_POD_IP,          /* status.podIP, also status.podIPs */
-    SPEC_VALUE_KEY,             /* a key of a ConfigMap or Secret */
+    SPEC_VALUE_KEY,             /* A key of a ConfigMap or Secret. */
     SPEC_VALUE_AMOUNT,          /* resourceFieldRef */
 };
 
-/* What resourceFieldRef may ask for. */
+/* The resources that resourceFieldRef can select. */
 enum spec_amount_name {
     SPEC_AMOUNT_CPU_LIMIT = 0,
     SPEC_AMOUNT_CPU_REQUEST,
@@ -51,13 +47,14 @@ enum spec_amount_name {
 
 struct spec_value {
     enum spec_value_source source;
-    /* TEXT: the text, in which $(NAME) may stand for an earlier variable (spec/expand.h);
-     * POD_LABEL, POD_ANNOTATION, KEY: the key; AMOUNT: the container, "" for its own; else "". */
+    /* For TEXT, the value, which may refer to earlier variables as $(NAME) (spec/expand.h). For
+     * POD_LABEL, POD_ANNOTATION and KEY, the key. For AMOUNT, the container name, or "" for the
+     * current one. Otherwise "". */
     const char *text;
-    const char *object; /* KEY: whose, as spec/config.h names it: "secrets/db" */
-    bool optional;      /* KEY: without it there is no such variable or file */
+    const char *object; /* For KEY, the object as named in spec/config.h: "secrets/db". */
+    bool optional;      /* For KEY, omit the variable or file if the key is missing. */
     enum spec_amount_name amount;
-    uint64_t divisor; /* AMOUNT: in thousandths for cpu */
+    uint64_t divisor; /* For AMOUNT; in millicores for CPU. */
 };
 
 struct spec_env {
@@ -65,26 +62,26 @@ struct spec_env {
     struct spec_value value;
 };
 
-/* envFrom: every text of an object as a variable. */
+/* An envFrom entry, which turns every key of an object into a variable. */
 struct spec_env_from {
-    const char *prefix; /* of the names; "" : none */
-    const char *object; /* as in spec_value */
+    const char *prefix; /* Prepended to the names; may be "". */
+    const char *object; /* As in `model_value`. */
     bool optional;
 };
 
 struct spec_port {
-    const char *name; /* "" : unnamed */
+    const char *name; /* "" if unnamed. */
     uint16_t container_port;
-    uint16_t host_port; /* 0: none */
+    uint16_t host_port; /* 0 if there is none. */
     const char *host_ip;
     enum spec_protocol protocol;
 };
 
 struct spec_mount {
-    size_t volume; /* index into spec_pod.volumes */
+    size_t volume; /* Index into `model_pod.volumes`. */
     const char *path;
-    const char *sub_path;  /* in the volume, relative, without ".."; "" : all of it */
-    bool sub_path_expands; /* subPathExpr: $(NAME) stands for a variable of the container */
+    const char *sub_path;  /* Relative, without ".."; "" for the whole volume. */
+    bool sub_path_expands; /* subPathExpr: $(NAME) expands to a container variable. */
     bool read_only;
     bool is_shared; /* mountPropagation: Bidirectional */
 };
@@ -105,12 +102,12 @@ enum spec_volume_kind {
 };
 
 struct spec_volume_item {
-    const char *path; /* relative; NULL: every key of value.object is a file of that name */
+    const char *path; /* Relative. If NULL, each key of `value.object` becomes a file. */
     uint32_t mode;
     struct spec_value value;
 };
 
-/* hostPath.type: what must be there before the pod starts. */
+/* hostPath.type, which is checked before the pod starts. */
 enum spec_host_path_type {
     SPEC_HOST_PATH_UNCHECKED = 0,
     SPEC_HOST_PATH_DIRECTORY_OR_CREATE,
@@ -125,72 +122,72 @@ enum spec_host_path_type {
 struct spec_volume {
     const char *name;
     enum spec_volume_kind kind;
-    bool memory;               /* emptyDir on tmpfs */
-    uint64_t size_limit_bytes; /* emptyDir; 0: none */
-    const char *host_path;     /* hostPath; absolute, without ".." */
+    bool memory;               /* An emptyDir on tmpfs. */
+    uint64_t size_limit_bytes; /* For emptyDir; 0 if unlimited. */
+    const char *host_path;     /* For hostPath; absolute, without "..". */
     enum spec_host_path_type host_path_type;
-    const char *claim;                    /* name of the PersistentVolumeClaim */
-    const char *server, *path;            /* nfs */
-    const char *image;                    /* image */
-    enum spec_pull_policy pull_policy;    /* image */
-    bool read_only;                       /* of a claim or nfs: for all containers */
-    const struct spec_volume_item *items; /* files; a later one hides an earlier one */
+    const char *claim;                    /* Name of the PersistentVolumeClaim. */
+    const char *server, *path;            /* For NFS. */
+    const char *image;                    /* For image volumes. */
+    enum spec_pull_policy pull_policy;    /* For image volumes. */
+    bool read_only;                       /* For a PVC or NFS; applies to all containers. */
+    const struct spec_volume_item *items; /* For file volumes. Later items override earlier ones. */
     size_t items_count;
-    bool secret; /* files: some come from a Secret */
+    bool secret; /* Some of the files come from a Secret. */
 };
 
-/* What a probe or a hook does. */
+/* The action of a probe or lifecycle hook. */
 enum spec_action_kind {
     SPEC_ACTION_NONE = 0,
     SPEC_ACTION_EXEC,
     SPEC_ACTION_HTTP,
     SPEC_ACTION_TCP,
-    SPEC_ACTION_GRPC,  /* probes only */
-    SPEC_ACTION_SLEEP, /* hooks only */
+    SPEC_ACTION_GRPC,  /* Probes only. */
+    SPEC_ACTION_SLEEP, /* Hooks only. */
 };
 
 struct spec_action {
     enum spec_action_kind kind;
-    struct spec_texts command;       /* exec */
-    uint16_t port;                   /* http, tcp, grpc; named ports are resolved */
-    const char *host;                /* "" : the pod's address */
-    const char *target;              /* http: the path as a request's first line has it */
-    const struct spec_pair *headers; /* http; in the order given */
+    struct spec_texts command;       /* For exec. */
+    uint16_t port;                   /* For HTTP, TCP and gRPC. Named ports are resolved. */
+    const char *host;                /* "" for the pod's address. */
+    const char *target;              /* The HTTP request target. */
+    const struct spec_pair *headers; /* For HTTP, in manifest order. */
     size_t headers_count;
-    bool tls;               /* http: scheme HTTPS */
-    const char *service;    /* grpc; "" : the server as a whole */
-    uint32_t sleep_seconds; /* sleep */
+    bool tls;            /* The HTTP scheme is HTTPS. */
+    const char *service; /* For gRPC; "" for the whole server. */
+    uint32_t sleep_seconds;
 };
 
 struct spec_probe {
     struct spec_action action;
     uint32_t initial_delay_seconds;
-    uint32_t period_seconds;  /* >= 1 */
-    uint32_t timeout_seconds; /* >= 1 */
+    uint32_t period_seconds;  /* At least 1. */
+    uint32_t timeout_seconds; /* At least 1. */
     uint32_t success_threshold;
     uint32_t failure_threshold;
-    int64_t grace_seconds; /* liveness, startup: overrides the pod's; -1: not given */
+    int64_t grace_seconds; /* Overrides the pod's for liveness and startup; -1 if unset. */
 };
 
 struct spec_security {
-    int64_t run_as_user;  /* SPEC_ID_NONE: the image's user */
-    int64_t run_as_group; /* SPEC_ID_NONE: the image's, or the user's primary group */
-    bool run_as_non_root; /* refuse to start when the user turns out to be 0 */
+    int64_t run_as_user;  /* MODEL_ID_NONE for the image's user. */
+    int64_t run_as_group; /* MODEL_ID_NONE for the image's or the user's primary group. */
+    bool run_as_non_root; /* Fail to start if the UID is 0. */
     bool read_only_root;
     bool no_new_privileges; /* allowPrivilegeEscalation: false */
     bool privileged;
-    bool seccomp_unconfined;            /* else the following, or the default profile */
-    const char *seccomp_profile;        /* a file of the node's; "": none */
-    struct spec_texts capabilities_add; /* "NET_ADMIN", "ALL": upper case, without CAP_ */
+    bool seccomp_unconfined;            /* If false, `seccomp_profile` or the default applies. */
+    const char *seccomp_profile;        /* A file on the node, or "". */
+    struct spec_texts capabilities_add; /* Uppercase, without CAP_: "NET_ADMIN", "ALL". */
     struct spec_texts capabilities_drop;
 };
 
-/* 0 means not given, for both requests and limits. A missing request is the limit. */
+/* 0 means unset. A missing request defaults to the limit. */
 struct spec_container_resources {
     uint64_t cpu_request_milli, cpu_limit_milli;
     uint64_t memory_request_bytes, memory_limit_bytes;
     uint64_t ephemeral_request_bytes, ephemeral_limit_bytes;
-    const struct spec_resource *extended; /* sorted by name */
+    const struct spec_resource *extended; /* Sorted by name. */
     size_t extended_count;
 };
 
@@ -198,34 +195,33 @@ struct spec_container {
     const char *name;
     const char *image;
     enum spec_pull_policy pull_policy;
-    bool sidecar; /* an init container that runs beside the main ones, to their end */
-    bool input,
-        input_once; /* people can attach to it and write; once: the first one's end ends it */
-    bool terminal;  /* its standard streams are one */
-    const char *message_path;             /* where it writes why it ends */
-    struct spec_texts command;            /* count 0: the image's entrypoint */
-    struct spec_texts args;               /* count 0: the image's, unless command is given */
-    const char *working_directory;        /* "" : the image's */
-    const struct spec_env_from *env_from; /* before `env` */
+    bool sidecar;             /* An init container that keeps running beside the main containers. */
+    bool input, input_once;   /* stdin and stdinOnce. */
+    bool terminal;            /* Its standard streams are a TTY. */
+    const char *message_path; /* terminationMessagePath */
+    struct spec_texts command;     /* Empty for the image's entrypoint. */
+    struct spec_texts args;        /* Empty for the image's arguments, unless `command` is set. */
+    const char *working_directory; /* "" for the image's default. */
+    const struct spec_env_from *env_from; /* Applied before `env`. */
     size_t env_from_count;
     const struct spec_env *env;
     size_t env_count;
     const struct spec_port *ports;
     size_t ports_count;
-    const struct spec_mount *mounts; /* parents before children */
+    const struct spec_mount *mounts; /* Parents come before children. */
     size_t mounts_count;
     struct spec_container_resources resources;
-    struct spec_security security; /* the pod's settings already folded in */
+    struct spec_security security; /* Includes the pod-level settings. */
     struct spec_probe startup, readiness, liveness;
     struct spec_action post_start, pre_stop;
-    const char *stop_signal; /* "SIGINT"; "" : the image's */
+    const char *stop_signal; /* "SIGINT", or "" for the image's default. */
 };
 
-/* Whom the containers ask for names. */
+/* The DNS resolver that containers use. */
 enum spec_dns_policy {
-    SPEC_DNS_CLUSTER, /* the cluster's names, and the world's */
-    SPEC_DNS_MACHINE, /* as the machine does */
-    SPEC_DNS_NONE,    /* only what stands in the following */
+    SPEC_DNS_CLUSTER, /* Cluster DNS, which forwards other names. */
+    SPEC_DNS_MACHINE, /* The host's resolver. */
+    SPEC_DNS_NONE,    /* Only the settings in `model_dns`. */
 };
 struct spec_dns {
     enum spec_dns_policy policy;
@@ -233,59 +229,59 @@ struct spec_dns {
     const char *options; /* "ndots:2 edns0" */
 };
 
-/* Whether containers find a token of their service account: automountServiceAccountToken. */
+/* automountServiceAccountToken: whether containers get a service account token. */
 enum spec_token_mount {
-    SPEC_MOUNT_DEFAULT = 0, /* as the account says */
+    SPEC_MOUNT_DEFAULT = 0, /* Use the service account's setting. */
     SPEC_MOUNT_NEVER,
     SPEC_MOUNT_ALWAYS,
 };
 
 struct spec_pod {
     const char *namespace_name;
-    struct spec_pairs labels, annotations; /* for a Deployment those of the template */
+    struct spec_pairs labels, annotations; /* For a workload, those of its pod template. */
     const struct spec_container
-        *init_containers; /* run one after the other, each to success, before the others */
+        *init_containers; /* Run to completion in order, before `containers`. */
     size_t init_containers_count;
-    const struct spec_container *containers; /* at least one */
+    const struct spec_container *containers; /* At least one. */
     size_t containers_count;
     const struct spec_volume *volumes;
     size_t volumes_count;
     enum spec_restart_policy restart_policy;
     uint32_t grace_seconds;
-    uint32_t active_deadline_seconds; /* so long it may run; 0: for ever */
+    uint32_t active_deadline_seconds; /* 0 if unlimited. */
     bool host_network, host_pid, host_ipc;
     bool own_users;                  /* hostUsers: false */
-    bool share_pids;                 /* its containers see each other's processes */
-    const struct spec_pair *sysctls; /* in the order given */
+    bool share_pids;                 /* shareProcessNamespace */
+    const struct spec_pair *sysctls; /* In manifest order. */
     size_t sysctls_count;
-    const char *hostname;        /* "" : the pod's name */
-    const char *subdomain;       /* the Service under whose name the pod has one; "" : none */
+    const char *hostname;        /* "" for the pod's name. */
+    const char *subdomain;       /* The Service under which the pod has a DNS name, or "". */
     const char *service_account; /* "default" */
     enum spec_token_mount token_mount;
     bool no_service_links;          /* enableServiceLinks: false */
-    struct spec_texts pull_secrets; /* names of Secrets with passwords for registries */
-    int64_t fs_group; /* owns the pod's volumes, and all containers are in it; or SPEC_ID_NONE */
+    struct spec_texts pull_secrets; /* Names of Secrets with registry credentials. */
+    int64_t fs_group; /* Owns the volumes and includes all containers; or MODEL_ID_NONE. */
     const int64_t *supplemental_groups;
     size_t supplemental_groups_count;
-    const char *hosts; /* of hostAliases: lines for /etc/hosts, "" for none */
+    const char *hosts; /* Lines for /etc/hosts from hostAliases, or "". */
     struct spec_dns dns;
 
-    void *memory; /* owns everything above */
+    void *memory; /* Owns everything above. */
 };
 
 int spec_pod_decode(struct bytes canonical, struct spec_pod *ret_pod, struct error *error);
-/* Appends the same object with what only the pod at `place` has in its template. False, and nothing
- * appended: all pods of the object are equal. */
+/* Appends the object with the per-pod fields of the pod at `place` set in its template. Returns
+ * false and appends nothing if all of its pods are identical. */
 bool spec_pod_individualize(struct bytes canonical, const struct spec_pod_place *place,
                             struct buf *ret_canonical);
-void spec_pod_fini(struct spec_pod *pod); /* zeroed structs are fine */
+void spec_pod_fini(struct spec_pod *pod); /* Accepts a zeroed struct. */
 
-/* The quality of service that Kubernetes derives from requests and limits of cpu and memory. */
+/* The Kubernetes QoS class, derived from CPU and memory requests and limits. */
 enum spec_qos { SPEC_QOS_BEST_EFFORT, SPEC_QOS_BURSTABLE, SPEC_QOS_GUARANTEED };
 enum spec_qos spec_pod_qos(const struct spec_pod *pod);
-/* For /proc/PID/oom_score_adj, as the kubelet scores containers (pkg/kubelet/qos/policy.go): the
- * OOM killer takes first who asked for nothing, and last who has what it asked for. `memory_bytes`:
- * what all pods together may use. */
+/* Returns the value for /proc/PID/oom_score_adj, as the kubelet computes it
+ * (pkg/kubelet/qos/policy.go). BestEffort containers are killed first and Guaranteed ones last.
+ * `memory_bytes` is the memory available to all pods. */
 int32_t spec_oom_score_adj(const struct spec_pod *pod, const struct spec_container *container,
                            uint64_t memory_bytes);
 

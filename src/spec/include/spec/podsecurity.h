@@ -1,8 +1,6 @@
-/*
- * Kubernetes' Pod Security Standards: what a pod asks for beyond an ordinary container, the levels
- * that forbid it, and the labels by which a Namespace chooses a level
- * (kubernetes.io/docs/concepts/security/pod-security-standards, .../pod-security-admission). Pure.
- */
+/* Pod Security Standards and Pod Security Admission: the privileges that pods request, the levels
+ * that forbid them, and the Namespace labels that select a level
+ * (kubernetes.io/docs/concepts/security/pod-security-standards, .../pod-security-admission). */
 #ifndef SHOAL_SPEC_PODSECURITY_H
 #define SHOAL_SPEC_PODSECURITY_H
 
@@ -13,43 +11,43 @@
 #define SPEC_POD_SECURITY_PREFIX "pod-security.kubernetes.io/"
 
 enum spec_pod_security_level {
-    SPEC_POD_SECURITY_PRIVILEGED = 0, /* everything is allowed */
+    SPEC_POD_SECURITY_PRIVILEGED = 0, /* Allows everything. */
     SPEC_POD_SECURITY_BASELINE,
     SPEC_POD_SECURITY_RESTRICTED,
 };
 
 struct spec_pod_security {
     enum spec_pod_security_level level;
-    uint32_t minor; /* of Kubernetes 1.x, whose rules hold; UINT32_MAX: the latest */
+    uint32_t minor; /* Use the rules of Kubernetes 1.`minor`; UINT32_MAX for the latest. */
 };
 
-/* What a namespace's labels say for `mode`: "enforce" or "warn". Without a label, and for NULL
- * bytes (the namespace "default" needs no object), the level is privileged. */
+/* Returns the level that a namespace's labels set for `mode` ("enforce" or "warn"). The level is
+ * privileged if there is no label or no object, as may be the case for "default". */
 struct spec_pod_security spec_pod_security_of(struct bytes canonical_namespace, const char *mode);
-/* "restricted:latest"; appended. */
+/* Appends the level, such as "restricted:latest". */
 void spec_pod_security_format(const struct spec_pod_security *security, struct buf *text);
 
-/* Adds an issue for each thing in the object's pod (or template) that the level forbids, with its
- * field and the name of the rule; as warnings or as errors. Returns how many there are. An object
- * without pods has none. */
+/* Adds a warning or error, with the field and rule name, for each violation of the level in the
+ * object's pod template. Returns the number of violations, which is 0 for objects without pods. */
 size_t spec_pod_security_check(struct bytes canonical, const struct spec_pod_security *security,
                                bool warning, struct spec_issues *issues);
 
-/* ---- what only administrators of the cluster may ask for */
+/* ---- privileges reserved for cluster administrators */
 
-/* Returns true if the object's pods would act with the rights of a node or of the system, and
- * appends to `reason` which field does so and what to use instead. */
+/* Returns true if the object's pods would have node or system privileges, and appends the offending
+ * field and an alternative to `reason`. */
 bool spec_needs_administrator(struct bytes canonical, struct buf *reason);
 
-/* ---- what a node can refuse to give: `shoal agent --forbid NAME,...` */
+/* ---- privileges that a node can deny with `shoal agent --forbid NAME,...` */
 
-/* The privilege of that name, "hostPath", or of "all" of them; 0: no such name. */
+/* Returns the privilege with this name, such as "hostPath", every privilege for "all", or 0 if the
+ * name is unknown. */
 spec_privileges_t spec_privilege_find(const char *name);
-/* What the object's pods ask for; none for an object without pods. */
+/* Returns the privileges that the object's pods request, if it has any pods. */
 spec_privileges_t spec_privileges_of(struct bytes canonical);
-/* The name of one that is in the set; "" for an empty one. */
+/* Returns the name of one privilege in the set, or "" if the set is empty. */
 const char *spec_privilege_name(spec_privileges_t privileges);
-/* All names with commas between them, for messages. */
+/* Appends all privilege names, separated by commas. */
 void spec_privileges_list(struct buf *text);
 
 #endif

@@ -1,9 +1,6 @@
-/*
- * What a container runs: its arguments and its environment, from what the pod, the image and the
- * node say, as Kubernetes combines them. Pure. The node starts what this makes; the check of
- * manifests makes the same with the longest facts there can be, so that an accepted pod never turns
- * out to be too large for execve(2), or to have no program.
- */
+/* Builds a container's arguments and environment from the pod, image and node, as Kubernetes does.
+ * Validation runs the same code with the longest possible runtime values, so an accepted pod is
+ * never too large for execve(2) and never lacks a command. */
 #ifndef SHOAL_SPEC_PROCESS_H
 #define SHOAL_SPEC_PROCESS_H
 
@@ -12,10 +9,10 @@
 #include "spec/pod.h"
 #include "spec/value.h"
 
-/* For the arena of a whole pod: what its containers may take, and the tables around it. */
+/* Arena size for a whole pod: the limit for its containers plus overhead. */
 #define SPEC_PROCESS_ARENA_BYTES ((size_t)64 << 20)
 
-/* An image's own words; all empty when it is not known. */
+/* The image's configuration; empty if the image is unknown. */
 struct spec_process_image {
     struct spec_texts entrypoint;
     struct spec_texts command;
@@ -23,27 +20,27 @@ struct spec_process_image {
 };
 
 struct spec_process {
-    const struct spec_pair *env; /* names are unique */
+    const struct spec_pair *env; /* Names are unique. */
     size_t env_count;
     const char *const *argv;
-    size_t argv_count; /* 0: neither pod nor image names a program */
-    /* The exec commands of probes and hooks, $(NAME) replaced as in `argv`; count 0: none. */
+    size_t argv_count; /* 0 if neither the pod nor the image sets a command. */
+    /* Exec commands of probes and hooks, with $(NAME) expanded. Empty if unset. */
     struct spec_texts startup, readiness, liveness, post_start, pre_stop;
-    /* For each of the container's mounts its sub_path, $(NAME) replaced. */
+    /* The `sub_path` of each mount, with $(NAME) expanded. */
     const char *const *sub_paths;
-    size_t size_bytes; /* of what the pod adds to the image's own words */
+    size_t size_bytes; /* Bytes that the pod adds to the image's configuration. */
 };
 
-/* Where it does not fit. */
+/* The field that caused an error. */
 struct spec_process_fault {
     const char *field; /* "env", "command", "args", "volumeMounts", ... */
-    size_t index;      /* SIZE_MAX: all of it together */
+    size_t index;      /* SIZE_MAX for the field as a whole. */
 };
 
-/* Returns 0, or -1 with the fault: one text is longer than POD_ARGUMENT_BYTES_MAX, all are larger
- * than POD_PROCESS_BYTES_MAX (ERROR_LIMIT), a probe or hook names no program, or a path
- * in a volume a variable that there is not (ERROR_INVALID).
- * Everything lives as long as `arena` and the arguments. O(n log n). */
+/* Returns 0, or -1 with `ret_fault` set. Fails with ERROR_LIMIT if a string exceeds
+ * POD_ARGUMENT_BYTES_MAX or the total exceeds POD_PROCESS_BYTES_MAX. Fails with ERROR_INVALID if a
+ * probe or hook has no command or a subpath uses an undefined variable. The result lives as long as
+ * `arena` and the arguments. O(n log n). */
 int spec_process_build(const struct spec_pod *pod, const struct spec_container *container,
                        const struct spec_process_image *image, const struct spec_pod_facts *facts,
                        struct arena *arena, struct spec_process *ret_process,

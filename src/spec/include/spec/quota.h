@@ -1,8 +1,6 @@
-/*
- * What an object takes of a ResourceQuota. Kubernetes counts pods as they are made; here an object
- * counts with all pods that it may have, so that whoever writes it is told at once. Amounts are in
- * thousandths. Pure.
- */
+/* Computes an object's ResourceQuota usage, in thousandths. Kubernetes counts pods as they are
+ * created. Shoal counts all pods that an object may have, so that a write over quota fails
+ * immediately. */
 #ifndef SHOAL_SPEC_QUOTA_H
 #define SHOAL_SPEC_QUOTA_H
 
@@ -15,29 +13,31 @@
 
 struct spec_quota_object {
     const struct spec_kind_info *info;
-    json_t *json;        /* canonical; NULL where spec_quota_reads says no */
-    uint32_t pods_count; /* that it has or may get; 0 also when another object answers for them */
+    json_t *json;        /* Canonical; NULL unless `model_quota_reads` is true. */
+    uint32_t pods_count; /* Current or potential pods; 0 if another object accounts for them. */
 };
 
-/* Whether it matters what stands in objects of the kind; of others only their number counts. */
+/* Returns true if usage depends on the contents of objects of this kind, not only on their
+ * number. */
 bool spec_quota_reads(const struct spec_kind_info *info);
-/* The pods that a workload wants at once: replicas, or the parallelism of a Job; one for each of
- * `nodes_count` nodes if it says neither. 0 for other kinds. */
+/* Returns how many pods a workload runs at once: its replicas, a Job's parallelism, or else
+ * `nodes_count`. Returns 0 for other kinds. */
 uint32_t spec_quota_pods(const struct spec_kind_info *info, const json_t *object,
                          uint32_t nodes_count);
 
-/* Whether a quota may name it: "requests.cpu", "pods", "count/jobs.batch". */
+/* Returns true if quotas support `resource`, such as "requests.cpu", "pods" or
+ * "count/jobs.batch". */
 bool spec_quota_counts(const char *resource);
-/* How much of `resource` the object takes; nothing if the quota's scopes leave its pods out. */
+/* Returns the object's usage of `resource`, or 0 if the quota's scopes exclude its pods. */
 uint64_t spec_quota_amount(const json_t *quota, const char *resource,
                            const struct spec_quota_object *object);
-/* The container that says nothing of a resource that the quota limits, so that it cannot be
- * counted. NULL: there is none. */
+/* Returns the name of a container that does not specify a resource that the quota limits, or
+ * NULL. */
 const char *spec_quota_silent(const json_t *quota, const char *resource,
                               const struct spec_quota_object *object);
 
 uint64_t spec_quota_milli(const json_t *quantity);
-/* As people write it: "500m", "1Gi", "3". Returns `text`. */
+/* Formats an amount, such as "500m", "1Gi" or "3". Returns `text`. */
 const char *spec_quota_format(const char *resource, uint64_t milli,
                               char text[static SPEC_QUANTITY_TEXT_BYTES_MAX]);
 

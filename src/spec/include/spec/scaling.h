@@ -1,25 +1,26 @@
-/*
- * What an autoscaler has decided stands in an object of its own, a ScaleDecision, so that no
- * controller writes into what users write. Readers of the scaled object join the two: the count of
- * pods is the decided one, but for an object that users have scaled to 0.
- */
+/* An autoscaler stores its replica count in a separate ScaleDecision object, so that controllers
+ * never modify what users write. The decision overrides the target's replicas unless a user has
+ * scaled the target to 0. */
 #ifndef SHOAL_SPEC_SCALING_H
 #define SHOAL_SPEC_SCALING_H
 
 #include "base/buf.h"
 #include "spec/kind.h"
 
-/* The name of the decision on an object: "deployment.web". False: it is too long. */
+/* Builds the name of the target's ScaleDecision, such as "deployment.web". Returns false if it is
+ * too long. */
 bool spec_decision_name(const struct spec_key *target,
                         char ret_name[static SPEC_NAME_CHARS_MAX + 1]);
-/* Its key, from that of the object; false: the kind is not scaled, or the name too long. */
+/* Builds the key of the target's ScaleDecision. Returns false if the kind is not scalable or the
+ * name is too long. */
 bool spec_decision_key(const char *target, char ret_key[static SPEC_KEY_TEXT_BYTES_MAX]);
-/* The way back, from the key of a decision; false: it is none. */
+/* Builds the target's key from a ScaleDecision's key. Returns false for any other key. */
 bool spec_decision_target(const char *key, char ret_target[static SPEC_KEY_TEXT_BYTES_MAX]);
-/* `body`: of the decision, canonical; empty: there is none. */
+/* Returns the effective replica count. `body` is the canonical ScaleDecision, or empty if there is
+ * none. */
 uint32_t spec_decided_replicas(struct bytes body, uint32_t replicas);
 
-/* The metric of an Ingress or a Service that an autoscaler may go by. */
+/* The Ingress or Service metric that autoscalers can use. */
 #define SPEC_METRIC_REQUESTS "requests-per-second"
 
 #endif

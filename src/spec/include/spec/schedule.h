@@ -1,10 +1,8 @@
-/*
- * When a CronJob is due: the five fields of crontab(5) in a time zone. Pure, and the same at all
- * members: the zones are part of the program. Time is counted in minutes since 1970 in UTC.
+/* CronJob schedules: the five fields of crontab(5) in a time zone. Zone rules are compiled in, so
+ * all nodes agree. Times are minutes since 1970 UTC.
  *
- * As in Kubernetes, a time of day that clocks skip in spring does not come, and one that they
- * repeat in autumn comes twice.
- */
+ * As in Kubernetes, a time that daylight saving skips never occurs, and a repeated time occurs
+ * twice. */
 #ifndef SHOAL_SPEC_SCHEDULE_H
 #define SHOAL_SPEC_SCHEDULE_H
 
@@ -15,22 +13,23 @@
 
 struct zone;
 
-/* Bit n of a set: n is in it. */
+/* Each field is a bitmask in which bit n stands for the value n. */
 struct spec_schedule {
     uint64_t minutes;
     uint32_t hours, days, months, weekdays;
-    bool either_day; /* both days are restricted: one of them is enough */
+    bool either_day; /* Both day fields are restricted, so either may match. */
     const struct zone *zone;
 };
 
-/* "30 2 * * mon-fri", "@daily". ERROR_INVALID says what is wrong; also of a day that never comes,
- * such as February 30. The zone is UTC. */
+/* Parses a schedule such as "30 2 * * mon-fri" or "@daily", in UTC. Fails with ERROR_INVALID for
+ * bad syntax or a date that never occurs, such as February 30. */
 int spec_schedule_parse(const char *text, struct spec_schedule *ret_schedule, struct error *error);
-/* "Europe/Berlin", "Etc/UTC"; "" means UTC. ERROR_INVALID: there is none of that name. */
+/* Sets the time zone, such as "Europe/Berlin"; "" means UTC. Fails with ERROR_INVALID if it is
+ * unknown. */
 int spec_schedule_set_zone(struct spec_schedule *schedule, const char *name, struct error *error);
 
-/* The first and the last time it is due after `after`, up to and including `until`; 0: never in
- * that time. Costs some 10 us for each month in between. */
+/* Return the first and last scheduled time in (`after`, `until`], or 0 if there is none. Each month
+ * in the range costs about 10 us. */
 uint64_t spec_schedule_first(const struct spec_schedule *schedule, uint64_t after, uint64_t until);
 uint64_t spec_schedule_last(const struct spec_schedule *schedule, uint64_t after, uint64_t until);
 

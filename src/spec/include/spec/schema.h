@@ -1,8 +1,6 @@
-/*
- * The one authored description of the documents that Shoal reads. It drives validation, defaults
- * and merging. Every field that Kubernetes has for these kinds is listed in one class, so "unknown"
- * always means a mistake; a test compares the tables with proto/kubernetes.schema.
- */
+/* The schema tables, which drive validation, defaulting and merging. They list every Kubernetes
+ * field of the supported kinds, so an unknown field is always a user error. A test compares the
+ * tables with proto/kubernetes.schema. */
 #ifndef SHOAL_SPEC_SCHEMA_H
 #define SHOAL_SPEC_SCHEMA_H
 
@@ -15,7 +13,7 @@
 #include "spec/kind.h"
 
 enum spec_type {
-    SPEC_TYPE_ANY = 0, /* not looked into: only for fields that are not supported */
+    SPEC_TYPE_ANY = 0, /* Not validated; only for unsupported fields. */
     SPEC_TYPE_STRING,
     SPEC_TYPE_BOOL,
     SPEC_TYPE_INT,
@@ -27,42 +25,42 @@ enum spec_type {
 enum spec_shape {
     SPEC_SHAPE_SINGLE = 0,
     SPEC_SHAPE_LIST,
-    SPEC_SHAPE_MAP, /* text keys that users choose */
+    SPEC_SHAPE_MAP, /* User-defined string keys. */
 };
 
 enum spec_support {
     SPEC_SUPPORTED = 0,
-    SPEC_IGNORED, /* harmless here: kept, with a warning */
-    SPEC_REFUSED, /* would mean something that does not happen here: an error with the reason */
-    SPEC_SERVER,  /* written by servers, dropped from what users send */
+    SPEC_IGNORED, /* Has no effect; kept with a warning. */
+    SPEC_REFUSED, /* Shoal cannot honor it; rejected with a reason. */
+    SPEC_SERVER,  /* Server-managed; dropped from user input. */
 };
 
-/* What a text (or a map's key) must look like. */
+/* The required format of a string or map key. */
 enum spec_format {
     SPEC_FORMAT_ANY = 0,
     SPEC_FORMAT_LABEL_NAME, /* RFC 1123 label */
     SPEC_FORMAT_SUBDOMAIN,  /* RFC 1123 subdomain */
-    SPEC_FORMAT_DNS_NAME,   /* the same, perhaps with a dot at its end */
-    SPEC_FORMAT_QUALIFIED,  /* label key: [domain/]name */
-    SPEC_FORMAT_ANNOTATION, /* the same in any letter case */
+    SPEC_FORMAT_DNS_NAME,   /* A subdomain with an optional trailing dot. */
+    SPEC_FORMAT_QUALIFIED,  /* Label key: [domain/]name. */
+    SPEC_FORMAT_ANNOTATION, /* A label key in any letter case. */
     SPEC_FORMAT_LABEL_VALUE,
     SPEC_FORMAT_PORT_NAME,
     SPEC_FORMAT_ENV_NAME,
     SPEC_FORMAT_IMAGE,
-    SPEC_FORMAT_PATH,       /* podrules_is_path */
-    SPEC_FORMAT_MOUNT_PATH, /* podrules_is_mount_path, and without ":" */
+    SPEC_FORMAT_PATH,       /* See `podrules_is_path`. */
+    SPEC_FORMAT_MOUNT_PATH, /* See `podrules_is_mount_path`; ":" is not allowed. */
     SPEC_FORMAT_IP,
     SPEC_FORMAT_HEADER_NAME,
     SPEC_FORMAT_HEADER_VALUE,
     SPEC_FORMAT_CAPABILITY,
-    SPEC_FORMAT_RESOURCE,     /* of a container */
-    SPEC_FORMAT_AMOUNT,       /* the same, or the storage of a volume claim */
-    SPEC_FORMAT_PERCENT,      /* of int-or-string: "25%" */
-    SPEC_FORMAT_PORT,         /* of int-or-string: 1-65535 or a port's name */
-    SPEC_FORMAT_CONFIG_KEY,   /* a key of a ConfigMap: the name of a file */
+    SPEC_FORMAT_RESOURCE,     /* A container resource name. */
+    SPEC_FORMAT_AMOUNT,       /* A container resource name or a PVC's "storage". */
+    SPEC_FORMAT_PERCENT,      /* An int-or-string such as "25%". */
+    SPEC_FORMAT_PORT,         /* An int-or-string: 1-65535 or a port name. */
+    SPEC_FORMAT_CONFIG_KEY,   /* A ConfigMap key, usable as a file name. */
     SPEC_FORMAT_BASE64,       /* RFC 4648 section 4, padded */
-    SPEC_FORMAT_FILE_PATH,    /* relative, without ".." */
-    SPEC_FORMAT_PATH_SEGMENT, /* of a URL: no '/', no '%' */
+    SPEC_FORMAT_FILE_PATH,    /* Relative, without "..". */
+    SPEC_FORMAT_PATH_SEGMENT, /* A URL path segment, without '/' or '%'. */
     SPEC_FORMATS_COUNT,
 };
 
@@ -73,41 +71,41 @@ struct spec_schema_field {
     enum spec_type type;
     enum spec_shape shape;
     enum spec_support support;
-    enum spec_format format;     /* of texts */
-    enum spec_format key_format; /* of a map's keys */
+    enum spec_format format;     /* For strings. */
+    enum spec_format key_format; /* For map keys. */
     const struct spec_schema_object *object;
     bool required;
-    /* A zero value (0, false, "", {}) is different from none, and is kept. */
+    /* Keep a zero value (0, false, "", {}), because it differs from unset. */
     bool keep_zero;
-    /* Of quantities: may be thousandths. Others follow the resource whose key they have. */
+    /* The quantity may have thousandths. Otherwise, its resource name decides. */
     bool milli;
-    int64_t min, max;          /* of numbers; both 0: the type's own */
-    uint32_t items_max;        /* of lists and maps; 0: see spec_schema_items_max */
-    uint32_t bytes_max;        /* of strings; 0: see spec_schema_bytes_max */
-    const char *const *values; /* the only texts allowed, NULL-terminated */
-    const char *fallback; /* the default, as it would be written; for fields not supported: what
-                             none means */
-    const char *harmless; /* for fields not supported: a value that is what happens anyway */
-    /* What names an item where lists are merged; "" for a list that is a set of texts; NULL: the
-     * list is replaced. Server-side apply tells items apart by `merge_also`, too. */
+    int64_t min, max;          /* For numbers. If both are 0, the type's range applies. */
+    uint32_t items_max;        /* For lists and maps; 0 for the default limit. */
+    uint32_t bytes_max;        /* For strings; 0 for the default limit. */
+    const char *const *values; /* The allowed strings, NULL-terminated. */
+    /* The default, in manifest syntax. For unsupported fields, the meaning of unset. */
+    const char *fallback;
+    const char *harmless; /* For unsupported fields, a value that matches Shoal's behavior. */
+    /* The field that identifies an item when lists are merged. "" means a set of strings, and NULL
+     * means that the list is replaced. Server-side apply also compares `merge_also`. */
     const char *merge_key, *merge_also;
-    bool retain_keys;   /* clients' strategic patches name the keys that stay: $retainKeys */
-    bool atomic;        /* server-side apply: a map that has one owner as a whole */
-    const char *reason; /* for fields not supported: why */
+    bool retain_keys;   /* Strategic merge patches use $retainKeys. */
+    bool atomic;        /* Server-side apply gives the whole map one owner. */
+    const char *reason; /* Why the field is not supported. */
 };
 
 struct spec_checker;
 
 struct spec_schema_object {
-    const char *name; /* Kubernetes' name of the type */
+    const char *name; /* The Kubernetes type name. */
     const struct spec_schema_field *fields;
     size_t fields_count;
-    /* Checks between fields. Runs only if all fields, including nested ones, are valid. It sees the
-     * normalized object with its defaults and may add to it. May be NULL. */
+    /* Validates relationships between fields. Runs only if all fields, including nested ones, are
+     * valid. It receives the normalized object with defaults and may add to it. May be NULL. */
     void (*check)(struct spec_checker *checker, json_t *object, const struct spec_path *path);
 };
 
-/* NULL: no such field. */
+/* Returns the named field, or NULL. */
 const struct spec_schema_field *spec_schema_find(const struct spec_schema_object *object,
                                                  const char *name);
 

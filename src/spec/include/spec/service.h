@@ -1,7 +1,5 @@
-/*
- * A Service as its author wrote it, and what Services see of pods. Decoded from canonical bytes;
- * others are refused with ERROR_CORRUPT. Each struct holds one block of memory, freed by its _fini.
- */
+/* Decodes Services and the parts of pod templates that Services need. Input that is not canonical
+ * fails with ERROR_CORRUPT. Each struct is one allocation, freed by its _fini. */
 #ifndef SHOAL_SPEC_SERVICE_H
 #define SHOAL_SPEC_SERVICE_H
 
@@ -13,15 +11,15 @@
 #include "base/error.h"
 #include "spec/types.h"
 
-/* The virtual addresses, 10.96.0.0/12, as a number in host order. */
+/* The cluster IP range, 10.96.0.0/12, in host byte order. */
 #define SPEC_SERVICE_NETWORK     UINT32_C(0x0a600000)
 #define SPEC_SERVICE_PREFIX_BITS 12
 #define SPEC_NODE_PORT_MIN       30000
 #define SPEC_NODE_PORT_MAX       32767
 #define SPEC_SERVICE_PORTS_MAX   100
 
-/* The built-in Service that leads to the API. Pods send their tokens there, so no stored Service
- * may have its name or address. The address is the one that most Kubernetes clusters use. */
+/* The built-in Service for the API. Pods send their tokens to it, so no stored Service may use its
+ * name or address. Most Kubernetes clusters use the same address. */
 #define SPEC_API_SERVICE_NAMESPACE "default"
 #define SPEC_API_SERVICE_NAME      "kubernetes"
 #define SPEC_API_SERVICE_IP        (SPEC_SERVICE_NETWORK + 1)
@@ -38,13 +36,13 @@ enum spec_service_type {
 };
 
 struct spec_service_port {
-    const char *name; /* "" : unnamed, and the only one */
+    const char *name; /* "" if unnamed, which only a single port may be. */
     enum spec_protocol protocol;
     uint16_t port;
-    uint16_t node_port;       /* 0: none */
-    uint16_t target_port;     /* 0: the pod's port of the name `target_name` */
-    const char *target_name;  /* "" : a number is given */
-    const char *app_protocol; /* "" : not given */
+    uint16_t node_port;       /* 0 if there is none. */
+    uint16_t target_port;     /* 0 if `target_name` is set. */
+    const char *target_name;  /* "" if `target_port` is set. */
+    const char *app_protocol; /* "" if unset. */
 };
 
 struct spec_service {
@@ -52,14 +50,14 @@ struct spec_service {
     const char *name;
     enum spec_service_type type;
     bool headless;             /* clusterIP: None */
-    uint32_t cluster_ip;       /* host order; 0: none */
-    const char *external_name; /* "" unless SPEC_SERVICE_EXTERNAL_NAME */
+    uint32_t cluster_ip;       /* Host byte order; 0 if there is none. */
+    const char *external_name; /* "" unless the type is ExternalName. */
     struct spec_pairs selector;
     const struct spec_service_port *ports;
     size_t ports_count;
     bool client_affinity; /* sessionAffinity: ClientIP */
     bool publish_not_ready;
-    bool external_local, internal_local; /* traffic policy Local */
+    bool external_local, internal_local; /* The traffic policy is Local. */
 
     void *memory;
 };
@@ -67,28 +65,27 @@ struct spec_service {
 /* `canonical` is one canonical Service. */
 int spec_service_decode(struct bytes canonical, struct spec_service *ret_service,
                         struct error *error);
-void spec_service_fini(struct spec_service *service); /* zeroed structs are fine */
+void spec_service_fini(struct spec_service *service); /* Accepts a zeroed struct. */
 
-/* What others see of the pods that one version of a workload makes. */
+/* The parts of a pod template that Services and DNS need. */
 struct spec_pod_face {
     struct spec_pairs labels;
-    /* Labels that differ between these pods: their names, and the numbers of their slots. NULL:
-     * none does. */
+    /* Per-pod labels with the pod's name and slot number. NULL if there are none. */
     const char *name_label, *index_label;
-    const char *hostname;    /* "" : the pod's name */
-    const char *host_prefix; /* before the number of its slot, of an Indexed Job's pods; "" : no */
-    const char *subdomain;   /* the headless Service under whose name the pod has one; "" : none */
+    const char *hostname;    /* "" for the pod's name. */
+    const char *host_prefix; /* Precedes the slot number in an Indexed Job's hostnames, or "". */
+    const char *subdomain;   /* The headless Service under which the pod has a DNS name, or "". */
     struct spec_pod_face_port {
-        const char *name; /* never "" */
+        const char *name; /* Never "". */
         enum spec_protocol protocol;
         uint16_t port;
-    } * ports; /* those with names */
+    } * ports; /* Named ports only. */
     size_t ports_count;
 
     void *memory;
 };
 
-/* `canonical` is an object with pods. */
+/* `canonical` must be an object that has pods. */
 int spec_pod_face_decode(struct bytes canonical, struct spec_pod_face *ret_face,
                          struct error *error);
 void spec_pod_face_fini(struct spec_pod_face *face);

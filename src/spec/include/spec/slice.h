@@ -1,12 +1,9 @@
-/*
- * Finds single values in canonical JSON without building a tree. Controllers ask every object for
- * its owners, and to parse a whole pod template for that costs far more than the rest of their
- * work.
+/* Finds values in canonical JSON without parsing it into a tree. Controllers read the owners of
+ * every object, and parsing whole pod templates would dominate their cost.
  *
- * A slice is the text of one value, borrowed from the document; an empty one is a value that is not
- * there. Text that is not compact JSON gives wrong or empty slices, but never one outside of it.
- * Each call is O(bytes up to the end of the value).
- */
+ * A slice is the borrowed JSON text of one value, and is empty if the value is missing. JSON that
+ * is not compact gives wrong or empty slices, but never out-of-bounds ones. Each call is O(bytes up
+ * to the end of the value). */
 #ifndef SHOAL_SPEC_SLICE_H
 #define SHOAL_SPEC_SLICE_H
 
@@ -15,17 +12,18 @@
 
 #include "base/buf.h"
 
-/* Returns the member of an object. `key` has no character that JSON escapes. */
+/* Returns a member of an object. `key` must not need JSON escaping. */
 struct bytes slice_member(struct bytes object, const char *key);
 /* Returns an annotation of a whole Kubernetes object. */
 struct bytes slice_annotation(struct bytes canonical, const char *name);
-/* Returns the item of a list. */
+/* Returns item `index` of a list. */
 struct bytes slice_item(struct bytes list, size_t index);
-/* Copies a string with a NUL. False, and `text` is "": it is no string, or does not fit. */
+/* Copies a string value and adds a NUL. Returns false and sets `text` to "" if the value is not a
+ * string or does not fit. */
 bool slice_text(struct bytes value, char *text, size_t text_bytes);
-/* Returns true if both values are there and have the same text. */
+/* Returns true if both values exist and have the same bytes. */
 bool slice_equal(struct bytes a, struct bytes b);
-/* Returns the value as a tree, a new reference; NULL: it is not there. */
+/* Parses the value into a new reference. Returns NULL if it is missing. */
 json_t *slice_parse(struct bytes value);
 
 #endif

@@ -1,4 +1,4 @@
-/* How a text is meant: terminals and pages give it a colour or weight. */
+/* Text styles, which the CLI and dashboard render as a color or weight. */
 #ifndef SHOAL_SPEC_TONE_H
 #define SHOAL_SPEC_TONE_H
 

@@ -1,8 +1,5 @@
-/*
- * Small value types shared by the typed forms of documents (workload.h, pod.h). All text and arrays
- * are owned by the struct they were decoded into and live until its _fini; strings are never NULL
- * unless a comment says so.
- */
+/* Value types shared by the decoded objects (workload.h, pod.h). Strings and arrays belong to the
+ * enclosing struct and live until its _fini. Strings are never NULL unless noted. */
 #ifndef SHOAL_SPEC_TYPES_H
 #define SHOAL_SPEC_TYPES_H
 
@@ -15,15 +12,15 @@ struct spec_pair {
     const char *value;
 };
 
-/* Sorted by key (bytes), keys unique: labels, annotations, nodeSelector. */
+/* A string map, such as labels or a nodeSelector. Keys are unique and sorted bytewise. */
 struct spec_pairs {
     const struct spec_pair *items;
     size_t count;
 };
 
-/* NULL: no such key. O(log n). */
+/* Returns the value for `key`, or NULL. O(log n). */
 const char *spec_pairs_get(const struct spec_pairs *pairs, const char *key);
-/* Every pair of `wanted` is in `pairs`: how a nodeSelector reads. */
+/* Returns true if `pairs` contains every pair in `wanted`, as a nodeSelector requires. */
 bool spec_pairs_contain(const struct spec_pairs *pairs, const struct spec_pairs *wanted);
 
 enum spec_selector_operator {
@@ -40,7 +37,8 @@ struct spec_selector_expression {
     size_t values_count;
 };
 
-/* A label selector: all of match_labels and all expressions must hold. Empty matches everything. */
+/* A label selector. All of `match_labels` and `expressions` must match; an empty selector matches
+ * everything. */
 struct spec_selector {
     struct spec_pairs match_labels;
     const struct spec_selector_expression *expressions;
@@ -54,26 +52,25 @@ enum spec_protocol {
     SPEC_PROTOCOL_UDP,
     SPEC_PROTOCOL_SCTP,
 };
-/* "TCP", "UDP", "SCTP", ended by NULL. */
+/* "TCP", "UDP" and "SCTP", NULL-terminated. */
 extern const char *const spec_protocol_names[];
 
-/* A port of the host that a pod takes for itself; two pods with the same port, protocol and
- * overlapping host_ip cannot share a node. */
+/* A host port that a pod reserves. Pods with the same port and protocol and an overlapping
+ * `host_ip` cannot share a node. */
 struct spec_host_port {
     uint16_t port;
     enum spec_protocol protocol;
-    const char *host_ip; /* "" : every address of the node */
+    const char *host_ip; /* "" for all addresses of the node. */
 };
 
-/* True when both cannot be on one node. */
+/* Returns true if the two ports cannot share a node. */
 bool spec_host_port_conflicts(const struct spec_host_port *a, const struct spec_host_port *b);
 
-/* A set of what a pod asks for beyond an ordinary container: one bit each
- * (spec/podsecurity.h). */
+/* A bitmask of the privileges that a pod requests (spec/podsecurity.h). */
 typedef uint32_t spec_privileges_t;
 
 enum spec_taint_effect {
-    SPEC_TAINT_ANY = 0, /* tolerations only: every effect */
+    SPEC_TAINT_ANY = 0, /* Matches every effect; tolerations only. */
     SPEC_TAINT_NO_SCHEDULE,
     SPEC_TAINT_PREFER_NO_SCHEDULE,
     SPEC_TAINT_NO_EXECUTE,
@@ -82,18 +79,18 @@ enum spec_taint_effect {
 #define SPEC_TOLERATE_FOREVER INT64_MAX
 
 struct spec_toleration {
-    const char *key; /* "" with exists: tolerates every key */
+    const char *key; /* "" with `exists` tolerates every key. */
     const char *value;
-    bool exists; /* operator Exists; false: Equal */
+    bool exists; /* True for the operator Exists, false for Equal. */
     enum spec_taint_effect effect;
-    int64_t seconds; /* tolerationSeconds; SPEC_TOLERATE_FOREVER when not given */
+    int64_t seconds; /* tolerationSeconds, or MODEL_TOLERATE_FOREVER if unset. */
 };
 
-/* `effect` is the taint's own, never SPEC_TAINT_ANY. */
+/* `effect` is the taint's effect and must not be MODEL_TAINT_ANY. */
 bool spec_toleration_matches(const struct spec_toleration *toleration, const char *taint_key,
                              const char *taint_value, enum spec_taint_effect effect);
 
-/* An extended resource, for example nvidia.com/gpu; whole units. */
+/* An extended resource such as nvidia.com/gpu, in whole units. */
 struct spec_resource {
     const char *name;
     uint64_t count;
@@ -105,14 +102,13 @@ enum spec_restart_policy {
     SPEC_RESTART_NEVER,
 };
 
-/* What a pod takes from a node's ledger: Kubernetes' effective request, the larger of the sum over
- * the containers and the largest init container, each resource by itself; a limit without a request
- * counts as the request. */
+/* A pod's effective requests, as in Kubernetes. For each resource, this is the larger of the sum
+ * over all containers and the largest init container. A missing request defaults to the limit. */
 struct spec_requests {
     uint64_t cpu_milli;
     uint64_t memory_bytes;
     uint64_t ephemeral_bytes;
-    const struct spec_resource *extended; /* sorted by name, counts > 0 */
+    const struct spec_resource *extended; /* Sorted by name; counts are positive. */
     size_t extended_count;
 };
 

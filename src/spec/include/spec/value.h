@@ -1,4 +1,4 @@
-/* The texts that a pod takes from its own facts, its resources, ConfigMaps and Secrets. Pure. */
+/* Resolves values from the downward API, ConfigMaps and Secrets. */
 #ifndef SHOAL_SPEC_VALUE_H
 #define SHOAL_SPEC_VALUE_H
 
@@ -7,20 +7,20 @@
 #include "base/buf.h"
 #include "spec/pod.h"
 
-/* What is known of a pod only where it runs. */
+/* Information that is known only on the node that runs the pod. */
 struct spec_pod_facts {
     const char *pod_name;
     const char *pod_uid;
     const char *node_name;
     const char *host_ip;
-    const char *pod_ip; /* or a text that the runtime replaces once the address is known */
-    /* What the node gives to pods: the limit of a container that has none. */
+    const char *pod_ip; /* May be a placeholder that the runtime replaces later. */
+    /* The node's allocatable resources, used for containers without a limit. */
     uint64_t cpu_milli, memory_bytes, ephemeral_bytes;
-    const json_t *configs; /* spec/config.h; NULL: not known, they give nothing */
+    const json_t *configs; /* See spec/config.h. If NULL, lookups find nothing. */
 };
 
-/* Appends the text; `own` is the container that asks, NULL for files. False: an object lacks the
- * key, nothing was appended. */
+/* Appends the resolved value. `own` is the container that uses it, or NULL for files. Returns false
+ * and appends nothing if the key is missing. */
 bool spec_value_append(const struct spec_value *value, const struct spec_pod *pod,
                        const struct spec_container *own, const struct spec_pod_facts *facts,
                        struct buf *text);

@@ -1,4 +1,4 @@
-# expect: 7:3 restartPolicy.*twice
+# expect: 7:3 duplicate key .restartPolicy
 apiVersion: v1
 kind: Pod
 metadata: {name: x}

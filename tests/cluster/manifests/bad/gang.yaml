@@ -1,4 +1,4 @@
-# expect: 13:3 spec.parallelism.*equal to completions in a gang
+# expect: 13:3 spec.parallelism.*equal completions in a gang
 apiVersion: batch/v1
 kind: Job
 metadata:
