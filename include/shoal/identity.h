@@ -62,6 +62,6 @@ struct identity_result identity_check_result(const struct identity_check *check,
                                              boot_ms_t now_boot_ms);
 
 /* Returns true once the core has stopped because another process uses its node key. */
-bool brain_is_displaced(const struct brain *brain);
+bool core_is_displaced(const struct core *core);
 
 #endif

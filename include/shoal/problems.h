@@ -18,10 +18,10 @@ enum problem_level {
  *
  * May be called at any time, even from a visitor. Returns true if anything changed; `core_deadline`
  * is then due, and the next step publishes the change. */
-bool brain_set_problem(struct brain *brain, const char *reason, enum problem_level level,
-                       const char *message);
+bool core_set_problem(struct core *core, const char *reason, enum problem_level level,
+                      const char *message);
 
 /* Sets the core's entries of `limits`. O(namespaces + Services). */
-void brain_measure_limits(const struct brain *brain, struct limits *limits);
+void core_measure_limits(const struct core *core, struct limits *limits);
 
 #endif

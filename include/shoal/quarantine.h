@@ -12,70 +12,70 @@
 #include "shoal/brain.h"
 
 /* The key of a record is this prefix followed by the version's HLC and writer in hex. */
-#define BRAIN_QUARANTINE_PREFIX    "quarantines.shoal.dev//"
-#define BRAIN_QUARANTINE_KEY_BYTES 64
+#define CORE_QUARANTINE_PREFIX    "quarantines.shoal.dev//"
+#define CORE_QUARANTINE_KEY_BYTES 64
 /* This many records block a namespace. One faulty template may cause two: a Deployment and its
  * ReplicaSet. */
-#define BRAIN_QUARANTINES_BLOCKING 5
+#define CORE_QUARANTINES_BLOCKING 5
 /* `core_enter_newest` ignores objects older than this. */
-#define BRAIN_SUSPECT_AGE_MS_MAX 600000
+#define CORE_SUSPECT_AGE_MS_MAX 600000
 
 /* ---- attributing a crash */
 
 /* The trail is valid as long as the core. */
-const struct trail *brain_trail(const struct brain *brain);
+const struct trail *core_trail(const struct core *core);
 /* These bracket the processing of the object `key`, which need not exist. Visitors of
  * `core_each_object` and `core_each_version` are already bracketed. */
-void brain_enter(const struct brain *brain, const char *key);
-void brain_leave(const struct brain *brain);
+void core_enter(const struct core *core, const char *key);
+void core_leave(const struct core *core);
 /* Like `core_enter`, for a client's request to write `key` at `wall_ms`. A crash produces a record
  * that hides nothing but counts toward blocking the namespace. */
-void brain_enter_request(const struct brain *brain, const char *key, wall_ms_t wall_ms);
+void core_enter_request(const struct core *core, const char *key, wall_ms_t wall_ms);
 /* Like `core_enter`, for work that combines many objects. Blames the most recently written object
  * whose key starts with one of the NULL-terminated `prefixes`. O(matching objects). */
-void brain_enter_newest(const struct brain *brain, const char *const *prefixes, wall_ms_t wall_ms);
+void core_enter_newest(const struct core *core, const char *const *prefixes, wall_ms_t wall_ms);
 
 /* Quarantines a version, whether or not this node has it. Call before EVENT_START. Ignores keys of
  * unknown kinds. */
-void brain_restore_culprit(struct brain *brain, const struct trail_subject *culprit);
+void core_restore_culprit(struct core *core, const struct trail_subject *culprit);
 
 /* Returns true once the records of all restored culprits are on this node's disk. */
-bool brain_has_recorded_culprits(const struct brain *brain);
+bool core_has_recorded_culprits(const struct core *core);
 
-/* ---- safe mode (brain_config.safe_mode) */
+/* ---- safe mode (core_config.safe_mode) */
 
 /* Why the node accepts no new pods, as other nodes see it in `core_member.pressure`. */
-#define BRAIN_SAFE_MODE_PRESSURE "the agent runs with --safe-mode"
-bool brain_is_in_safe_mode(const struct brain *brain);
+#define CORE_SAFE_MODE_PRESSURE "the agent runs with --safe-mode"
+bool core_is_in_safe_mode(const struct core *core);
 
-/* ---- reading; valid until the next brain_step */
+/* ---- reading; valid until the next core_step */
 
-struct brain_quarantine {
+struct core_quarantine {
     char key[TRAIL_KEY_BYTES]; /* The object's key. */
     struct wire_version version;
-    char record_key[BRAIN_QUARANTINE_KEY_BYTES];
+    char record_key[CORE_QUARANTINE_KEY_BYTES];
     uint64_t reporter; /* A node that crashed. */
     wall_ms_t since_wall_ms;
 };
 
 /* `is_current` means that the object has not been edited or deleted since. Return false to stop. */
-typedef bool (*brain_quarantine_visit)(void *context, const struct brain_quarantine *quarantine,
-                                       bool is_current);
-void brain_each_quarantine(const struct brain *brain, brain_quarantine_visit visit, void *context);
+typedef bool (*core_quarantine_visit)(void *context, const struct core_quarantine *quarantine,
+                                      bool is_current);
+void core_each_quarantine(const struct core *core, core_quarantine_visit visit, void *context);
 /* Returns true if the current version of `key` is quarantined. */
-bool brain_is_quarantined(const struct brain *brain, const char *key);
-bool brain_version_is_quarantined(const struct brain *brain, const struct wire_version *version);
+bool core_is_quarantined(const struct core *core, const char *key);
+bool core_version_is_quarantined(const struct core *core, const struct wire_version *version);
 /* Returns true if the namespace has CORE_QUARANTINES_BLOCKING records or more. Controllers then
  * create no objects in it, and the API accepts writes there only from cluster administrators. */
-bool brain_namespace_is_blocked(const struct brain *brain, const char *namespace_name);
+bool core_namespace_is_blocked(const struct core *core, const char *namespace_name);
 /* Returns the number of reads that omitted a quarantined object. Do not act on a decision during
  * which it increased. */
-uint64_t brain_hidden_count(const struct brain *brain);
+uint64_t core_hidden_count(const struct core *core);
 
 /* Like `core_object` and `core_each_object_after`, but including quarantined objects, so that they
  * can be shown, edited and deleted. Such a body may only be parsed as JSON. */
-bool brain_raw_object(const struct brain *brain, const char *key, struct brain_object *ret_object);
-void brain_each_raw_object_after(const struct brain *brain, const char *prefix, const char *after,
-                                 brain_object_visit visit, void *context);
+bool core_raw_object(const struct core *core, const char *key, struct core_object *ret_object);
+void core_each_raw_object_after(const struct core *core, const char *prefix, const char *after,
+                                core_object_visit visit, void *context);
 
 #endif

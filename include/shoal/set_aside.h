@@ -7,9 +7,9 @@
 #include "shoal/brain.h"
 
 /* Visits the set-aside objects in key order. They are valid until the next `core_step`. */
-void brain_each_set_aside(const struct brain *brain, brain_object_visit visit, void *context);
+void core_each_set_aside(const struct core *core, core_object_visit visit, void *context);
 
 /* Returns a hash that is equal on nodes that remember the same old deletions. */
-uint64_t brain_archive_hash(const struct brain *brain);
+uint64_t core_archive_hash(const struct core *core);
 
 #endif

@@ -8,10 +8,10 @@
  * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
 #define ACCESS_PREFIX "accesses.shoal.dev//"
 /* Every node reloads all credentials when one changes, which takes about 1 ms at this limit. */
-#define ACCESSES_MAX 1000
+#define CREDENTIALS_MAX 1000
 
 /* Authenticates the request once its headers are complete, and sets `connection->user`. */
-void access_take(struct api_connection *connection);
+void access_authenticate(struct api_connection *connection);
 /* Finds the user of a bearer token. Returns false if the token is not valid. */
 bool access_find_token(struct api *api, const char *token, struct access_user *user);
 /* Returns true if any credential is confined to this namespace. */
@@ -25,11 +25,11 @@ void access_promote(struct api *api, struct access_user *user);
 json_t *access_token_claims(struct api *api, const char *token);
 bool access_has_audience(const json_t *claims, const char *audience);
 /* Returns true if the user's role or an RBAC binding allows the action. */
-bool access_may(struct api *api, const struct access_user *user, const struct access_wish *wish);
+bool access_may(struct api *api, const struct access_user *user, const struct access_attrs *attrs);
 /* Returns the request's authorization attributes. The strings belong to the request. */
-struct access_wish access_wish_of(const struct request *request);
+struct access_attrs access_attrs_of(const struct request *request);
 /* Checks an additional permission. Sends an error response and returns false if it is denied. */
-bool access_requires(struct api_connection *connection, const struct access_wish *wish);
+bool access_requires(struct api_connection *connection, const struct access_attrs *attrs);
 /* Returns true if the user is authorized for the request. */
 bool access_is_allowed(struct api_connection *connection);
 /* Like `access_is_allowed`, but also sends the error response on denial. */
@@ -48,20 +48,20 @@ bool escalation_allows_account(struct api_connection *connection, const char *na
 bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
                                const char *name);
 /* Checks the privileges and the service account of the pods of a canonical object. */
-bool escalation_allows_pods(struct api_connection *connection, const struct spec_key *key,
+bool escalation_allows_pods(struct api_connection *connection, const struct model_key *key,
                             struct bytes body);
 /* Checks that the user could have created the running pod that the request enters. The pod's
  * service account is checked only if `sees_files` is set. */
-bool escalation_allows_entering(struct api_connection *connection, const struct wire_claim *claim,
-                                bool sees_files);
+bool escalation_allows_entering(struct api_connection *connection,
+                                const struct wire_assignment *assignment, bool sees_files);
 /* Checks "escalate" for a role, "bind" for a binding, and the pinned images of a ReplicaSet. */
-bool escalation_allows_object(struct api_connection *connection, const struct spec_object *object);
+bool escalation_allows_object(struct api_connection *connection, const struct model_object *object);
 
 /* ---- accesses.c, reviews.c */
-void accesses_list(struct api_connection *connection);
-void accesses_create(struct api_connection *connection);
-void accesses_give(struct api_connection *connection);
-void accesses_delete(struct api_connection *connection);
+void credentials_list(struct api_connection *connection);
+void credentials_create(struct api_connection *connection);
+void credentials_add_token(struct api_connection *connection);
+void credentials_delete(struct api_connection *connection);
 void servers_handle(struct api_connection *connection);
 void access_review_handle(struct api_connection *connection);
 void rules_review_handle(struct api_connection *connection);
@@ -71,8 +71,8 @@ void token_review_handle(struct api_connection *connection);
 
 /* ---- identity.c */
 /* Signals that the object or pod with this key has changed. */
-void accesses_note(struct api *api, struct bytes key);
-void accesses_fini(struct accesses *accesses);
+void credentials_on_change(struct api *api, struct bytes key);
+void credential_table_fini(struct credentials *credentials);
 /* Returns when the credential of a request in progress must be checked again. */
 boot_ms_t access_due(const struct api_connection *connection);
 /* Returns true if the request's credential was revoked or has expired. */

@@ -4,7 +4,7 @@
 
 #include "api_internal.h"
 
-struct account {
+struct stat_info {
     const char *field; /* The struct field, such as "probes_sent"; also names the metric. */
     const char *json;  /* "probesSent" */
     const char *help;  /* A complete sentence. */
@@ -12,8 +12,8 @@ struct account {
     size_t offset_bytes, size_bytes;
 };
 
-size_t accounts_count(void);
-const struct account *accounts_at(size_t index);
-uint64_t account_value(const struct account *account, const struct brain_stats *stats);
+size_t stat_infos_count(void);
+const struct stat_info *stat_infos_at(size_t index);
+uint64_t stat_info_value(const struct stat_info *stat_info, const struct core_stats *stats);
 
 #endif

@@ -9,10 +9,10 @@
  * to any node. A slow or unreachable node delays the response by at most this long. */
 #define SHOWN_MS 100
 
-bool ack_take(struct api_connection *connection, enum brain_ack *ret_ack, uint32_t *ret_timeout_ms)
+bool ack_parse(struct api_connection *connection, enum core_ack *ret_ack, uint32_t *ret_timeout_ms)
 {
     static const char *const levels[] = {
-        [BRAIN_ACK_LOCAL] = "local", [BRAIN_ACK_MAJORITY] = "majority", [BRAIN_ACK_ALL] = "all"};
+        [CORE_ACK_LOCAL] = "local", [CORE_ACK_MAJORITY] = "majority", [CORE_ACK_ALL] = "all"};
     const char *level = request_query(&connection->request, "ack");
     const char *timeout = request_query(&connection->request, "ackTimeout");
     char *end = NULL;
@@ -24,14 +24,14 @@ bool ack_take(struct api_connection *connection, enum brain_ack *ret_ack, uint32
         return false;
     }
     if (level == NULL) {
-        *ret_ack = BRAIN_ACK_SHOWN;
+        *ret_ack = CORE_ACK_SHOWN;
         *ret_timeout_ms = SHOWN_MS;
         return true;
     }
     *ret_timeout_ms = (uint32_t)timeout_s * 1000;
     for (size_t i = 0; i < sizeof(levels) / sizeof(levels[0]); i++)
         if (strcmp(level, levels[i]) == 0) {
-            *ret_ack = (enum brain_ack)i;
+            *ret_ack = (enum core_ack)i;
             return true;
         }
     respond_failure(connection, 400, "BadRequest", NULL,

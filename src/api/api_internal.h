@@ -38,8 +38,8 @@ struct work {
 };
 
 /* A cache of serialized objects that were recently sent to watches. */
-#define SHOWN_COUNT 32
-struct shown {
+#define WATCH_CACHE_COUNT 32
+struct watch_cache {
     uint64_t changed; /* Revision of the journal entry; unique. */
     char *text;       /* NULL if the cache entry is unused. */
 };
@@ -51,12 +51,12 @@ struct absent {
 
 /* A pod whose eviction this node allowed under a PodDisruptionBudget. See budgets.c. */
 struct evicted {
-    char pod_uid[SPEC_UID_TEXT_BYTES];
+    char pod_uid[MODEL_UID_TEXT_BYTES];
     boot_ms_t until_boot_ms; /* After this time, the pod counts as healthy again. */
 };
 
 /* All issued credentials, indexed by token hash. */
-struct accesses {
+struct credentials {
     struct access_user *users;
     size_t count, capacity;
     bool known;   /* If false, the table is reloaded on the next lookup. */
@@ -69,15 +69,15 @@ struct api {
     size_t connections_count;
     struct watches watches;
     size_t watches_count;
-    struct shown shown[SHOWN_COUNT];
-    size_t shown_next;
+    struct watch_cache watch_cache[WATCH_CACHE_COUNT];
+    size_t watch_cache_next;
     struct event_ring *events;
     struct recorder *recorder;
     struct volumes_review *volumes_review;
     struct trace *traces;
     size_t traces_count;
-    uint64_t names_made_count; /* For metadata.generateName. */
-    struct accesses accesses;
+    uint64_t generated_names_count; /* For metadata.generateName. */
+    struct credentials credentials;
     struct journal *journal;
     struct wire_arena arena;    /* For temporary decoding. */
     uint64_t peer;              /* Identifies this run of the agent in revisions; 0 until known. */
@@ -102,7 +102,7 @@ struct query {
 
 /* The resource that a path under /api or /apis refers to. */
 struct resource_path {
-    const struct spec_kind_info *kind;
+    const struct model_kind_info *kind;
     const char *namespace_name; /* "" for all namespaces or a cluster-scoped kind. */
     const char *name;           /* NULL for the whole collection. */
     const char *subresource;    /* NULL if the cache entry is unused. */
@@ -117,7 +117,7 @@ struct resource_url {
 
 /* The request that a connection is processing. */
 struct request {
-    enum http_method method;
+    enum http1_method method;
     char *path; /* `parts` joined by slashes. */
     /* Decoded path segments. None is empty, "." or "..", or contains a slash or control
      * character. */
@@ -148,9 +148,9 @@ struct request {
 
 /* State of a request that continues after its handler returns. `cancel` is called if the connection
  * closes before the request finishes. */
-struct ongoing {
+struct pending {
     void *state;
-    void (*abandon)(void *state);
+    void (*cancel)(void *state);
     void (*writable)(void *state);                /* May be NULL. */
     void (*body)(void *state, struct bytes data); /* Streams the body, if set in time. */
     void (*body_end)(void *state);
@@ -163,10 +163,10 @@ struct ongoing {
 
 /* What a connection is waiting for. See limits.c. */
 enum turn {
-    TURN_IDLE,   /* The next request. */
-    TURN_HEAD,   /* The rest of the headers. */
-    TURN_BODY,   /* The rest of the body. */
-    TURN_ANSWER, /* The server's response. */
+    TURN_IDLE,     /* The next request. */
+    TURN_HEAD,     /* The rest of the headers. */
+    TURN_BODY,     /* The rest of the body. */
+    TURN_RESPONSE, /* The server's response. */
 };
 
 struct api_connection {
@@ -175,16 +175,16 @@ struct api_connection {
     struct api_transport transport;
     bool from_peer;
     bool closing;
-    bool busy;                /* True from the end of a request to the end of its response. */
-    bool chunked;             /* The current response uses chunked encoding. */
-    bool in_parser;           /* `connection_feed` is on the stack. */
-    struct http_framing body; /* Framing of the request body during TURN_BODY. */
+    bool busy;                 /* True from the end of a request to the end of its response. */
+    bool chunked;              /* The current response uses chunked encoding. */
+    bool in_parser;            /* `connection_feed` is on the stack. */
+    struct http1_framing body; /* Framing of the request body during TURN_BODY. */
     struct request request;
     struct access_user user; /* The authenticated user. */
-    bool acts_as_other;      /* `user` is impersonated by the client. */
+    bool impersonating;      /* `user` is impersonated by the client. */
     struct buf waiting;      /* Input that arrived while busy. */
     struct buf warnings;     /* Warning headers for the response. */
-    struct ongoing ongoing;
+    struct pending pending;
     boot_ms_t busy_since_boot_ms;
     enum turn turn;
     uint64_t received_bytes, written_bytes;
@@ -206,17 +206,17 @@ void connection_send(struct api_connection *connection, struct bytes data);
  * it. */
 boot_ms_t limits_due(const struct api_connection *connection);
 /* Returns true if the client missed its deadline. */
-bool limits_passed(struct api_connection *connection);
+bool limits_expired(struct api_connection *connection);
 /* Returns the connection that uses the most memory if the total exceeds the limit, otherwise NULL.
  * O(connections). */
-struct api_connection *limits_heaviest(struct api *api);
+struct api_connection *limits_largest_connection(struct api *api);
 /* Returns false if the connection's user has too many open requests. O(connections). */
 bool limits_admit(const struct api_connection *connection);
 
 /* ---- request.c */
 void request_clear(struct request *request);
-void request_take_path(struct request *request, const char *path, size_t size_bytes);
-void request_take_query(struct request *request, const char *query, size_t size_bytes);
+void request_parse_path(struct request *request, const char *path, size_t size_bytes);
+void request_parse_query(struct request *request, const char *query, size_t size_bytes);
 const char *request_query(const struct request *request, const char *name); /* NULL if absent. */
 bool request_flag(const struct request *request, const char *name); /* Accepts true, True and 1. */
 
@@ -233,7 +233,7 @@ void respond_failure(struct api_connection *connection, int status, const char *
                      json_t *causes, const char *format, ...) __attribute__((format(printf, 5, 6)));
 void respond_error(struct api_connection *connection, enum error_code code, const char *message);
 /* Responds with 404 in Kubernetes' wording: `deployments.apps "web" not found`. */
-void respond_not_found(struct api_connection *connection, const struct spec_kind_info *kind,
+void respond_not_found(struct api_connection *connection, const struct model_kind_info *kind,
                        const char *name);
 void respond_begin(struct api_connection *connection, int status,
                    const char *content_type); /* Starts a chunked response. */
@@ -251,35 +251,35 @@ void route(struct api_connection *connection);
 
 /* ---- objects.c: validation errors and warnings */
 void respond_issues(struct api_connection *connection, int status, const char *reason,
-                    const struct spec_issues *issues);
+                    const struct model_issues *issues);
 void respond_warning(struct api_connection *connection, const char *text);
-void respond_warnings(struct api_connection *connection, const struct spec_issues *issues);
+void respond_warnings(struct api_connection *connection, const struct model_issues *issues);
 
 /* ---- limitranges.c */
 /* Applies the defaults of the namespace's LimitRanges to a document before validation. */
 void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json);
 /* Checks the object against the LimitRanges. Sends an error response and returns false if it
  * fails. */
-bool limitranges_allow(struct api_connection *connection, const struct spec_object *object);
+bool limitranges_allow(struct api_connection *connection, const struct model_object *object);
 
 /* ---- quotas.c */
 /* Checks the object against the ResourceQuotas of its namespace. Sends an error response and
  * returns false if it does not fit. */
 bool quotas_allow(struct api_connection *connection, const char *key,
-                  const struct spec_object *object);
-json_t *quota_status(struct api *api, const struct brain_object *object);
+                  const struct model_object *object);
+json_t *quota_status(struct api *api, const struct core_object *object);
 
 /* ---- budgets.c */
-json_t *budget_status(struct api *api, const struct brain_object *object);
+json_t *budget_status(struct api *api, const struct core_object *object);
 
 /* ---- admission.c: runs the admission checks. Sends an error response and returns false on
  * denial. */
 bool admission_allows(struct api_connection *connection, const char *key,
-                      const struct spec_object *object);
+                      const struct model_object *object);
 
 /* ---- ack.c: parses the ack parameters. A timeout of 0 selects the default. Sends an error
  * response and returns false if they are invalid. */
-bool ack_take(struct api_connection *connection, enum brain_ack *ret_ack, uint32_t *ret_timeout_ms);
+bool ack_parse(struct api_connection *connection, enum core_ack *ret_ack, uint32_t *ret_timeout_ms);
 
 /* ---- Request handlers */
 void objects_handle(struct api_connection *connection, const struct resource_path *path);
@@ -300,7 +300,7 @@ json_t *body_json(const struct api_connection *connection, struct error *error);
 void body_complete(struct api *api, const struct resource_path *path, json_t *json);
 /* Applies defaults to `json` and validates it. */
 bool body_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
-                struct spec_object *ret_object);
+                struct model_object *ret_object);
 /* Reads resourceVersion and uid from metadata or DeleteOptions preconditions. `json` may be
  * NULL. */
 bool body_preconditions(struct api_connection *connection, const json_t *json,
@@ -309,34 +309,33 @@ bool body_preconditions(struct api_connection *connection, const json_t *json,
 /* ---- write.c */
 /* Copies dryRun and ack from the URL into `request`. Sends an error response and returns false if
  * they are invalid. */
-bool write_begin(struct api_connection *connection, const struct spec_kind_info *kind,
-                 struct brain_request *request);
+bool write_begin(struct api_connection *connection, const struct model_kind_info *kind,
+                 struct core_request *request);
 /* Submits the write and responds with the object. If `present` is not NULL, it takes ownership of
  * the object and returns the response body. */
-void write_submit(struct api_connection *connection, const struct spec_kind_info *kind,
-                  const struct brain_request *request, json_t *(*present)(json_t *object));
+void write_submit(struct api_connection *connection, const struct model_kind_info *kind,
+                  const struct core_request *request, json_t *(*present)(json_t *object));
 /* Validates the document and stores its preconditions in `request`, which then points into
  * `preconditions`. Sends an error response and returns false on failure. This is the first half of
  * `write_document`. */
 bool write_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
-                 struct brain_request *request, struct preconditions *preconditions,
-                 struct spec_object *ret_object);
+                 struct core_request *request, struct preconditions *preconditions,
+                 struct model_object *ret_object);
 /* Runs admission and submits the write. This is the second half of `write_document`. */
 void write_checked(struct api_connection *connection, const struct resource_path *path,
-                   const struct spec_object *object, struct brain_request *request,
+                   const struct model_object *object, struct core_request *request,
                    json_t *(*present)(json_t *object));
 /* Validates and writes the document. `request` must have its verb set and have been passed to
  * `write_begin`. */
 void write_document(struct api_connection *connection, const struct resource_path *path,
-                    json_t *json, struct brain_request *request,
-                    json_t *(*present)(json_t *object));
+                    json_t *json, struct core_request *request, json_t *(*present)(json_t *object));
 void write_object(struct api_connection *connection, const struct resource_path *path,
-                  enum brain_verb verb);
+                  enum core_verb verb);
 /* Returns a new reference to the stored object at `path`, as clients see it. Sends an error
  * response and returns NULL on failure. */
 json_t *write_current(struct api_connection *connection, const struct resource_path *path);
 bool write_patch(struct api_connection *connection, json_t **document,
-                 const struct spec_schema_object *schema);
+                 const struct model_schema_object *schema);
 void patch_object(struct api_connection *connection, const struct resource_path *path);
 void delete_object(struct api_connection *connection, const struct resource_path *path);
 void scale_handle(struct api_connection *connection, const struct resource_path *path);
@@ -348,51 +347,51 @@ json_t *object_stored(struct api *api, const char *key);
 /* ---- shown.c: fields that the server adds when it returns an object, such as a pod's node */
 /* Removes server-computed fields from `json`, the replacement for the object at `path`, so that
  * clients can write back what they read. */
-void shown_leave_out(struct api *api, const struct resource_path *path, json_t *json);
+void computed_fields_remove(struct api *api, const struct resource_path *path, json_t *json);
 /* Adds the computed fields of the current object to `json`, the result of a proposed write. */
-void shown_add(struct api *api, const struct resource_path *path, json_t *json);
+void computed_fields_add(struct api *api, const struct resource_path *path, json_t *json);
 
 /* ---- apply.c */
 void apply_object(struct api_connection *connection, const struct resource_path *path);
 /* Updates managedFields in `object` for the fields that differ from the stored object. `document`
  * is the client's unvalidated input. */
 void managed_update(struct api_connection *connection, const struct resource_path *path,
-                    const json_t *document, struct spec_object *object);
+                    const json_t *document, struct model_object *object);
 
 /* ---- view.c */
 struct view {
-    const struct spec_kind_info *kind;
-    struct spec_query query;
+    const struct model_kind_info *kind;
+    struct model_query query;
     bool table;      /* Return Table rows instead of objects. */
     bool objects;    /* Include whole objects in the rows. */
     bool no_objects; /* Omit even the metadata from the rows. */
     /* The client's older API version, or NULL for the current one. */
-    const struct spec_former *former;
+    const struct model_legacy_version *old_version;
 };
 /* Parses the request's selectors and output format. Sends an error response and returns false if
  * they are invalid. */
-bool view_take(struct api_connection *connection, const struct spec_kind_info *kind,
-               struct view *ret_view);
+bool view_parse(struct api_connection *connection, const struct model_kind_info *kind,
+                struct view *ret_view);
 void view_fini(struct view *view);
 /* Returns the older API version in the URL, or NULL if the URL uses the current one. */
-const struct spec_former *view_former(const struct request *request,
-                                      const struct spec_kind_info *kind);
+const struct model_legacy_version *view_old_version(const struct request *request,
+                                                    const struct model_kind_info *kind);
 /* Converts `item` to that version. Consumes one reference to `item`, which may be shared. */
-json_t *view_in_version(const struct spec_former *former, json_t *item);
+json_t *view_in_version(const struct model_legacy_version *old_version, json_t *item);
 json_t *view_columns(const struct view *view);
 /* Format `item` as a list element, or as a standalone response or event. Both take ownership of
  * it. */
 json_t *view_item(const struct view *view, struct api *api, json_t *item);
-json_t *view_alone(const struct view *view, struct api *api, json_t *item, bool columns);
+json_t *view_standalone(const struct view *view, struct api *api, json_t *item, bool columns);
 
 /* Narrows `path` to a single object if the field selector names one. */
 void view_narrow(const struct view *view, struct resource_path *path);
 
 /* ---- work.c */
 /* Returns false once requests have used their time budget for this event loop iteration. */
-bool work_goes_on(struct api *api);
+bool work_has_budget(struct api *api);
 /* Starts a new time budget within the current iteration. */
-void work_begin_share(struct api *api);
+void work_reset_budget(struct api *api);
 /* Schedules `work` for a later iteration. */
 void work_later(struct api *api, struct work *work);
 void work_cancel(struct api *api, struct work *work);
@@ -401,19 +400,19 @@ void work_tick(struct api *api);
 /* ---- list.c: iteration over the objects at a path */
 /* A list position. Iteration resumes after the last key, even if that object was deleted. A zeroed
  * cursor starts at the beginning. */
-struct list_place {
+struct list_cursor {
     unsigned part; /* Index of the source in a composite list, 0 to 9. */
-    char after[SPEC_KEY_TEXT_BYTES_MAX];
+    char after[MODEL_KEY_TEXT_BYTES_MAX];
 };
 /* Receives ownership of `item`, which is NULL for a scanned object that is not part of the list.
  * Returns false to pause; the list then resumes with the same item. */
 typedef bool (*list_item)(void *context, json_t *item);
 /* Returns false if `add` paused the iteration, and leaves the position in `*cursor`. */
-bool list_each(struct api *api, const struct resource_path *path, struct list_place *place,
+bool list_each(struct api *api, const struct resource_path *path, struct list_cursor *cursor,
                list_item add, void *context);
 /* Visits the stored objects of a kind, as clients see them. */
-bool objects_each(struct api *api, const struct spec_kind_info *kind, const char *namespace_name,
-                  struct list_place *place, list_item add, void *context);
+bool objects_each(struct api *api, const struct model_kind_info *kind, const char *namespace_name,
+                  struct list_cursor *cursor, list_item add, void *context);
 /* Responds with the list, or starts a watch. */
 void list_handle(struct api_connection *connection, const struct resource_path *path);
 
@@ -429,13 +428,13 @@ boot_ms_t watches_deadline(const struct api *api);
 uint64_t revision_now(struct api *api);
 uint64_t revision_peer(struct api *api);
 json_t *revision_json(uint64_t revision);
-json_t *revision_of_object(struct api *api, const struct brain_object *object);
+json_t *revision_of_object(struct api *api, const struct core_object *object);
 /* Records a change to `key`. For a deletion, `last` is the final state from EFFECT_NOTIFY. */
 struct journal_entry *change_note(struct api *api, const char *key, enum effect_change change,
                                   struct bytes last);
 /* Returns the final state of the deleted object at `path`. Never returns NULL. */
-json_t *last_of(struct api *api, const struct resource_path *path,
-                const struct journal_entry *entry);
+json_t *change_last_state(struct api *api, const struct resource_path *path,
+                          const struct journal_entry *entry);
 
 void net_handle(struct api_connection *connection);
 void leave_check(struct api_connection *connection);
@@ -444,20 +443,20 @@ void leases_handle(struct api_connection *connection);
 void roster_reset_handle(struct api_connection *connection);
 void logs_handle(struct api_connection *connection, const struct resource_path *path);
 /* Serves the logs of a deleted pod that ran on this node. */
-void logs_serve_ended(struct api_connection *connection, const struct resource_path *path);
+void logs_serve_terminated(struct api_connection *connection, const struct resource_path *path);
 /* logs_ended.c: finds a node that kept the logs of a deleted pod with this name, and serves
  * them. */
-void logs_find_ended(struct api_connection *connection, const struct resource_path *path);
-void logs_ended_handle(struct api_connection *connection);
+void logs_find_terminated(struct api_connection *connection, const struct resource_path *path);
+void logs_terminated_handle(struct api_connection *connection);
 void exec_handle(struct api_connection *connection, const struct resource_path *path);
 /* Adds a running pod's ephemeral containers to its spec. */
-void ephemeral_show(const struct wire_claim *claim, json_t *spec);
+void ephemeral_show(const struct wire_assignment *assignment, json_t *spec);
 void ephemeral_handle(struct api_connection *connection, const struct resource_path *path);
 void attach_handle(struct api_connection *connection, const struct resource_path *path);
 void portforward_handle(struct api_connection *connection, const struct resource_path *path);
 /* Sends the error response for a pod that does not exist or is not assigned to a node. */
-void pods_refuse_unplaced(struct api_connection *connection, const struct resource_path *path,
-                          const char *so);
+void pods_reject_unscheduled(struct api_connection *connection, const struct resource_path *path,
+                             const char *consequence);
 void images_list(struct api_connection *connection);
 void images_load_begin(struct api_connection *connection);
 void images_pull(struct api_connection *connection);
@@ -468,7 +467,7 @@ void blobs_handle(struct api_connection *connection);
 void gossip_handle(struct api_connection *connection);
 /* Serve the Events of all live nodes, or of this node only. */
 void events_read(struct api_connection *connection, const struct resource_path *path);
-void events_own(struct api_connection *connection);
+void events_local(struct api_connection *connection);
 void trace_handle(struct api_connection *connection);
 void traces_tick(struct api *api);
 boot_ms_t traces_deadline(const struct api *api);
@@ -485,10 +484,10 @@ void bans_delete(struct api_connection *connection);
 void metrics_handle(struct api_connection *connection);
 /* ---- requests.c: Ingress request statistics for all nodes, or for this node */
 void requests_list(struct api_connection *connection);
-void requests_here(struct api_connection *connection);
+void requests_local(struct api_connection *connection);
 /* ---- volumes_list.c: PVC volumes on all nodes, or on this node */
 void volumes_list(struct api_connection *connection);
-void volumes_here(struct api_connection *connection);
+void volumes_local(struct api_connection *connection);
 /* ---- usage.c: resource usage of this node's pods, or of all pods */
 void usage_handle(struct api_connection *connection);
 void usage_all_handle(struct api_connection *connection);

@@ -12,19 +12,19 @@
 /* ---- Field manager */
 
 struct author {
-    char manager[SPEC_MANAGER_CHARS_MAX + 1];
+    char manager[MODEL_MANAGER_CHARS_MAX + 1];
     char time[32];
-    struct spec_writer writer;
+    struct model_writer writer;
 };
 
 /* Takes the manager from the fieldManager parameter or the start of User-Agent, as Kubernetes
  * does. */
-static void author_take(struct api_connection *connection, const char *subresource,
+static void author_init(struct api_connection *connection, const char *subresource,
                         struct author *author)
 {
     const struct request *request = &connection->request;
     const char *manager = request_query(request, "fieldManager");
-    size_t length = SPEC_MANAGER_CHARS_MAX;
+    size_t length = MODEL_MANAGER_CHARS_MAX;
     if (manager == NULL || manager[0] == '\0') {
         manager = buf_text(&request->user_agent);
         length = strcspn(manager, "/ ");
@@ -34,7 +34,7 @@ static void author_take(struct api_connection *connection, const char *subresour
         length = strlen(manager);
     }
     (void)snprintf(author->manager, sizeof(author->manager), "%.*s",
-                   (int)(length < SPEC_MANAGER_CHARS_MAX ? length : SPEC_MANAGER_CHARS_MAX),
+                   (int)(length < MODEL_MANAGER_CHARS_MAX ? length : MODEL_MANAGER_CHARS_MAX),
                    manager);
     /* The name may contain any bytes, and truncation may split a character, but JSON requires
      * UTF-8. */
@@ -45,27 +45,27 @@ static void author_take(struct api_connection *connection, const char *subresour
     json_t *time = present_time(connection->api->host.now(connection->api->host.context).wall_ms);
     (void)snprintf(author->time, sizeof(author->time), "%s", json_text(time));
     json_decref(time);
-    author->writer = (struct spec_writer){.manager = author->manager,
-                                          .subresource = subresource != NULL ? subresource : "",
-                                          .time = author->time};
+    author->writer = (struct model_writer){.manager = author->manager,
+                                           .subresource = subresource != NULL ? subresource : "",
+                                           .time = author->time};
 }
 
 /* ---- Ordinary writes */
 
 void managed_update(struct api_connection *connection, const struct resource_path *path,
-                    const json_t *document, struct spec_object *object)
+                    const json_t *document, struct model_object *object)
 {
     struct author author;
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    json_t *live = object_stored(connection->api, spec_key_format(&object->key, key));
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_t *live = object_stored(connection->api, model_key_format(&object->key, key));
     if (live == NULL)
         return;
-    json_t *after = spec_stored_parse(object->canonical, object->size_bytes);
-    author_take(connection, path->subresource, &author);
-    json_t *managed = spec_update_managed(
+    json_t *after = model_stored_parse(object->canonical, object->size_bytes);
+    author_init(connection, path->subresource, &author);
+    json_t *managed = model_update_managed(
         live, after, json_object_get(json_object_get(document, "metadata"), "managedFields"),
         path->kind, &author.writer);
-    spec_object_set_managed(object, managed);
+    model_object_set_managed(object, managed);
     json_decref(managed);
     json_decref(after);
     json_decref(live);
@@ -94,22 +94,22 @@ static void add_conflict(void *context, const char *manager, const char *api_ver
 
 /* Sets managedFields in `object`. Responds with 409 and returns false if another manager
  * conflicts. */
-static bool settle(struct api_connection *connection, const struct resource_path *path,
-                   json_t *live, json_t *config, const struct author *author,
-                   struct spec_object *object)
+static bool resolve_managed_fields(struct api_connection *connection,
+                                   const struct resource_path *path, json_t *live, json_t *config,
+                                   const struct author *author, struct model_object *object)
 {
     struct conflicts conflicts = {.causes = json_array()};
-    json_t *after = spec_stored_parse(object->canonical, object->size_bytes);
+    json_t *after = model_stored_parse(object->canonical, object->size_bytes);
     json_t *managed =
-        spec_apply_managed(live, config, after, path->kind, &author->writer,
-                           request_flag(&connection->request, "force"), add_conflict, &conflicts);
+        model_apply_managed(live, config, after, path->kind, &author->writer,
+                            request_flag(&connection->request, "force"), add_conflict, &conflicts);
     size_t count = json_array_size(conflicts.causes);
     if (count > 0)
         respond_failure(connection, 409, "Conflict", json_incref(conflicts.causes),
                         "Apply failed with %zu conflict%s: %s", count, count > 1 ? "s" : "",
                         buf_text(&conflicts.text));
     else
-        spec_object_set_managed(object, managed);
+        model_object_set_managed(object, managed);
     json_decref(managed);
     json_decref(after);
     json_decref(conflicts.causes);
@@ -119,12 +119,12 @@ static bool settle(struct api_connection *connection, const struct resource_path
 
 void apply_object(struct api_connection *connection, const struct resource_path *path)
 {
-    struct brain_request request = {.verb = BRAIN_APPLY};
+    struct core_request request = {.verb = CORE_APPLY};
     struct preconditions preconditions;
     struct author author;
-    struct spec_key key;
-    struct spec_object object;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct model_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (request_query(&connection->request, "fieldManager") == NULL) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         "fieldManager is required for apply patch: add ?fieldManager=NAME");
@@ -136,22 +136,22 @@ void apply_object(struct api_connection *connection, const struct resource_path 
     if (config == NULL)
         return;
     struct error error = ERROR_INIT;
-    if (spec_patch_apply_fits(config, path->kind->schema, &error) < 0) {
+    if (model_patch_apply_fits(config, path->kind->schema, &error) < 0) {
         respond_failure(connection, 422, "Invalid", NULL, "%s", error.message);
         json_decref(config);
         return;
     }
-    author_take(connection, NULL, &author);
+    author_init(connection, NULL, &author);
     body_complete(connection->api, path, config);
     json_t *live = NULL;
-    if (spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                     path->name))
-        live = object_stored(connection->api, spec_key_format(&key, text));
-    json_t *merged = spec_apply_merge(live, config, path->kind, &author.writer);
+    if (model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name))
+        live = object_stored(connection->api, model_key_format(&key, text));
+    json_t *merged = model_apply_merge(live, config, path->kind, &author.writer);
     if (write_check(connection, path, merged, &request, &preconditions, &object)) {
-        if (settle(connection, path, live, config, &author, &object))
+        if (resolve_managed_fields(connection, path, live, config, &author, &object))
             write_checked(connection, path, &object, &request, NULL);
-        spec_object_fini(&object);
+        model_object_fini(&object);
     }
     json_decref(merged);
     json_decref(live);

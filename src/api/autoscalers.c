@@ -4,22 +4,23 @@
 #include "spec/field.h"
 #include "spec/scaling.h"
 
-static bool find_decision(struct api *api, const char *target, struct brain_object *ret_decision)
+static bool find_decision(struct api *api, const char *target, struct core_object *ret_decision)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    return spec_decision_key(target, key) &&
-           brain_object(api->host.brain(api->host.context), key, ret_decision);
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_decision_key(target, key) &&
+           core_object(api->host.core(api->host.context), key, ret_decision);
 }
 
-void scaled_enrich(struct api *api, const struct brain_object *object, json_t *json)
+void scaled_enrich(struct api *api, const struct core_object *object, json_t *json)
 {
-    struct brain_object decision;
+    struct core_object decision;
     json_t *spec = json_object_get(json, "spec");
     if (!find_decision(api, object->key, &decision))
         return;
     uint32_t replicas = (uint32_t)field_number(spec, "replicas", 1);
     (void)json_object_set_new(
-        spec, "replicas", json_integer((json_int_t)spec_decided_replicas(decision.body, replicas)));
+        spec, "replicas",
+        json_integer((json_int_t)model_decided_replicas(decision.body, replicas)));
 }
 
 static void add_condition(json_t *status, const char *type, bool is_true, const char *reason,
@@ -34,7 +35,7 @@ static void add_condition(json_t *status, const char *type, bool is_true, const 
 /* Fills in the autoscaler's status from `target`, the scaled object as clients see it. */
 static void fill_status(struct api *api, const json_t *target, const char *key, json_t *status)
 {
-    struct brain_object decision;
+    struct core_object decision;
     int64_t wanted = field_number(target, "spec.replicas", 1);
     (void)json_object_set_new(status, "currentReplicas",
                               json_integer(field_number(target, "status.replicas", 0)));
@@ -60,26 +61,26 @@ static void fill_status(struct api *api, const json_t *target, const char *key, 
     json_decref(json);
 }
 
-json_t *autoscaler_status(struct api *api, const struct brain_object *object)
+json_t *autoscaler_status(struct api *api, const struct core_object *object)
 {
     json_t *json = present_body(api, object);
     const json_t *reference = field_at(json, "spec.scaleTargetRef");
     const char *version = field_text(reference, "apiVersion");
-    const struct spec_kind_info *info =
-        spec_kind_find_api(version[0] != '\0' ? version : "apps/v1", field_text(reference, "kind"));
-    struct spec_key own, key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    const struct model_kind_info *info = model_kind_find_api(
+        version[0] != '\0' ? version : "apps/v1", field_text(reference, "kind"));
+    struct model_key own, key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *status =
         json_pack("{s:i, s:i, s:[]}", "currentReplicas", 0, "desiredReplicas", 0, "conditions");
     json_t *target = NULL;
-    if (info != NULL && spec_key_parse(object->key, &own) &&
-        spec_key_set(&key, info->kind, own.namespace_name, field_text(reference, "name"))) {
+    if (info != NULL && model_key_parse(object->key, &own) &&
+        model_key_set(&key, info->kind, own.namespace_name, field_text(reference, "name"))) {
         const struct resource_path path = {
             .kind = info, .namespace_name = key.namespace_name, .name = key.name};
         target = object_find(api, &path);
     }
     if (target != NULL)
-        fill_status(api, target, spec_key_format(&key, text), status);
+        fill_status(api, target, model_key_format(&key, text), status);
     else
         add_condition(status, "AbleToScale", false, "FailedGetScale",
                       "the object named in scaleTargetRef does not exist");

@@ -10,7 +10,7 @@ struct backup {
     void *handle; /* NULL until the snapshot is ready. */
 };
 
-static void backup_abandon(void *state)
+static void backup_cancel(void *state)
 {
     struct backup *backup = state;
     if (backup->handle == NULL) {
@@ -43,15 +43,15 @@ static void pump(void *state)
     buf_fini(&data);
     if (result == 0 && more)
         return;
-    connection->ongoing = (struct ongoing){.state = NULL};
-    backup_abandon(backup);
+    connection->pending = (struct pending){.state = NULL};
+    backup_cancel(backup);
     if (result == 0)
         respond_end(connection);
     else
         respond_raw_end(connection);
 }
 
-static void on_made(void *user, void *handle, const struct error *error)
+static void on_created(void *user, void *handle, const struct error *error)
 {
     struct backup *backup = user;
     struct api_connection *connection = backup->connection;
@@ -61,13 +61,13 @@ static void on_made(void *user, void *handle, const struct error *error)
         mem_free(backup);
         if (connection == NULL)
             return;
-        connection->ongoing = (struct ongoing){.state = NULL};
+        connection->pending = (struct pending){.state = NULL};
         respond_error(connection, error->code, error->message);
         return;
     }
     backup->handle = handle;
-    connection->ongoing =
-        (struct ongoing){.state = backup, .abandon = backup_abandon, .writable = pump};
+    connection->pending =
+        (struct pending){.state = backup, .cancel = backup_cancel, .writable = pump};
     respond_begin(connection, 200, "application/octet-stream");
     pump(backup);
 }
@@ -84,7 +84,7 @@ void backup_handle(struct api_connection *connection)
     struct backup *backup = MEM_NEW(struct backup);
     backup->connection = connection;
     backup->api = api;
-    connection->ongoing = (struct ongoing){.state = backup, .abandon = backup_abandon};
-    api->host.backup_begin(api->host.context, request_flag(&connection->request, "keys"), on_made,
-                           backup);
+    connection->pending = (struct pending){.state = backup, .cancel = backup_cancel};
+    api->host.backup_begin(api->host.context, request_flag(&connection->request, "keys"),
+                           on_created, backup);
 }

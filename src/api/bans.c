@@ -11,10 +11,10 @@
 
 /* ---- Reading */
 
-static bool add_ban(void *context, const struct brain_object *object)
+static bool add_ban(void *context, const struct core_object *object)
 {
     json_t *items = context;
-    json_t *item = spec_stored_parse(object->body.data, object->body.size_bytes);
+    json_t *item = model_stored_parse(object->body.data, object->body.size_bytes);
     if (item == NULL)
         return true;
     (void)json_object_set_new(item, "since", present_time(object->version.hlc >> 16));
@@ -25,7 +25,7 @@ static bool add_ban(void *context, const struct brain_object *object)
 static json_t *present_bans(struct api *api)
 {
     json_t *items = json_array();
-    brain_each_object(api->host.brain(api->host.context), BRAIN_BAN_PREFIX, add_ban, items);
+    core_each_object(api->host.core(api->host.context), CORE_BAN_PREFIX, add_ban, items);
     return json_pack("{s:s, s:o}", "kind", "BanList", "items", items);
 }
 
@@ -44,7 +44,7 @@ struct search {
     size_t count;
 };
 
-static bool match_member(void *context, const struct brain_member *member)
+static bool match_member(void *context, const struct core_member *member)
 {
     struct search *search = context;
     const struct wire_member *record = member->record;
@@ -61,12 +61,12 @@ static bool match_member(void *context, const struct brain_member *member)
     return true;
 }
 
-static bool match_ban(void *context, const struct brain_object *object)
+static bool match_ban(void *context, const struct core_object *object)
 {
     struct search *search = context;
-    json_t *item = spec_stored_parse(object->body.data, object->body.size_bytes);
+    json_t *item = model_stored_parse(object->body.data, object->body.size_bytes);
     const char *name = json_string_value(json_object_get(item, "name"));
-    uint64_t node = brain_ban_node(object->key);
+    uint64_t node = core_ban_node(object->key);
     if (node == search->id || (name != NULL && strcmp(name, search->text) == 0)) {
         search->count += node != search->node;
         search->node = node;
@@ -79,15 +79,15 @@ static bool match_ban(void *context, const struct brain_object *object)
 /* Sends an error response and returns false unless exactly one node matches. */
 static bool find(struct api_connection *connection, const char *text, struct search *ret_search)
 {
-    struct brain *brain = connection->api->host.brain(connection->api->host.context);
+    struct core *core = connection->api->host.core(connection->api->host.context);
     char *end = NULL;
     *ret_search = (struct search){.text = text};
     if (strlen(text) == 16)
         ret_search->id = strtoull(text, &end, 16);
     if (end != NULL && *end != '\0')
         ret_search->id = 0;
-    brain_each_member(brain, match_member, ret_search);
-    brain_each_object(brain, BRAIN_BAN_PREFIX, match_ban, ret_search);
+    core_each_member(core, match_member, ret_search);
+    core_each_object(core, CORE_BAN_PREFIX, match_ban, ret_search);
     if (ret_search->count == 1)
         return true;
     if (ret_search->count == 0)
@@ -106,7 +106,7 @@ struct change {
     struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
-static void change_abandon(void *state)
+static void change_cancel(void *state)
 {
     ((struct change *)state)->connection = NULL;
 }
@@ -116,7 +116,7 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     struct change *change = user;
     (void)object;
     if (change->connection != NULL) {
-        change->connection->ongoing = (struct ongoing){.state = NULL};
+        change->connection->pending = (struct pending){.state = NULL};
         if (code != ERROR_NONE)
             respond_error(change->connection, code, message);
         else
@@ -125,17 +125,17 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     mem_free(change);
 }
 
-static void submit(struct api_connection *connection, enum brain_verb verb, uint64_t node,
+static void submit(struct api_connection *connection, enum core_verb verb, uint64_t node,
                    struct bytes body)
 {
     struct api *api = connection->api;
     char key[64];
     struct change *change = MEM_NEW(struct change);
     change->connection = connection;
-    (void)snprintf(key, sizeof(key), BRAIN_BAN_PREFIX "%016" PRIx64, node);
-    const struct brain_request request = {.verb = verb, .key = key, .body = body};
-    connection->ongoing =
-        (struct ongoing){.state = change, .abandon = change_abandon, .times_out = true};
+    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, node);
+    const struct core_request request = {.verb = verb, .key = key, .body = body};
+    connection->pending =
+        (struct pending){.state = change, .cancel = change_cancel, .times_out = true};
     api->host.submit(api->host.context, &request, on_reply, change);
 }
 
@@ -143,12 +143,12 @@ void bans_put(struct api_connection *connection)
 {
     struct api *api = connection->api;
     struct search search;
-    struct brain_member member;
+    struct core_member member;
     char id[17];
     const char *reason = request_query(&connection->request, "reason");
     if (!find(connection, connection->request.name, &search))
         return;
-    if (brain_member(api->host.brain(api->host.context), search.node, &member) && member.self) {
+    if (core_member(api->host.core(api->host.context), search.node, &member) && member.self) {
         respond_failure(connection, 409, "Conflict", NULL,
                         "a node cannot ban itself: run the command on another node");
         return;
@@ -161,7 +161,7 @@ void bans_put(struct api_connection *connection)
         respond_failure(connection, 422, "Invalid", NULL,
                         "the reason is too long or is not valid UTF-8");
     else
-        submit(connection, BRAIN_APPLY, search.node,
+        submit(connection, CORE_APPLY, search.node,
                (struct bytes){(const uint8_t *)text, strlen(text)});
     free(text);
     json_decref(json);
@@ -173,8 +173,8 @@ void bans_delete(struct api_connection *connection)
     struct search search;
     if (!find(connection, name, &search))
         return;
-    if (!brain_is_banned(connection->api->host.brain(connection->api->host.context), search.node))
+    if (!core_is_banned(connection->api->host.core(connection->api->host.context), search.node))
         respond_failure(connection, 404, "NotFound", NULL, "%s is not banned", name);
     else
-        submit(connection, BRAIN_DELETE, search.node, (struct bytes){.data = NULL});
+        submit(connection, CORE_DELETE, search.node, (struct bytes){.data = NULL});
 }

@@ -13,27 +13,26 @@
 #define DELETED         "the PVC was deleted during the operation"
 
 typedef void (*reply_fn)(void *user, enum error_code code, const char *message,
-                         struct bytes answer);
+                         struct bytes response);
 
-static struct brain *brain_of(const struct binding_change *change)
+static struct core *core_of(const struct binding_change *change)
 {
-    return change->api->host.brain(change->api->host.context);
+    return change->api->host.core(change->api->host.context);
 }
 
-static bool read_object(const struct binding_change *change, struct brain_object *ret_object,
-                        struct spec_binding *ret_binding)
+static bool read_object(const struct binding_change *change, struct core_object *ret_object,
+                        struct model_binding *ret_binding)
 {
-    return brain_object(brain_of(change), change->key, ret_object) &&
-           spec_binding_read(ret_object->body, ret_binding);
+    return core_object(core_of(change), change->key, ret_object) &&
+           model_binding_read(ret_object->body, ret_binding);
 }
 
-bool binding_find(struct api *api, const struct brain_object *claim,
-                  struct binding_change *ret_change)
+bool binding_find(struct api *api, const struct core_object *pvc, struct binding_change *ret_change)
 {
-    struct brain_object object;
+    struct core_object object;
     *ret_change = (struct binding_change){.api = api};
-    (void)snprintf(ret_change->claim, sizeof(ret_change->claim), "%s", claim->key);
-    return spec_binding_key(claim->key, claim->uid, ret_change->key) &&
+    (void)snprintf(ret_change->pvc, sizeof(ret_change->pvc), "%s", pvc->key);
+    return model_binding_key(pvc->key, pvc->uid, ret_change->key) &&
            read_object(ret_change, &object, &ret_change->binding);
 }
 
@@ -43,12 +42,12 @@ static void replace(struct binding_change *change, const char *key, uint64_t hlc
                     const json_t *json, reply_fn reply)
 {
     size_t size_bytes = 0;
-    char *text = spec_dump_made(json, &size_bytes);
-    const struct brain_request request = {.verb = BRAIN_REPLACE,
-                                          .key = key,
-                                          .body = {(const uint8_t *)text, size_bytes},
-                                          .precondition_hlc = hlc,
-                                          .ack = BRAIN_ACK_SHOWN};
+    char *text = model_dump_generated(json, &size_bytes);
+    const struct core_request request = {.verb = CORE_REPLACE,
+                                         .key = key,
+                                         .body = {(const uint8_t *)text, size_bytes},
+                                         .precondition_hlc = hlc,
+                                         .ack = CORE_ACK_SHOWN};
     change->api->host.submit(change->api->host.context, &request, reply, change);
     mem_free(text);
 }
@@ -62,11 +61,11 @@ static void ignore_reply(void *user, enum error_code code, const char *message, 
 /* Updates the node name in the PersistentVolume's node affinity. */
 static void publish_volume(struct binding_change *change)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
-    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", change->binding.volume) ||
-        !brain_object(brain_of(change), spec_key_format(&key, text), &object))
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", change->binding.volume) ||
+        !core_object(core_of(change), model_key_format(&key, text), &object))
         return;
     json_t *json = present_body(change->api, &object);
     json_t *terms = field_at(json, "spec.nodeAffinity.required.nodeSelectorTerms");
@@ -92,8 +91,8 @@ static void on_published(void *user, enum error_code code, const char *message, 
 
 void binding_publish(struct binding_change *change, binding_done done)
 {
-    struct brain_object object;
-    struct spec_binding known;
+    struct core_object object;
+    struct model_binding known;
     change->done = done;
     if (read_object(change, &object, &known) && known.revision <= change->binding.revision)
         publish_volume(change);
@@ -102,8 +101,8 @@ void binding_publish(struct binding_change *change, binding_done done)
         done(change, ERROR_NOT_FOUND, DELETED);
         return;
     }
-    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
-    json_t *wanted = spec_binding_encode(&change->binding);
+    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
+    json_t *wanted = model_binding_encode(&change->binding);
     bool same = json_equal(json_object_get(json, "spec"), wanted);
     (void)json_object_set_new(json, "spec", wanted);
     if (same || known.revision > change->binding.revision)
@@ -115,57 +114,59 @@ void binding_publish(struct binding_change *change, binding_done done)
 
 /* ---- The register */
 
-static void ask_register(struct binding_change *change, const struct brain_register_request *strong,
-                         struct bytes body, reply_fn reply)
+static void submit_register(struct binding_change *change,
+                            const struct core_register_request *strong, struct bytes body,
+                            reply_fn reply)
 {
-    char name[SPEC_BINDING_REGISTER_BYTES];
-    const struct brain_request request = {.verb = BRAIN_REGISTER,
-                                          .key = spec_binding_register(change->claim, name),
-                                          .body = body,
-                                          .strong = strong};
+    char name[MODEL_BINDING_REGISTER_BYTES];
+    const struct core_request request = {.verb = CORE_REGISTER,
+                                         .key = model_binding_register(change->pvc, name),
+                                         .body = body,
+                                         .strong = strong};
     change->api->host.submit(change->api->host.context, &request, reply, change);
 }
 
 static void write_register(struct binding_change *change, reply_fn reply)
 {
     size_t size_bytes = 0;
-    json_t *json = spec_binding_encode(&change->binding);
-    char *text = spec_dump_made(json, &size_bytes);
-    const struct brain_register_request write = {
-        .verb = BRAIN_REGISTER_WRITE, .check_sequence = true, .sequence = change->sequence};
-    ask_register(change, &write, (struct bytes){(const uint8_t *)text, size_bytes}, reply);
+    json_t *json = model_binding_encode(&change->binding);
+    char *text = model_dump_generated(json, &size_bytes);
+    const struct core_register_request write = {
+        .verb = CORE_REGISTER_WRITE, .check_sequence = true, .sequence = change->sequence};
+    submit_register(change, &write, (struct bytes){(const uint8_t *)text, size_bytes}, reply);
     mem_free(text);
     json_decref(json);
 }
 
 /* Decodes the binding and sequence number from a response. Returns false if the register holds no
  * binding. */
-static bool take_answer(struct binding_change *change, struct bytes encoded,
-                        struct spec_binding *ret_binding)
+static bool decode_response(struct binding_change *change, struct bytes encoded,
+                            struct model_binding *ret_binding)
 {
     struct wire_arena arena;
-    struct wire_register_answer answer = {.records_count = 0};
+    struct wire_register_response response = {.records_count = 0};
     json_t *json = NULL;
     wire_arena_init(&arena, ARENA_BYTES_MAX);
     change->sequence = 0;
-    if (wire_register_answer_decode(encoded, &arena, &answer) == WIRE_OK &&
-        answer.records_count == 1 && answer.records[0].has_value) {
-        const struct wire_register_value *value = &answer.records[0].value;
-        json = spec_stored_parse(value->body.data, value->body.size_bytes);
+    if (wire_register_response_decode(encoded, &arena, &response) == WIRE_OK &&
+        response.records_count == 1 && response.records[0].has_value) {
+        const struct wire_register_value *value = &response.records[0].value;
+        json = model_stored_parse(value->body.data, value->body.size_bytes);
         change->sequence = value->sequence;
     }
-    bool valid = json != NULL && spec_binding_decode(json, ret_binding);
+    bool valid = json != NULL && model_binding_decode(json, ret_binding);
     json_decref(json);
     wire_arena_fini(&arena);
     return valid;
 }
 
-static void on_restored(void *user, enum error_code code, const char *message, struct bytes answer)
+static void on_restored(void *user, enum error_code code, const char *message,
+                        struct bytes response)
 {
     struct binding_change *change = user;
-    struct spec_binding stored;
+    struct model_binding stored;
     if (code == ERROR_NONE)
-        (void)take_answer(change, answer, &stored);
+        (void)decode_response(change, response, &stored);
     if (code == ERROR_CONFLICT) /* Another node restored it first. */
         binding_read(change, change->done);
     else
@@ -174,28 +175,28 @@ static void on_restored(void *user, enum error_code code, const char *message, s
 
 /* Returns true if the register belongs to a newer PVC of the same name that this node has not
  * seen. */
-static bool is_superseded(const struct binding_change *change, const struct spec_binding *stored)
+static bool is_superseded(const struct binding_change *change, const struct model_binding *stored)
 {
     return memcmp(stored->claim_uid, change->binding.claim_uid, sizeof(stored->claim_uid)) != 0 &&
            stored->claim_created_wall_ms > change->binding.claim_created_wall_ms &&
-           !brain_is_deleted(brain_of(change), change->claim, stored->claim_uid);
+           !core_is_deleted(core_of(change), change->pvc, stored->claim_uid);
 }
 
-static void on_read(void *user, enum error_code code, const char *message, struct bytes answer)
+static void on_read(void *user, enum error_code code, const char *message, struct bytes response)
 {
     struct binding_change *change = user;
-    struct brain_object object;
-    struct spec_binding stored;
-    bool has_value = code == ERROR_NONE && take_answer(change, answer, &stored);
+    struct core_object object;
+    struct model_binding stored;
+    bool has_value = code == ERROR_NONE && decode_response(change, response, &stored);
     if (code != ERROR_NONE) {
         change->done(change, code, message);
     } else if (!read_object(change, &object, &change->binding) ||
                (has_value && is_superseded(change, &stored))) {
         change->done(change, ERROR_NOT_FOUND, DELETED);
-    } else if (has_value && spec_binding_is_current(&stored, &change->binding)) {
+    } else if (has_value && model_binding_is_current(&stored, &change->binding)) {
         change->binding = stored;
         change->done(change, ERROR_NONE, "");
-    } else if (!brain_synced(brain_of(change))) {
+    } else if (!core_synced(core_of(change))) {
         change->done(change, ERROR_UNAVAILABLE, "this node is still synchronizing: try again");
     } else {
         write_register(change, on_restored);
@@ -205,14 +206,14 @@ static void on_read(void *user, enum error_code code, const char *message, struc
 void binding_read(struct binding_change *change, binding_done done)
 {
     change->done = done;
-    ask_register(change, &(struct brain_register_request){.verb = BRAIN_REGISTER_READ},
-                 (struct bytes){.data = NULL}, on_read);
+    submit_register(change, &(struct core_register_request){.verb = CORE_REGISTER_READ},
+                    (struct bytes){.data = NULL}, on_read);
 }
 
-static void on_written(void *user, enum error_code code, const char *message, struct bytes answer)
+static void on_written(void *user, enum error_code code, const char *message, struct bytes response)
 {
     struct binding_change *change = user;
-    (void)answer;
+    (void)response;
     if (code == ERROR_CONFLICT)
         change->done(change, code, "this move was canceled or replaced by another move");
     else if (code != ERROR_NONE)
@@ -231,7 +232,7 @@ void binding_write(struct binding_change *change, binding_done done)
 void binding_set_target(struct binding_change *change, uint64_t node, const char *name,
                         binding_done done)
 {
-    struct spec_binding *binding = &change->binding;
+    struct model_binding *binding = &change->binding;
     if (binding->moving_to == node) {
         binding_publish(change, done); /* An earlier attempt may have stopped before publishing. */
         return;
@@ -244,38 +245,38 @@ void binding_set_target(struct binding_change *change, uint64_t node, const char
 
 /* ---- Initial binding */
 
-static void on_created(void *user, enum error_code code, const char *message, struct bytes answer)
+static void on_created(void *user, enum error_code code, const char *message, struct bytes response)
 {
     struct binding_change *change = user;
-    struct spec_key claim, key;
+    struct model_key pvc, key;
     size_t size_bytes = 0;
-    (void)answer;
-    if (code != ERROR_NONE || !spec_key_parse(change->claim, &claim) ||
-        !spec_key_parse(change->key, &key)) {
+    (void)response;
+    if (code != ERROR_NONE || !model_key_parse(change->pvc, &pvc) ||
+        !model_key_parse(change->key, &key)) {
         change->done(change, code != ERROR_NONE ? code : ERROR_INVALID, message);
         return;
     }
     json_t *json =
         json_pack("{s:s, s:s, s:{s:s, s:s, s:[o]}, s:o}", "apiVersion", "shoal.dev/v1", "kind",
                   "VolumeBinding", "metadata", "name", key.name, "namespace", key.namespace_name,
-                  "ownerReferences", spec_owner_reference(&claim, change->binding.claim_uid),
-                  "spec", spec_binding_encode(&change->binding));
-    char *text = spec_dump_made(json, &size_bytes);
-    const struct brain_request request = {.verb = BRAIN_APPLY,
-                                          .key = change->key,
-                                          .body = {(const uint8_t *)text, size_bytes},
-                                          .ack = BRAIN_ACK_SHOWN};
+                  "ownerReferences", model_owner_reference(&pvc, change->binding.claim_uid), "spec",
+                  model_binding_encode(&change->binding));
+    char *text = model_dump_generated(json, &size_bytes);
+    const struct core_request request = {.verb = CORE_APPLY,
+                                         .key = change->key,
+                                         .body = {(const uint8_t *)text, size_bytes},
+                                         .ack = CORE_ACK_SHOWN};
     change->api->host.submit(change->api->host.context, &request, on_published, change);
     mem_free(text);
     json_decref(json);
 }
 
 static void on_read_first(void *user, enum error_code code, const char *message,
-                          struct bytes answer)
+                          struct bytes response)
 {
     struct binding_change *change = user;
-    struct spec_binding stored;
-    bool has_value = code == ERROR_NONE && take_answer(change, answer, &stored);
+    struct model_binding stored;
+    bool has_value = code == ERROR_NONE && decode_response(change, response, &stored);
     if (code != ERROR_NONE)
         change->done(change, code, message);
     else if (has_value && is_superseded(change, &stored))
@@ -296,6 +297,6 @@ void binding_create(struct binding_change *change, binding_done done)
 void binding_read_unbound(struct binding_change *change, binding_done done)
 {
     change->done = done;
-    ask_register(change, &(struct brain_register_request){.verb = BRAIN_REGISTER_READ},
-                 (struct bytes){.data = NULL}, on_read_first);
+    submit_register(change, &(struct core_register_request){.verb = CORE_REGISTER_READ},
+                    (struct bytes){.data = NULL}, on_read_first);
 }

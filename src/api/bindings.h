@@ -14,14 +14,14 @@ typedef void (*binding_done)(struct binding_change *change, enum error_code code
 struct binding_change {
     struct api *api;
     /* Keys of the PVC and its VolumeBinding. */
-    char claim[SPEC_KEY_TEXT_BYTES_MAX], key[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_binding binding;
+    char pvc[MODEL_KEY_TEXT_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_binding binding;
     uint64_t sequence; /* Sequence number of the register's value. */
     binding_done done;
 };
 
 /* Initializes the change from this node's VolumeBinding. Returns false if the PVC is not bound. */
-bool binding_find(struct api *api, const struct brain_object *claim,
+bool binding_find(struct api *api, const struct core_object *pvc,
                   struct binding_change *ret_change);
 /* Reads the register into `binding`, restoring it first if it was lost in a voter reset. */
 void binding_read(struct binding_change *change, binding_done done);

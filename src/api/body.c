@@ -13,38 +13,38 @@
 
 /* ---- Errors and warnings */
 
-static json_t *causes_of(const struct spec_issues *issues)
+static json_t *causes_of(const struct model_issues *issues)
 {
     json_t *causes = json_array();
     for (size_t i = 0; i < issues->count; i++)
         if (!issues->items[i].warning)
-            (void)json_array_append_new(causes, json_pack("{s:s, s:s, s:s}", "reason",
-                                                          spec_reason_name(issues->items[i].reason),
-                                                          "message", issues->items[i].message,
-                                                          "field", issues->items[i].path));
+            (void)json_array_append_new(
+                causes,
+                json_pack("{s:s, s:s, s:s}", "reason", model_reason_name(issues->items[i].reason),
+                          "message", issues->items[i].message, "field", issues->items[i].path));
     return causes;
 }
 
 /* Formats an issue. Clients match on the wording `unknown field "spec.replicass"`. */
-static void put_issue(const struct spec_issue *issue, struct buf *text)
+static void put_issue(const struct model_issue *issue, struct buf *text)
 {
     static const char words[] = "unknown field";
-    if (issue->reason == SPEC_REASON_UNKNOWN_FIELD)
+    if (issue->reason == MODEL_REASON_UNKNOWN_FIELD)
         buf_printf(text, "%s \"%s\"%s", words, issue->path, issue->message + strlen(words));
     else
-        spec_issue_format(issue, NULL, text);
+        model_issue_format(issue, NULL, text);
 }
 
 void respond_issues(struct api_connection *connection, int status, const char *reason,
-                    const struct spec_issues *issues)
+                    const struct model_issues *issues)
 {
     struct buf message = BUF_INIT;
     bool document = false, unknown = false;
     for (size_t i = 0; i < issues->count; i++) {
         if (issues->items[i].warning)
             continue;
-        document = document || issues->items[i].reason == SPEC_REASON_DOCUMENT;
-        unknown = unknown || issues->items[i].reason == SPEC_REASON_UNKNOWN_FIELD;
+        document = document || issues->items[i].reason == MODEL_REASON_DOCUMENT;
+        unknown = unknown || issues->items[i].reason == MODEL_REASON_UNKNOWN_FIELD;
         if (message.size_bytes > 0)
             buf_append_text(&message, "; ");
         put_issue(&issues->items[i], &message);
@@ -70,7 +70,7 @@ void respond_warning(struct api_connection *connection, const char *text)
     buf_fini(&warning);
 }
 
-void respond_warnings(struct api_connection *connection, const struct spec_issues *issues)
+void respond_warnings(struct api_connection *connection, const struct model_issues *issues)
 {
     for (size_t i = 0; i < issues->count; i++) {
         struct buf text = BUF_INIT;
@@ -88,27 +88,27 @@ json_t *body_json(const struct api_connection *connection, struct error *error)
 {
     const struct bytes body = {connection->request.body.data, connection->request.body.size_bytes};
     json_t *json = NULL;
-    if (!spec_is_protobuf(body))
-        return spec_parse_bounded(body, SPEC_REQUEST_VALUES_MAX, error);
-    return spec_protobuf_read(body, &json, error) == 0 ? json : NULL;
+    if (!model_is_protobuf(body))
+        return model_parse_bounded(body, MODEL_REQUEST_VALUES_MAX, error);
+    return model_protobuf_read(body, &json, error) == 0 ? json : NULL;
 }
 
 json_t *body_document(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
-    struct spec_documents documents;
-    struct spec_limits limits = SPEC_LIMITS_DEFAULT;
+    struct model_documents documents;
+    struct model_limits limits = MODEL_LIMITS_DEFAULT;
     struct error error = ERROR_INIT;
     json_t *json = NULL;
     const struct bytes body = {request->body.data, request->body.size_bytes};
-    if (spec_is_protobuf(body)) {
-        if (spec_protobuf_read(body, &json, &error) < 0)
+    if (model_is_protobuf(body)) {
+        if (model_protobuf_read(body, &json, &error) < 0)
             respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
         return json;
     }
-    limits.nodes_max = SPEC_REQUEST_VALUES_MAX;
-    if (spec_documents_parse(buf_text(&request->body), request->body.size_bytes, &limits,
-                             &documents, &error) < 0) {
+    limits.nodes_max = MODEL_REQUEST_VALUES_MAX;
+    if (model_documents_parse(buf_text(&request->body), request->body.size_bytes, &limits,
+                              &documents, &error) < 0) {
         respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
         return NULL;
     }
@@ -117,7 +117,7 @@ json_t *body_document(struct api_connection *connection)
     else
         respond_failure(connection, 400, "BadRequest", NULL,
                         "expected one object in the body, found %zu documents", documents.count);
-    spec_documents_fini(&documents);
+    model_documents_fini(&documents);
     return json;
 }
 
@@ -127,12 +127,12 @@ static const char name_letters[] = "bcdfghjklmnpqrstvwxz2456789";
 
 /* Sets the name to metadata.generateName plus five characters hashed from the clock, a counter and
  * the node ID. */
-static void make_name(struct api *api, json_t *metadata)
+static void generate_name(struct api *api, json_t *metadata)
 {
     const char *prefix = field_text(metadata, "generateName");
     struct buf name = BUF_INIT;
-    const uint64_t seed[] = {brain_hlc(api->host.brain(api->host.context)), ++api->names_made_count,
-                             relay_self(api)};
+    const uint64_t seed[] = {core_hlc(api->host.core(api->host.context)),
+                             ++api->generated_names_count, relay_self(api)};
     uint64_t number = hash64(seed, sizeof(seed), 0);
     buf_append_text(&name, prefix);
     for (size_t i = 0; i < NAME_SUFFIX_CHARS; i++, number /= sizeof(name_letters) - 1)
@@ -159,10 +159,10 @@ void body_complete(struct api *api, const struct resource_path *path, json_t *js
     if (path->name != NULL)
         (void)json_object_set_new(metadata, "name", json_string(path->name));
     else if (field_text(metadata, "generateName")[0] != '\0')
-        make_name(api, metadata);
+        generate_name(api, metadata);
 }
 
-static bool is_what_url_names(const struct resource_path *path, const struct spec_key *key)
+static bool matches_url(const struct resource_path *path, const struct model_key *key)
 {
     return key->kind == path->kind->kind &&
            (!path->kind->namespaced || path->namespace_name[0] == '\0' ||
@@ -172,22 +172,22 @@ static bool is_what_url_names(const struct resource_path *path, const struct spe
 
 /* Parses the fieldValidation parameter. The default is Strict, because an unknown field is usually
  * a mistake and older clients do not send the parameter. */
-static bool take_validation(struct api_connection *connection, enum spec_unknown *ret_unknown)
+static bool parse_validation(struct api_connection *connection, enum model_unknown *ret_unknown)
 {
     static const char *const names[] = {
-        [SPEC_UNKNOWN_REFUSED] = "Strict",
-        [SPEC_UNKNOWN_WARNED] = "Warn",
-        [SPEC_UNKNOWN_DROPPED] = "Ignore",
+        [MODEL_UNKNOWN_REJECTED] = "Strict",
+        [MODEL_UNKNOWN_WARNED] = "Warn",
+        [MODEL_UNKNOWN_DROPPED] = "Ignore",
     };
     const char *given = request_query(&connection->request, "fieldValidation");
-    *ret_unknown = SPEC_UNKNOWN_REFUSED;
+    *ret_unknown = MODEL_UNKNOWN_REJECTED;
     for (size_t i = 0; given != NULL && given[0] != '\0'; i++) {
         if (i == sizeof(names) / sizeof(names[0])) {
             respond_failure(connection, 422, "Invalid", NULL,
                             "fieldValidation must be Strict, Warn or Ignore, not \"%.40s\"", given);
             return false;
         }
-        *ret_unknown = (enum spec_unknown)i;
+        *ret_unknown = (enum model_unknown)i;
         if (strcmp(given, names[i]) == 0)
             break;
     }
@@ -201,41 +201,41 @@ static void note_name(struct request *request, const json_t *json)
 }
 
 bool body_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
-                struct spec_object *ret_object)
+                struct model_object *ret_object)
 {
-    struct spec_issues issues;
-    struct spec_object object;
+    struct model_issues issues;
+    struct model_object object;
     const char *namespace_name = path->namespace_name[0] != '\0' ? path->namespace_name : NULL;
-    enum spec_unknown unknown = SPEC_UNKNOWN_REFUSED;
+    enum model_unknown unknown = MODEL_UNKNOWN_REJECTED;
     bool taken = false;
     body_complete(connection->api, path, json);
     note_name(&connection->request, json);
-    if (!take_validation(connection, &unknown))
+    if (!parse_validation(connection, &unknown))
         return false;
     if (api_kind(path->kind)->choose != NULL &&
         !api_kind(path->kind)->choose(connection, path, json))
         return false;
     limitranges_complete(connection->api, path, json);
-    if (spec_load_json_as(json, namespace_name, unknown, &object, &issues) < 0) {
+    if (model_load_json_as(json, namespace_name, unknown, &object, &issues) < 0) {
         respond_issues(connection, 422, "Invalid", &issues);
-    } else if (!is_what_url_names(path, &object.key)) {
+    } else if (!matches_url(path, &object.key)) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         "the body contains %s %s/%s, which does not match the URL",
-                        spec_kind_info(object.key.kind)->name, object.key.namespace_name,
+                        model_kind_info(object.key.kind)->name, object.key.namespace_name,
                         object.key.name);
-        spec_object_fini(&object);
+        model_object_fini(&object);
     } else if (path->kind->namespaced &&
                !namespace_exists(connection->api, object.key.namespace_name)) {
         respond_failure(connection, 404, "NotFound", NULL,
                         "namespaces \"%s\" not found: create the namespace first",
                         object.key.namespace_name);
-        spec_object_fini(&object);
+        model_object_fini(&object);
     } else {
         respond_warnings(connection, &issues);
         *ret_object = object;
         taken = true;
     }
-    spec_issues_fini(&issues);
+    model_issues_fini(&issues);
     return taken;
 }
 

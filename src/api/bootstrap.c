@@ -26,9 +26,9 @@ bool bootstrap_excludes(struct api_connection *connection)
     const struct api_host *host = &connection->api->host;
     const struct request *request = &connection->request;
     const struct route *route = request->route;
-    if (brain_has_synchronized(host->brain(host->context)))
+    if (core_has_synchronized(host->core(host->context)))
         return false;
-    if (request->method != HTTP_GET)
+    if (request->method != HTTP1_GET)
         return route == NULL || route->handle != leave_handle;
     if (request->url.resource != NULL)
         return strcmp(request->url.resource, "nodes") != 0;
@@ -38,6 +38,5 @@ bool bootstrap_excludes(struct api_connection *connection)
 void bootstrap_reject(struct api_connection *connection)
 {
     respond_header(connection, "Retry-After", "1");
-    respond_failure(connection, 503, "ServiceUnavailable", NULL, "%s",
-                    BRAIN_UNSYNCHRONIZED_MESSAGE);
+    respond_failure(connection, 503, "ServiceUnavailable", NULL, "%s", CORE_UNSYNCHRONIZED_MESSAGE);
 }

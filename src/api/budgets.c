@@ -54,8 +54,8 @@ bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
 
 struct tally {
     struct api *api;
-    const struct spec_budget *budget;
-    struct spec_budget_pods pods;
+    const struct model_budget *budget;
+    struct model_budget_pods pods;
     json_t *owners; /* Maps an owner's UID to [reference, pod count]. */
 };
 
@@ -75,7 +75,7 @@ static void add_owned(struct tally *tally, const json_t *pod)
 static bool add_pod(void *context, json_t *pod)
 {
     struct tally *tally = context;
-    if (pod != NULL && spec_budget_selects(tally->budget, pod)) {
+    if (pod != NULL && model_budget_selects(tally->budget, pod)) {
         tally->pods.count++;
         tally->pods.healthy_count += budget_pod_is_healthy(tally->api, pod);
         add_owned(tally, pod);
@@ -88,8 +88,8 @@ static bool add_pod(void *context, json_t *pod)
 static uint32_t wanted_of(struct api *api, const char *namespace_name, const json_t *entry)
 {
     const json_t *owner = json_array_get(entry, 0);
-    const struct spec_kind_info *kind =
-        spec_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
+    const struct model_kind_info *kind =
+        model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
     json_int_t wanted = json_integer_value(json_array_get(entry, 1));
     if (kind != NULL && kind->scalable) {
         json_t *object =
@@ -102,84 +102,84 @@ static uint32_t wanted_of(struct api *api, const char *namespace_name, const jso
     return (uint32_t)wanted;
 }
 
-static struct spec_budget_state state_of(struct api *api, const char *namespace_name,
-                                         const struct spec_budget *budget)
+static struct model_budget_state state_of(struct api *api, const char *namespace_name,
+                                          const struct model_budget *budget)
 {
     struct tally tally = {.api = api, .budget = budget, .owners = json_object()};
-    struct list_place place = {.part = 0};
+    struct list_cursor cursor = {.part = 0};
     const char *uid = NULL;
     json_t *entry = NULL;
-    (void)pods_each(api, namespace_name, &place, add_pod, &tally);
+    (void)pods_each(api, namespace_name, &cursor, add_pod, &tally);
     json_object_foreach(tally.owners, uid, entry)
     {
         tally.pods.wanted += wanted_of(api, namespace_name, entry);
     }
     json_decref(tally.owners);
-    return spec_budget_count(budget, &tally.pods);
+    return model_budget_count(budget, &tally.pods);
 }
 
 /* ---- Finding a pod's budget */
 
 struct search {
     const json_t *pod;
-    struct covering *covering;
+    struct match *match;
 };
 
-static bool match_budget(void *context, const struct brain_object *object)
+static bool match_budget(void *context, const struct core_object *object)
 {
     struct search *search = context;
-    struct covering *covering = search->covering;
-    struct spec_budget budget;
-    struct spec_key key;
-    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
-    if (spec_key_parse(object->key, &key) && spec_budget_decode(json, &budget)) {
-        if (!spec_budget_selects(&budget, search->pod)) {
-            spec_budget_fini(&budget);
-        } else if (covering->count++ > 0) {
-            spec_budget_fini(&budget);
+    struct match *match = search->match;
+    struct model_budget budget;
+    struct model_key key;
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (model_key_parse(object->key, &key) && model_budget_decode(json, &budget)) {
+        if (!model_budget_selects(&budget, search->pod)) {
+            model_budget_fini(&budget);
+        } else if (match->count++ > 0) {
+            model_budget_fini(&budget);
         } else {
-            covering->budget = budget;
-            memcpy(covering->uid, object->uid, sizeof(covering->uid));
-            memcpy(covering->name, key.name, sizeof(covering->name));
+            match->budget = budget;
+            memcpy(match->uid, object->uid, sizeof(match->uid));
+            memcpy(match->name, key.name, sizeof(match->name));
         }
     }
     json_decref(json);
     return true;
 }
 
-void budget_covering(struct api *api, const json_t *pod, struct covering *ret_covering)
+void budget_find_match(struct api *api, const json_t *pod, struct match *ret_match)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const char *namespace_name = field_text(pod, "metadata.namespace");
-    struct search search = {.pod = pod, .covering = ret_covering};
-    *ret_covering = (struct covering){.count = 0};
-    struct brain *brain = api->host.brain(api->host.context);
-    uint64_t hidden_count = brain_hidden_count(brain);
-    brain_each_object(brain,
-                      spec_key_prefix(&spec_kind_poddisruptionbudget, namespace_name, prefix),
-                      match_budget, &search);
-    ret_covering->is_incomplete = brain_hidden_count(brain) != hidden_count;
-    if (ret_covering->count > 0)
-        ret_covering->state = state_of(api, namespace_name, &ret_covering->budget);
+    struct search search = {.pod = pod, .match = ret_match};
+    *ret_match = (struct match){.count = 0};
+    struct core *core = api->host.core(api->host.context);
+    uint64_t hidden_count = core_hidden_count(core);
+    core_each_object(core,
+                     model_key_prefix(&model_kind_poddisruptionbudget, namespace_name, prefix),
+                     match_budget, &search);
+    ret_match->is_incomplete = core_hidden_count(core) != hidden_count;
+    if (ret_match->count > 0)
+        ret_match->state = state_of(api, namespace_name, &ret_match->budget);
 }
 
-void budget_covering_fini(struct covering *covering)
+void budget_match_fini(struct match *match)
 {
-    spec_budget_fini(&covering->budget);
+    model_budget_fini(&match->budget);
 }
 
 /* ---- Status */
 
-json_t *budget_status(struct api *api, const struct brain_object *object)
+json_t *budget_status(struct api *api, const struct core_object *object)
 {
-    struct spec_budget budget;
-    struct spec_budget_state state = {.expected = 0};
-    struct spec_key key;
+    struct model_budget budget;
+    struct model_budget_state state = {.expected = 0};
+    struct model_key key;
     json_int_t generation = (json_int_t)object->generation;
-    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
-    if (spec_key_parse(object->key, &key) && spec_budget_decode(json, &budget)) {
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (model_key_parse(object->key, &key) && model_budget_decode(json, &budget)) {
         state = state_of(api, key.namespace_name, &budget);
-        spec_budget_fini(&budget);
+        model_budget_fini(&budget);
     }
     json_decref(json);
     return json_pack("{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", generation,

@@ -6,19 +6,19 @@
 #include "spec/budget.h"
 
 /* The budgets that select a pod. */
-struct covering {
+struct match {
     size_t count;       /* Number of matches. The fields below describe the first, if any. */
     bool is_incomplete; /* A quarantined budget in the namespace might select the pod. */
-    char name[SPEC_NAME_CHARS_MAX + 1];
+    char name[MODEL_NAME_CHARS_MAX + 1];
     uint8_t uid[16];
-    struct spec_budget budget;
-    struct spec_budget_state state;
+    struct model_budget budget;
+    struct model_budget_state state;
 };
 
 /* Finds the budgets that select `pod`, given as clients see it. Release the result with
  * `budget_match_fini`. O(budgets and pods in the namespace). */
-void budget_covering(struct api *api, const json_t *pod, struct covering *ret_covering);
-void budget_covering_fini(struct covering *covering);
+void budget_find_match(struct api *api, const json_t *pod, struct match *ret_match);
+void budget_match_fini(struct match *match);
 
 /* Returns true if the pod is Ready and is neither terminating nor evicted. */
 bool budget_pod_is_healthy(const struct api *api, const json_t *pod);

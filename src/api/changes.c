@@ -39,12 +39,12 @@ struct journal_entry *change_note(struct api *api, const char *key, enum effect_
 
 static void note_node(struct api *api, uint64_t node)
 {
-    struct brain_member member;
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX], name[256];
-    if (brain_member(api->host.brain(api->host.context), node, &member) && member.record != NULL &&
-        spec_key_set(&key, SPEC_KIND_NODE, "", nodes_name(api, node, name)))
-        (void)change_note(api, spec_key_format(&key, text), EFFECT_CHANGED,
+    struct core_member member;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX], name[256];
+    if (core_member(api->host.core(api->host.context), node, &member) && member.record != NULL &&
+        model_key_set(&key, MODEL_KIND_NODE, "", nodes_name(api, node, name)))
+        (void)change_note(api, model_key_format(&key, text), EFFECT_CHANGED,
                           (struct bytes){.data = NULL});
 }
 
@@ -52,18 +52,18 @@ static void note_node(struct api *api, uint64_t node)
 
 static void watch_absence(struct api *api, uint64_t node)
 {
-    struct brain_member member;
-    if (!brain_member(api->host.brain(api->host.context), node, &member) || member.record == NULL)
+    struct core_member member;
+    if (!core_member(api->host.core(api->host.context), node, &member) || member.record == NULL)
         return;
     size_t at = 0;
     while (at < api->absent_count && api->absent[at].node != node)
         at++;
     bool known = at < api->absent_count;
-    if (member.status == BRAIN_MEMBER_DEAD && !known && api->absent_count < ABSENT_MAX) {
+    if (member.status == CORE_MEMBER_DEAD && !known && api->absent_count < ABSENT_MAX) {
         MEM_GROW(api->absent, api->absent_count, api->absent_capacity);
         api->absent[api->absent_count++] =
             (struct absent){.node = node, .generation = member.record->generation};
-    } else if (member.status == BRAIN_MEMBER_ALIVE && (known || api->absent_count == ABSENT_MAX)) {
+    } else if (member.status == CORE_MEMBER_ALIVE && (known || api->absent_count == ABSENT_MAX)) {
         /* A member that restarted has no clients that could resume a watch here. */
         if (!known || api->absent[at].generation == member.record->generation)
             journal_rejoined(api->journal, now_of(api));
@@ -74,92 +74,92 @@ static void watch_absence(struct api *api, uint64_t node)
 
 /* ---- Assignments */
 
-static void note_claim(struct api *api, enum effect_change change, struct bytes encoded)
+static void note_assignment(struct api *api, enum effect_change change, struct bytes encoded)
 {
-    struct wire_claim claim;
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX], name[SPEC_NAME_CHARS_MAX + 1];
+    struct wire_assignment assignment;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
     wire_arena_reset(&api->arena);
-    if (wire_claim_decode(encoded, &api->arena, &claim) != WIRE_OK ||
-        !pods_workload_key(&claim, &key) || claim.pod_name.size_bytes >= sizeof(name))
+    if (wire_assignment_decode(encoded, &api->arena, &assignment) != WIRE_OK ||
+        !pods_workload_key(&assignment, &key) || assignment.pod_name.size_bytes >= sizeof(name))
         return;
-    memcpy(name, claim.pod_name.data, claim.pod_name.size_bytes);
-    name[claim.pod_name.size_bytes] = '\0';
-    struct spec_key pod;
-    struct brain_object workload;
+    memcpy(name, assignment.pod_name.data, assignment.pod_name.size_bytes);
+    name[assignment.pod_name.size_bytes] = '\0';
+    struct model_key pod;
+    struct core_object workload;
     bool exists =
-        brain_object(api->host.brain(api->host.context), spec_key_format(&key, text), &workload);
-    if (key.kind != SPEC_KIND_POD && exists)
+        core_object(api->host.core(api->host.context), model_key_format(&key, text), &workload);
+    if (key.kind != MODEL_KIND_POD && exists)
         (void)change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
-    if (!spec_key_set(&pod, SPEC_KIND_POD, key.namespace_name, name))
+    if (!model_key_set(&pod, MODEL_KIND_POD, key.namespace_name, name))
         return;
-    (void)spec_key_format(&pod, text);
-    accesses_note(api, (struct bytes){(const uint8_t *)text, strlen(text)});
+    (void)model_key_format(&pod, text);
+    credentials_on_change(api, (struct bytes){(const uint8_t *)text, strlen(text)});
     /* A Pod object exists even without an assignment, and a pod with this name may now run
      * elsewhere. */
-    struct wire_claim other;
-    if ((key.kind == SPEC_KIND_POD && exists) ||
-        (change == EFFECT_VANISHED && pods_in_slot(api, &claim.slot, name, &other)))
+    struct wire_assignment other;
+    if ((key.kind == MODEL_KIND_POD && exists) ||
+        (change == EFFECT_VANISHED && pods_in_slot(api, &assignment.slot, name, &other)))
         change = EFFECT_CHANGED;
     struct journal_entry *entry = change_note(
         api, text, change, change == EFFECT_VANISHED ? encoded : (struct bytes){.data = NULL});
-    memcpy(entry->workload_uid, claim.slot.workload_uid, sizeof(entry->workload_uid));
-    entry->ordinal = claim.slot.ordinal;
+    memcpy(entry->workload_uid, assignment.slot.workload_uid, sizeof(entry->workload_uid));
+    entry->ordinal = assignment.slot.ordinal;
 }
 
 /* Returns true for a deleted Pod that is still visible because its containers have not stopped. */
 static bool is_still_shown(struct api *api, const char *text, const struct effect *effect)
 {
-    struct wire_claim claim;
+    struct wire_assignment assignment;
     struct wire_object object;
-    struct spec_key key;
+    struct model_key key;
     wire_arena_reset(&api->arena);
     if (effect->change != EFFECT_VANISHED || effect->payload.size_bytes == 0 ||
-        !spec_key_parse(text, &key) || key.kind != SPEC_KIND_POD ||
+        !model_key_parse(text, &key) || key.kind != MODEL_KIND_POD ||
         wire_object_decode(effect->payload, &api->arena, &object) != WIRE_OK)
         return false;
     struct wire_slot slot = {.ordinal = 0};
     memcpy(slot.workload_uid, object.uid, sizeof(slot.workload_uid));
-    return pods_in_slot(api, &slot, key.name, &claim);
+    return pods_in_slot(api, &slot, key.name, &assignment);
 }
 
 /* Marks the object's owners as changed, because their status includes data from owned objects. */
 static void note_owners(struct api *api, const char *key, bool is_new)
 {
-    const struct brain *brain = api->host.brain(api->host.context);
-    struct brain_object object, owner;
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    size_t count = brain_object(brain, key, &object) ? spec_owners_of(object.body, owners) : 0;
+    const struct core *core = api->host.core(api->host.context);
+    struct core_object object, owner;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = core_object(core, key, &object) ? model_owners_of(object.body, owners) : 0;
     for (size_t i = 0; i < count; i++)
-        if (owners[i].key[0] != '\0' && brain_object(brain, owners[i].key, &owner) &&
+        if (owners[i].key[0] != '\0' && core_object(core, owners[i].key, &owner) &&
             memcmp(owner.uid, owners[i].uid, sizeof(owner.uid)) == 0) {
             (void)change_note(api, owners[i].key, EFFECT_CHANGED, (struct bytes){.data = NULL});
             if (is_new)
-                record_made(api, &owner, &object);
+                record_created(api, &owner, &object);
         }
 }
 
 void api_changed(struct api *api, const struct effect *effect)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX], target[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX], target[MODEL_KEY_TEXT_BYTES_MAX];
     if (effect->table == EFFECT_TABLE_MEMBER) {
         record_member(api, node_of(effect->key));
         watch_absence(api, node_of(effect->key));
         note_node(api, node_of(effect->key));
-    } else if (effect->table == EFFECT_TABLE_CLAIM && effect->payload.size_bytes > 0) {
-        record_claim(api, effect->key);
-        note_claim(api, effect->change, effect->payload);
-    } else if (effect->table == EFFECT_TABLE_CLAIM) {
+    } else if (effect->table == EFFECT_TABLE_ASSIGNMENT && effect->payload.size_bytes > 0) {
+        record_assignment(api, effect->key);
+        note_assignment(api, effect->change, effect->payload);
+    } else if (effect->table == EFFECT_TABLE_ASSIGNMENT) {
         note_node(api, node_of(effect->key));
     } else if (effect->key.size_bytes < sizeof(key)) {
-        accesses_note(api, effect->key);
+        credentials_on_change(api, effect->key);
         volumes_review_changed(api->volumes_review, effect->key);
         memcpy(key, effect->key.data, effect->key.size_bytes);
         key[effect->key.size_bytes] = '\0';
         (void)change_note(api, key,
                           is_still_shown(api, key, effect) ? EFFECT_CHANGED : effect->change,
                           effect->payload);
-        if (spec_decision_target(key, target))
+        if (model_decision_target(key, target))
             (void)change_note(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
         record_stopped(api, key);
         note_owners(api, key, effect->change == EFFECT_APPEARED);
@@ -171,30 +171,30 @@ void api_changed(struct api *api, const struct effect *effect)
 static json_t *last_object(struct api *api, const struct resource_path *path, struct bytes encoded)
 {
     struct wire_object object;
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (encoded.size_bytes == 0 || wire_object_decode(encoded, &api->arena, &object) != WIRE_OK ||
-        !spec_key_set(&key, path->kind->kind, path->namespace_name, path->name))
+        !model_key_set(&key, path->kind->kind, path->namespace_name, path->name))
         return NULL;
-    struct brain_object view = {.key = spec_key_format(&key, text),
-                                .version = object.version,
-                                .generation = object.generation,
-                                .created_wall_ms = object.created_wall_ms,
-                                .body = object.body};
+    struct core_object view = {.key = model_key_format(&key, text),
+                               .version = object.version,
+                               .generation = object.generation,
+                               .created_wall_ms = object.created_wall_ms,
+                               .body = object.body};
     memcpy(view.uid, object.uid, sizeof(view.uid));
     return present_object(api, &view, path->kind);
 }
 
-json_t *last_of(struct api *api, const struct resource_path *path,
-                const struct journal_entry *entry)
+json_t *change_last_state(struct api *api, const struct resource_path *path,
+                          const struct journal_entry *entry)
 {
-    struct wire_claim claim;
+    struct wire_assignment assignment;
     struct bytes encoded = {entry->last.data, entry->last.size_bytes};
     json_t *json = NULL;
     wire_arena_reset(&api->arena);
-    if (path->kind->kind == SPEC_KIND_POD && encoded.size_bytes > 0 &&
-        wire_claim_decode(encoded, &api->arena, &claim) == WIRE_OK)
-        json = pods_present(api, &claim);
+    if (path->kind->kind == MODEL_KIND_POD && encoded.size_bytes > 0 &&
+        wire_assignment_decode(encoded, &api->arena, &assignment) == WIRE_OK)
+        json = pods_present(api, &assignment);
     if (json == NULL)
         json = last_object(api, path, encoded);
     if (json == NULL)
@@ -211,9 +211,9 @@ json_t *last_of(struct api *api, const struct resource_path *path,
 
 uint64_t revision_peer(struct api *api)
 {
-    struct brain_member self;
-    const struct brain *brain = api->host.brain(api->host.context);
-    if (api->peer == 0 && brain_member(brain, relay_self(api), &self) && self.record != NULL)
+    struct core_member self;
+    const struct core *core = api->host.core(api->host.context);
+    if (api->peer == 0 && core_member(core, relay_self(api), &self) && self.record != NULL)
         api->peer = self.node ^ self.record->generation << 32;
     return api->peer;
 }
@@ -230,7 +230,7 @@ json_t *revision_json(uint64_t revision)
     return json_string(text);
 }
 
-json_t *revision_of_object(struct api *api, const struct brain_object *object)
+json_t *revision_of_object(struct api *api, const struct core_object *object)
 {
-    return revision_json(brain_revision(api->host.brain(api->host.context), object));
+    return revision_json(core_revision(api->host.core(api->host.context), object));
 }

@@ -16,41 +16,41 @@ struct collection {
     struct resource_path path;
     char *namespace_name; /* Owns the string in `path`. */
     struct view view;
-    struct list_place place;
+    struct list_cursor cursor;
     bool listed; /* The list is exhausted. */
     char *keys[BATCH_COUNT];
-    size_t keys_count, under_way;
-    bool looked;        /* At least one object was scanned in this iteration. */
+    size_t keys_count, in_flight;
+    bool scanned;       /* At least one object was scanned in this iteration. */
     struct error error; /* The first failure. */
 };
 
 static bool choose(void *context, json_t *item)
 {
     struct collection *collection = context;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
     if (collection->keys_count == BATCH_COUNT ||
-        (collection->looked && !work_goes_on(collection->api))) {
+        (collection->scanned && !work_has_budget(collection->api))) {
         json_decref(item);
         return false;
     }
-    collection->looked = true;
-    if (item != NULL && spec_query_matches(&collection->view.query, item) &&
-        spec_key_set(&key, collection->path.kind->kind, field_text(item, "metadata.namespace"),
-                     field_text(item, "metadata.name")))
-        collection->keys[collection->keys_count++] = mem_strdup(spec_key_format(&key, text));
+    collection->scanned = true;
+    if (item != NULL && model_query_matches(&collection->view.query, item) &&
+        model_key_set(&key, collection->path.kind->kind, field_text(item, "metadata.namespace"),
+                      field_text(item, "metadata.name")))
+        collection->keys[collection->keys_count++] = mem_strdup(model_key_format(&key, text));
     json_decref(item);
     return true;
 }
 
 static void finish(struct collection *collection);
 
-static void collection_abandon(void *state)
+static void collection_cancel(void *state)
 {
     struct collection *collection = state;
     collection->connection = NULL;
     collection->listed = true;
-    if (collection->under_way == 0)
+    if (collection->in_flight == 0)
         finish(collection);
 }
 
@@ -59,7 +59,7 @@ static void finish(struct collection *collection)
 {
     struct api_connection *connection = collection->connection;
     if (connection != NULL) {
-        connection->ongoing = (struct ongoing){.state = NULL};
+        connection->pending = (struct pending){.state = NULL};
         if (collection->error.code != ERROR_NONE)
             respond_error(connection, collection->error.code, collection->error.message);
         else
@@ -77,13 +77,13 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
 {
     struct collection *collection = user;
     (void)object;
-    collection->under_way--;
+    collection->in_flight--;
     /* Another client may have deleted the object. */
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && collection->error.code == ERROR_NONE)
         (void)error_set(&collection->error, code, "%s", message);
-    if (collection->under_way == 0 && collection->connection == NULL)
+    if (collection->in_flight == 0 && collection->connection == NULL)
         finish(collection);
-    else if (collection->under_way == 0)
+    else if (collection->in_flight == 0)
         work_later(collection->api, &collection->work);
 }
 
@@ -92,11 +92,11 @@ static void submit(struct collection *collection)
     const struct api_host *host = &collection->api->host;
     size_t count = collection->keys_count;
     collection->keys_count = 0;
-    collection->under_way = count; /* Set up front, since replies may arrive immediately. */
+    collection->in_flight = count; /* Set up front, since replies may arrive immediately. */
     for (size_t i = 0; i < count; i++) {
         char *key = collection->keys[i];
-        const struct brain_request request = {
-            .verb = BRAIN_DELETE,
+        const struct core_request request = {
+            .verb = CORE_DELETE,
             .key = key,
             .grace_ms = collection->options.grace_ms,
             .orphans = collection->options.orphans,
@@ -112,10 +112,10 @@ static void submit(struct collection *collection)
 static void proceed(void *state)
 {
     struct collection *collection = state;
-    collection->looked = false;
+    collection->scanned = false;
     if (!collection->listed)
         collection->listed =
-            list_each(collection->api, &collection->path, &collection->place, choose, collection);
+            list_each(collection->api, &collection->path, &collection->cursor, choose, collection);
     if (collection->keys_count > 0)
         submit(collection);
     else if (collection->listed)
@@ -126,12 +126,12 @@ static void proceed(void *state)
 
 void delete_collection(struct api_connection *connection, const struct resource_path *path)
 {
-    struct brain_request request = {.verb = BRAIN_DELETE};
+    struct core_request request = {.verb = CORE_DELETE};
     struct delete_options options;
     struct view view;
     if (!write_begin(connection, path->kind, &request) ||
-        !delete_options_take(connection, path->kind, &options) ||
-        !view_take(connection, path->kind, &view))
+        !delete_options_parse(connection, path->kind, &options) ||
+        !view_parse(connection, path->kind, &view))
         return;
     struct collection *collection = MEM_NEW(struct collection);
     collection->work = (struct work){.run = proceed, .state = collection};
@@ -144,6 +144,6 @@ void delete_collection(struct api_connection *connection, const struct resource_
     collection->view = view;
     if (!collection->options.dry_run)
         access_log(connection, "DELETE", path->kind->plural);
-    connection->ongoing = (struct ongoing){.state = collection, .abandon = collection_abandon};
+    connection->pending = (struct pending){.state = collection, .cancel = collection_cancel};
     proceed(collection);
 }

@@ -12,8 +12,8 @@
 #define GRACE_S_MAX 86400
 
 /* Parses the propagation policy for the object's dependents. */
-static bool take_propagation(struct api_connection *connection, const struct spec_kind_info *kind,
-                             const json_t *json, struct delete_options *options)
+static bool parse_propagation(struct api_connection *connection, const struct model_kind_info *kind,
+                              const json_t *json, struct delete_options *options)
 {
     const char *policy = field_text(json, "propagationPolicy");
     if (policy[0] == '\0' && request_query(&connection->request, "propagationPolicy") != NULL)
@@ -27,7 +27,7 @@ static bool take_propagation(struct api_connection *connection, const struct spe
                         policy);
         return false;
     }
-    if (options->orphans && spec_kind_is_workload(kind)) {
+    if (options->orphans && model_kind_is_workload(kind)) {
         respond_failure(
             connection, 422, "Invalid", NULL,
             "propagationPolicy Orphan is not supported for %s: their pods are deleted with them",
@@ -39,7 +39,7 @@ static bool take_propagation(struct api_connection *connection, const struct spe
 
 /* Parses the grace period in seconds, or -1 if none is given. Sends an error response and returns
  * false if it is invalid. */
-static bool take_grace(struct api_connection *connection, const json_t *json, json_int_t *ret_s)
+static bool parse_grace(struct api_connection *connection, const json_t *json, json_int_t *ret_s)
 {
     const char *text = request_query(&connection->request, "gracePeriodSeconds");
     const json_t *given = json_object_get(json, "gracePeriodSeconds");
@@ -57,15 +57,15 @@ static bool take_grace(struct api_connection *connection, const json_t *json, js
     return !wrong;
 }
 
-bool delete_options_read(struct api_connection *connection, const struct spec_kind_info *kind,
+bool delete_options_read(struct api_connection *connection, const struct model_kind_info *kind,
                          const json_t *json, struct delete_options *ret_options)
 {
     json_int_t grace_s = -1;
     *ret_options = (struct delete_options){.grace_ms = 0};
     if (!body_preconditions(connection, json_object_get(json, "preconditions"),
                             &ret_options->preconditions) ||
-        !take_grace(connection, json, &grace_s) ||
-        !take_propagation(connection, kind, json, ret_options))
+        !parse_grace(connection, json, &grace_s) ||
+        !parse_propagation(connection, kind, json, ret_options))
         return false;
     if (grace_s >= 0) /* Use 1 ms for "immediately", because 0 selects the pod's default. */
         ret_options->grace_ms = grace_s > 0 ? (uint32_t)grace_s * 1000 : 1;
@@ -73,8 +73,8 @@ bool delete_options_read(struct api_connection *connection, const struct spec_ki
     return true;
 }
 
-bool delete_options_take(struct api_connection *connection, const struct spec_kind_info *kind,
-                         struct delete_options *ret_options)
+bool delete_options_parse(struct api_connection *connection, const struct model_kind_info *kind,
+                          struct delete_options *ret_options)
 {
     json_t *json = NULL;
     if (connection->request.body.size_bytes > 0) {
@@ -92,22 +92,22 @@ bool delete_options_take(struct api_connection *connection, const struct spec_ki
 void delete_submit(struct api_connection *connection, const struct resource_path *path,
                    const struct delete_options *options, json_t *(*present)(json_t *object))
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_request request = {.verb = BRAIN_DELETE};
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_request request = {.verb = CORE_DELETE};
     if (!write_begin(connection, path->kind, &request))
         return;
-    if (!spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name)) {
+    if (!model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                       path->name)) {
         respond_failure(connection, 400, "BadRequest", NULL, "invalid object name");
         return;
     }
-    if (path->kind->kind == SPEC_KIND_NAMESPACE && namespace_is_given(path->name)) {
+    if (path->kind->kind == MODEL_KIND_NAMESPACE && namespace_is_builtin(path->name)) {
         respond_failure(connection, 403, "Forbidden", NULL, "the namespace %s cannot be deleted",
                         path->name);
         return;
     }
-    request.key = spec_key_format(&key, text);
+    request.key = model_key_format(&key, text);
     request.dry_run = request.dry_run || options->dry_run;
     request.grace_ms = options->grace_ms;
     request.orphans = options->orphans;
@@ -125,6 +125,6 @@ void delete_object(struct api_connection *connection, const struct resource_path
         respond_failure(connection, 403, "Forbidden", NULL,
                         "%s \"%s\" is built in and cannot be changed", path->kind->plural,
                         path->name);
-    else if (delete_options_take(connection, path->kind, &options))
+    else if (delete_options_parse(connection, path->kind, &options))
         delete_submit(connection, path, &options, NULL);
 }

@@ -14,10 +14,10 @@ struct delete_options {
 
 /* Parses meta/v1 DeleteOptions from the body or URL. Sends an error response and returns false if
  * they are invalid. */
-bool delete_options_take(struct api_connection *connection, const struct spec_kind_info *kind,
-                         struct delete_options *ret_options);
+bool delete_options_parse(struct api_connection *connection, const struct model_kind_info *kind,
+                          struct delete_options *ret_options);
 /* Like `delete_options_parse`, but reads the parsed object `json`, which may be NULL. */
-bool delete_options_read(struct api_connection *connection, const struct spec_kind_info *kind,
+bool delete_options_read(struct api_connection *connection, const struct model_kind_info *kind,
                          const json_t *json, struct delete_options *ret_options);
 /* Submits the deletion and responds. See `write_submit` for `present`. */
 void delete_submit(struct api_connection *connection, const struct resource_path *path,

@@ -29,7 +29,7 @@ void version_handle(struct api_connection *connection)
 
 /* ---- Resources of an API group version */
 
-static json_t *resource(const struct spec_kind_info *info)
+static json_t *resource(const struct model_kind_info *info)
 {
     json_t *verbs = info->writable
                         ? json_pack("[s,s,s,s,s,s,s,s]", "create", "delete", "deletecollection",
@@ -51,7 +51,7 @@ static json_t *resource(const struct spec_kind_info *info)
 
 /* Lists an unsupported resource, so that clients send the request and get a clear error. It has no
  * verbs, which hides it from user-facing listings. */
-static json_t *absent_resource(const struct spec_absent *absent)
+static json_t *absent_resource(const struct model_unsupported *absent)
 {
     json_t *json =
         json_pack("{s:s, s:s, s:b, s:s, s:[]}", "name", absent->plural, "singularName", "",
@@ -63,25 +63,25 @@ static json_t *absent_resource(const struct spec_absent *absent)
 
 static void add_absent(json_t *list, const char *group, const char *version)
 {
-    const struct spec_absent *absent = NULL;
-    for (size_t index = 0; (absent = spec_absent_next(&index)) != NULL;)
+    const struct model_unsupported *absent = NULL;
+    for (size_t index = 0; (absent = model_unsupported_next(&index)) != NULL;)
         if (strcmp(absent->group, group) == 0 && strcmp(absent->version, version) == 0)
             (void)json_array_append_new(list, absent_resource(absent));
 }
 
-static const char *verb_of(enum http_method method)
+static const char *verb_of(enum http1_method method)
 {
-    return method == HTTP_GET     ? "get"
-           : method == HTTP_PUT   ? "update"
-           : method == HTTP_PATCH ? "patch"
-                                  : "create";
+    return method == HTTP1_GET     ? "get"
+           : method == HTTP1_PUT   ? "update"
+           : method == HTTP1_PATCH ? "patch"
+                                   : "create";
 }
 
-static void add_subresources(json_t *list, const struct spec_kind_info *info)
+static void add_subresources(json_t *list, const struct model_kind_info *info)
 {
     const struct subresource *part = NULL;
     for (size_t i = 0; (part = subresource_at(i)) != NULL; i++) {
-        if (part->kind == NULL || !part->offered(info))
+        if (part->kind == NULL || !part->supported(info))
             continue;
         struct buf path = BUF_INIT;
         json_t *verbs = json_array();
@@ -130,9 +130,9 @@ void resources_handle(struct api_connection *connection)
     const char *group = core ? "" : request->parts[1];
     const char *version = request->parts[request->parts_count - 1];
     json_t *list = json_array();
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
-        const struct spec_kind_info *info = spec_kind_info((enum spec_kind)kind);
-        if (strcmp(info->group, group) != 0 || !spec_kind_has_version(info, version))
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (strcmp(info->group, group) != 0 || !model_kind_has_version(info, version))
             continue;
         (void)json_array_append_new(list, resource(info));
         add_subresources(list, info);
@@ -191,17 +191,17 @@ static void add_version(json_t *groups, const char *name, const char *version)
 static json_t *groups_by_name(void)
 {
     json_t *groups = json_object();
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
-        const struct spec_kind_info *info = spec_kind_info((enum spec_kind)kind);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (info->group[0] != '\0')
             add_version(groups, info->group, info->version);
-        if (info->former != NULL)
-            add_version(groups, info->group, info->former->version);
+        if (info->legacy_version != NULL)
+            add_version(groups, info->group, info->legacy_version->version);
     }
     add_version(groups, LEASE_GROUP, LEASE_VERSION);
     add_version(groups, METRICS_GROUP, METRICS_VERSION);
-    const struct spec_absent *absent = NULL;
-    for (size_t index = 0; (absent = spec_absent_next(&index)) != NULL;)
+    const struct model_unsupported *absent = NULL;
+    for (size_t index = 0; (absent = model_unsupported_next(&index)) != NULL;)
         if (absent->group[0] != '\0')
             add_version(groups, absent->group, absent->version);
     return groups;

@@ -29,8 +29,8 @@ static json_t *address_of(const struct service_endpoint *endpoint)
 
 static json_t *reference_of(const struct service *service, const struct service_endpoint *endpoint)
 {
-    char uid[SPEC_UID_TEXT_BYTES];
-    (void)spec_uid_format(endpoint->pod_uid, uid);
+    char uid[MODEL_UID_TEXT_BYTES];
+    (void)model_uid_format(endpoint->pod_uid, uid);
     return json_pack("{s:s, s:s, s:s, s:s}", "kind", "Pod", "namespace", service->namespace_name,
                      "name", endpoint->pod_name, "uid", uid);
 }
@@ -39,12 +39,12 @@ static json_t *ports_of(const struct service *service, const struct service_endp
 {
     json_t *list = json_array();
     for (size_t i = 0; i < service->spec->ports_count; i++) {
-        const struct spec_service_port *port = &service->spec->ports[i];
+        const struct model_service_port *port = &service->spec->ports[i];
         if (endpoint->ports[i] == 0)
             continue;
         json_t *item =
             json_pack("{s:s, s:i, s:s}", "name", port->name, "port", (int)endpoint->ports[i],
-                      "protocol", spec_protocol_names[port->protocol]);
+                      "protocol", model_protocol_names[port->protocol]);
         if (port->app_protocol[0] != '\0')
             (void)json_object_set_new(item, "appProtocol", json_string(port->app_protocol));
         (void)json_array_append_new(list, item);
@@ -54,15 +54,15 @@ static json_t *ports_of(const struct service *service, const struct service_endp
 
 /* Returns false for a user-written address of a Service with a selector. Those addresses appear
  * only in the objects that the user wrote. */
-static bool is_shown(const struct service *service, size_t index)
+static bool is_visible(const struct service *service, size_t index)
 {
     return service->spec->selector.count == 0 || service->endpoints[index].pod_name[0] != '\0';
 }
 
 /* Returns true if both endpoints are visible and have the same ports. */
-static bool goes_with(const struct service *service, size_t index, size_t first)
+static bool has_same_ports(const struct service *service, size_t index, size_t first)
 {
-    return is_shown(service, index) && is_shown(service, first) &&
+    return is_visible(service, index) && is_visible(service, first) &&
            memcmp(service->endpoints[index].ports, service->endpoints[first].ports,
                   service->spec->ports_count * sizeof(uint16_t)) == 0;
 }
@@ -71,9 +71,9 @@ static bool goes_with(const struct service *service, size_t index, size_t first)
 static bool is_first(const struct service *service, size_t index)
 {
     for (size_t i = 0; i < index; i++)
-        if (goes_with(service, i, index))
+        if (has_same_ports(service, i, index))
             return false;
-    return is_shown(service, index);
+    return is_visible(service, index);
 }
 
 /* As in Kubernetes, a terminating endpoint is not ready, although it may still be serving. */
@@ -87,14 +87,13 @@ static bool is_ready(const struct service *service, const struct service_endpoin
 /* `name` is the slice's name, or NULL for the Endpoints object. */
 static json_t *metadata_of(struct api *api, const struct service *service, const char *name)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX], uid[SPEC_UID_TEXT_BYTES];
+    char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     uint8_t own_uid[16];
-    struct spec_key key;
-    struct brain_object object = {.created_wall_ms = 0};
-    if (spec_key_set(&key, SPEC_KIND_SERVICE, service->namespace_name, service->name))
-        (void)brain_object(api->host.brain(api->host.context), spec_key_format(&key, text),
-                           &object);
-    json_t *body = spec_stored_parse(object.body.data, object.body.size_bytes);
+    struct model_key key;
+    struct core_object object = {.created_wall_ms = 0};
+    if (model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name))
+        (void)core_object(api->host.core(api->host.context), model_key_format(&key, text), &object);
+    json_t *body = model_stored_parse(object.body.data, object.body.size_bytes);
     json_t *labels = json_deep_copy(field_at(body, "metadata.labels"));
     json_decref(body);
     for (uint64_t i = 0; i < 2; i++) {
@@ -103,7 +102,7 @@ static json_t *metadata_of(struct api *api, const struct service *service, const
                    i + hash64(name != NULL ? name : "", name != NULL ? strlen(name) : 0, 0));
         memcpy(own_uid + 8 * i, &hash, sizeof(hash));
     }
-    (void)spec_uid_format(own_uid, uid);
+    (void)model_uid_format(own_uid, uid);
     json_t *metadata = json_pack(
         "{s:s, s:s, s:s, s:o, s:o}", "name", name != NULL ? name : service->name, "namespace",
         service->namespace_name, "uid", uid, "resourceVersion", revision_of_object(api, &object),
@@ -119,7 +118,7 @@ static json_t *subset_of(const struct service *service, size_t first)
     json_t *ready = json_array(), *others = json_array();
     for (size_t i = first; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
-        if (!goes_with(service, i, first) ||
+        if (!has_same_ports(service, i, first) ||
             (endpoint->terminating && !is_ready(service, endpoint)))
             continue;
         json_t *address = json_pack("{s:o, s:o}", "ip", address_of(endpoint), "targetRef",
@@ -191,7 +190,7 @@ static json_t *endpoint_in_slice(struct api *api, const struct service *service,
 
 static json_t *slice_metadata(struct api *api, const struct service *service, size_t index)
 {
-    char owner[SPEC_UID_TEXT_BYTES];
+    char owner[MODEL_UID_TEXT_BYTES];
     struct buf name = BUF_INIT;
     buf_printf(&name, "%s-%zu", service->name, index);
     json_t *metadata = metadata_of(api, service, buf_text(&name));
@@ -199,7 +198,7 @@ static json_t *slice_metadata(struct api *api, const struct service *service, si
     (void)json_object_set_new(labels, "kubernetes.io/service-name", json_string(service->name));
     (void)json_object_set_new(labels, "endpointslice.kubernetes.io/managed-by",
                               json_string("shoal"));
-    (void)spec_uid_format(service->uid, owner);
+    (void)model_uid_format(service->uid, owner);
     (void)json_object_set_new(metadata, "ownerReferences",
                               json_pack("[{s:s, s:s, s:s, s:s, s:b}]", "apiVersion", "v1", "kind",
                                         "Service", "name", service->name, "uid", owner,
@@ -215,7 +214,7 @@ json_t *endpoints_present_slice(struct api *api, const struct service *service, 
     json_t *ports = first < service->endpoints_count ? ports_of(service, &service->endpoints[first])
                                                      : json_array();
     for (size_t i = first; i < service->endpoints_count; i++)
-        if (goes_with(service, i, first))
+        if (has_same_ports(service, i, first))
             (void)json_array_append_new(endpoints,
                                         endpoint_in_slice(api, service, &service->endpoints[i]));
     return json_pack("{s:s, s:s, s:o, s:s, s:o, s:o}", "apiVersion", "discovery.k8s.io/v1", "kind",

@@ -16,7 +16,7 @@ struct addition {
     json_t *pod;                       /* The pod to return, with the new container. */
 };
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
     ((struct addition *)state)->connection = NULL;
 }
@@ -26,7 +26,7 @@ static void on_added(void *user, const struct error *error)
     struct addition *addition = user;
     struct api_connection *connection = addition->connection;
     if (connection != NULL) {
-        connection->ongoing = (struct ongoing){.state = NULL};
+        connection->pending = (struct pending){.state = NULL};
         if (error != NULL)
             respond_error(connection, error->code, error->message);
         else
@@ -63,7 +63,7 @@ static json_t *find_new(struct api_connection *connection, const json_t *pod, co
 
 /* Rejects the fields that Kubernetes forbids in ephemeral containers. Returns false after
  * responding. */
-static bool is_plain(struct api_connection *connection, const json_t *container)
+static bool has_allowed_fields(struct api_connection *connection, const json_t *container)
 {
     static const char *const unwanted[] = {"ports",        "livenessProbe", "readinessProbe",
                                            "startupProbe", "lifecycle",     "restartPolicy"};
@@ -82,7 +82,7 @@ static bool is_plain(struct api_connection *connection, const json_t *container)
 
 /* Builds a copy of the pod with only this container, so that the normal pod code can validate and
  * start it. */
-static json_t *pod_around(const json_t *pod, const json_t *container)
+static json_t *wrap_in_pod(const json_t *pod, const json_t *container)
 {
     static const char *const others[] = {"containers", "initContainers", "ephemeralContainers",
                                          "nodeName"};
@@ -98,7 +98,7 @@ static json_t *pod_around(const json_t *pod, const json_t *container)
 }
 
 /* Appends the container to the pod's spec.ephemeralContainers. */
-static void show(json_t *pod, json_t *container)
+static void append_container(json_t *pod, json_t *container)
 {
     json_t *spec = json_object_get(pod, "spec");
     json_t *list = json_object_get(spec, "ephemeralContainers");
@@ -107,51 +107,51 @@ static void show(json_t *pod, json_t *container)
     (void)json_object_set_new(spec, "ephemeralContainers", list);
 }
 
-static void add(struct api_connection *connection, const struct wire_claim *claim, json_t *pod,
-                json_t *container)
+static void add(struct api_connection *connection, const struct wire_assignment *assignment,
+                json_t *pod, json_t *container)
 {
     const struct api_host *host = &connection->api->host;
-    struct spec_object object;
-    struct spec_issues issues;
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    json_t *around = pod_around(pod, container);
+    struct model_object object;
+    struct model_issues issues;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_t *around = wrap_in_pod(pod, container);
     char *text = json_dumps(container, JSON_COMPACT);
-    int result = spec_load_json_as(around, NULL, SPEC_UNKNOWN_REFUSED, &object, &issues);
+    int result = model_load_json_as(around, NULL, MODEL_UNKNOWN_REJECTED, &object, &issues);
     if (result < 0)
         respond_issues(connection, 422, "Invalid", &issues);
     else if (strlen(text) > WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX)
         respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
                         "an ephemeral container's spec must be at most %d bytes",
                         WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX);
-    else if (admission_allows(connection, spec_key_format(&object.key, key), &object)) {
+    else if (admission_allows(connection, model_key_format(&object.key, key), &object)) {
         struct addition *addition = MEM_NEW(struct addition);
         addition->connection = connection;
         addition->pod = json_incref(pod);
-        show(pod, container);
-        connection->ongoing = (struct ongoing){.state = addition, .abandon = abandon};
+        append_container(pod, container);
+        connection->pending = (struct pending){.state = addition, .cancel = cancel};
         (void)snprintf(key, sizeof(key), "%s/%s", object.key.namespace_name, object.key.name);
-        host->ephemeral_add(host->context, claim->pod_uid, key,
+        host->ephemeral_add(host->context, assignment->pod_uid, key,
                             (struct bytes){(const uint8_t *)object.canonical, object.size_bytes},
                             field_text(container, "targetContainerName"), text, on_added, addition);
     }
     if (result == 0)
-        spec_object_fini(&object);
-    spec_issues_fini(&issues);
+        model_object_fini(&object);
+    model_issues_fini(&issues);
     free(text);
     json_decref(around);
 }
 
-static void serve(struct api_connection *connection, const struct wire_claim *claim)
+static void serve(struct api_connection *connection, const struct wire_assignment *assignment)
 {
     json_t *body = body_json(connection, &ERROR_INIT);
-    json_t *pod = pods_present(connection->api, claim);
+    json_t *pod = pods_present(connection->api, assignment);
     if (!json_is_object(body) || pod == NULL)
         respond_failure(connection, 400, "BadRequest", NULL,
                         "the body must be a Pod or a merge patch for a Pod, in JSON");
     else {
         json_t *container = find_new(connection, pod, body);
-        if (container != NULL && is_plain(connection, container))
-            add(connection, claim, pod, container);
+        if (container != NULL && has_allowed_fields(connection, container))
+            add(connection, assignment, pod, container);
     }
     json_decref(body);
     json_decref(pod);
@@ -159,21 +159,21 @@ static void serve(struct api_connection *connection, const struct wire_claim *cl
 
 void ephemeral_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    if (connection->request.method == HTTP_GET)
+    if (connection->request.method == HTTP1_GET)
         objects_handle(connection, &(struct resource_path){.kind = path->kind,
                                                            .namespace_name = path->namespace_name,
                                                            .name = path->name});
     else
-        upgrade_lead(connection, path, "debug", "no container can be added to it", serve);
+        upgrade_route(connection, path, "debug", "no container can be added to it", serve);
 }
 
-void ephemeral_show(const struct wire_claim *claim, json_t *spec)
+void ephemeral_show(const struct wire_assignment *assignment, json_t *spec)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < claim->containers_count; i++) {
-        struct bytes text = claim->containers[i].ephemeral;
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        struct bytes text = assignment->containers[i].ephemeral;
         json_t *container =
-            text.size_bytes > 0 ? spec_stored_parse(text.data, text.size_bytes) : NULL;
+            text.size_bytes > 0 ? model_stored_parse(text.data, text.size_bytes) : NULL;
         if (container != NULL)
             (void)json_array_append_new(list, container);
     }

@@ -28,9 +28,9 @@ static void find_account(struct api *api, const char *namespace_name, const char
  * can. */
 static bool is_cluster_wide(const struct api_connection *connection)
 {
-    struct access_wish wish = access_wish_of(&connection->request);
-    wish.namespace_name = "*"; /* Matches no namespace, so no RoleBinding applies. */
-    return access_may(connection->api, &connection->user, &wish);
+    struct access_attrs attrs = access_attrs_of(&connection->request);
+    attrs.namespace_name = "*"; /* Matches no namespace, so no RoleBinding applies. */
+    return access_may(connection->api, &connection->user, &attrs);
 }
 
 bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
@@ -74,33 +74,33 @@ bool escalation_confines_token(const struct api_connection *connection, const ch
 /* ---- Pods */
 
 /* Rejects pods with privileges that require an administrator. Host ports do not require one. */
-static bool allows_privileges(struct api_connection *connection, const struct spec_key *key,
+static bool allows_privileges(struct api_connection *connection, const struct model_key *key,
                               struct bytes body)
 {
     const struct access_user *user = &connection->user;
     struct buf reason = BUF_INIT;
-    bool forbidden = spec_needs_administrator(body, &reason);
+    bool forbidden = model_needs_administrator(body, &reason);
     if (forbidden)
         respond_failure(connection, 403, "Forbidden", NULL,
                         "%s \"%s\" is forbidden: %s; User \"%s\" has the role %s%s%s",
-                        spec_kind_info(key->kind)->plural, key->name, buf_text(&reason), user->name,
-                        access_role_name(user->role),
+                        model_kind_info(key->kind)->plural, key->name, buf_text(&reason),
+                        user->name, access_role_name(user->role),
                         user->namespace_name[0] != '\0' ? " in the namespace " : "",
                         user->namespace_name);
     buf_fini(&reason);
     return !forbidden;
 }
 
-bool escalation_allows_pods(struct api_connection *connection, const struct spec_key *key,
+bool escalation_allows_pods(struct api_connection *connection, const struct model_key *key,
                             struct bytes body)
 {
     if (access_is_owner(&connection->user))
         return true;
     if (!allows_privileges(connection, key, body))
         return false;
-    json_t *object = spec_stored_parse(body.data, body.size_bytes);
+    json_t *object = model_stored_parse(body.data, body.size_bytes);
     const json_t *template = object;
-    for (const char *const *at = spec_kind_info(key->kind)->pod_keys; *at != NULL; at++)
+    for (const char *const *at = model_kind_info(key->kind)->pod_keys; *at != NULL; at++)
         template = json_object_get(template, *at);
     const char *account = field_text(template, "spec.serviceAccountName");
     bool allowed = escalation_allows_account(connection, key->namespace_name,
@@ -111,14 +111,14 @@ bool escalation_allows_pods(struct api_connection *connection, const struct spec
 
 /* Returns the running pod as Pod JSON whose containers include the ephemeral ones, or NULL if its
  * version is no longer stored. The caller frees it with free(). */
-static char *pod_text(struct api *api, const struct wire_claim *claim)
+static char *pod_text(struct api *api, const struct wire_assignment *assignment)
 {
-    json_t *stored = pods_spec(api, claim);
+    json_t *stored = pods_spec(api, assignment);
     json_t *spec = json_deep_copy(stored);
     json_decref(stored);
     if (spec == NULL)
         return NULL;
-    ephemeral_show(claim, spec);
+    ephemeral_show(assignment, spec);
     (void)json_array_extend(json_object_get(spec, "containers"),
                             json_object_get(spec, "ephemeralContainers"));
     json_t *pod = json_pack("{s:s, s:s, s:o}", "apiVersion", "v1", "kind", "Pod", "spec", spec);
@@ -127,15 +127,15 @@ static char *pod_text(struct api *api, const struct wire_claim *claim)
     return text;
 }
 
-bool escalation_allows_entering(struct api_connection *connection, const struct wire_claim *claim,
-                                bool sees_files)
+bool escalation_allows_entering(struct api_connection *connection,
+                                const struct wire_assignment *assignment, bool sees_files)
 {
     const struct resource_url *url = &connection->request.url;
-    struct spec_key key;
+    struct model_key key;
     if (access_is_owner(&connection->user))
         return true;
-    char *text = spec_key_set(&key, SPEC_KIND_POD, url->namespace_name, url->name)
-                     ? pod_text(connection->api, claim)
+    char *text = model_key_set(&key, MODEL_KIND_POD, url->namespace_name, url->name)
+                     ? pod_text(connection->api, assignment)
                      : NULL;
     if (text == NULL) {
         respond_failure(connection, 403, "Forbidden", NULL,
@@ -153,23 +153,23 @@ bool escalation_allows_entering(struct api_connection *connection, const struct 
 
 static const json_t *pinned_images(const json_t *object)
 {
-    return json_object_get(field_at(object, "metadata.annotations"), SPEC_ANNOTATION_IMAGES);
+    return json_object_get(field_at(object, "metadata.annotations"), MODEL_ANNOTATION_IMAGES);
 }
 
 /* Nodes trust pinned digests without asking a registry, so setting them would expose any private
  * image. */
 static bool allows_pinned_images(struct api_connection *connection,
-                                 const struct spec_object *object)
+                                 const struct model_object *object)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    json_t *after = spec_stored_parse(object->canonical, object->size_bytes);
-    json_t *before = object_stored(connection->api, spec_key_format(&object->key, key));
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_t *after = model_stored_parse(object->canonical, object->size_bytes);
+    json_t *before = object_stored(connection->api, model_key_format(&object->key, key));
     bool allowed = access_is_owner(&connection->user) || pinned_images(after) == NULL ||
                    json_equal(pinned_images(before), pinned_images(after));
     if (!allowed)
         respond_failure(
             connection, 403, "Forbidden", NULL,
-            "replicasets \"%s\" is forbidden: Shoal manages the annotation " SPEC_ANNOTATION_IMAGES
+            "replicasets \"%s\" is forbidden: Shoal manages the annotation " MODEL_ANNOTATION_IMAGES
             "; remove it",
             object->key.name);
     json_decref(before);
@@ -179,15 +179,15 @@ static bool allows_pinned_images(struct api_connection *connection,
 
 /* ---- Roles and bindings */
 
-static struct access_wish rbac_wish(const char *verb, const struct spec_kind_info *kind,
-                                    const char *namespace_name, const char *name)
+static struct access_attrs rbac_attrs(const char *verb, const struct model_kind_info *kind,
+                                      const char *namespace_name, const char *name)
 {
-    return (struct access_wish){.verb = verb,
-                                .group = kind->group,
-                                .resource = kind->plural,
-                                .subresource = "",
-                                .namespace_name = namespace_name,
-                                .name = name};
+    return (struct access_attrs){.verb = verb,
+                                 .group = kind->group,
+                                 .resource = kind->plural,
+                                 .subresource = "",
+                                 .namespace_name = namespace_name,
+                                 .name = name};
 }
 
 /* Warns if a subject's namespace has tenants. Only cluster administrators may see this warning. */
@@ -210,17 +210,18 @@ static void warn_of_tenants(struct api_connection *connection, const json_t *bin
     buf_fini(&text);
 }
 
-static bool allows_binding(struct api_connection *connection, const struct spec_object *object)
+static bool allows_binding(struct api_connection *connection, const struct model_object *object)
 {
     const char *namespace_name = object->key.namespace_name;
-    json_t *binding = spec_stored_parse(object->canonical, object->size_bytes);
+    json_t *binding = model_stored_parse(object->canonical, object->size_bytes);
     bool is_role = strcmp(field_text(binding, "roleRef.kind"), "Role") == 0;
-    const struct access_wish bind =
-        rbac_wish("bind", is_role ? &spec_kind_role : &spec_kind_clusterrole, namespace_name,
-                  field_text(binding, "roleRef.name"));
+    const struct access_attrs bind =
+        rbac_attrs("bind", is_role ? &model_kind_role : &model_kind_clusterrole, namespace_name,
+                   field_text(binding, "roleRef.name"));
     /* A RoleBinding grants at most the permissions of a namespace administrator. A user who can
      * write any Role in the namespace can already grant those. */
-    const struct access_wish any_role = rbac_wish("escalate", &spec_kind_role, namespace_name, "");
+    const struct access_attrs any_role =
+        rbac_attrs("escalate", &model_kind_role, namespace_name, "");
     bool allowed =
         (namespace_name[0] != '\0' && access_may(connection->api, &connection->user, &any_role)) ||
         access_requires(connection, &bind);
@@ -231,16 +232,16 @@ static bool allows_binding(struct api_connection *connection, const struct spec_
 }
 
 /* Kubernetes also lets users grant permissions that they hold themselves. Shoal does not. */
-bool escalation_allows_object(struct api_connection *connection, const struct spec_object *object)
+bool escalation_allows_object(struct api_connection *connection, const struct model_object *object)
 {
-    const struct spec_key *key = &object->key;
-    if (key->kind == SPEC_KIND_REPLICASET)
+    const struct model_key *key = &object->key;
+    if (key->kind == MODEL_KIND_REPLICASET)
         return allows_pinned_images(connection, object);
-    if (key->kind == SPEC_KIND_ROLEBINDING || key->kind == SPEC_KIND_CLUSTERROLEBINDING)
+    if (key->kind == MODEL_KIND_ROLEBINDING || key->kind == MODEL_KIND_CLUSTERROLEBINDING)
         return allows_binding(connection, object);
-    if (key->kind != SPEC_KIND_ROLE && key->kind != SPEC_KIND_CLUSTERROLE)
+    if (key->kind != MODEL_KIND_ROLE && key->kind != MODEL_KIND_CLUSTERROLE)
         return true;
-    const struct access_wish escalate =
-        rbac_wish("escalate", spec_kind_info(key->kind), key->namespace_name, key->name);
+    const struct access_attrs escalate =
+        rbac_attrs("escalate", model_kind_info(key->kind), key->namespace_name, key->name);
     return access_requires(connection, &escalate);
 }

@@ -10,7 +10,7 @@
 #include "kinds.h"
 
 struct entry {
-    const struct spec_kind_info *kind, *owner_kind;
+    const struct model_kind_info *kind, *owner_kind;
     char *namespace_name, *name, *uid, *owner_name, *container, *reason, *message;
     bool warning;
     uint64_t id; /* The suffix of the Event's name. */
@@ -20,7 +20,7 @@ struct entry {
 
 struct event_ring {
     char *node_name;
-    uint64_t made_count;
+    uint64_t created_count;
     size_t count; /* Entries are sorted by last occurrence, oldest first. */
     struct entry entries[EVENT_RING_COUNT_MAX];
 };
@@ -63,7 +63,7 @@ static bool repeats(const struct entry *entry, const struct api_object_event *ev
 }
 
 /* Removes and returns the entry, which leaves a free position at the end of the ring. */
-static struct entry take_out(struct event_ring *ring, size_t index)
+static struct entry remove_entry(struct event_ring *ring, size_t index)
 {
     struct entry entry = ring->entries[index];
     memmove(&ring->entries[index], &ring->entries[index + 1],
@@ -72,7 +72,7 @@ static struct entry take_out(struct event_ring *ring, size_t index)
     return entry;
 }
 
-static char *limited(const char *text)
+static char *copy_truncated(const char *text)
 {
     size_t size_bytes = strlen(text);
     if (size_bytes > EVENT_MESSAGE_BYTES_MAX)
@@ -89,7 +89,7 @@ static uint64_t id_of(struct event_ring *ring, const struct api_object_event *ev
     if (event->shared)
         return hash64(event->reason, strlen(event->reason),
                       hash64(event->uid, strlen(event->uid), 0));
-    return now_wall_ms << 16 | (++ring->made_count & 0xffff);
+    return now_wall_ms << 16 | (++ring->created_count & 0xffff);
 }
 
 static struct entry entry_of(struct event_ring *ring, const struct api_object_event *event,
@@ -104,7 +104,7 @@ static struct entry entry_of(struct event_ring *ring, const struct api_object_ev
         .owner_name = mem_strdup(event->owner_kind != NULL ? event->owner_name : ""),
         .container = mem_strdup(event->container),
         .reason = mem_strdup(event->reason),
-        .message = limited(event->message),
+        .message = copy_truncated(event->message),
         .warning = event->warning,
         .id = id_of(ring, event, now_wall_ms),
         .count = 1,
@@ -120,16 +120,16 @@ void event_ring_add(struct event_ring *ring, const struct api_object_event *even
     while (at > 0 && !repeats(&ring->entries[at - 1], event))
         at--;
     if (at > 0) {
-        struct entry entry = take_out(ring, at - 1);
+        struct entry entry = remove_entry(ring, at - 1);
         mem_free(entry.message);
-        entry.message = limited(event->message);
+        entry.message = copy_truncated(event->message);
         entry.count++;
         entry.last_wall_ms = now_wall_ms;
         ring->entries[ring->count++] = entry;
         return;
     }
     if (ring->count == EVENT_RING_COUNT_MAX) {
-        struct entry oldest = take_out(ring, 0);
+        struct entry oldest = remove_entry(ring, 0);
         entry_fini(&oldest);
     }
     ring->entries[ring->count++] = entry_of(ring, event, now_wall_ms);
@@ -142,7 +142,7 @@ static json_t *text_json(const char *text)
     return present_text((struct bytes){(const uint8_t *)text, strlen(text)});
 }
 
-static json_t *reference(const struct spec_kind_info *kind, const char *namespace_name,
+static json_t *reference(const struct model_kind_info *kind, const char *namespace_name,
                          const char *name)
 {
     json_t *json = json_pack("{s:s, s:s, s:s}", "kind", kind->name, "apiVersion", kind->api_version,
@@ -168,14 +168,14 @@ static json_t *involved(const struct entry *entry)
  * count. */
 static json_t *metadata_of(const struct entry *entry)
 {
-    char name[SPEC_NAME_CHARS_MAX + 20], version[24];
-    (void)snprintf(name, sizeof(name), "%.*s.%016" PRIx64, SPEC_NAME_CHARS_MAX - 17, entry->name,
+    char name[MODEL_NAME_CHARS_MAX + 20], version[24];
+    (void)snprintf(name, sizeof(name), "%.*s.%016" PRIx64, MODEL_NAME_CHARS_MAX - 17, entry->name,
                    entry->id);
     (void)snprintf(version, sizeof(version), "%" PRIu64,
                    entry->last_wall_ms << 16 | (entry->count & 0xffff));
     /* Events of cluster-scoped objects are in the default namespace, as in Kubernetes. */
     const char *namespace_name =
-        entry->namespace_name[0] != '\0' ? entry->namespace_name : SPEC_NAMESPACE_DEFAULT;
+        entry->namespace_name[0] != '\0' ? entry->namespace_name : MODEL_NAMESPACE_DEFAULT;
     return json_pack("{s:s, s:s, s:s, s:o}", "name", name, "namespace", namespace_name,
                      "resourceVersion", version, "creationTimestamp",
                      present_time(entry->first_wall_ms));

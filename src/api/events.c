@@ -28,9 +28,9 @@ struct reading {
     /* For a watch, maps Event names to the revisions that the client has. NULL for a list. */
     json_t *known;
     uint64_t since;
-    bool told;
-    bool marks_beginning; /* Send a bookmark after the initial Events. */
-    bool brief, missed;   /* This round fetches only recent Events; some may be missing. */
+    bool sent_any;
+    bool needs_bookmark;      /* Send a bookmark after the initial Events. */
+    bool recent_only, missed; /* This round fetches only recent Events; some may be missing. */
 };
 
 static void reading_free(void *state)
@@ -47,7 +47,7 @@ static void reading_free(void *state)
 /* ---- Local Events */
 
 struct selection {
-    const struct spec_query *query;
+    const struct model_query *query;
     const char *namespace_name; /* "" for all namespaces. */
     size_t count_max;
     json_t *events;
@@ -58,14 +58,14 @@ static bool select_event(void *context, json_t *event)
     const struct selection *selection = context;
     bool here = selection->namespace_name[0] == '\0' ||
                 strcmp(selection->namespace_name, field_text(event, "metadata.namespace")) == 0;
-    if (here && spec_query_matches(selection->query, event))
+    if (here && model_query_matches(selection->query, event))
         (void)json_array_append(selection->events, event);
     json_decref(event);
     return json_array_size(selection->events) < selection->count_max;
 }
 
-static json_t *own_events(struct api *api, const struct spec_query *query,
-                          const char *namespace_name, size_t count_max)
+static json_t *local_events(struct api *api, const struct model_query *query,
+                            const char *namespace_name, size_t count_max)
 {
     struct selection selection = {query, namespace_name, count_max, json_array()};
     if (count_max > 0)
@@ -73,16 +73,16 @@ static json_t *own_events(struct api *api, const struct spec_query *query,
     return json_pack("{s:o}", "items", selection.events);
 }
 
-void events_own(struct api_connection *connection)
+void events_local(struct api_connection *connection)
 {
     struct view view;
     const struct request *request = &connection->request;
     const char *last = request_query(request, "last");
-    if (!view_take(connection, &spec_kind_event, &view))
+    if (!view_parse(connection, &model_kind_event, &view))
         return;
-    json_t *events = own_events(connection->api, &view.query,
-                                strcmp(request->name, "-") == 0 ? "" : request->name,
-                                last != NULL ? strtoul(last, NULL, 10) : EVENT_RING_COUNT_MAX);
+    json_t *events = local_events(connection->api, &view.query,
+                                  strcmp(request->name, "-") == 0 ? "" : request->name,
+                                  last != NULL ? strtoul(last, NULL, 10) : EVENT_RING_COUNT_MAX);
     view_fini(&view);
     respond_json(connection, 200, events);
 }
@@ -110,12 +110,12 @@ static bool is_known(const struct reading *reading, const json_t *event)
     return revision != NULL && (uint64_t)json_integer_value(revision) == revision_of(event);
 }
 
-static void take(void *state, const json_t *answer)
+static void take(void *state, const json_t *respond_events)
 {
     struct reading *reading = state;
-    const json_t *items = json_object_get(answer, "items");
+    const json_t *items = json_object_get(respond_events, "items");
     size_t count = json_array_size(items);
-    if (reading->brief && count >= WATCH_LAST &&
+    if (reading->recent_only && count >= WATCH_LAST &&
         !is_known(reading, json_array_get(items, count - 1)))
         reading->missed = true;
     for (size_t i = 0; i < json_array_size(items) && i < EVENT_RING_COUNT_MAX; i++)
@@ -153,7 +153,7 @@ static json_t *list_of(struct api *api, const struct view *view, const json_t *e
 {
     struct buf version = BUF_INIT;
     json_t *items = json_array();
-    buf_printf(&version, "%" PRIu64, brain_hlc(api->host.brain(api->host.context)));
+    buf_printf(&version, "%" PRIu64, core_hlc(api->host.core(api->host.context)));
     for (size_t i = 0; i < json_array_size(events); i++)
         (void)json_array_append_new(items,
                                     view_item(view, api, json_incref(json_array_get(events, i))));
@@ -167,7 +167,7 @@ static json_t *list_of(struct api *api, const struct view *view, const json_t *e
     return list;
 }
 
-static void answer(void *state, struct api_connection *connection)
+static void respond_events(void *state, struct api_connection *connection)
 {
     struct reading *reading = state;
     json_t *events = sorted_events(reading);
@@ -175,25 +175,26 @@ static void answer(void *state, struct api_connection *connection)
         respond_json(connection, 200, list_of(connection->api, &reading->view, events));
     else if (json_array_size(events) > 0)
         respond_json(connection, 200,
-                     view_alone(&reading->view, connection->api,
-                                json_incref(json_array_get(events, 0)), true));
+                     view_standalone(&reading->view, connection->api,
+                                     json_incref(json_array_get(events, 0)), true));
     else
-        respond_not_found(connection, &spec_kind_event, reading->name);
+        respond_not_found(connection, &model_kind_event, reading->name);
     json_decref(events);
 }
 
 /* ---- Watch */
 
-static void tell(struct reading *reading, struct api_connection *connection, const char *type,
-                 json_t *event)
+static void send_event(struct reading *reading, struct api_connection *connection, const char *type,
+                       json_t *event)
 {
     struct buf line = BUF_INIT;
-    json_t *shown = view_alone(&reading->view, connection->api, json_incref(event), !reading->told);
+    json_t *shown =
+        view_standalone(&reading->view, connection->api, json_incref(event), !reading->sent_any);
     json_t *json = json_pack("{s:s, s:o}", "type", type, "object", shown);
     char *text = json_dumps(json, JSON_COMPACT);
     buf_printf(&line, "%s\n", text != NULL ? text : "{}");
     respond_chunk(connection, (struct bytes){line.data, line.size_bytes});
-    reading->told = true;
+    reading->sent_any = true;
     buf_fini(&line);
     free(text);
     json_decref(json);
@@ -202,29 +203,29 @@ static void tell(struct reading *reading, struct api_connection *connection, con
 /* Sends the new and modified Events. The first round skips Events up to the client's
  * resourceVersion. Later rounds compare by name, because node clocks differ. A full round also
  * forgets Events that no node has anymore. */
-static void tell_changes(struct reading *reading, struct api_connection *connection)
+static void send_changes(struct reading *reading, struct api_connection *connection)
 {
     json_t *events = sorted_events(reading);
-    json_t *known = reading->brief ? json_incref(reading->known) : json_object();
+    json_t *known = reading->recent_only ? json_incref(reading->known) : json_object();
     for (size_t i = 0; i < json_array_size(events); i++) {
         json_t *event = json_array_get(events, i);
         const char *name = field_text(event, "metadata.name");
         bool first = json_object_get(reading->known, name) == NULL;
         if (first ? revision_of(event) > reading->since : !is_known(reading, event))
-            tell(reading, connection, first ? "ADDED" : "MODIFIED", event);
+            send_event(reading, connection, first ? "ADDED" : "MODIFIED", event);
         (void)json_object_set_new(known, name, json_integer((json_int_t)revision_of(event)));
     }
     json_decref(reading->known);
     json_decref(events);
     reading->known = known;
     reading->since = 0;
-    reading->brief = !reading->missed && json_object_size(known) < 2 * EVENTS_SHOWN_MAX;
+    reading->recent_only = !reading->missed && json_object_size(known) < 2 * EVENTS_SHOWN_MAX;
     reading->missed = false;
 }
 
-static void mark_beginning(struct reading *reading, struct api_connection *connection)
+static void send_bookmark(struct reading *reading, struct api_connection *connection)
 {
-    const struct brain *brain = connection->api->host.brain(connection->api->host.context);
+    const struct core *core = connection->api->host.core(connection->api->host.context);
     const struct view *view = &reading->view;
     char line[320];
     int chars =
@@ -232,9 +233,9 @@ static void mark_beginning(struct reading *reading, struct api_connection *conne
                  "{\"type\":\"BOOKMARK\",\"object\":{\"kind\":\"Event\",\"apiVersion\":\"%s\","
                  "\"metadata\":{\"resourceVersion\":\"%" PRIu64 "\",\"annotations\":{"
                  "\"k8s.io/initial-events-end\":\"true\"}}}}\n",
-                 view->former != NULL ? view->former->api_version : "v1", brain_hlc(brain));
+                 view->old_version != NULL ? view->old_version->api_version : "v1", core_hlc(core));
     respond_chunk(connection, (struct bytes){(const uint8_t *)line, (size_t)chars});
-    reading->marks_beginning = false;
+    reading->needs_bookmark = false;
 }
 
 static void begin_round(struct api_connection *connection, struct reading *reading);
@@ -244,7 +245,7 @@ struct pause {
     struct reading *reading;
 };
 
-static void pause_abandon(void *state)
+static void pause_cancel(void *state)
 {
     struct pause *pause = state;
     if (pause->reading != NULL)
@@ -258,38 +259,38 @@ static void pause_over(void *state)
     struct api_connection *connection = pause->connection;
     struct reading *reading = pause->reading;
     pause->reading = NULL;
-    pause_abandon(pause);
+    pause_cancel(pause);
     begin_round(connection, reading);
 }
 
-static bool count_member(void *context, const struct brain_member *member)
+static bool count_member(void *context, const struct core_member *member)
 {
-    *(size_t *)context += member->status == BRAIN_MEMBER_ALIVE;
+    *(size_t *)context += member->status == CORE_MEMBER_ALIVE;
     return true;
 }
 
 static size_t members_count(struct api *api)
 {
     size_t count = 0;
-    brain_each_member(api->host.brain(api->host.context), count_member, &count);
+    core_each_member(api->host.core(api->host.context), count_member, &count);
     return count;
 }
 
 /* The caller frees `state` afterward, so its contents are moved to the next round. */
-static void go_on(void *state, struct api_connection *connection)
+static void finish_watch_round(void *state, struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
     struct reading *reading = state;
-    tell_changes(reading, connection);
-    if (reading->marks_beginning)
-        mark_beginning(reading, connection);
+    send_changes(reading, connection);
+    if (reading->needs_bookmark)
+        send_bookmark(reading, connection);
     struct pause *pause = MEM_NEW(struct pause);
     pause->connection = connection;
     pause->reading = mem_dup(reading, sizeof(*reading));
     *reading = (struct reading){.events = NULL};
-    connection->ongoing = (struct ongoing){
+    connection->pending = (struct pending){
         .state = pause,
-        .abandon = pause_abandon,
+        .cancel = pause_cancel,
         .due = pause_over,
         .due_boot_ms = host->now(host->context).boot_ms + WATCH_PAUSE_MS +
                        WATCH_PAUSE_MEMBER_MS * members_count(connection->api),
@@ -299,9 +300,9 @@ static void go_on(void *state, struct api_connection *connection)
 /* ---- Polling rounds */
 
 static const struct gather_handler list_handler = {
-    .take = take, .finish = answer, .free = reading_free};
+    .take = take, .finish = respond_events, .free = reading_free};
 static const struct gather_handler watch_handler = {
-    .take = take, .finish = go_on, .free = reading_free};
+    .take = take, .finish = finish_watch_round, .free = reading_free};
 
 static void begin_round(struct api_connection *connection, struct reading *reading)
 {
@@ -311,7 +312,7 @@ static void begin_round(struct api_connection *connection, struct reading *readi
     struct peer_target target = PEER_TARGET("/shoal/v1/events");
     if (of_peer_max < EVENTS_OF_PEER_MIN)
         of_peer_max = EVENTS_OF_PEER_MIN;
-    if (reading->brief)
+    if (reading->recent_only)
         of_peer_max = WATCH_LAST;
     peer_target_segment(&target, namespace_name[0] != '\0' ? namespace_name : "-");
     peer_target_number(&target, "last", of_peer_max);
@@ -322,8 +323,8 @@ static void begin_round(struct api_connection *connection, struct reading *readi
     }
     reading->events = json_array();
     gather(connection, target,
-           own_events(connection->api, &reading->view.query, namespace_name,
-                      reading->brief ? WATCH_LAST : EVENT_RING_COUNT_MAX),
+           local_events(connection->api, &reading->view.query, namespace_name,
+                        reading->recent_only ? WATCH_LAST : EVENT_RING_COUNT_MAX),
            reading->known != NULL ? &watch_handler : &list_handler, reading);
 }
 
@@ -331,7 +332,7 @@ void events_read(struct api_connection *connection, const struct resource_path *
 {
     const char *version = request_query(&connection->request, "resourceVersion");
     struct view view;
-    if (!view_take(connection, path->kind, &view))
+    if (!view_parse(connection, path->kind, &view))
         return;
     struct reading *reading = MEM_NEW(struct reading);
     reading->view = view;
@@ -340,7 +341,7 @@ void events_read(struct api_connection *connection, const struct resource_path *
     if (request_flag(&connection->request, "watch")) {
         reading->known = json_object();
         reading->since = version != NULL ? strtoull(version, NULL, 10) : 0;
-        reading->marks_beginning = request_flag(&connection->request, "sendInitialEvents");
+        reading->needs_bookmark = request_flag(&connection->request, "sendInitialEvents");
         respond_begin(connection, 200, "application/json");
     }
     begin_round(connection, reading);

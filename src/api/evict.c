@@ -10,11 +10,11 @@
 #include <string.h>
 
 /* A node that just started may not know all pods yet, or what the previous coordinator allowed. */
-#define NEWCOMER_MS 3000
+#define COORDINATOR_WARMUP_MS 3000
 
 /* ---- Choosing the coordinator */
 
-struct decider {
+struct coordinator {
     const uint8_t *budget_uid;
     uint64_t score, node;
     bool self;
@@ -22,16 +22,17 @@ struct decider {
 };
 
 /* Selects the first live node in rendezvous hashing order. */
-static bool compare_member(void *context, const struct brain_member *member)
+static bool compare_member(void *context, const struct core_member *member)
 {
-    struct decider *decider = context;
-    uint64_t score = hash64(decider->budget_uid, 16, member->node);
-    if (member->status != BRAIN_MEMBER_ALIVE || (decider->node != 0 && score <= decider->score))
+    struct coordinator *coordinator = context;
+    uint64_t score = hash64(coordinator->budget_uid, 16, member->node);
+    if (member->status != CORE_MEMBER_ALIVE ||
+        (coordinator->node != 0 && score <= coordinator->score))
         return true;
-    decider->score = score;
-    decider->node = member->node;
-    decider->self = member->self;
-    decider->since_boot_ms = member->since_boot_ms;
+    coordinator->score = score;
+    coordinator->node = member->node;
+    coordinator->self = member->self;
+    coordinator->since_boot_ms = member->since_boot_ms;
     return true;
 }
 
@@ -45,69 +46,69 @@ static json_t *success(json_t *object)
 }
 
 /* Responds with 429 in Kubernetes' wording, which clients match before they retry. */
-static void put_off(struct api_connection *connection, const char *cause)
+static void defer(struct api_connection *connection, const char *cause)
 {
     respond_failure(connection, 429, "TooManyRequests",
                     json_pack("[{s:s, s:s}]", "reason", "DisruptionBudget", "message", cause),
                     "Cannot evict pod as it would violate the pod's disruption budget.");
 }
 
-static void refuse(struct api_connection *connection, const struct covering *covering)
+static void reject(struct api_connection *connection, const struct match *match)
 {
     struct buf cause = BUF_INIT;
     buf_printf(&cause, "The disruption budget %s needs %u healthy pods and has %u currently",
-               covering->name, covering->state.desired_healthy, covering->state.healthy);
-    put_off(connection, buf_text(&cause));
+               match->name, match->state.desired_healthy, match->state.healthy);
+    defer(connection, buf_text(&cause));
     buf_fini(&cause);
 }
 
 /* Checks the eviction against the budget. Sends an error response and returns false if it is
  * denied. */
-static bool decide(struct api_connection *connection, const json_t *pod,
-                   const struct covering *covering, bool dry_run)
+static bool decide(struct api_connection *connection, const json_t *pod, const struct match *match,
+                   bool dry_run)
 {
     struct api *api = connection->api;
     const char *uid = field_text(pod, "metadata.uid");
     bool healthy = budget_pod_is_healthy(api, pod);
     if (budget_was_evicted(api, uid))
         return true; /* Already counted; the pod's node may have missed the deletion. */
-    if (!spec_budget_allows(&covering->budget, &covering->state, healthy)) {
-        refuse(connection, covering);
+    if (!model_budget_allows(&match->budget, &match->state, healthy)) {
+        reject(connection, match);
         return false;
     }
     if (!healthy || dry_run || budget_note_evicted(api, uid))
         return true;
-    put_off(connection, "too many evictions are in progress");
+    defer(connection, "too many evictions are in progress");
     return false;
 }
 
 /* Returns false if the request was rejected or forwarded to the budget's coordinator. */
-static bool ask_budget(struct api_connection *connection, const json_t *pod,
-                       const struct covering *covering, bool dry_run)
+static bool check_budget(struct api_connection *connection, const json_t *pod,
+                         const struct match *match, bool dry_run)
 {
     struct api *api = connection->api;
-    struct decider decider = {.budget_uid = covering->uid};
-    if (covering->count > 1) {
+    struct coordinator coordinator = {.budget_uid = match->uid};
+    if (match->count > 1) {
         respond_failure(connection, 500, "InternalError", NULL,
                         "This pod has more than one PodDisruptionBudget, which the eviction "
                         "subresource does not support.");
         return false;
     }
-    brain_each_member(api->host.brain(api->host.context), compare_member, &decider);
+    core_each_member(api->host.core(api->host.context), compare_member, &coordinator);
     boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
-    if (decider.self && now_boot_ms >= decider.since_boot_ms + NEWCOMER_MS)
-        return decide(connection, pod, covering, dry_run);
-    if (decider.self)
-        put_off(connection, "the budget's coordinator has just started");
+    if (coordinator.self && now_boot_ms >= coordinator.since_boot_ms + COORDINATOR_WARMUP_MS)
+        return decide(connection, pod, match, dry_run);
+    if (coordinator.self)
+        defer(connection, "the budget's coordinator has just started");
     else if (connection->from_peer)
-        put_off(connection, "nodes do not agree on the budget's coordinator yet");
+        defer(connection, "nodes do not agree on the budget's coordinator yet");
     else
-        relay(connection, decider.node, "the coordinator of the pod's disruption budget");
+        relay(connection, coordinator.node, "the coordinator of the pod's disruption budget");
     return false;
 }
 
 /* Returns true if the pod is not running or is terminating, so evicting it disrupts nothing. */
-static bool is_free(const json_t *pod)
+static bool is_exempt(const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
     return strcmp(phase, "Running") != 0 || field_at(pod, "metadata.deletionTimestamp") != NULL;
@@ -116,17 +117,17 @@ static bool is_free(const json_t *pod)
 static bool budgets_allow(struct api_connection *connection, const struct resource_path *path,
                           bool dry_run)
 {
-    struct covering covering;
+    struct match match;
     json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
     bool allowed = true;
-    if (pod != NULL && !is_free(pod)) {
-        budget_covering(connection->api, pod, &covering);
-        if (covering.is_incomplete)
-            put_off(connection, "a PodDisruptionBudget of this namespace is quarantined; replace "
-                                "or delete it");
-        allowed = !covering.is_incomplete &&
-                  (covering.count == 0 || ask_budget(connection, pod, &covering, dry_run));
-        budget_covering_fini(&covering);
+    if (pod != NULL && !is_exempt(pod)) {
+        budget_find_match(connection->api, pod, &match);
+        if (match.is_incomplete)
+            defer(connection, "a PodDisruptionBudget of this namespace is quarantined; replace "
+                              "or delete it");
+        allowed = !match.is_incomplete &&
+                  (match.count == 0 || check_budget(connection, pod, &match, dry_run));
+        budget_match_fini(&match);
     }
     json_decref(pod);
     return allowed;

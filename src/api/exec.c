@@ -11,27 +11,27 @@
 
 #define SIZE_BYTES_MAX 128
 
-static const struct api_host *host_of(const struct exec_talk *talk)
+static const struct api_host *host_of(const struct exec_session *session)
 {
-    return &talk->connection->api->host;
+    return &session->connection->api->host;
 }
 
 /* ---- Output to the client */
 
 static void on_output(void *user, bool is_error, struct bytes data)
 {
-    struct exec_talk *talk = user;
-    const struct api_transport *transport = &talk->connection->transport;
-    talk->wire->send(talk->wire_state, is_error ? EXEC_ERROR : EXEC_OUTPUT, data);
+    struct exec_session *session = user;
+    const struct api_transport *transport = &session->connection->transport;
+    session->wire->send(session->wire_state, is_error ? EXEC_ERROR : EXEC_OUTPUT, data);
     if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES)
-        host_of(talk)->exec_pause(host_of(talk)->context, talk->exec, true);
+        host_of(session)->exec_pause(host_of(session)->context, session->exec, true);
 }
 
-static void talk_writable(void *state)
+static void session_writable(void *state)
 {
-    struct exec_talk *talk = state;
-    if (talk->exec != NULL)
-        host_of(talk)->exec_pause(host_of(talk)->context, talk->exec, false);
+    struct exec_session *session = state;
+    if (session->exec != NULL)
+        host_of(session)->exec_pause(host_of(session)->context, session->exec, false);
 }
 
 static json_t *status_of(int exit_code, const struct error *error)
@@ -50,127 +50,128 @@ static json_t *status_of(int exit_code, const struct error *error)
                      "NonZeroExitCode", "details", "causes", "reason", "ExitCode", "message", code);
 }
 
-static void free_talk(struct exec_talk *talk)
+static void free_session(struct exec_session *session)
 {
-    if (talk->wire != NULL)
-        talk->wire->free(talk->wire_state);
-    buf_fini(&talk->size);
-    mem_free(talk);
+    if (session->wire != NULL)
+        session->wire->free(session->wire_state);
+    buf_fini(&session->size);
+    mem_free(session);
 }
 
 static void on_ended(void *user, int exit_code, const struct error *error)
 {
-    struct exec_talk *talk = user;
-    struct api_connection *connection = talk->connection;
+    struct exec_session *session = user;
+    struct api_connection *connection = session->connection;
     json_t *status = status_of(exit_code, error);
     char *text = json_dumps(status, JSON_COMPACT);
-    talk->wire->send(talk->wire_state, EXEC_STATUS,
-                     (struct bytes){(const uint8_t *)text, strlen(text)});
-    talk->wire->end(talk->wire_state);
+    session->wire->send(session->wire_state, EXEC_STATUS,
+                        (struct bytes){(const uint8_t *)text, strlen(text)});
+    session->wire->end(session->wire_state);
     free(text);
     json_decref(status);
-    free_talk(talk);
+    free_session(session);
     respond_raw_end(connection);
 }
 
-static void talk_abandon(void *state)
+static void session_cancel(void *state)
 {
-    struct exec_talk *talk = state;
-    if (talk->exec != NULL)
-        host_of(talk)->exec_close(host_of(talk)->context, talk->exec);
-    free_talk(talk);
+    struct exec_session *session = state;
+    if (session->exec != NULL)
+        host_of(session)->exec_close(host_of(session)->context, session->exec);
+    free_session(session);
 }
 
-void exec_hang_up(struct exec_talk *talk)
+void exec_abort(struct exec_session *session)
 {
-    struct api_connection *connection = talk->connection;
-    talk->wire->end(talk->wire_state);
-    connection->ongoing = (struct ongoing){.state = NULL};
-    talk_abandon(talk);
+    struct api_connection *connection = session->connection;
+    session->wire->end(session->wire_state);
+    connection->pending = (struct pending){.state = NULL};
+    session_cancel(session);
     respond_raw_end(connection);
 }
 
 /* ---- Input from the client */
 
-static void pause_client(struct exec_talk *talk, bool paused)
+static void pause_client(struct exec_session *session, bool paused)
 {
-    const struct api_transport *transport = &talk->connection->transport;
-    if (talk->paused != paused)
+    const struct api_transport *transport = &session->connection->transport;
+    if (session->paused != paused)
         transport->pause(transport->context, paused);
-    talk->paused = paused;
+    session->paused = paused;
 }
 
-static void on_input_taken(void *user)
+static void on_input_sent(void *user)
 {
     pause_client(user, false);
 }
 
-static void resize(struct exec_talk *talk)
+static void resize(struct exec_session *session)
 {
-    const struct api_host *host = host_of(talk);
-    json_t *size = json_loadb(buf_text(&talk->size), talk->size.size_bytes, 0, NULL);
+    const struct api_host *host = host_of(session);
+    json_t *size = json_loadb(buf_text(&session->size), session->size.size_bytes, 0, NULL);
     json_int_t columns = json_integer_value(json_object_get(size, "Width"));
     json_int_t rows = json_integer_value(json_object_get(size, "Height"));
     if (rows > 0 && rows <= UINT16_MAX && columns > 0 && columns <= UINT16_MAX)
-        host->exec_resize(host->context, talk->exec, (uint16_t)rows, (uint16_t)columns);
+        host->exec_resize(host->context, session->exec, (uint16_t)rows, (uint16_t)columns);
     json_decref(size);
-    buf_clear(&talk->size);
+    buf_clear(&session->size);
 }
 
-void exec_take(struct exec_talk *talk, enum exec_channel channel, struct bytes data, bool last)
+void exec_receive(struct exec_session *session, enum exec_channel channel, struct bytes data,
+                  bool last)
 {
-    const struct api_host *host = host_of(talk);
+    const struct api_host *host = host_of(session);
     if (channel == EXEC_INPUT) {
-        host->exec_write(host->context, talk->exec, data);
+        host->exec_write(host->context, session->exec, data);
         if (last)
-            host->exec_end_input(host->context, talk->exec);
-        if (host->exec_queued_bytes(host->context, talk->exec) >= WRITE_AHEAD_BYTES)
-            pause_client(talk, true);
+            host->exec_end_input(host->context, session->exec);
+        if (host->exec_queued_bytes(host->context, session->exec) >= WRITE_AHEAD_BYTES)
+            pause_client(session, true);
     } else if (channel == EXEC_SIZE) {
-        buf_append(&talk->size, data.data, data.size_bytes);
+        buf_append(&session->size, data.data, data.size_bytes);
         if (last)
-            resize(talk);
+            resize(session);
     }
 }
 
 /* ---- Starting a session */
 
-bool exec_begin(struct exec_talk *talk)
+bool exec_begin(struct exec_session *session)
 {
-    const struct api_host *host = host_of(talk);
-    const struct request *request = &talk->connection->request;
+    const struct api_host *host = host_of(session);
+    const struct request *request = &session->connection->request;
     struct error error = ERROR_INIT;
     const char **argv = MEM_NEW_ARRAY(const char *, request->queries_count + 1);
     const struct api_exec_callbacks callbacks = {
-        .user = talk,
+        .user = session,
         .on_output = on_output,
-        .on_input_taken = on_input_taken,
+        .on_input_sent = on_input_sent,
         .on_ended = on_ended,
     };
     struct api_exec_options options = {
-        .kind = talk->kind,
+        .kind = session->kind,
         .input = request_flag(request, "stdin"),
         .container = request_query(request, "container"),
         .argv = argv,
         .terminal = request_flag(request, "tty"),
     };
-    const char *words = talk->kind == API_EXEC_RUN ? "command" : "path";
-    for (size_t i = 0; i < request->queries_count && talk->kind != API_EXEC_ATTACH; i++)
+    const char *words = session->kind == API_EXEC_RUN ? "command" : "path";
+    for (size_t i = 0; i < request->queries_count && session->kind != API_EXEC_ATTACH; i++)
         if (strcmp(request->queries[i].name, words) == 0)
             argv[options.argv_count++] = request->queries[i].value;
-    bool begun = host->exec_open(host->context, talk->pod_uid, &options, &callbacks, &talk->exec,
-                                 &error) == 0;
+    bool begun = host->exec_open(host->context, session->pod_uid, &options, &callbacks,
+                                 &session->exec, &error) == 0;
     mem_free(argv);
     if (!begun) {
-        talk->connection->ongoing = (struct ongoing){.state = NULL};
-        on_ended(talk, -1, &error);
+        session->connection->pending = (struct pending){.state = NULL};
+        on_ended(session, -1, &error);
     } else if (!request_flag(request, "stdin")) {
-        host->exec_end_input(host->context, talk->exec);
+        host->exec_end_input(host->context, session->exec);
     }
     return begun;
 }
 
-static void serve(struct api_connection *connection, const struct wire_claim *claim,
+static void serve(struct api_connection *connection, const struct wire_assignment *assignment,
                   enum api_exec_kind kind)
 {
     static const char *const protocols[] = {"v5.channel.k8s.io", "v4.channel.k8s.io"};
@@ -189,43 +190,44 @@ static void serve(struct api_connection *connection, const struct wire_claim *cl
                                              : "a path to copy is required");
         return;
     }
-    struct exec_talk *talk = MEM_NEW(struct exec_talk);
-    talk->connection = connection;
-    talk->kind = kind;
-    memcpy(talk->pod_uid, claim->pod_uid, sizeof(talk->pod_uid));
-    buf_init(&talk->size, SIZE_BYTES_MAX);
-    connection->ongoing =
-        (struct ongoing){.state = talk, .abandon = talk_abandon, .writable = talk_writable};
+    struct exec_session *session = MEM_NEW(struct exec_session);
+    session->connection = connection;
+    session->kind = kind;
+    memcpy(session->pod_uid, assignment->pod_uid, sizeof(session->pod_uid));
+    buf_init(&session->size, SIZE_BYTES_MAX);
+    connection->pending =
+        (struct pending){.state = session, .cancel = session_cancel, .writable = session_writable};
     upgrade_accept(connection, protocol);
     if (upgrade_kind(request) == UPGRADE_SPDY)
-        exec_spdy(talk);
+        exec_spdy(session);
     else
-        exec_websocket(talk);
+        exec_websocket(session);
 }
 
 /* Also serves `shoal cp` ("copy=out&path=/etc/hosts"), which needs the same permission as exec. */
-static void serve_exec(struct api_connection *connection, const struct wire_claim *claim)
+static void serve_exec(struct api_connection *connection, const struct wire_assignment *assignment)
 {
     const char *copy = request_query(&connection->request, "copy");
     if (copy == NULL)
-        serve(connection, claim, API_EXEC_RUN);
+        serve(connection, assignment, API_EXEC_RUN);
     else if (strcmp(copy, "out") == 0 || strcmp(copy, "in") == 0)
-        serve(connection, claim, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
+        serve(connection, assignment, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
     else
         respond_failure(connection, 400, "BadRequest", NULL, "copy must be \"in\" or \"out\"");
 }
 
 void exec_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    upgrade_lead(connection, path, "exec", "no command can run in it", serve_exec);
+    upgrade_route(connection, path, "exec", "no command can run in it", serve_exec);
 }
 
-static void serve_attach(struct api_connection *connection, const struct wire_claim *claim)
+static void serve_attach(struct api_connection *connection,
+                         const struct wire_assignment *assignment)
 {
-    serve(connection, claim, API_EXEC_ATTACH);
+    serve(connection, assignment, API_EXEC_ATTACH);
 }
 
 void attach_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    upgrade_lead(connection, path, "attach", "there is nothing to attach to", serve_attach);
+    upgrade_route(connection, path, "attach", "there is nothing to attach to", serve_attach);
 }

@@ -15,15 +15,15 @@ enum exec_channel {
 };
 
 /* The framing protocol of a session (exec_websocket.c, exec_spdy.c). */
-struct exec_wire {
+struct exec_framing {
     void (*send)(void *state, enum exec_channel channel, struct bytes data);
     void (*end)(void *state); /* Signals the end of output. */
     void (*free)(void *state);
 };
 
-struct exec_talk {
+struct exec_session {
     struct api_connection *connection;
-    const struct exec_wire *wire;
+    const struct exec_framing *wire;
     void *wire_state;
     uint8_t pod_uid[16];
     enum api_exec_kind kind;
@@ -34,14 +34,15 @@ struct exec_talk {
 
 /* Starts the requested operation. On failure, reports the error to the client, frees the session
  * and returns false. */
-bool exec_begin(struct exec_talk *talk);
+bool exec_begin(struct exec_session *session);
 /* Handles data from the client. `last` marks the end of a message, or EOF on EXEC_INPUT. */
-void exec_take(struct exec_talk *talk, enum exec_channel channel, struct bytes data, bool last);
+void exec_receive(struct exec_session *session, enum exec_channel channel, struct bytes data,
+                  bool last);
 /* Terminates the process and closes the connection after a disconnect or protocol error. */
-void exec_hang_up(struct exec_talk *talk);
+void exec_abort(struct exec_session *session);
 
 /* Both functions run the session over the upgraded connection, which then owns the session. */
-void exec_websocket(struct exec_talk *talk);
-void exec_spdy(struct exec_talk *talk);
+void exec_websocket(struct exec_session *session);
+void exec_spdy(struct exec_session *session);
 
 #endif

@@ -9,7 +9,7 @@
 #define CHANNELS_COUNT (EXEC_SIZE + 1)
 
 struct streams {
-    struct exec_talk *talk;
+    struct exec_session *session;
     struct spdy_link link;
     uint32_t streams[CHANNELS_COUNT]; /* 0 if not open. */
 };
@@ -51,14 +51,14 @@ static void streams_free(void *state)
     mem_free(streams);
 }
 
-static const struct exec_wire wire = {
+static const struct exec_framing wire = {
     .send = streams_send, .end = streams_end, .free = streams_free};
 
 /* Returns false if the session has been freed. */
 static bool open_stream(struct streams *streams, const struct spdy_event *event)
 {
     const char *type = spdy_header(event, "streamtype");
-    const struct request *request = &streams->talk->connection->request;
+    const struct request *request = &streams->session->connection->request;
     bool complete = true;
     spdy_link_accept(&streams->link, event->stream);
     for (int i = 0; i < CHANNELS_COUNT; i++) {
@@ -67,44 +67,44 @@ static bool open_stream(struct streams *streams, const struct spdy_event *event)
         complete =
             complete && (streams->streams[i] != 0 || !is_wanted(request, (enum exec_channel)i));
     }
-    return !complete || streams->talk->exec != NULL || exec_begin(streams->talk);
+    return !complete || streams->session->exec != NULL || exec_begin(streams->session);
 }
 
-static void take_data(struct streams *streams, const struct spdy_event *event)
+static void on_stream_data(struct streams *streams, const struct spdy_event *event)
 {
-    if (streams->talk->exec == NULL)
+    if (streams->session->exec == NULL)
         return;
     for (int i = 0; i < CHANNELS_COUNT; i++)
         if (streams->streams[i] == event->stream)
-            exec_take(streams->talk, (enum exec_channel)i, event->data,
-                      i == EXEC_INPUT ? event->last : true);
+            exec_receive(streams->session, (enum exec_channel)i, event->data,
+                         i == EXEC_INPUT ? event->last : true);
 }
 
 /* Returns false if the session has been freed. */
-static bool take_event(void *context, const struct spdy_event *event)
+static bool on_event(void *context, const struct spdy_event *event)
 {
     struct streams *streams = context;
     if (event->kind == SPDY_OPEN)
         return open_stream(streams, event);
     if (event->kind == SPDY_DATA)
-        take_data(streams, event);
+        on_stream_data(streams, event);
     return true;
 }
 
-static void take_input(void *state, struct bytes data)
+static void on_input(void *state, struct bytes data)
 {
-    struct exec_talk *talk = state;
-    struct streams *streams = talk->wire_state;
-    if (!spdy_link_take(&streams->link, data, take_event, streams))
-        exec_hang_up(talk);
+    struct exec_session *session = state;
+    struct streams *streams = session->wire_state;
+    if (!spdy_link_receive(&streams->link, data, on_event, streams))
+        exec_abort(session);
 }
 
-void exec_spdy(struct exec_talk *talk)
+void exec_spdy(struct exec_session *session)
 {
     struct streams *streams = MEM_NEW(struct streams);
-    streams->talk = talk;
-    spdy_link_init(&streams->link, talk->connection, false);
-    talk->wire = &wire;
-    talk->wire_state = streams;
-    talk->connection->ongoing.input = take_input;
+    streams->session = session;
+    spdy_link_init(&streams->link, session->connection, false);
+    session->wire = &wire;
+    session->wire_state = streams;
+    session->connection->pending.input = on_input;
 }

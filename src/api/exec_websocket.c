@@ -12,7 +12,7 @@
 static const uint8_t close_normal[2] = {1000 >> 8, 1000 & 0xff};
 
 struct socket {
-    struct exec_talk *talk;
+    struct exec_session *session;
     struct websocket_reader reader;
     uint8_t channel; /* Channel of the message being received. */
 };
@@ -22,7 +22,7 @@ static void send_frame(struct socket *socket, enum websocket_opcode opcode, stru
 {
     struct buf frame = BUF_INIT;
     websocket_write(&frame, opcode, head, body, NULL);
-    connection_send(socket->talk->connection, (struct bytes){frame.data, frame.size_bytes});
+    connection_send(socket->session->connection, (struct bytes){frame.data, frame.size_bytes});
     buf_fini(&frame);
 }
 
@@ -38,9 +38,9 @@ static void socket_end(void *state)
                (struct bytes){.data = NULL});
 }
 
-static const struct exec_wire wire = {.send = socket_send, .end = socket_end, .free = mem_free};
+static const struct exec_framing wire = {.send = socket_send, .end = socket_end, .free = mem_free};
 
-static void take_message(struct socket *socket, const struct websocket_part *part)
+static void on_message(struct socket *socket, const struct websocket_part *part)
 {
     struct bytes data = part->data;
     if (part->first) {
@@ -49,37 +49,37 @@ static void take_message(struct socket *socket, const struct websocket_part *par
         data.size_bytes -= data.size_bytes > 0;
     }
     if (socket->channel != CHANNEL_CLOSE)
-        exec_take(socket->talk, (enum exec_channel)socket->channel, data,
-                  part->last && socket->channel != EXEC_INPUT);
+        exec_receive(socket->session, (enum exec_channel)socket->channel, data,
+                     part->last && socket->channel != EXEC_INPUT);
     else if (data.size_bytes > 0 && data.data[0] == EXEC_INPUT)
-        exec_take(socket->talk, EXEC_INPUT, (struct bytes){.data = NULL}, true);
+        exec_receive(socket->session, EXEC_INPUT, (struct bytes){.data = NULL}, true);
 }
 
-static void take_input(void *state, struct bytes data)
+static void on_input(void *state, struct bytes data)
 {
-    struct exec_talk *talk = state;
-    struct socket *socket = talk->wire_state;
+    struct exec_session *session = state;
+    struct socket *socket = session->wire_state;
     struct websocket_part part;
     int result = 0;
     while ((result = websocket_read(&socket->reader, &data, &part)) > 0) {
         if (part.opcode == WEBSOCKET_PING)
             send_frame(socket, WEBSOCKET_PONG, part.data, (struct bytes){.data = NULL});
         else if (part.opcode == WEBSOCKET_TEXT || part.opcode == WEBSOCKET_BINARY)
-            take_message(socket, &part);
+            on_message(socket, &part);
         else if (part.opcode == WEBSOCKET_CLOSE)
             break;
     }
     if (result != 0)
-        exec_hang_up(talk);
+        exec_abort(session);
 }
 
-void exec_websocket(struct exec_talk *talk)
+void exec_websocket(struct exec_session *session)
 {
     struct socket *socket = MEM_NEW(struct socket);
-    socket->talk = talk;
+    socket->session = session;
     socket->reader.from_client = true;
-    talk->wire = &wire;
-    talk->wire_state = socket;
-    talk->connection->ongoing.input = take_input;
-    (void)exec_begin(talk);
+    session->wire = &wire;
+    session->wire_state = socket;
+    session->connection->pending.input = on_input;
+    (void)exec_begin(session);
 }

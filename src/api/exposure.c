@@ -8,36 +8,36 @@
 
 struct write_check {
     struct api_connection *connection;
-    struct brain *brain;
+    struct core *core;
     const char *key, *namespace_name;
     struct bytes body;
     struct buf reason; /* Empty if the write is allowed. */
 };
 
-static bool is_ingress_port(const struct services *services, enum spec_protocol protocol,
+static bool is_ingress_port(const struct services *services, enum model_protocol protocol,
                             uint16_t port)
 {
     const uint16_t *ports = services_ingress_ports(services);
-    return protocol == SPEC_PROTOCOL_TCP && port != 0 && (port == ports[0] || port == ports[1]);
+    return protocol == MODEL_PROTOCOL_TCP && port != 0 && (port == ports[0] || port == ports[1]);
 }
 
 static void check_ingress(struct write_check *check)
 {
-    struct spec_ingress ingress;
+    struct model_ingress ingress;
     struct error error = ERROR_INIT;
-    if (spec_ingress_decode(check->body, &ingress, &error) < 0)
+    if (model_ingress_decode(check->body, &ingress, &error) < 0)
         return; /* The Ingress is not served, and its status explains why. */
-    if (ingress_is_served(check->brain, ingress.class_name))
-        (void)services_ingress_allows(brain_services(check->brain), check->key, &ingress,
+    if (ingress_is_served(check->core, ingress.class_name))
+        (void)services_ingress_allows(core_services(check->core), check->key, &ingress,
                                       check->body.size_bytes, &check->reason);
-    spec_ingress_fini(&ingress);
+    model_ingress_fini(&ingress);
 }
 
 /* ---- LoadBalancer Services */
 
-static bool wants_port(const struct service *service, const struct spec_service_port *port)
+static bool wants_port(const struct service *service, const struct model_service_port *port)
 {
-    if (service == NULL || service->spec->type != SPEC_SERVICE_LOAD_BALANCER)
+    if (service == NULL || service->spec->type != MODEL_SERVICE_LOAD_BALANCER)
         return false;
     for (size_t i = 0; i < service->spec->ports_count; i++)
         if (service->spec->ports[i].port == port->port &&
@@ -50,9 +50,9 @@ static bool wants_port(const struct service *service, const struct spec_service_
  * take the port from a newer one, and a tenant's new Service would get 80 and 443 as soon as the
  * Ingresses are recreated. */
 static void check_balancer_port(struct write_check *check, const struct service *stored,
-                                const struct spec_service_port *port)
+                                const struct model_service_port *port)
 {
-    const struct services *services = brain_services(check->brain);
+    const struct services *services = core_services(check->core);
     const struct service *holder = services_at_port(services, port->protocol, port->port);
     if (wants_port(stored, port))
         return;
@@ -72,21 +72,21 @@ static void check_balancer_port(struct write_check *check, const struct service 
 
 static void check_service(struct write_check *check, const char *name)
 {
-    struct spec_service spec;
+    struct model_service spec;
     struct error ignored = ERROR_INIT;
-    if (spec_service_decode(check->body, &spec, &ignored) < 0)
+    if (model_service_decode(check->body, &spec, &ignored) < 0)
         return;
     const struct service *stored =
-        services_find(brain_services(check->brain), check->namespace_name, name);
+        services_find(core_services(check->core), check->namespace_name, name);
     for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++)
-        if (spec.type == SPEC_SERVICE_LOAD_BALANCER)
+        if (spec.type == MODEL_SERVICE_LOAD_BALANCER)
             check_balancer_port(check, stored, &spec.ports[i]);
-    spec_service_fini(&spec);
+    model_service_fini(&spec);
 }
 
 /* ---- Host ports */
 
-static bool has_host_port(const struct spec_workload *workload, const struct spec_host_port *port)
+static bool has_host_port(const struct model_workload *workload, const struct model_host_port *port)
 {
     for (size_t i = 0; i < workload->host_ports_count; i++)
         if (workload->host_ports[i].port == port->port &&
@@ -97,21 +97,21 @@ static bool has_host_port(const struct spec_workload *workload, const struct spe
 
 /* On its node, a host port takes precedence over the ingress proxy and all Services. Node ports are
  * allocated without regard to host ports, so their whole range is reserved. */
-static void check_host_port(struct write_check *check, const struct spec_workload *stored,
-                            const struct spec_host_port *port)
+static void check_host_port(struct write_check *check, const struct model_workload *stored,
+                            const struct model_host_port *port)
 {
-    const struct services *services = brain_services(check->brain);
+    const struct services *services = core_services(check->core);
     const struct service *holder = services_at_port(services, port->protocol, port->port);
     if (is_ingress_port(services, port->protocol, port->port))
         buf_printf(&check->reason,
                    "hostPort %u is reserved for Ingresses, and only a cluster administrator can "
                    "use it; use an Ingress or another port",
                    port->port);
-    else if (port->port >= SPEC_NODE_PORT_MIN && port->port <= SPEC_NODE_PORT_MAX)
+    else if (port->port >= MODEL_NODE_PORT_MIN && port->port <= MODEL_NODE_PORT_MAX)
         buf_printf(&check->reason,
                    "hostPort %u is reserved for node ports, and only a cluster administrator can "
                    "use it; use a NodePort Service or a port outside %d to %d",
-                   port->port, SPEC_NODE_PORT_MIN, SPEC_NODE_PORT_MAX);
+                   port->port, MODEL_NODE_PORT_MIN, MODEL_NODE_PORT_MAX);
     else if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0 &&
              !has_host_port(stored, port))
         buf_printf(&check->reason, "hostPort %u is used by Service %s/%s; use another port",
@@ -120,35 +120,35 @@ static void check_host_port(struct write_check *check, const struct spec_workloa
 
 static void check_host_ports(struct write_check *check)
 {
-    struct spec_workload workload, stored = {.host_ports_count = 0};
-    struct brain_object object;
+    struct model_workload workload, stored = {.host_ports_count = 0};
+    struct core_object object;
     struct error ignored = ERROR_INIT;
     if (access_is_owner(&check->connection->user) ||
-        spec_workload_decode(check->body, &workload, &ignored) < 0)
+        model_workload_decode(check->body, &workload, &ignored) < 0)
         return;
     bool is_stored = workload.host_ports_count > 0 &&
-                     brain_object(check->brain, check->key, &object) &&
-                     spec_workload_decode(object.body, &stored, &ignored) == 0;
+                     core_object(check->core, check->key, &object) &&
+                     model_workload_decode(object.body, &stored, &ignored) == 0;
     for (size_t i = 0; i < workload.host_ports_count && check->reason.size_bytes == 0; i++)
         check_host_port(check, &stored, &workload.host_ports[i]);
     if (is_stored)
-        spec_workload_fini(&stored);
-    spec_workload_fini(&workload);
+        model_workload_fini(&stored);
+    model_workload_fini(&workload);
 }
 
 bool exposure_allows(struct api_connection *connection, const char *key,
-                     const struct spec_object *object)
+                     const struct model_object *object)
 {
     const struct api_host *host = &connection->api->host;
-    const struct spec_kind_info *info = spec_kind_info(object->key.kind);
+    const struct model_kind_info *info = model_kind_info(object->key.kind);
     struct write_check check = {.connection = connection,
-                                .brain = host->brain(host->context),
+                                .core = host->core(host->context),
                                 .key = key,
                                 .namespace_name = object->key.namespace_name,
                                 .body = {(const uint8_t *)object->canonical, object->size_bytes}};
-    if (info == &spec_kind_ingress)
+    if (info == &model_kind_ingress)
         check_ingress(&check);
-    else if (info == &spec_kind_service)
+    else if (info == &model_kind_service)
         check_service(&check, object->key.name);
     else if (info->pod_keys != NULL)
         check_host_ports(&check);

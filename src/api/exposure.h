@@ -7,6 +7,6 @@
 /* Checks the hosts and the budget of an Ingress, the ports of a LoadBalancer Service, and the host
  * ports of a workload. Returns false if it has responded. */
 bool exposure_allows(struct api_connection *connection, const char *key,
-                     const struct spec_object *object);
+                     const struct model_object *object);
 
 #endif

@@ -11,18 +11,18 @@
 
 /* Maximum number of facts per container. The pod itself has up to three more. */
 #define FACTS_OF_CONTAINER 3
-#define FACTS_MAX          (FACTS_OF_CONTAINER * WIRE_CLAIM_CONTAINERS_COUNT_MAX + 3)
+#define FACTS_MAX          (FACTS_OF_CONTAINER * WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX + 3)
 
 struct facts {
     uint64_t hashes[FACTS_MAX];
     size_t count;
 };
 
-typedef void (*facts_tell)(void *context, const struct api_object_event *event);
+typedef void (*facts_emit)(void *context, const struct api_object_event *event);
 
 /* Replaces `facts` with those of the assignment, and calls `emit` for each new one. `spec` is the
  * pod's spec and may be NULL. */
-void facts_of_claim(struct facts *facts, const struct wire_claim *claim, const char *node_name,
-                    const json_t *spec, facts_tell tell, void *context);
+void facts_of_assignment(struct facts *facts, const struct wire_assignment *assignment,
+                         const char *node_name, const json_t *spec, facts_emit emit, void *context);
 
 #endif

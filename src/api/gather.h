@@ -8,7 +8,7 @@
 
 struct gather_handler {
     /* Receives the response of one node, including this one. The JSON is borrowed. */
-    void (*take)(void *state, const json_t *answer);
+    void (*take)(void *state, const json_t *response);
     /* Sends the response once all nodes have responded or timed out. `free` is called afterward. */
     void (*finish)(void *state, struct api_connection *connection);
     void (*free)(void *state);

@@ -25,7 +25,7 @@ static void add_ago(json_t *json, const char *name, boot_ms_t now_boot_ms, boot_
         (void)json_object_set_new(json, name, json_integer((json_int_t)(now_boot_ms - at_boot_ms)));
 }
 
-static bool add_member(void *context, const struct brain_member *member)
+static bool add_member(void *context, const struct core_member *member)
 {
     struct members *members = context;
     struct address address = {.port = 1};
@@ -44,12 +44,12 @@ static bool add_member(void *context, const struct brain_member *member)
     json_t *json = json_pack(
         "{s:o, s:o, s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:b}", "id", id_of(member->node),
         "name", present_text(member->record->name), "address", text, "state",
-        member->banned ? "banned" : brain_member_status_name(member->status), "self",
+        member->banned ? "banned" : core_member_status_name(member->status), "self",
         (int)member->self, "generation", (json_int_t)member->record->generation, "incarnation",
         (json_int_t)member->record->incarnation, "rttUs", (json_int_t)member->rtt_us,
         "inStateForMs", (json_int_t)(now_boot_ms - member->since_boot_ms), "accusers", accusers,
         "software", present_text(member->record->software), "claimsComplete",
-        (int)member->claims_complete);
+        (int)member->assignments_complete);
     add_ago(json, "lastHeardMsAgo", now_boot_ms, member->last_heard_boot_ms);
     add_ago(json, "digestEqualMsAgo", now_boot_ms, member->digest_equal_boot_ms);
     add_ago(json, "digestDiffersMsAgo", now_boot_ms, member->digest_differs_boot_ms);
@@ -74,35 +74,35 @@ static void add_counter(void *user, const struct api_counter *counter)
 }
 
 /* Adds a counter with a name such as "datagrams_replayed" or "streams_bad_version". */
-static void add_reason(json_t *refused, const char *what, const char *reason, uint64_t count)
+static void add_reason(json_t *rejected, const char *what, const char *reason, uint64_t count)
 {
     char name[96];
     (void)snprintf(name, sizeof(name), "%s_%s", what, reason);
     for (char *c = name; *c != '\0'; c++)
         *c = *c == ' ' || *c == '-' ? '_' : *c;
-    (void)json_object_set_new(refused, name, json_integer((json_int_t)count));
+    (void)json_object_set_new(rejected, name, json_integer((json_int_t)count));
 }
 
-static void add_refused(void *user, const struct api_refused *refused)
+static void add_rejected(void *user, const struct api_rejections *rejected)
 {
-    add_reason(user, refused->what, refused->reason, refused->count);
+    add_reason(user, rejected->what, rejected->reason, rejected->count);
 }
 
-static json_t *refused_of(const struct api_host *host, const struct brain_stats *stats)
+static json_t *rejected_of(const struct api_host *host, const struct core_stats *stats)
 {
-    json_t *refused = json_object();
+    json_t *rejected = json_object();
     uint64_t undecoded = 0;
-    host->refused_each(host->context, add_refused, refused);
+    host->rejected_each(host->context, add_rejected, rejected);
     for (int verdict = WIRE_OK + 1; verdict < WIRE_VERDICTS_COUNT; verdict++) {
-        add_reason(refused, "messages", wire_verdict_name((enum wire_verdict)verdict),
-                   stats->refused_by_verdict[verdict]);
-        undecoded += stats->refused_by_verdict[verdict];
+        add_reason(rejected, "messages", wire_verdict_name((enum wire_verdict)verdict),
+                   stats->rejected_by_verdict[verdict]);
+        undecoded += stats->rejected_by_verdict[verdict];
     }
-    add_reason(refused, "messages", "nonsense", stats->messages_refused - undecoded);
-    add_reason(refused, "records", "forged", stats->records_forged);
-    add_reason(refused, "records", "implausible", stats->records_implausible);
-    add_reason(refused, "messages", "banned", stats->banned_refused);
-    return refused;
+    add_reason(rejected, "messages", "nonsense", stats->messages_rejected - undecoded);
+    add_reason(rejected, "records", "forged", stats->records_forged);
+    add_reason(rejected, "records", "implausible", stats->records_implausible);
+    add_reason(rejected, "messages", "banned", stats->banned_rejected);
+    return rejected;
 }
 
 static void add_key(void *user, uint8_t key_id, bool primary)
@@ -111,12 +111,13 @@ static void add_key(void *user, uint8_t key_id, bool primary)
         user, json_pack("{s:I, s:b}", "id", (json_int_t)key_id, "primary", (int)primary));
 }
 
-static json_t *protocol_of(const struct brain_stats *stats)
+static json_t *protocol_of(const struct core_stats *stats)
 {
     json_t *protocol = json_object();
-    for (size_t i = 0; i < accounts_count(); i++)
-        (void)json_object_set_new(protocol, accounts_at(i)->json,
-                                  json_integer((json_int_t)account_value(accounts_at(i), stats)));
+    for (size_t i = 0; i < stat_infos_count(); i++)
+        (void)json_object_set_new(
+            protocol, stat_infos_at(i)->json,
+            json_integer((json_int_t)stat_info_value(stat_infos_at(i), stats)));
     return protocol;
 }
 
@@ -129,10 +130,10 @@ static json_t *coordinate_json(const struct wire_coordinate *coordinate)
                      (json_int_t)coordinate->error_ppm);
 }
 
-static json_t *clock_of(const struct brain *brain)
+static json_t *clock_of(const struct core *core)
 {
-    struct brain_clocks clocks;
-    brain_clocks(brain, &clocks);
+    struct core_clocks clocks;
+    core_clocks(core, &clocks);
     json_t *json = json_pack("{s:I, s:i, s:b}", "aheadMs", (json_int_t)clocks.ahead_ms, "peers",
                              (int)clocks.peers_count, "writesRefused", (int)clocks.rejects_writes);
     if (clocks.last_writer != 0)
@@ -158,26 +159,26 @@ void gossip_handle(struct api_connection *connection)
 {
     struct api *api = connection->api;
     const struct api_host *host = &api->host;
-    struct brain_stats stats;
+    struct core_stats stats;
     struct members members = {.api = api, .items = json_array()};
     json_t *net = json_object(), *keys = json_array();
     char digest[17], view[17];
-    brain_stats(host->brain(host->context), &stats);
-    brain_each_member(host->brain(host->context), add_member, &members);
+    core_stats(host->core(host->context), &stats);
+    core_each_member(host->core(host->context), add_member, &members);
     host->counter_each(host->context, add_counter, net);
     host->key_each(host->context, add_key, keys);
     (void)snprintf(digest, sizeof(digest), "%016" PRIx64, stats.digest_root);
     (void)snprintf(view, sizeof(view), "%016" PRIx64, stats.members_hash);
-    struct wire_coordinate coordinate = brain_coordinate(host->brain(host->context));
+    struct wire_coordinate coordinate = core_coordinate(host->core(host->context));
     respond_json(
         connection, 200,
         json_pack(
             "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
             "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
             "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
-            "holding", (int)stats.holding, "synced", (int)brain_synced(host->brain(host->context)),
-            "hasState", (int)brain_has_synchronized(host->brain(host->context)), "members",
+            "holding", (int)stats.holding, "synced", (int)core_synced(host->core(host->context)),
+            "hasState", (int)core_has_synchronized(host->core(host->context)), "members",
             members.items, "protocol", protocol_of(&stats), "net", net, "refused",
-            refused_of(host, &stats), "keys", keys, "coordinate", coordinate_json(&coordinate),
-            "clock", clock_of(host->brain(host->context)), "limits", limits_of(host)));
+            rejected_of(host, &stats), "keys", keys, "coordinate", coordinate_json(&coordinate),
+            "clock", clock_of(host->core(host->context)), "limits", limits_of(host)));
 }

@@ -8,11 +8,11 @@
 
 struct history {
     struct api *api;
-    const struct spec_kind_info *kind;
+    const struct model_kind_info *kind;
     json_t *items;
 };
 
-static bool add_version(struct history *history, const struct brain_object *object,
+static bool add_version(struct history *history, const struct core_object *object,
                         const char *outcome)
 {
     char name[256];
@@ -28,7 +28,7 @@ static bool add_version(struct history *history, const struct brain_object *obje
     return true;
 }
 
-static bool add_earlier(void *context, const struct brain_object *object, bool lost)
+static bool add_earlier(void *context, const struct core_object *object, bool lost)
 {
     return add_version(context, object, lost ? "ConflictLost" : "Replaced");
 }
@@ -36,21 +36,21 @@ static bool add_earlier(void *context, const struct brain_object *object, bool l
 void history_handle(struct api_connection *connection, const struct resource_path *path)
 {
     struct api *api = connection->api;
-    const struct brain *brain = api->host.brain(api->host.context);
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
+    const struct core *core = api->host.core(api->host.context);
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
     struct history history = {.api = api, .kind = path->kind};
     if (!path->kind->writable ||
-        !spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name) ||
-        !brain_object(brain, spec_key_format(&key, text), &object)) {
+        !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                       path->name) ||
+        !core_object(core, model_key_format(&key, text), &object)) {
         respond_not_found(connection, path->kind, path->name);
         return;
     }
     history.items = json_array();
     (void)add_version(&history, &object, "Current");
-    brain_each_version(brain, text, add_earlier, &history);
+    core_each_version(core, text, add_earlier, &history);
     respond_json(connection, 200,
                  json_pack("{s:s, s:s, s:o}", "kind", "VersionList", "node", api->host.node_name,
                            "items", history.items));

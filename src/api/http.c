@@ -9,15 +9,15 @@
 #include "recorder.h"
 #include "volumes_review.h"
 
-_Static_assert(API_HEADERS_BYTES_MAX == HTTP_HEAD_BYTES_MAX, "the parser enforces the limit");
+_Static_assert(API_HEADERS_BYTES_MAX == HTTP1_HEAD_BYTES_MAX, "the parser enforces the limit");
 
 /* ---- Request headers */
 
 /* How a repeated header is handled. */
 enum repeat {
     REPEAT_REPLACES,
-    REPEAT_LISTS,  /* The values form one list (RFC 9110 5.3). */
-    REPEAT_SPOILS, /* The values are concatenated, so the result matches nothing. */
+    REPEAT_LISTS,       /* The values form one list (RFC 9110 5.3). */
+    REPEAT_INVALIDATES, /* The values are concatenated, so the result matches nothing. */
 };
 
 static const struct {
@@ -26,22 +26,22 @@ static const struct {
     enum repeat repeat;
 } headers[] = {
     {"accept", offsetof(struct request, accept), REPEAT_LISTS},
-    {"authorization", offsetof(struct request, authorization), REPEAT_SPOILS},
+    {"authorization", offsetof(struct request, authorization), REPEAT_INVALIDATES},
     {"content-type", offsetof(struct request, content_type), REPEAT_REPLACES},
-    {"impersonate-group", offsetof(struct request, as_group), REPEAT_SPOILS},
-    {"impersonate-user", offsetof(struct request, as_user), REPEAT_SPOILS},
-    {"sec-websocket-key", offsetof(struct request, websocket_key), REPEAT_SPOILS},
+    {"impersonate-group", offsetof(struct request, as_group), REPEAT_INVALIDATES},
+    {"impersonate-user", offsetof(struct request, as_user), REPEAT_INVALIDATES},
+    {"sec-websocket-key", offsetof(struct request, websocket_key), REPEAT_INVALIDATES},
     {"sec-websocket-protocol", offsetof(struct request, subprotocols), REPEAT_LISTS},
-    {"shoal-user", offsetof(struct request, on_behalf), REPEAT_SPOILS},
-    {"upgrade", offsetof(struct request, upgrade), REPEAT_SPOILS},
+    {"shoal-user", offsetof(struct request, on_behalf), REPEAT_INVALIDATES},
+    {"upgrade", offsetof(struct request, upgrade), REPEAT_INVALIDATES},
     {"user-agent", offsetof(struct request, user_agent), REPEAT_REPLACES},
     {"x-stream-protocol-version", offsetof(struct request, subprotocols), REPEAT_LISTS},
 };
 
-static void take_header(struct request *request, const struct http_field *field)
+static void parse_header(struct request *request, const struct http1_field *field)
 {
     for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++) {
-        if (!http_text_is(field->name, headers[i].name))
+        if (!http1_equals_nocase(field->name, headers[i].name))
             continue;
         struct buf *value = (struct buf *)(void *)((char *)request + headers[i].offset);
         if (headers[i].repeat == REPEAT_REPLACES)
@@ -52,17 +52,17 @@ static void take_header(struct request *request, const struct http_field *field)
     }
 }
 
-static void take_head(struct request *request, const struct http_head *head)
+static void parse_head(struct request *request, const struct http1_head *head)
 {
     char *url = mem_strndup((const char *)head->target.data, head->target.size_bytes);
     size_t path_bytes = strcspn(url, "?");
     request->keep_alive = !head->closes;
-    request_take_path(request, url, path_bytes);
+    request_parse_path(request, url, path_bytes);
     if (url[path_bytes] == '?')
-        request_take_query(request, url + path_bytes + 1, strlen(url + path_bytes + 1));
+        request_parse_query(request, url + path_bytes + 1, strlen(url + path_bytes + 1));
     mem_free(url);
     for (size_t i = 0; i < head->fields_count; i++)
-        take_header(request, &head->fields[i]);
+        parse_header(request, &head->fields[i]);
 }
 
 /* ---- Connection lifecycle */
@@ -90,17 +90,17 @@ struct api_connection *api_connection_new(struct api *api, const struct api_tran
     return connection;
 }
 
-static void drop_ongoing(struct api_connection *connection)
+static void drop_pending(struct api_connection *connection)
 {
-    struct ongoing ongoing = connection->ongoing;
-    connection->ongoing = (struct ongoing){.state = NULL};
-    if (ongoing.abandon != NULL)
-        ongoing.abandon(ongoing.state);
+    struct pending pending = connection->pending;
+    connection->pending = (struct pending){.state = NULL};
+    if (pending.cancel != NULL)
+        pending.cancel(pending.state);
 }
 
 void api_connection_closed(struct api_connection *connection)
 {
-    drop_ongoing(connection);
+    drop_pending(connection);
     *connection->link = connection->next;
     if (connection->next != NULL)
         connection->next->link = connection->link;
@@ -122,10 +122,10 @@ void connection_close(struct api_connection *connection)
 }
 
 /* Fails the request and ignores all further input from the client. */
-static void refuse(struct api_connection *connection, int status, const char *reason,
+static void reject(struct api_connection *connection, int status, const char *reason,
                    const char *message)
 {
-    drop_ongoing(connection); /* Cancel any upload in progress. */
+    drop_pending(connection); /* Cancel any upload in progress. */
     connection->busy = true;
     connection->request.keep_alive = false;
     respond_failure(connection, status, reason, NULL, "%s", message);
@@ -135,10 +135,10 @@ static void refuse(struct api_connection *connection, int status, const char *re
 static void pass_input(struct api_connection *connection)
 {
     struct buf waiting = connection->waiting;
-    if (connection->ongoing.input == NULL || waiting.size_bytes == 0)
+    if (connection->pending.input == NULL || waiting.size_bytes == 0)
         return;
     buf_init(&connection->waiting, PIPELINE_BYTES_MAX);
-    connection->ongoing.input(connection->ongoing.state,
+    connection->pending.input(connection->pending.state,
                               (struct bytes){waiting.data, waiting.size_bytes});
     buf_fini(&waiting);
 }
@@ -146,9 +146,9 @@ static void pass_input(struct api_connection *connection)
 static void end_request(struct api_connection *connection)
 {
     connection->busy = true; /* The next request waits for this response. */
-    limits_enter(connection, TURN_ANSWER);
-    if (connection->ongoing.body_end != NULL)
-        connection->ongoing.body_end(connection->ongoing.state);
+    limits_enter(connection, TURN_RESPONSE);
+    if (connection->pending.body_end != NULL)
+        connection->pending.body_end(connection->pending.state);
     else
         route(connection);
 }
@@ -162,8 +162,8 @@ static void begin_request(struct api_connection *connection, bool expects_contin
     connection->busy_since_boot_ms =
         connection->api->host.now(connection->api->host.context).boot_ms;
     limits_enter(connection, TURN_BODY);
-    access_take(connection);
-    if (connection->transport.guarded && connection->user.role == ACCESS_NOBODY) {
+    access_authenticate(connection);
+    if (connection->transport.needs_auth && connection->user.role == ACCESS_NOBODY) {
         connection->request.keep_alive = connection->request.keep_alive && connection->body.done;
         end_request(connection);
         return;
@@ -172,7 +172,7 @@ static void begin_request(struct api_connection *connection, bool expects_contin
         connection_send(connection, (struct bytes){(const uint8_t *)proceed, sizeof(proceed) - 1});
     if (!limits_admit(connection)) {
         respond_header(connection, "Retry-After", "1");
-        refuse(connection, 429, "TooManyRequests",
+        reject(connection, 429, "TooManyRequests",
                "too many open requests on this node; close some watches or use another node");
         return;
     }
@@ -185,25 +185,25 @@ static void begin_request(struct api_connection *connection, bool expects_contin
 static bool read_head(struct api_connection *connection)
 {
     struct buf *input = &connection->waiting;
-    struct http_head head;
+    struct http1_head head;
     unsigned status = 400;
     if (connection->turn == TURN_IDLE)
         limits_enter(connection, TURN_HEAD);
     if (input->size_bytes >= 2 && memcmp(input->data, "\r\n", 2) == 0) /* RFC 9112 2.2 */
         buf_consume(input, 2);
-    enum http_verdict verdict =
-        http_read_request_as_server((struct bytes){input->data, input->size_bytes}, &head, &status);
-    if (verdict == HTTP_MORE)
+    enum http1_verdict verdict = http1_read_request_as_server(
+        (struct bytes){input->data, input->size_bytes}, &head, &status);
+    if (verdict == HTTP1_MORE)
         return false;
-    if (verdict == HTTP_REFUSED || head.target.data[0] != '/') {
-        refuse(connection, 400, "BadRequest",
+    if (verdict == HTTP1_REJECTED || head.target.data[0] != '/') {
+        reject(connection, 400, "BadRequest",
                status == 431 ? "the request headers are too large"
                              : "the request is not well-formed HTTP/1.1");
-    } else if (!http_method_find(head.method, &connection->request.method)) {
-        refuse(connection, 405, "MethodNotAllowed", "the request method is not supported");
+    } else if (!http1_method_find(head.method, &connection->request.method)) {
+        reject(connection, 405, "MethodNotAllowed", "the request method is not supported");
     } else {
-        take_head(&connection->request, &head);
-        http_framing_init(&connection->body, &head);
+        parse_head(&connection->request, &head);
+        http1_framing_init(&connection->body, &head);
         buf_consume(input, head.size_bytes);
         begin_request(connection, head.expects_continue);
     }
@@ -216,17 +216,17 @@ static void read_body(struct api_connection *connection)
     struct buf *input = &connection->waiting;
     struct buf piece = BUF_INIT; /* For a handler that streams the body. */
     size_t used_bytes = 0;
-    if (!http_framing_decode(&connection->body, (struct bytes){input->data, input->size_bytes},
-                             connection->ongoing.body != NULL ? &piece : &request->body, NULL,
-                             &used_bytes)) {
+    if (!http1_framing_decode(&connection->body, (struct bytes){input->data, input->size_bytes},
+                              connection->pending.body != NULL ? &piece : &request->body, NULL,
+                              &used_bytes)) {
         buf_fini(&piece);
-        refuse(connection, 400, "BadRequest", "the chunks of the request body are malformed");
+        reject(connection, 400, "BadRequest", "the chunks of the request body are malformed");
         return;
     }
     buf_consume(input, used_bytes);
     request->too_large = request->body.overflowed;
     if (piece.size_bytes > 0)
-        connection->ongoing.body(connection->ongoing.state,
+        connection->pending.body(connection->pending.state,
                                  (struct bytes){piece.data, piece.size_bytes});
     buf_fini(&piece);
     if (connection->body.done && connection->turn == TURN_BODY)
@@ -251,12 +251,12 @@ void connection_feed(struct api_connection *connection)
 
 /* Aborts the connections that use the most memory until the total is within the limit. Returns
  * false if this connection was aborted. */
-static bool keep_memory(struct api_connection *connection)
+static bool enforce_memory_limit(struct api_connection *connection)
 {
-    struct api_connection *heaviest = NULL;
-    while ((heaviest = limits_heaviest(connection->api)) != NULL && heaviest != connection)
-        heaviest->transport.abort(heaviest->transport.context);
-    if (heaviest == NULL)
+    struct api_connection *largest = NULL;
+    while ((largest = limits_largest_connection(connection->api)) != NULL && largest != connection)
+        largest->transport.abort(largest->transport.context);
+    if (largest == NULL)
         return true;
     connection->transport.abort(connection->transport.context);
     return false;
@@ -264,11 +264,11 @@ static bool keep_memory(struct api_connection *connection)
 
 void api_connection_data(struct api_connection *connection, struct bytes data)
 {
-    if (connection->closing || !keep_memory(connection))
+    if (connection->closing || !enforce_memory_limit(connection))
         return;
     connection->received_bytes += data.size_bytes;
-    if (connection->ongoing.input != NULL) {
-        connection->ongoing.input(connection->ongoing.state, data);
+    if (connection->pending.input != NULL) {
+        connection->pending.input(connection->pending.state, data);
         return;
     }
     buf_append(&connection->waiting, data.data, data.size_bytes);
@@ -281,7 +281,7 @@ void api_connection_data(struct api_connection *connection, struct bytes data)
 
 void api_connection_eof(struct api_connection *connection)
 {
-    if (!connection->busy || connection->ongoing.input != NULL)
+    if (!connection->busy || connection->pending.input != NULL)
         connection_close(connection);
     else
         connection->request.keep_alive = false;
@@ -289,8 +289,8 @@ void api_connection_eof(struct api_connection *connection)
 
 void api_connection_writable(struct api_connection *connection)
 {
-    if (connection->ongoing.writable != NULL)
-        connection->ongoing.writable(connection->ongoing.state);
+    if (connection->pending.writable != NULL)
+        connection->pending.writable(connection->pending.state);
 }
 
 /* ---- The server */
@@ -317,11 +317,11 @@ void api_free(struct api *api)
     event_ring_free(api->events);
     recorder_free(api->recorder);
     volumes_review_free(api->volumes_review);
-    accesses_fini(&api->accesses);
+    credential_table_fini(&api->credentials);
     journal_free(api->journal);
     keyset_fini(&api->endpoints);
-    for (size_t i = 0; i < SHOWN_COUNT; i++)
-        free(api->shown[i].text);
+    for (size_t i = 0; i < WATCH_CACHE_COUNT; i++)
+        free(api->watch_cache[i].text);
     wire_arena_fini(&api->arena);
     mem_free(api->absent);
     mem_free(api->evicted);
@@ -342,10 +342,10 @@ boot_ms_t api_deadline(const struct api *api)
     for (const struct api_connection *connection = api->connections; connection != NULL;
          connection = connection->next) {
         boot_ms_t due_boot_ms = connection->busy_since_boot_ms + REQUEST_TIMEOUT_MS + 1;
-        if (connection->ongoing.times_out && due_boot_ms < deadline_boot_ms)
+        if (connection->pending.times_out && due_boot_ms < deadline_boot_ms)
             deadline_boot_ms = due_boot_ms;
-        if (connection->ongoing.due != NULL && connection->ongoing.due_boot_ms < deadline_boot_ms)
-            deadline_boot_ms = connection->ongoing.due_boot_ms;
+        if (connection->pending.due != NULL && connection->pending.due_boot_ms < deadline_boot_ms)
+            deadline_boot_ms = connection->pending.due_boot_ms;
         due_boot_ms = limits_due(connection);
         if (due_boot_ms < deadline_boot_ms)
             deadline_boot_ms = due_boot_ms;
@@ -361,7 +361,7 @@ static void time_out(struct api_connection *connection)
 {
     bool half_sent = connection->turn == TURN_HEAD || connection->turn == TURN_BODY;
     if (half_sent && connection->received_bytes > 0 && !connection->closing)
-        refuse(connection, 408, "Timeout", "the request did not arrive in time");
+        reject(connection, 408, "Timeout", "the request did not arrive in time");
     else
         connection->transport.abort(connection->transport.context);
 }
@@ -373,20 +373,20 @@ void api_tick(struct api *api)
     for (struct api_connection *connection = api->connections; connection != NULL;
          connection = next) {
         next = connection->next;
-        if (connection->ongoing.times_out &&
+        if (connection->pending.times_out &&
             now_boot_ms > connection->busy_since_boot_ms + REQUEST_TIMEOUT_MS) {
-            drop_ongoing(connection);
+            drop_pending(connection);
             respond_failure(connection, 504, "Timeout", NULL, "the request timed out after %d s",
                             REQUEST_TIMEOUT_MS / 1000);
         }
-        if (connection->ongoing.due != NULL && now_boot_ms >= connection->ongoing.due_boot_ms)
-            connection->ongoing.due(connection->ongoing.state);
+        if (connection->pending.due != NULL && now_boot_ms >= connection->pending.due_boot_ms)
+            connection->pending.due(connection->pending.state);
         if (access_lost(connection))
             connection->transport.abort(connection->transport.context);
-        else if (limits_passed(connection))
+        else if (limits_expired(connection))
             time_out(connection);
     }
-    api->accesses.changed = false;
+    api->credentials.changed = false;
     traces_tick(api);
     work_tick(api);
     recorder_tick(api);

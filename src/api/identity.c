@@ -35,9 +35,9 @@ static bool read_hash(const char *text, uint8_t hash[static ACCESS_HASH_BYTES])
 }
 
 /* Adds one user entry for each token of the credential. */
-static bool add_users(void *context, const struct brain_object *object)
+static bool add_users(void *context, const struct core_object *object)
 {
-    struct accesses *accesses = context;
+    struct credentials *credentials = context;
     struct access_user user = {.role = ACCESS_NOBODY};
     const char *name = object->key + strlen(ACCESS_PREFIX);
     const char *role = "", *namespace_name = "";
@@ -48,7 +48,7 @@ static bool add_users(void *context, const struct brain_object *object)
                 json_unpack(json, "{s:s, s:s, s:o}", "role", &role, "namespace", &namespace_name,
                             "tokens", &tokens) == 0 &&
                 access_role_find(role, &user.role) && strlen(name) <= ACCESS_NAME_CHARS_MAX &&
-                strlen(namespace_name) <= SPEC_NAMESPACE_CHARS_MAX;
+                strlen(namespace_name) <= MODEL_NAMESPACE_CHARS_MAX;
     if (good) {
         memcpy(user.name, name, strlen(name) + 1);
         memcpy(user.namespace_name, namespace_name, strlen(namespace_name) + 1);
@@ -60,8 +60,8 @@ static bool add_users(void *context, const struct brain_object *object)
         if (user.ends_wall_ms == 0 ||
             !read_hash(json_text(json_object_get(token, "hash")), user.hash))
             continue;
-        MEM_GROW(accesses->users, accesses->count, accesses->capacity);
-        accesses->users[accesses->count++] = user;
+        MEM_GROW(credentials->users, credentials->count, credentials->capacity);
+        credentials->users[credentials->count++] = user;
     }
     json_decref(json);
     return true;
@@ -73,57 +73,57 @@ static int compare(const void *a, const void *b)
                   ACCESS_HASH_BYTES);
 }
 
-static const struct accesses *all_of(struct api *api)
+static const struct credentials *load_credentials(struct api *api)
 {
-    struct accesses *accesses = &api->accesses;
-    if (!accesses->known) {
-        accesses->count = 0;
-        brain_each_object(api->host.brain(api->host.context), ACCESS_PREFIX, add_users, accesses);
-        if (accesses->count > 0)
-            qsort(accesses->users, accesses->count, sizeof(accesses->users[0]), compare);
-        accesses->known = true;
+    struct credentials *credentials = &api->credentials;
+    if (!credentials->known) {
+        credentials->count = 0;
+        core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, add_users, credentials);
+        if (credentials->count > 0)
+            qsort(credentials->users, credentials->count, sizeof(credentials->users[0]), compare);
+        credentials->known = true;
     }
-    return accesses;
+    return credentials;
 }
 
 /* Returns false if no unexpired token has this hash. */
 static bool find_hash(struct api *api, const uint8_t hash[static ACCESS_HASH_BYTES],
                       struct access_user *user)
 {
-    const struct accesses *accesses = all_of(api);
+    const struct credentials *credentials = load_credentials(api);
     struct access_user wanted = {.role = ACCESS_NOBODY};
     memcpy(wanted.hash, hash, ACCESS_HASH_BYTES);
-    const struct access_user *found = accesses->count == 0
+    const struct access_user *found = credentials->count == 0
                                           ? NULL
-                                          : bsearch(&wanted, accesses->users, accesses->count,
-                                                    sizeof(accesses->users[0]), compare);
+                                          : bsearch(&wanted, credentials->users, credentials->count,
+                                                    sizeof(credentials->users[0]), compare);
     if (found == NULL || found->ends_wall_ms <= api->host.now(api->host.context).wall_ms)
         return false;
     *user = *found;
     return true;
 }
 
-void accesses_fini(struct accesses *accesses)
+void credential_table_fini(struct credentials *credentials)
 {
-    mem_free(accesses->users);
-    *accesses = (struct accesses){.count = 0};
+    mem_free(credentials->users);
+    *credentials = (struct credentials){.count = 0};
 }
 
-void accesses_note(struct api *api, struct bytes key)
+void credentials_on_change(struct api *api, struct bytes key)
 {
     static const char accounts[] = "serviceaccounts/";
     size_t length = strlen(ACCESS_PREFIX);
-    bool is_access = key.size_bytes > length && memcmp(key.data, ACCESS_PREFIX, length) == 0;
+    bool is_credential = key.size_bytes > length && memcmp(key.data, ACCESS_PREFIX, length) == 0;
     bool is_account =
         key.size_bytes > strlen(accounts) && memcmp(key.data, accounts, strlen(accounts)) == 0;
-    if (is_access)
-        api->accesses.known = false;
-    if (rbac_note(api, key) || is_access || is_account)
-        api->accesses.changed = true;
+    if (is_credential)
+        api->credentials.known = false;
+    if (rbac_note(api, key) || is_credential || is_account)
+        api->credentials.changed = true;
     uint64_t hash = hash64(key.data, key.size_bytes, 0);
     for (const struct api_connection *at = api->connections; at != NULL; at = at->next)
         if (at->busy && at->user.bound_hash == hash)
-            api->accesses.changed = true;
+            api->credentials.changed = true;
 }
 
 /* ---- Service accounts */
@@ -131,24 +131,24 @@ void accesses_note(struct api *api, struct bytes key)
 /* Gets the account's UID, which is "" for the implicit "default" account. Returns false if the
  * account does not exist. */
 static bool account_uid(struct api *api, const char *namespace_name, const char *name,
-                        char uid[static SPEC_UID_TEXT_BYTES])
+                        char uid[static MODEL_UID_TEXT_BYTES])
 {
-    struct brain_object object;
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     uid[0] = '\0';
-    if (!spec_key_set(&key, SPEC_KIND_SERVICEACCOUNT, namespace_name, name))
+    if (!model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name, name))
         return false;
-    if (!brain_object(api->host.brain(api->host.context), spec_key_format(&key, text), &object))
+    if (!core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
         return strcmp(name, "default") == 0 && namespace_exists(api, namespace_name);
-    (void)spec_uid_format(object.uid, uid);
+    (void)model_uid_format(object.uid, uid);
     return true;
 }
 
 /* Returns false if the token's account has been deleted or recreated. */
 static bool is_current(struct api *api, const json_t *about)
 {
-    char uid[SPEC_UID_TEXT_BYTES];
+    char uid[MODEL_UID_TEXT_BYTES];
     return account_uid(api, field_text(about, "namespace"),
                        field_text(about, "serviceaccount.name"), uid) &&
            (uid[0] == '\0' || strcmp(uid, field_text(about, "serviceaccount.uid")) == 0);
@@ -165,13 +165,13 @@ static bool has_pod(struct api *api, const json_t *about)
 static uint64_t bound_hash_of(const json_t *about)
 {
     const char *pod = field_text(about, "pod.name");
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    if (!spec_key_set(&key, pod[0] != '\0' ? SPEC_KIND_POD : SPEC_KIND_SECRET,
-                      field_text(about, "namespace"),
-                      pod[0] != '\0' ? pod : field_text(about, "secret.name")))
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_key_set(&key, pod[0] != '\0' ? MODEL_KIND_POD : MODEL_KIND_SECRET,
+                       field_text(about, "namespace"),
+                       pod[0] != '\0' ? pod : field_text(about, "secret.name")))
         return 0;
-    (void)spec_key_format(&key, text);
+    (void)model_key_format(&key, text);
     return hash64(text, strlen(text), 0);
 }
 
@@ -233,7 +233,7 @@ static void set_owner(struct access_user *user, const char *name)
  * invalid. */
 static bool parse_user(const char *text, struct access_user *user)
 {
-    char role[8], namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
+    char role[8], namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     int begin = 0;
     *user = (struct access_user){.role = ACCESS_NOBODY};
     if (sscanf(text, "%7s %63s %n", role, namespace_name, &begin) != 2 || begin == 0 ||
@@ -263,32 +263,32 @@ bool access_find_token(struct api *api, const char *token, struct access_user *u
 
 void access_find_name(struct api *api, const char *name, struct access_user *user)
 {
-    const struct accesses *accesses = all_of(api);
+    const struct credentials *credentials = load_credentials(api);
     *user = (struct access_user){.role = ACCESS_NONE};
     (void)strncat(user->name, name, sizeof(user->name) - 1);
-    for (size_t i = 0; i < accesses->count; i++)
-        if (strcmp(accesses->users[i].name, name) == 0)
-            *user = accesses->users[i];
+    for (size_t i = 0; i < credentials->count; i++)
+        if (strcmp(credentials->users[i].name, name) == 0)
+            *user = credentials->users[i];
     access_promote(api, user);
 }
 
 bool access_has_tenants(struct api *api, const char *namespace_name)
 {
-    const struct accesses *accesses = all_of(api);
-    for (size_t i = 0; i < accesses->count && namespace_name[0] != '\0'; i++)
-        if (strcmp(accesses->users[i].namespace_name, namespace_name) == 0)
+    const struct credentials *credentials = load_credentials(api);
+    for (size_t i = 0; i < credentials->count && namespace_name[0] != '\0'; i++)
+        if (strcmp(credentials->users[i].namespace_name, namespace_name) == 0)
             return true;
     return false;
 }
 
 void access_promote(struct api *api, struct access_user *user)
 {
-    static const struct access_wish everything = {.verb = "*",
-                                                  .group = "*",
-                                                  .resource = "*",
-                                                  .subresource = "",
-                                                  .namespace_name = "",
-                                                  .name = ""};
+    static const struct access_attrs everything = {.verb = "*",
+                                                   .group = "*",
+                                                   .resource = "*",
+                                                   .subresource = "",
+                                                   .namespace_name = "",
+                                                   .name = ""};
     if (!access_is_owner(user) && rbac_permits(api, user, &everything)) {
         user->role = ACCESS_ADMIN;
         user->namespace_name[0] = '\0';
@@ -310,9 +310,9 @@ static void impersonate(struct api_connection *connection)
     const struct request *request = &connection->request;
     struct access_user *user = &connection->user;
     const char *group = buf_text(&request->as_group);
-    connection->acts_as_other = access_is_owner(user) && request->as_user.size_bytes > 0 &&
+    connection->impersonating = access_is_owner(user) && request->as_user.size_bytes > 0 &&
                                 (group[0] == '\0' || strncmp(group, "system:", 7) == 0);
-    if (!connection->acts_as_other)
+    if (!connection->impersonating)
         return;
     access_find_name(connection->api, buf_text(&request->as_user), user);
     user->ends_wall_ms = 0;
@@ -321,7 +321,7 @@ static void impersonate(struct api_connection *connection)
 }
 
 /* The tunnel closes after this request, so nothing that follows can name another user. */
-static void take_from_peer(struct api_connection *connection)
+static void authenticate_peer(struct api_connection *connection)
 {
     struct request *request = &connection->request;
     request->keep_alive = false;
@@ -331,16 +331,16 @@ static void take_from_peer(struct api_connection *connection)
         connection->user = (struct access_user){.name = "system:anonymous", .is_node = true};
 }
 
-void access_take(struct api_connection *connection)
+void access_authenticate(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
     struct access_user *user = &connection->user;
     *user = (struct access_user){.role = ACCESS_NOBODY};
-    connection->acts_as_other = false;
-    if (connection->transport.guarded)
+    connection->impersonating = false;
+    if (connection->transport.needs_auth)
         (void)find_bearer(connection->api, buf_text(&request->authorization), user);
     else if (connection->from_peer)
-        take_from_peer(connection);
+        authenticate_peer(connection);
     else
         set_owner(user, connection->transport.local ? "root" : "join-token");
     access_promote(connection->api, user);
@@ -355,9 +355,9 @@ boot_ms_t access_due(const struct api_connection *connection)
     const struct api *api = connection->api;
     wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;
     struct instant now = api->host.now(api->host.context);
-    if (!connection->busy || !connection->transport.guarded)
+    if (!connection->busy || !connection->transport.needs_auth)
         return BOOT_MS_NEVER;
-    if (api->accesses.changed || (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms))
+    if (api->credentials.changed || (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms))
         return now.boot_ms;
     return ends_wall_ms != 0 ? now.boot_ms + (ends_wall_ms - now.wall_ms) : BOOT_MS_NEVER;
 }
@@ -368,8 +368,9 @@ bool access_lost(struct api_connection *connection)
     wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;
     const struct api *api = connection->api;
     bool ended = ends_wall_ms != 0 && ends_wall_ms <= api->host.now(api->host.context).wall_ms;
-    if (!connection->busy || !connection->transport.guarded || (!api->accesses.changed && !ended))
+    if (!connection->busy || !connection->transport.needs_auth ||
+        (!api->credentials.changed && !ended))
         return false;
-    access_take(connection);
+    access_authenticate(connection);
     return !access_is_allowed(connection);
 }

@@ -33,7 +33,7 @@ struct load {
     bool finishing;
 };
 
-static void load_abandon(void *state)
+static void load_cancel(void *state)
 {
     struct load *load = state;
     struct api *api = load->connection->api;
@@ -77,7 +77,7 @@ static void load_done(void *user, const char *references, const struct error *er
     mem_free(load);
     if (connection == NULL)
         return;
-    connection->ongoing = (struct ongoing){.state = NULL};
+    connection->pending = (struct pending){.state = NULL};
     if (error != NULL) {
         respond_error(connection, error->code, error->message);
         return;
@@ -94,14 +94,14 @@ static void load_end(void *state)
     struct api *api = connection->api;
     if (load->handle == NULL) {
         struct error error = load->error;
-        connection->ongoing = (struct ongoing){.state = NULL};
+        connection->pending = (struct pending){.state = NULL};
         mem_free(load);
         respond_error(connection, error.code, error.message);
         return;
     }
     load->finishing = true;
-    connection->ongoing.body = NULL;
-    connection->ongoing.body_end = NULL;
+    connection->pending.body = NULL;
+    connection->pending.body_end = NULL;
     api->host.image_finish(api->host.context, load->handle, load_done, load);
 }
 
@@ -112,8 +112,8 @@ void images_load_begin(struct api_connection *connection)
     load->connection = connection;
     if (api->host.image_begin(api->host.context, &load->handle, &load->error) < 0)
         load->handle = NULL;
-    connection->ongoing = (struct ongoing){
-        .state = load, .abandon = load_abandon, .body = load_body, .body_end = load_end};
+    connection->pending = (struct pending){
+        .state = load, .cancel = load_cancel, .body = load_body, .body_end = load_end};
 }
 
 /* ---- Remove */
@@ -122,7 +122,7 @@ struct removal {
     struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
-static void removal_abandon(void *state)
+static void removal_cancel(void *state)
 {
     ((struct removal *)state)->connection = NULL;
 }
@@ -135,7 +135,7 @@ static void on_removed(void *user, const char *names, uint64_t freed_bytes,
     mem_free(removal);
     if (connection == NULL)
         return;
-    connection->ongoing = (struct ongoing){.state = NULL};
+    connection->pending = (struct pending){.state = NULL};
     if (error != NULL)
         respond_error(connection, error->code, error->message);
     else
@@ -155,7 +155,7 @@ static void remove_images(struct api_connection *connection, bool unused)
     }
     struct removal *removal = MEM_NEW(struct removal);
     removal->connection = connection;
-    connection->ongoing = (struct ongoing){.state = removal, .abandon = removal_abandon};
+    connection->pending = (struct pending){.state = removal, .cancel = removal_cancel};
     api->host.image_remove(api->host.context, unused ? NULL : name, on_removed, removal);
 }
 
@@ -176,7 +176,7 @@ struct pulling {
     void *pull;
 };
 
-static void pulling_abandon(void *state)
+static void pulling_cancel(void *state)
 {
     struct pulling *pulling = state;
     struct api *api = pulling->connection->api;
@@ -208,8 +208,8 @@ static void on_pulling(void *user, const struct api_pull *state)
         put_line(connection, json_pack("{s:s}", "error", state->error->message));
     else
         put_line(connection, json_pack("{s:s}", "node", connection->api->host.node_name));
-    connection->ongoing = (struct ongoing){.state = NULL};
-    pulling_abandon(pulling);
+    connection->pending = (struct pending){.state = NULL};
+    pulling_cancel(pulling);
     respond_end(connection);
 }
 
@@ -226,6 +226,6 @@ void images_pull(struct api_connection *connection)
         respond_error(connection, error.code, error.message);
         return;
     }
-    connection->ongoing = (struct ongoing){.state = pulling, .abandon = pulling_abandon};
+    connection->pending = (struct pending){.state = pulling, .cancel = pulling_cancel};
     respond_begin(connection, 200, "application/json");
 }

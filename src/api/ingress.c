@@ -25,37 +25,38 @@
 #define PROBLEMS_MAX 32
 #define VERIFIED_MAX 16
 
-bool ingress_is_served(const struct brain *brain, const char *class_name)
+bool ingress_is_served(const struct core *core, const char *class_name)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
-    if (class_name[0] == '\0' || !spec_key_set(&key, SPEC_KIND_INGRESSCLASS, "", class_name) ||
-        !brain_object(brain, spec_key_format(&key, text), &object))
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    if (class_name[0] == '\0' || !model_key_set(&key, MODEL_KIND_INGRESSCLASS, "", class_name) ||
+        !core_object(core, model_key_format(&key, text), &object))
         return true;
-    return spec_ingress_class_served(object.body);
+    return model_ingress_class_served(object.body);
 }
 
-size_t ingress_join_progress(const struct brain *brain, const uint8_t uid[static 16],
-                             struct spec_ingress *ingress)
+size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[static 16],
+                                 struct model_ingress *ingress)
 {
-    struct spec_ingress_canary *canary = &ingress->canary;
-    const struct spec_key key = spec_canary_progress_key(ingress->namespace_name, uid);
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object progress;
+    struct model_ingress_canary *canary = &ingress->canary;
+    const struct model_key key = model_canary_progress_key(ingress->namespace_name, uid);
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object progress;
     if (canary->steps.count == 0 || canary->stopped[0] != '\0' ||
-        !brain_object(brain, spec_key_format(&key, text), &progress))
+        !core_object(core, model_key_format(&key, text), &progress))
         return 0;
-    size_t index = spec_canary_step_at(&canary->steps, spec_canary_progress_weight(progress.body));
+    size_t index =
+        model_canary_step_at(&canary->steps, model_canary_progress_weight(progress.body));
     canary->weight = canary->steps.items[index].weight;
     return index + 1;
 }
 
-static bool add_machine(void *context, const struct brain_member *member)
+static bool add_node(void *context, const struct core_member *member)
 {
     json_t *list = context;
     char text[ADDRESS_TEXT_BYTES_MAX];
-    if (member->status != BRAIN_MEMBER_ALIVE && member->status != BRAIN_MEMBER_SUSPECT)
+    if (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT)
         return true;
     (void)address_format_ip(member->record->address.ip, text);
     (void)json_array_append_new(list, json_pack("{s:s}", "ip", text));
@@ -98,16 +99,16 @@ static void check_ports(const struct services *services, json_t *problems)
     buf_fini(&text);
 }
 
-static bool is_port(const struct spec_service_port *port, const char *text)
+static bool is_port(const struct model_service_port *port, const char *text)
 {
     char number[8];
     (void)snprintf(number, sizeof(number), "%u", port->port);
-    return port->protocol == SPEC_PROTOCOL_TCP &&
+    return port->protocol == MODEL_PROTOCOL_TCP &&
            (strcmp(port->name, text) == 0 || strcmp(number, text) == 0);
 }
 
 static void check_backend(const struct services *services, const char *namespace_name,
-                          const struct spec_ingress_route *route, json_t *problems)
+                          const struct model_ingress_route *route, json_t *problems)
 {
     const struct service *service = services_find(services, namespace_name, route->service);
     size_t port = 0, ready_count = 0;
@@ -115,7 +116,7 @@ static void check_backend(const struct services *services, const char *namespace
         add_problem(problems, "Service %s does not exist", route->service);
         return;
     }
-    if (service->spec->type == SPEC_SERVICE_EXTERNAL_NAME) {
+    if (service->spec->type == MODEL_SERVICE_EXTERNAL_NAME) {
         add_problem(problems,
                     "Service %s has type ExternalName, which an Ingress cannot route to: use a "
                     "Service without a selector and an EndpointSlice",
@@ -177,19 +178,19 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
                              const char *name, struct ingress_certificate *certificate,
                              struct error *error)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
     clear_pem(certificate);
-    if (!spec_key_set(&key, SPEC_KIND_SECRET, namespace_name, name) ||
-        !brain_object(host->brain(host->context), spec_key_format(&key, text), &object))
+    if (!model_key_set(&key, MODEL_KIND_SECRET, namespace_name, name) ||
+        !core_object(host->core(host->context), model_key_format(&key, text), &object))
         return error_set(error, ERROR_NOT_FOUND, "Secret %s does not exist", name);
     if (certificate->read_bytes + object.body.size_bytes > SECRETS_BYTES_MAX)
         return error_set(error, ERROR_LIMIT,
                          "the Secrets of one Ingress are limited to %zu MiB in total",
                          SECRETS_BYTES_MAX >> 20);
     certificate->read_bytes += object.body.size_bytes;
-    json_t *secret = spec_stored_parse(object.body.data, object.body.size_bytes);
+    json_t *secret = model_stored_parse(object.body.data, object.body.size_bytes);
     int result = vault_open(host, text, secret, error);
     if (result == 0) {
         take_value(secret, "tls.crt", &certificate->chain);
@@ -202,7 +203,7 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
     return result;
 }
 
-static void check_secrets(struct api *api, const struct spec_ingress *ingress, json_t *problems)
+static void check_secrets(struct api *api, const struct model_ingress *ingress, json_t *problems)
 {
     struct ingress_certificate certificate = {0};
     for (size_t i = 0; i < ingress->certificates_count; i++) {
@@ -225,7 +226,7 @@ static void check_secrets(struct api *api, const struct spec_ingress *ingress, j
 }
 
 /* A certificate is never served for a host of another namespace. */
-static void check_tls_hosts(const struct services *services, const struct spec_ingress *ingress,
+static void check_tls_hosts(const struct services *services, const struct model_ingress *ingress,
                             json_t *problems)
 {
     for (size_t i = 0; i < ingress->certificates_count; i++)
@@ -242,7 +243,7 @@ static void check_tls_hosts(const struct services *services, const struct spec_i
 /* ---- Requests received by this node */
 
 struct count {
-    char ingress[SPEC_KEY_TEXT_BYTES_MAX];
+    char ingress[MODEL_KEY_TEXT_BYTES_MAX];
     uint64_t by_code[6], duration_ms;
 };
 
@@ -260,8 +261,8 @@ static json_t *count_requests(struct api *api, const char *key)
 {
     struct count count = {.duration_ms = 0};
     uint64_t total = 0;
-    struct spec_key parsed;
-    if (spec_key_parse(key, &parsed))
+    struct model_key parsed;
+    if (model_key_parse(key, &parsed))
         (void)snprintf(count.ingress, sizeof(count.ingress), "%s/%s", parsed.namespace_name,
                        parsed.name);
     api->host.requests_each(api->host.context, add_requests, &count);
@@ -275,17 +276,18 @@ static json_t *count_requests(struct api *api, const char *key)
 /* ---- Status */
 
 /* Returns NULL if the Ingress is not a canary. */
-static json_t *canary_status(const struct brain *brain, const struct brain_object *object,
-                             struct spec_ingress *ingress, json_t *problems)
+static json_t *canary_status(const struct core *core, const struct core_object *object,
+                             struct model_ingress *ingress, json_t *problems)
 {
-    const struct spec_ingress_canary *canary = &ingress->canary;
+    const struct model_ingress_canary *canary = &ingress->canary;
     if (canary->weight_total == 0)
         return NULL;
-    size_t step = ingress_join_progress(brain, object->uid, ingress);
+    size_t step = ingress_apply_canary_step(core, object->uid, ingress);
     if (canary->stopped[0] != '\0')
         add_problem(
             problems,
-            "this canary is stopped: %s. Remove its annotation " SPEC_ANNOTATION_CANARY_STOPPED " to resume it",
+            "this canary is stopped: %s. Remove its annotation " MODEL_ANNOTATION_CANARY_STOPPED
+            " to resume it",
             canary->stopped);
     else if (canary->steps.count > 0 && step == 0)
         add_problem(problems, "the first step starts when the canary's Services select pods and "
@@ -293,21 +295,21 @@ static json_t *canary_status(const struct brain *brain, const struct brain_objec
     return json_pack("{s:I, s:I}", "weight", (json_int_t)canary->weight, "step", (json_int_t)step);
 }
 
-json_t *ingress_status(struct api *api, const struct brain_object *object)
+json_t *ingress_status(struct api *api, const struct core_object *object)
 {
-    struct brain *brain = api->host.brain(api->host.context);
-    struct spec_ingress ingress;
+    struct core *core = api->host.core(api->host.context);
+    struct model_ingress ingress;
     struct error error = ERROR_INIT;
-    json_t *machines = json_array(), *problems = json_array(), *canary = NULL;
-    if (spec_ingress_decode(object->body, &ingress, &error) < 0) {
+    json_t *nodes = json_array(), *problems = json_array(), *canary = NULL;
+    if (model_ingress_decode(object->body, &ingress, &error) < 0) {
         add_problem(problems, "%s", error.message);
-    } else if (!ingress_is_served(brain, ingress.class_name)) {
+    } else if (!ingress_is_served(core, ingress.class_name)) {
         add_problem(problems, "IngressClass %s belongs to another controller", ingress.class_name);
     } else {
-        const struct services *services = brain_services(brain);
-        brain_each_member(brain, add_machine, machines);
+        const struct services *services = core_services(core);
+        core_each_member(core, add_node, nodes);
         check_ports(services, problems);
-        canary = canary_status(brain, object, &ingress, problems);
+        canary = canary_status(core, object, &ingress, problems);
         services_each_ingress_problem(services, object->key, add_table_problem, problems);
         if (services_ingress_is_admitted(services, object->key)) {
             check_tls_hosts(services, &ingress, problems);
@@ -317,8 +319,8 @@ json_t *ingress_status(struct api *api, const struct brain_object *object)
         }
     }
     if (error.code == 0)
-        spec_ingress_fini(&ingress);
-    return json_pack("{s:{s:o}, s:{s:o, s:o*, s:o}}", "loadBalancer", "ingress", machines, "shoal",
+        model_ingress_fini(&ingress);
+    return json_pack("{s:{s:o}, s:{s:o, s:o*, s:o}}", "loadBalancer", "ingress", nodes, "shoal",
                      "problems", problems, "canary", canary, "requestsHere",
                      count_requests(api, object->key));
 }

@@ -9,8 +9,8 @@
 #define COUNTER_BITS 16
 #define ONE_MS       (UINT64_C(1) << COUNTER_BITS)
 /* Marks a revision as a journal position. The lower bits of the counter identify the node. */
-#define IS_POSITION UINT64_C(0x8000)
-#define MARK_MASK   UINT64_C(0x7fff)
+#define IS_POSITION   UINT64_C(0x8000)
+#define NODE_TAG_MASK UINT64_C(0x7fff)
 /* After this long, the state that an agent had at startup has reached the other nodes. */
 #define START_MS 5000
 
@@ -173,19 +173,19 @@ struct journal_entry *journal_next(const struct journal_entry *entry)
 
 /* ---- Revisions */
 
-static uint64_t mark_of(uint64_t peer)
+static uint64_t node_tag_of(uint64_t peer)
 {
-    return IS_POSITION | (hash64_pair(peer, 1) & MARK_MASK);
+    return IS_POSITION | (hash64_pair(peer, 1) & NODE_TAG_MASK);
 }
 
 uint64_t journal_revision(struct journal *journal, struct instant now, uint64_t peer)
 {
-    return at_ms(ms_of(journal_position(journal, now))) | mark_of(peer);
+    return at_ms(ms_of(journal_position(journal, now))) | node_tag_of(peer);
 }
 
 bool journal_is_own(uint64_t revision, uint64_t peer)
 {
-    return (revision & (ONE_MS - 1)) == mark_of(peer);
+    return (revision & (ONE_MS - 1)) == node_tag_of(peer);
 }
 
 void journal_rejoined(struct journal *journal, struct instant now)
@@ -213,16 +213,17 @@ bool journal_resume(struct journal *journal, struct instant now, uint64_t revisi
 
 /* ---- Watch events */
 
-struct journal_news journal_news(const struct journal_entry *entry, bool there, uint64_t from,
-                                 uint64_t seen)
+struct journal_events journal_events(const struct journal_entry *entry, bool exists, uint64_t from,
+                                     uint64_t seen)
 {
     bool had = entry->appeared_first <= (seen > from ? seen : from);
-    bool anew = entry->appeared > from;
-    if (!there)
-        return (struct journal_news){.deleted = had};
-    return (struct journal_news){.deleted = had && anew && entry->appeared != entry->appeared_first,
-                                 .added = anew,
-                                 .modified = !anew};
+    bool recreated = entry->appeared > from;
+    if (!exists)
+        return (struct journal_events){.deleted = had};
+    return (struct journal_events){.deleted =
+                                       had && recreated && entry->appeared != entry->appeared_first,
+                                   .added = recreated,
+                                   .modified = !recreated};
 }
 
 void journal_validate(const struct journal *journal)

@@ -79,15 +79,15 @@ bool journal_resume(struct journal *journal, struct instant now, uint64_t revisi
 
 /* ---- Watch events for an entry */
 
-struct journal_news {
+struct journal_events {
     bool deleted;         /* First, delete the object that the client has. */
     bool added, modified; /* Then, send the current object. */
 };
 /* Returns the events to send. `exists` is true if the object exists now. All changes up to `from`
  * have been sent. The client may have objects created up to `seen`, from a list or a partial
  * update. */
-struct journal_news journal_news(const struct journal_entry *entry, bool there, uint64_t from,
-                                 uint64_t seen);
+struct journal_events journal_events(const struct journal_entry *entry, bool exists, uint64_t from,
+                                     uint64_t seen);
 
 /* Asserts the invariant. O(n log n). */
 void journal_validate(const struct journal *journal);

@@ -11,14 +11,14 @@
 
 struct ring_view {
     struct api *api;
-    struct brain_key keys[BRAIN_KEYS_MAX];
+    struct core_key keys[CORE_KEYS_MAX];
     size_t keys_count;
-    json_t *confirmed[BRAIN_KEYS_MAX], *missing[BRAIN_KEYS_MAX], *sealing[BRAIN_KEYS_MAX];
+    json_t *confirmed[CORE_KEYS_MAX], *missing[CORE_KEYS_MAX], *sealing[CORE_KEYS_MAX];
     json_t *away;
     bool settled; /* Every live node has the same keys as this one. */
 };
 
-static bool add_key(void *context, const struct brain_key *key)
+static bool add_key(void *context, const struct core_key *key)
 {
     struct ring_view *view = context;
     size_t at = view->keys_count++;
@@ -37,14 +37,14 @@ static bool holds(const struct wire_member *record, uint64_t fingerprint)
     return false;
 }
 
-static bool add_holder(void *context, const struct brain_member *member)
+static bool add_holder(void *context, const struct core_member *member)
 {
     struct ring_view *view = context;
     const struct wire_member *record = member->record;
-    bool lives = member->status == BRAIN_MEMBER_ALIVE || member->status == BRAIN_MEMBER_SUSPECT;
-    if (member->banned || record == NULL || member->status == BRAIN_MEMBER_LEFT)
+    bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
+    if (member->banned || record == NULL || member->status == CORE_MEMBER_LEFT)
         return true;
-    if (!lives) {
+    if (!is_live) {
         (void)json_array_append_new(view->away, present_text(record->name));
         return true;
     }
@@ -63,11 +63,11 @@ static bool add_holder(void *context, const struct brain_member *member)
 
 static json_t *present_ring(struct api *api)
 {
-    struct brain *brain = api->host.brain(api->host.context);
+    struct core *core = api->host.core(api->host.context);
     struct ring_view view = {.api = api, .away = json_array(), .settled = true};
     json_t *keys = json_array();
-    brain_each_key(brain, add_key, &view);
-    brain_each_member(brain, add_holder, &view);
+    core_each_key(core, add_key, &view);
+    core_each_member(core, add_holder, &view);
     for (size_t i = 0; i < view.keys_count; i++)
         (void)json_array_append_new(
             keys,
@@ -94,7 +94,7 @@ struct step {
     bool renewed;
 };
 
-static void step_abandon(void *state)
+static void step_cancel(void *state)
 {
     ((struct step *)state)->connection = NULL;
 }
@@ -104,7 +104,7 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     struct step *step = user;
     (void)object;
     if (step->connection != NULL) {
-        step->connection->ongoing = (struct ongoing){.state = NULL};
+        step->connection->pending = (struct pending){.state = NULL};
         if (code != ERROR_NONE) {
             respond_error(step->connection, code, message);
         } else {
@@ -117,13 +117,12 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     mem_free(step);
 }
 
-static bool verb_of(const char *action, enum brain_verb *ret_verb)
+static bool verb_of(const char *action, enum core_verb *ret_verb)
 {
     static const struct {
         const char *action;
-        enum brain_verb verb;
-    } table[] = {
-        {"install", BRAIN_KEY_INSTALL}, {"use", BRAIN_KEY_USE}, {"remove", BRAIN_KEY_REMOVE}};
+        enum core_verb verb;
+    } table[] = {{"install", CORE_KEY_INSTALL}, {"use", CORE_KEY_USE}, {"remove", CORE_KEY_REMOVE}};
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
         if (strcmp(action, table[i].action) == 0) {
             *ret_verb = table[i].verb;
@@ -132,20 +131,19 @@ static bool verb_of(const char *action, enum brain_verb *ret_verb)
     return false;
 }
 
-static void submit(struct api_connection *connection, const struct brain_request *request,
+static void submit(struct api_connection *connection, const struct core_request *request,
                    uint8_t key_id, bool renewed)
 {
     struct api *api = connection->api;
     struct step *step = MEM_NEW(struct step);
     *step = (struct step){.connection = connection, .key_id = key_id, .renewed = renewed};
-    connection->ongoing =
-        (struct ongoing){.state = step, .abandon = step_abandon, .times_out = true};
+    connection->pending = (struct pending){.state = step, .cancel = step_cancel, .times_out = true};
     api->host.submit(api->host.context, request, on_reply, step);
 }
 
 /* ---- The certificate authority */
 
-static bool note_ban(void *context, const struct brain_object *object)
+static bool note_ban(void *context, const struct core_object *object)
 {
     wall_ms_t *last_wall_ms = context;
     wall_ms_t banned_wall_ms = object->version.hlc >> 16;
@@ -160,16 +158,15 @@ static void renew_authority(struct api_connection *connection)
     struct api *api = connection->api;
     struct wire_ring_key key;
     wall_ms_t banned_wall_ms = 0;
-    brain_each_object(api->host.brain(api->host.context), BRAIN_BAN_PREFIX, note_ban,
-                      &banned_wall_ms);
+    core_each_object(api->host.core(api->host.context), CORE_BAN_PREFIX, note_ban, &banned_wall_ms);
     if (!api->host.key_secret(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key) ||
         key.created_wall_ms > banned_wall_ms) {
         respond_json(connection, 200, present_ring(api));
     } else {
-        api->host.key_make(api->host.context, &key);
+        api->host.key_generate(api->host.context, &key);
         key.purpose = WIRE_KEY_PURPOSE_AUTHORITY;
-        const struct brain_request request = {
-            .verb = BRAIN_KEY_INSTALL, .ring_key = &key, .force = true};
+        const struct core_request request = {
+            .verb = CORE_KEY_INSTALL, .ring_key = &key, .force = true};
         submit(connection, &request, 0, true);
     }
     memset(&key, 0, sizeof(key));
@@ -180,10 +177,10 @@ static void renew_authority(struct api_connection *connection)
 static void reseal(struct api_connection *connection)
 {
     struct wire_ring_key key;
-    struct brain_request request = {.ring_key = &key, .force = true};
+    struct core_request request = {.ring_key = &key, .force = true};
     enum reseal_step step = reseal_next(connection->api, &key);
     if (step == RESEAL_INSTALL || step == RESEAL_REMOVE) {
-        request.verb = step == RESEAL_INSTALL ? BRAIN_KEY_INSTALL : BRAIN_KEY_REMOVE;
+        request.verb = step == RESEAL_INSTALL ? CORE_KEY_INSTALL : CORE_KEY_REMOVE;
         submit(connection, &request, 0, true);
         memset(&key, 0, sizeof(key));
     } else {
@@ -198,7 +195,7 @@ static void reseal(struct api_connection *connection)
 void keys_step(struct api_connection *connection)
 {
     struct api *api = connection->api;
-    struct brain_request request = {.key_id = 0};
+    struct core_request request = {.key_id = 0};
     struct wire_ring_key fresh;
     const char *action = "";
     json_int_t id = 0;
@@ -225,8 +222,8 @@ void keys_step(struct api_connection *connection)
                         "\"reseal\", \"id\": 1 to 255, \"force\": true or false}");
         return;
     }
-    if (request.verb == BRAIN_KEY_INSTALL) {
-        api->host.key_make(api->host.context, &fresh);
+    if (request.verb == CORE_KEY_INSTALL) {
+        api->host.key_generate(api->host.context, &fresh);
         request.ring_key = &fresh;
         id = fresh.id;
     }

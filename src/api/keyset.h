@@ -9,7 +9,7 @@
 
 /* An open-addressing table in which 0 marks an empty bucket. A zeroed struct is an empty set. */
 struct keyset {
-    uint64_t *places;
+    uint64_t *buckets;
     size_t count, capacity; /* `capacity` is 0 or a power of two. */
 };
 

@@ -23,7 +23,7 @@
 
 enum step { STEP_LIST, STEP_GET, STEP_CREATE, STEP_REPLACE, STEP_DELETE, STEP_DELETE_DRY };
 
-struct asked {
+struct lease_op {
     struct api_connection *connection; /* NULL if the client has disconnected. */
     enum step step;
     char key[KEY_BYTES_MAX];
@@ -94,24 +94,24 @@ static bool lease_key(struct bytes key, char text[static KEY_BYTES_MAX])
     return strncmp(text, "leases/", 7) == 0 && strchr(text + 7, '/') != NULL;
 }
 
-static void respond_list(struct asked *asked, const struct wire_register_answer *answer)
+static void respond_list(struct lease_op *lease_op, const struct wire_register_response *response)
 {
-    struct api *api = asked->connection->api;
+    struct api *api = lease_op->connection->api;
     json_t *items = json_array();
     char version[24];
-    for (size_t i = 0; i < answer->records_count; i++) {
-        const struct wire_register_record *record = &answer->records[i];
+    for (size_t i = 0; i < response->records_count; i++) {
+        const struct wire_register_record *record = &response->records[i];
         char key[KEY_BYTES_MAX];
         if (record->has_value && record->value.has_lease && lease_key(record->key, key))
             (void)json_array_append_new(items, present_lease(key, &record->value, record->age_ms));
     }
     (void)snprintf(version, sizeof(version), "%" PRIu64,
-                   brain_hlc(api->host.brain(api->host.context)));
+                   core_hlc(api->host.core(api->host.context)));
     json_t *roster =
-        json_pack("{s:I, s:o, s:o}", "epoch", (json_int_t)answer->roster.epoch, "voters",
-                  names_of(api, answer->roster.voters, answer->roster.voters_count), "next",
-                  names_of(api, answer->roster.next, answer->roster.next_count));
-    respond_json(asked->connection, 200,
+        json_pack("{s:I, s:o, s:o}", "epoch", (json_int_t)response->roster.epoch, "voters",
+                  names_of(api, response->roster.voters, response->roster.voters_count), "next",
+                  names_of(api, response->roster.next, response->roster.next_count));
+    respond_json(lease_op->connection, 200,
                  json_pack("{s:s, s:s, s:{s:s}, s:o, s:o}", "apiVersion", API_VERSION, "kind",
                            "LeaseList", "metadata", "resourceVersion", version, "items", items,
                            "roster", roster));
@@ -119,21 +119,22 @@ static void respond_list(struct asked *asked, const struct wire_register_answer 
 
 /* ---- Register operations */
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
-    ((struct asked *)state)->connection = NULL;
+    ((struct lease_op *)state)->connection = NULL;
 }
 
-static void on_answer(void *user, enum error_code code, const char *message, struct bytes encoded);
+static void on_response(void *user, enum error_code code, const char *message,
+                        struct bytes encoded);
 
-static void submit(struct asked *asked, const struct brain_register_request *strong)
+static void submit(struct lease_op *lease_op, const struct core_register_request *strong)
 {
-    struct api *api = asked->connection->api;
-    const struct brain_request request = {
-        .verb = BRAIN_REGISTER, .key = asked->key, .strong = strong};
-    asked->connection->ongoing =
-        (struct ongoing){.state = asked, .abandon = abandon, .times_out = true};
-    api->host.submit(api->host.context, &request, on_answer, asked);
+    struct api *api = lease_op->connection->api;
+    const struct core_request request = {
+        .verb = CORE_REGISTER, .key = lease_op->key, .strong = strong};
+    lease_op->connection->pending =
+        (struct pending){.state = lease_op, .cancel = cancel, .times_out = true};
+    api->host.submit(api->host.context, &request, on_response, lease_op);
 }
 
 static struct bytes text_bytes(const char *text)
@@ -141,86 +142,88 @@ static struct bytes text_bytes(const char *text)
     return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
 }
 
-static void respond_lease(struct asked *asked, const struct wire_register_answer *answer)
+static void respond_lease(struct lease_op *lease_op, const struct wire_register_response *response)
 {
-    bool found = answer->records_count == 1 && answer->records[0].has_value &&
-                 answer->records[0].value.has_lease;
+    bool found = response->records_count == 1 && response->records[0].has_value &&
+                 response->records[0].value.has_lease;
     char holds[24];
     if (!found) {
-        respond_failure(asked->connection, 404, "NotFound", NULL,
-                        "leases.coordination.k8s.io \"%s\" not found", asked->name);
+        respond_failure(lease_op->connection, 404, "NotFound", NULL,
+                        "leases.coordination.k8s.io \"%s\" not found", lease_op->name);
         return;
     }
-    (void)snprintf(holds, sizeof(holds), "%" PRIu64, answer->holds_ms);
-    if (answer->holds_ms > 0)
-        respond_header(asked->connection, "Shoal-Lease-Holds-Ms", holds);
-    respond_json(asked->connection, asked->step == STEP_CREATE ? 201 : 200,
-                 present_lease(asked->key, &answer->records[0].value, answer->records[0].age_ms));
+    (void)snprintf(holds, sizeof(holds), "%" PRIu64, response->valid_ms);
+    if (response->valid_ms > 0)
+        respond_header(lease_op->connection, "Shoal-Lease-Holds-Ms", holds);
+    respond_json(
+        lease_op->connection, lease_op->step == STEP_CREATE ? 201 : 200,
+        present_lease(lease_op->key, &response->records[0].value, response->records[0].age_ms));
 }
 
-static void respond_deleted(struct asked *asked)
+static void respond_deleted(struct lease_op *lease_op)
 {
-    respond_json(asked->connection, 200,
+    respond_json(lease_op->connection, 200,
                  json_pack("{s:s, s:s, s:{}, s:s, s:{s:s, s:s, s:s}}", "kind", "Status",
                            "apiVersion", "v1", "metadata", "status", "Success", "details", "name",
-                           asked->name, "group", "coordination.k8s.io", "kind", "leases"));
+                           lease_op->name, "group", "coordination.k8s.io", "kind", "leases"));
 }
 
-static void respond_answer(struct asked *asked, enum error_code code, const char *message,
-                           const struct wire_register_answer *answer)
+static void respond_response(struct lease_op *lease_op, enum error_code code, const char *message,
+                             const struct wire_register_response *response)
 {
-    bool missing = answer->records_count == 0;
-    if (code == ERROR_CONFLICT && asked->step == STEP_CREATE)
-        respond_failure(asked->connection, 409, "AlreadyExists", NULL,
-                        "leases.coordination.k8s.io \"%s\" already exists", asked->name);
+    bool missing = response->records_count == 0;
+    if (code == ERROR_CONFLICT && lease_op->step == STEP_CREATE)
+        respond_failure(lease_op->connection, 409, "AlreadyExists", NULL,
+                        "leases.coordination.k8s.io \"%s\" already exists", lease_op->name);
     else if (code != ERROR_NONE && !(code == ERROR_CONFLICT && missing))
-        respond_error(asked->connection, code, message);
-    else if (asked->step == STEP_LIST)
-        respond_list(asked, answer);
-    else if (asked->step == STEP_DELETE_DRY && !missing && asked->has_version &&
-             asked->version != answer->records[0].value.sequence)
-        respond_error(asked->connection, ERROR_CONFLICT,
+        respond_error(lease_op->connection, code, message);
+    else if (lease_op->step == STEP_LIST)
+        respond_list(lease_op, response);
+    else if (lease_op->step == STEP_DELETE_DRY && !missing && lease_op->has_version &&
+             lease_op->version != response->records[0].value.sequence)
+        respond_error(lease_op->connection, ERROR_CONFLICT,
                       "the Lease has a different resourceVersion");
-    else if ((asked->step == STEP_DELETE && code == ERROR_NONE) ||
-             (asked->step == STEP_DELETE_DRY && !missing))
-        respond_deleted(asked);
+    else if ((lease_op->step == STEP_DELETE && code == ERROR_NONE) ||
+             (lease_op->step == STEP_DELETE_DRY && !missing))
+        respond_deleted(lease_op);
     else
-        respond_lease(asked, answer);
+        respond_lease(lease_op, response);
 }
 
-static void on_answer(void *user, enum error_code code, const char *message, struct bytes encoded)
+static void on_response(void *user, enum error_code code, const char *message, struct bytes encoded)
 {
-    struct asked *asked = user;
+    struct lease_op *lease_op = user;
     struct wire_arena arena;
-    struct wire_register_answer answer = {.records_count = 0};
+    struct wire_register_response response = {.records_count = 0};
     wire_arena_init(&arena, ARENA_BYTES_MAX);
-    if (asked->connection != NULL) {
-        asked->connection->ongoing = (struct ongoing){.state = NULL};
+    if (lease_op->connection != NULL) {
+        lease_op->connection->pending = (struct pending){.state = NULL};
         if (encoded.size_bytes > 0 &&
-            wire_register_answer_decode(encoded, &arena, &answer) != WIRE_OK)
-            respond_error(asked->connection, ERROR_INTERNAL, "cannot decode the register response");
+            wire_register_response_decode(encoded, &arena, &response) != WIRE_OK)
+            respond_error(lease_op->connection, ERROR_INTERNAL,
+                          "cannot decode the register response");
         else
-            respond_answer(asked, code, message, &answer);
+            respond_response(lease_op, code, message, &response);
     }
     wire_arena_fini(&arena);
-    mem_free(asked);
+    mem_free(lease_op);
 }
 
 /* ---- Request parsing */
 
-static bool parse_version(const json_t *metadata, struct asked *asked)
+static bool parse_version(const json_t *metadata, struct lease_op *lease_op)
 {
     const char *text = json_string_value(json_object_get(metadata, "resourceVersion"));
     char *end = NULL;
     if (text == NULL || text[0] == '\0')
         return true;
-    asked->has_version = true;
-    asked->version = strtoull(text, &end, 10);
+    lease_op->has_version = true;
+    lease_op->version = strtoull(text, &end, 10);
     return *end == '\0';
 }
 
 /* Returns a validation error, or NULL on success. */
-static const char *parse_lease(const json_t *lease, struct asked *asked)
+static const char *parse_lease(const json_t *lease, struct lease_op *lease_op)
 {
     const json_t *metadata = json_object_get(lease, "metadata");
     const json_t *spec = json_object_get(lease, "spec");
@@ -229,9 +232,9 @@ static const char *parse_lease(const json_t *lease, struct asked *asked)
     const json_t *seconds = json_object_get(spec, "leaseDurationSeconds");
     if (!json_is_object(metadata) || name == NULL || name[0] == '\0' || strchr(name, '/') != NULL)
         return "metadata.name: required";
-    if (asked->name[0] != '\0' && strcmp(asked->name, name) != 0)
+    if (lease_op->name[0] != '\0' && strcmp(lease_op->name, name) != 0)
         return "metadata.name: must match the name in the URL";
-    if (!parse_version(metadata, asked))
+    if (!parse_version(metadata, lease_op))
         return "metadata.resourceVersion: invalid value";
     if (holder != NULL && !json_is_null(holder) && !json_is_string(holder))
         return "spec.holderIdentity: must be a string";
@@ -241,110 +244,113 @@ static const char *parse_lease(const json_t *lease, struct asked *asked)
     if (holds && (!json_is_integer(seconds) || json_integer_value(seconds) < 1 ||
                   json_integer_value(seconds) > 600))
         return "spec.leaseDurationSeconds: 1 to 600";
-    (void)snprintf(asked->name, sizeof(asked->name), "%s", name);
-    (void)snprintf(asked->holder, sizeof(asked->holder), "%s", holds ? json_text(holder) : "");
-    asked->duration_ms = holds ? (uint32_t)json_integer_value(seconds) * 1000 : 0;
+    (void)snprintf(lease_op->name, sizeof(lease_op->name), "%s", name);
+    (void)snprintf(lease_op->holder, sizeof(lease_op->holder), "%s",
+                   holds ? json_text(holder) : "");
+    lease_op->duration_ms = holds ? (uint32_t)json_integer_value(seconds) * 1000 : 0;
     return NULL;
 }
 
-static void write_lease(struct asked *asked, const char *namespace_name, bool creates)
+static void write_lease(struct lease_op *lease_op, const char *namespace_name, bool creates)
 {
-    struct api_connection *connection = asked->connection;
+    struct api_connection *connection = lease_op->connection;
     json_t *lease = body_json(connection, &ERROR_INIT);
     const char *wrong = !json_is_object(lease) ? "the body must be an object in JSON or protobuf"
-                                               : parse_lease(lease, asked);
-    if (wrong == NULL && creates && asked->holder[0] == '\0')
+                                               : parse_lease(lease, lease_op);
+    if (wrong == NULL && creates && lease_op->holder[0] == '\0')
         wrong = "spec.holderIdentity: required to create a lease";
-    if (wrong == NULL && !asked->has_version && asked->holder[0] == '\0')
+    if (wrong == NULL && !lease_op->has_version && lease_op->holder[0] == '\0')
         wrong = "metadata.resourceVersion: required to release a lease";
     if (creates) {
-        asked->has_version = false;
-        asked->version = 0;
+        lease_op->has_version = false;
+        lease_op->version = 0;
     }
     json_decref(lease);
     if (wrong != NULL) {
         respond_failure(connection, 422, "Invalid", NULL, "Lease: %s", wrong);
-        mem_free(asked);
+        mem_free(lease_op);
         return;
     }
-    (void)snprintf(asked->key, sizeof(asked->key), "leases/%s/%s", namespace_name, asked->name);
-    asked->step = creates ? STEP_CREATE : STEP_REPLACE;
-    const struct brain_register_request strong = {.verb = creates ? BRAIN_LEASE_ACQUIRE
-                                                                  : BRAIN_LEASE_REPLACE,
-                                                  .holder = text_bytes(asked->holder),
-                                                  .duration_ms = asked->duration_ms,
-                                                  .check_sequence = creates || asked->has_version,
-                                                  .sequence = asked->version};
-    submit(asked, &strong);
+    (void)snprintf(lease_op->key, sizeof(lease_op->key), "leases/%s/%s", namespace_name,
+                   lease_op->name);
+    lease_op->step = creates ? STEP_CREATE : STEP_REPLACE;
+    const struct core_register_request strong = {.verb = creates ? CORE_LEASE_ACQUIRE
+                                                                 : CORE_LEASE_REPLACE,
+                                                 .holder = text_bytes(lease_op->holder),
+                                                 .duration_ms = lease_op->duration_ms,
+                                                 .check_sequence = creates || lease_op->has_version,
+                                                 .sequence = lease_op->version};
+    submit(lease_op, &strong);
 }
 
-static void read_leases(struct asked *asked, const char *namespace_name)
+static void read_leases(struct lease_op *lease_op, const char *namespace_name)
 {
-    const struct brain_register_request list = {.verb = BRAIN_REGISTER_LIST};
-    const struct brain_register_request read = {.verb = BRAIN_REGISTER_READ};
-    bool one = asked->name[0] != '\0';
-    asked->step = one ? STEP_GET : STEP_LIST;
-    (void)snprintf(asked->key, sizeof(asked->key), "leases/%s%s%s", namespace_name,
-                   namespace_name[0] == '\0' ? "" : "/", asked->name);
-    submit(asked, one ? &read : &list);
+    const struct core_register_request list = {.verb = CORE_REGISTER_LIST};
+    const struct core_register_request read = {.verb = CORE_REGISTER_READ};
+    bool one = lease_op->name[0] != '\0';
+    lease_op->step = one ? STEP_GET : STEP_LIST;
+    (void)snprintf(lease_op->key, sizeof(lease_op->key), "leases/%s%s%s", namespace_name,
+                   namespace_name[0] == '\0' ? "" : "/", lease_op->name);
+    submit(lease_op, one ? &read : &list);
 }
 
 /* Deleting frees the Lease immediately, like a release. Leases have no UID to use in a
  * precondition. */
-static void delete_lease(struct asked *asked, const char *namespace_name)
+static void delete_lease(struct lease_op *lease_op, const char *namespace_name)
 {
-    struct api_connection *connection = asked->connection;
+    struct api_connection *connection = lease_op->connection;
     struct delete_options options;
     /* Pass ConfigMap as an arbitrary kind that has no dependents. */
-    if (!delete_options_take(connection, spec_kind_info(SPEC_KIND_CONFIGMAP), &options)) {
-        mem_free(asked);
+    if (!delete_options_parse(connection, model_kind_info(MODEL_KIND_CONFIGMAP), &options)) {
+        mem_free(lease_op);
         return;
     }
     if (options.preconditions.has_uid) {
         respond_error(connection, ERROR_CONFLICT, "preconditions.uid: a Lease has no UID");
-        mem_free(asked);
+        mem_free(lease_op);
         return;
     }
     bool dry_run = options.dry_run || request_query(&connection->request, "dryRun") != NULL;
-    asked->step = dry_run ? STEP_DELETE_DRY : STEP_DELETE;
-    asked->version = options.preconditions.hlc;
-    asked->has_version = asked->version != 0;
-    (void)snprintf(asked->key, sizeof(asked->key), "leases/%s/%s", namespace_name, asked->name);
-    submit(asked, &(struct brain_register_request){.verb = dry_run ? BRAIN_REGISTER_READ
-                                                                   : BRAIN_REGISTER_DELETE,
-                                                   .check_sequence = asked->has_version,
-                                                   .sequence = asked->version});
+    lease_op->step = dry_run ? STEP_DELETE_DRY : STEP_DELETE;
+    lease_op->version = options.preconditions.hlc;
+    lease_op->has_version = lease_op->version != 0;
+    (void)snprintf(lease_op->key, sizeof(lease_op->key), "leases/%s/%s", namespace_name,
+                   lease_op->name);
+    submit(lease_op, &(struct core_register_request){.verb = dry_run ? CORE_REGISTER_READ
+                                                                     : CORE_REGISTER_DELETE,
+                                                     .check_sequence = lease_op->has_version,
+                                                     .sequence = lease_op->version});
 }
 
 void leases_handle(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
     const char *namespace_name = request->url.namespace_name, *name = request->url.name;
-    bool reads = request->method == HTTP_GET || request->method == HTTP_HEAD;
-    bool deletes = request->method == HTTP_DELETE;
+    bool reads = request->method == HTTP1_GET || request->method == HTTP1_HEAD;
+    bool deletes = request->method == HTTP1_DELETE;
     if (strcmp(request->url.resource, "leases") != 0 || request->url.subresource[0] != '\0' ||
         (name[0] != '\0' && namespace_name[0] == '\0')) {
         respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
     } else if (request_flag(request, "watch")) {
         respond_failure(connection, 405, "MethodNotAllowed", NULL,
                         "leases cannot be watched; poll them instead");
-    } else if (strlen(namespace_name) > SPEC_NAMESPACE_CHARS_MAX ||
-               strlen(name) >= sizeof(((struct asked *)0)->name)) {
+    } else if (strlen(namespace_name) > MODEL_NAMESPACE_CHARS_MAX ||
+               strlen(name) >= sizeof(((struct lease_op *)0)->name)) {
         respond_failure(connection, 422, "Invalid", NULL, "the name is too long");
-    } else if (reads || (request->method == HTTP_POST && name[0] == '\0') ||
-               ((request->method == HTTP_PUT || deletes) && name[0] != '\0')) {
-        struct asked *asked = MEM_NEW(struct asked);
-        asked->connection = connection;
-        memcpy(asked->name, name, strlen(name) + 1);
+    } else if (reads || (request->method == HTTP1_POST && name[0] == '\0') ||
+               ((request->method == HTTP1_PUT || deletes) && name[0] != '\0')) {
+        struct lease_op *lease_op = MEM_NEW(struct lease_op);
+        lease_op->connection = connection;
+        memcpy(lease_op->name, name, strlen(name) + 1);
         if (reads)
-            read_leases(asked, namespace_name);
+            read_leases(lease_op, namespace_name);
         else if (deletes)
-            delete_lease(asked, namespace_name);
+            delete_lease(lease_op, namespace_name);
         else
-            write_lease(asked, namespace_name, request->method == HTTP_POST);
+            write_lease(lease_op, namespace_name, request->method == HTTP1_POST);
     } else {
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
-                        http_method_str(request->method));
+                        http1_method_str(request->method));
     }
 }
 
@@ -352,32 +358,32 @@ void leases_handle(struct api_connection *connection)
 
 static void on_reset(void *user, enum error_code code, const char *message, struct bytes encoded)
 {
-    struct asked *asked = user;
+    struct lease_op *lease_op = user;
     (void)encoded;
-    if (asked->connection != NULL) {
-        asked->connection->ongoing = (struct ongoing){.state = NULL};
+    if (lease_op->connection != NULL) {
+        lease_op->connection->pending = (struct pending){.state = NULL};
         if (code != ERROR_NONE)
-            respond_error(asked->connection, code, message);
+            respond_error(lease_op->connection, code, message);
         else
-            respond_failure(asked->connection, 200, "Success", NULL,
+            respond_failure(lease_op->connection, 200, "Success", NULL,
                             "this node is the only voter now");
     }
-    mem_free(asked);
+    mem_free(lease_op);
 }
 
 void roster_reset_handle(struct api_connection *connection)
 {
     struct api *api = connection->api;
-    const struct brain_register_request strong = {.verb = BRAIN_ROSTER_RESET};
-    const struct brain_request request = {.verb = BRAIN_REGISTER, .key = "", .strong = &strong};
+    const struct core_register_request strong = {.verb = CORE_ROSTER_RESET};
+    const struct core_request request = {.verb = CORE_REGISTER, .key = "", .strong = &strong};
     if (!request_flag(&connection->request, "voters-are-lost")) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         "set voters-are-lost=true to confirm that the voters are permanently lost");
         return;
     }
-    struct asked *asked = MEM_NEW(struct asked);
-    asked->connection = connection;
-    connection->ongoing = (struct ongoing){.state = asked, .abandon = abandon, .times_out = true};
-    api->host.submit(api->host.context, &request, on_reset, asked);
+    struct lease_op *lease_op = MEM_NEW(struct lease_op);
+    lease_op->connection = connection;
+    connection->pending = (struct pending){.state = lease_op, .cancel = cancel, .times_out = true};
+    api->host.submit(api->host.context, &request, on_reset, lease_op);
     api_review_volumes(api);
 }

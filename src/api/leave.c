@@ -17,7 +17,7 @@ struct leaving {
     bool force, keeps_volumes;
 };
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
     ((struct leaving *)state)->connection = NULL;
 }
@@ -28,7 +28,7 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     const struct api_host *host = &leaving->api->host;
     (void)object;
     if (leaving->connection != NULL) {
-        leaving->connection->ongoing = (struct ongoing){.state = NULL};
+        leaving->connection->pending = (struct pending){.state = NULL};
         if (code == ERROR_NONE)
             respond_json(leaving->connection, 200,
                          json_pack("{s:s, s:s}", "kind", "Left", "node", host->node_name));
@@ -45,31 +45,31 @@ static void on_left(void *user, enum error_code code, const char *message, struc
     if (code == ERROR_NONE)
         host->left(host->context);
     else
-        host->stays(host->context);
+        host->resume_ingress(host->context);
 }
 
 /* Calls `reply` and returns true if leaving would strand volumes. Takes ownership of `disk`. */
-static bool refuses(struct leaving *leaving, json_t *disk,
+static bool rejects(struct leaving *leaving, json_t *disk,
                     void (*reply)(void *user, enum error_code code, const char *message,
                                   struct bytes object))
 {
     struct buf why = BUF_INIT;
     json_decref(stranded_find(leaving->api, disk, &why));
     json_decref(disk);
-    bool refused = why.size_bytes > 0 && !leaving->keeps_volumes;
-    if (refused)
+    bool rejected = why.size_bytes > 0 && !leaving->keeps_volumes;
+    if (rejected)
         reply(leaving, ERROR_CONFLICT, buf_text(&why), (struct bytes){0});
     buf_fini(&why);
-    return refused;
+    return rejected;
 }
 
 static void on_last_request(void *user)
 {
     struct leaving *leaving = user;
     const struct api_host *host = &leaving->api->host;
-    const struct brain_request request = {
-        .verb = BRAIN_LEAVE, .ack_timeout_ms = leaving->move_ms, .force = leaving->force};
-    if (!refuses(leaving, NULL, on_left)) /* A PVC may have been bound here during the drain. */
+    const struct core_request request = {
+        .verb = CORE_LEAVE, .ack_timeout_ms = leaving->move_ms, .force = leaving->force};
+    if (!rejects(leaving, NULL, on_left)) /* A PVC may have been bound here during the drain. */
         host->submit(host->context, &request, on_left, leaving);
 }
 
@@ -80,8 +80,8 @@ static void on_measured(void *user, json_t *disk)
     if (leaving->connection == NULL) {
         json_decref(disk);
         mem_free(leaving);
-    } else if (!refuses(leaving, disk, on_reply) &&
-               !host->await_last_requests(host->context, on_last_request, leaving)) {
+    } else if (!rejects(leaving, disk, on_reply) &&
+               !host->drain_ingress(host->context, on_last_request, leaving)) {
         on_reply(leaving, ERROR_CONFLICT, "this node is already leaving", (struct bytes){0});
     }
 }
@@ -92,7 +92,7 @@ static void on_checked(void *user, json_t *disk)
     struct buf why = BUF_INIT;
     if (leaving->connection != NULL) {
         json_t *volumes = stranded_find(leaving->api, disk, &why);
-        leaving->connection->ongoing = (struct ongoing){.state = NULL};
+        leaving->connection->pending = (struct pending){.state = NULL};
         respond_json(leaving->connection, 200,
                      json_pack("{s:s, s:o, s:s*}", "node", leaving->api->host.node_name, "volumes",
                                volumes, "refusal", why.size_bytes > 0 ? buf_text(&why) : NULL));
@@ -112,7 +112,7 @@ static void begin(struct api_connection *connection, uint32_t move_ms,
                                 .move_ms = move_ms,
                                 .force = request_flag(&connection->request, "force"),
                                 .keeps_volumes = request_flag(&connection->request, "keepVolumes")};
-    connection->ongoing = (struct ongoing){.state = leaving, .abandon = abandon};
+    connection->pending = (struct pending){.state = leaving, .cancel = cancel};
     api->host.volumes_measure(api->host.context, measured, leaving);
 }
 

@@ -8,65 +8,66 @@
 #include "spec/stored.h"
 
 struct visit {
-    const struct spec_kind_info *info;
+    const struct model_kind_info *info;
     json_t *document; /* The document to apply defaults to; NULL when checking. */
-    const struct spec_object *checked;
-    json_t *object;             /* Parsed when the first LimitRange is found. */
-    struct spec_issues *issues; /* Results of the check. */
+    const struct model_object *checked;
+    json_t *object;              /* Parsed when the first LimitRange is found. */
+    struct model_issues *issues; /* Results of the check. */
 };
 
-static bool look(void *context, const struct brain_object *object)
+static bool visit_range(void *context, const struct core_object *object)
 {
     struct visit *visit = context;
     if (visit->checked != NULL && visit->object == NULL)
-        visit->object = spec_stored_parse(visit->checked->canonical, visit->checked->size_bytes);
-    json_t *range = spec_stored_parse(object->body.data, object->body.size_bytes);
+        visit->object = model_stored_parse(visit->checked->canonical, visit->checked->size_bytes);
+    json_t *range = model_stored_parse(object->body.data, object->body.size_bytes);
     if (visit->document != NULL)
-        spec_limitrange_complete(range, visit->info, visit->document);
+        model_limitrange_complete(range, visit->info, visit->document);
     else
-        (void)spec_limitrange_check(range, visit->object, visit->info, visit->issues);
+        (void)model_limitrange_check(range, visit->object, visit->info, visit->issues);
     json_decref(range);
     return true;
 }
 
 static void visit_ranges(struct api *api, const char *namespace_name, struct visit *visit)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    brain_each_object(api->host.brain(api->host.context),
-                      spec_key_prefix(&spec_kind_limitrange, namespace_name, prefix), look, visit);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    core_each_object(api->host.core(api->host.context),
+                     model_key_prefix(&model_kind_limitrange, namespace_name, prefix), visit_range,
+                     visit);
 }
 
 void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
     const char *namespace_name = path->namespace_name[0] != '\0'
                                      ? path->namespace_name
                                      : field_text(json, "metadata.namespace");
     if (path->kind->pod_keys == NULL)
         return;
     /* Keep the defaults of existing pods, so that they are not replaced. */
-    if (!path->kind->rolled_out && !path->kind->pods_by_others &&
-        spec_key_set(&key, path->kind->kind, namespace_name, field_text(json, "metadata.name"))) {
-        json_t *before = object_stored(api, spec_key_format(&key, text));
+    if (!path->kind->has_rollouts && !path->kind->has_indirect_pods &&
+        model_key_set(&key, path->kind->kind, namespace_name, field_text(json, "metadata.name"))) {
+        json_t *before = object_stored(api, model_key_format(&key, text));
         if (before != NULL)
-            spec_limitrange_keep(before, path->kind, json);
+            model_limitrange_keep(before, path->kind, json);
         json_decref(before);
     }
-    visit_ranges(api, namespace_name[0] != '\0' ? namespace_name : SPEC_NAMESPACE_DEFAULT,
+    visit_ranges(api, namespace_name[0] != '\0' ? namespace_name : MODEL_NAMESPACE_DEFAULT,
                  &(struct visit){.info = path->kind, .document = json});
 }
 
-bool limitranges_allow(struct api_connection *connection, const struct spec_object *object)
+bool limitranges_allow(struct api_connection *connection, const struct model_object *object)
 {
-    struct spec_issues issues = {.items = NULL};
+    struct model_issues issues = {.items = NULL};
     struct visit visit = {
-        .info = spec_kind_info(object->key.kind), .checked = object, .issues = &issues};
+        .info = model_kind_info(object->key.kind), .checked = object, .issues = &issues};
     visit_ranges(connection->api, object->key.namespace_name, &visit);
     bool allowed = issues.errors_count == 0;
     if (!allowed)
         respond_issues(connection, 403, "Forbidden", &issues);
-    spec_issues_fini(&issues);
+    model_issues_fini(&issues);
     json_decref(visit.object);
     return allowed;
 }

@@ -42,7 +42,7 @@ static uint64_t moved_bytes(const struct api_connection *connection)
     return connection->received_bytes + (written > queued ? written - queued : 0);
 }
 
-static void check_in(struct api_connection *connection)
+static void record_progress(struct api_connection *connection)
 {
     connection->checked_boot_ms = now_of(connection);
     connection->checked_bytes = moved_bytes(connection);
@@ -51,13 +51,13 @@ static void check_in(struct api_connection *connection)
 void limits_enter(struct api_connection *connection, enum turn turn)
 {
     connection->turn = turn;
-    check_in(connection);
+    record_progress(connection);
 }
 
 void connection_send(struct api_connection *connection, struct bytes data)
 {
     if (queued_bytes(connection) == 0)
-        check_in(connection);
+        record_progress(connection);
     connection->written_bytes += data.size_bytes;
     connection->transport.write(connection->transport.context, data);
 }
@@ -78,7 +78,7 @@ static uint64_t limit_ms(const struct api_connection *connection)
         return HEAD_MS_MAX;
     case TURN_BODY:
         return BODY_MS_MAX;
-    case TURN_ANSWER:
+    case TURN_RESPONSE:
         return 0;
     }
     UNREACHABLE();
@@ -90,7 +90,7 @@ boot_ms_t limits_due(const struct api_connection *connection)
     return ms == 0 ? BOOT_MS_NEVER : connection->checked_boot_ms + ms;
 }
 
-bool limits_passed(struct api_connection *connection)
+bool limits_expired(struct api_connection *connection)
 {
     uint64_t advance_bytes = moved_bytes(connection) - connection->checked_bytes;
     uint64_t wanted_bytes = queued_bytes(connection) > 0    ? 1
@@ -100,7 +100,7 @@ bool limits_passed(struct api_connection *connection)
         return false;
     if (advance_bytes < wanted_bytes)
         return true;
-    check_in(connection);
+    record_progress(connection);
     return false;
 }
 
@@ -151,23 +151,23 @@ static size_t held_bytes(const struct api_connection *connection)
            queued_bytes(connection);
 }
 
-struct api_connection *limits_heaviest(struct api *api)
+struct api_connection *limits_largest_connection(struct api *api)
 {
-    struct api_connection *heaviest = NULL;
+    struct api_connection *largest = NULL;
     size_t sum_bytes = 0;
     for (struct api_connection *connection = api->connections; connection != NULL;
          connection = connection->next) {
         size_t bytes = held_bytes(connection);
         sum_bytes += bytes;
-        if (bytes > 0 && (heaviest == NULL || bytes > held_bytes(heaviest)))
-            heaviest = connection;
+        if (bytes > 0 && (largest == NULL || bytes > held_bytes(largest)))
+            largest = connection;
     }
-    return sum_bytes > HELD_BYTES_MAX ? heaviest : NULL;
+    return sum_bytes > HELD_BYTES_MAX ? largest : NULL;
 }
 
 /* ---- Gauges */
 
-static bool count_object(void *context, const struct brain_object *object)
+static bool count_object(void *context, const struct core_object *object)
 {
     (void)object;
     ++*(uint64_t *)context;
@@ -177,9 +177,9 @@ static bool count_object(void *context, const struct brain_object *object)
 void api_measure_limits(const struct api *api, struct limits *limits)
 {
     uint64_t credentials_count = 0;
-    brain_each_object(api->host.brain(api->host.context), ACCESS_PREFIX, count_object,
-                      &credentials_count);
-    limits->of[LIMIT_CREDENTIALS] = (struct limit_usage){credentials_count, ACCESSES_MAX};
+    core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, count_object,
+                     &credentials_count);
+    limits->of[LIMIT_CREDENTIALS] = (struct limit_usage){credentials_count, CREDENTIALS_MAX};
     limits->of[LIMIT_API_CONNECTIONS] =
         (struct limit_usage){api->connections_count, API_CONNECTIONS_REMOTE_MAX};
 }

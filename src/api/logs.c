@@ -17,7 +17,7 @@ struct local_log {
     struct buf why_none; /* The error to return if the log is empty, if any. */
 };
 
-static void local_abandon(void *state)
+static void local_cancel(void *state)
 {
     struct local_log *local = state;
     struct api *api = local->connection->api;
@@ -38,8 +38,8 @@ static void end(struct local_log *local)
     struct api_connection *connection = local->connection;
     struct buf why_none = local->why_none;
     local->why_none = BUF_INIT;
-    connection->ongoing = (struct ongoing){.state = NULL};
-    local_abandon(local);
+    connection->pending = (struct pending){.state = NULL};
+    local_cancel(local);
     if (connection->chunked)
         respond_end(connection);
     else if (why_none.size_bytes > 0)
@@ -106,24 +106,26 @@ static bool is_text(struct bytes bytes, const char *text)
 }
 
 /* Returns the status of the requested container, or NULL if it has none yet. */
-static const struct wire_container_status *find_container(const struct wire_claim *claim,
+static const struct wire_container_status *find_container(const struct wire_assignment *assignment,
                                                           const char *name)
 {
-    for (size_t i = 0; i < claim->containers_count; i++)
-        if (name != NULL ? is_text(claim->containers[i].name, name) : !claim->containers[i].init)
-            return &claim->containers[i];
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (name != NULL ? is_text(assignment->containers[i].name, name)
+                         : !assignment->containers[i].init)
+            return &assignment->containers[i];
     return NULL;
 }
 
 /* Explains why a container that never ran has no logs. Leaves `why` empty if it did run. */
-static void explain_none(const struct wire_claim *claim, const char *container, struct buf *why)
+static void explain_none(const struct wire_assignment *assignment, const char *container,
+                         struct buf *why)
 {
-    const struct wire_container_status *status = find_container(claim, container);
-    struct bytes pod = claim->pod_name;
-    if (claim->containers_count == 0) {
+    const struct wire_container_status *status = find_container(assignment, container);
+    struct bytes pod = assignment->pod_name;
+    if (assignment->containers_count == 0) {
         buf_printf(why, "pod %.*s has not started, so it has no logs yet", (int)pod.size_bytes,
                    (const char *)pod.data);
-        append_reason(why, claim->reason, claim->message);
+        append_reason(why, assignment->reason, assignment->message);
         return;
     }
     if (status == NULL)
@@ -150,7 +152,7 @@ static bool read_options(struct api_connection *connection, struct api_log_optio
     const struct request *request = &connection->request;
     const char *since = request_query(request, "sinceTime");
     wall_ms_t since_wall_ms = 0;
-    if (since != NULL && !when_parse(since, &since_wall_ms)) {
+    if (since != NULL && !timestamp_parse(since, &since_wall_ms)) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         "sinceTime must be a time such as 2026-01-31T12:00:00Z, not %s", since);
         return false;
@@ -173,12 +175,12 @@ static bool read_options(struct api_connection *connection, struct api_log_optio
 
 static void begin(struct local_log *local)
 {
-    local->connection->ongoing =
-        (struct ongoing){.state = local, .abandon = local_abandon, .writable = local_writable};
+    local->connection->pending =
+        (struct pending){.state = local, .cancel = local_cancel, .writable = local_writable};
     pump(local);
 }
 
-static void serve_here(struct api_connection *connection, const struct wire_claim *claim)
+static void serve_local(struct api_connection *connection, const struct wire_assignment *assignment)
 {
     struct api *api = connection->api;
     struct error error = ERROR_INIT;
@@ -188,8 +190,8 @@ static void serve_here(struct api_connection *connection, const struct wire_clai
     struct local_log *local = MEM_NEW(struct local_log);
     local->connection = connection;
     if (!options.previous)
-        explain_none(claim, options.container, &local->why_none);
-    if (api->host.log_open(api->host.context, claim->pod_uid, &options, local_more, local,
+        explain_none(assignment, options.container, &local->why_none);
+    if (api->host.log_open(api->host.context, assignment->pod_uid, &options, local_more, local,
                            &local->log, &error) < 0) {
         if (local->why_none.size_bytes > 0 && error.code != ERROR_INVALID)
             respond_failure(connection, 400, "BadRequest", NULL, "%s", buf_text(&local->why_none));
@@ -202,7 +204,7 @@ static void serve_here(struct api_connection *connection, const struct wire_clai
     begin(local);
 }
 
-void logs_serve_ended(struct api_connection *connection, const struct resource_path *path)
+void logs_serve_terminated(struct api_connection *connection, const struct resource_path *path)
 {
     struct api *api = connection->api;
     struct error error = ERROR_INIT;
@@ -210,8 +212,8 @@ void logs_serve_ended(struct api_connection *connection, const struct resource_p
     void *log = NULL;
     if (!read_options(connection, &options))
         return;
-    if (api->host.log_open_ended(api->host.context, path->namespace_name, path->name, &options,
-                                 &log, &error) < 0) {
+    if (api->host.log_open_terminated(api->host.context, path->namespace_name, path->name, &options,
+                                      &log, &error) < 0) {
         respond_error(connection, error.code, error.message);
         return;
     }
@@ -224,8 +226,8 @@ void logs_serve_ended(struct api_connection *connection, const struct resource_p
 /* ---- Finding the pod's node */
 
 /* Distinguishes a missing pod from a Pod object that has not been scheduled. */
-void pods_refuse_unplaced(struct api_connection *connection, const struct resource_path *path,
-                          const char *so)
+void pods_reject_unscheduled(struct api_connection *connection, const struct resource_path *path,
+                             const char *consequence)
 {
     json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
     const char *why = json_string_value(json_object_get(json_object_get(pod, "status"), "message"));
@@ -234,21 +236,21 @@ void pods_refuse_unplaced(struct api_connection *connection, const struct resour
                         path->name, path->namespace_name);
     else
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "pod %s is not scheduled yet, so %s%s%s", path->name, so,
+                        "pod %s is not scheduled yet, so %s%s%s", path->name, consequence,
                         why != NULL && why[0] != '\0' ? ": " : "", why != NULL ? why : "");
     json_decref(pod);
 }
 
 void logs_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    struct wire_claim claim;
-    if (!pods_claim(connection->api, path->namespace_name, path->name, &claim))
-        logs_find_ended(connection, path);
-    else if (claim.node == relay_self(connection->api))
-        serve_here(connection, &claim);
+    struct wire_assignment assignment;
+    if (!pods_assignment(connection->api, path->namespace_name, path->name, &assignment))
+        logs_find_terminated(connection, path);
+    else if (assignment.node == relay_self(connection->api))
+        serve_local(connection, &assignment);
     else if (connection->from_peer)
         respond_failure(connection, 404, "NotFound", NULL, "pod %s is no longer on this node",
                         path->name);
     else
-        relay(connection, claim.node, "the pod's node");
+        relay(connection, assignment.node, "the pod's node");
 }

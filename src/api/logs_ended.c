@@ -16,15 +16,16 @@ struct search {
 
 /* Returns {"node": "0123456789abcdef", "ended": MILLISECONDS}. The time is 0 if the logs are not
  * here. */
-static json_t *answer(struct api *api, const char *namespace_name, const char *name)
+static json_t *local_result(struct api *api, const char *namespace_name, const char *name)
 {
     char node[20];
     (void)snprintf(node, sizeof(node), "%016" PRIx64, relay_self(api));
-    return json_pack("{s:s, s:I}", "node", node, "ended",
-                     (json_int_t)api->host.log_ended_when(api->host.context, namespace_name, name));
+    return json_pack(
+        "{s:s, s:I}", "node", node, "ended",
+        (json_int_t)api->host.log_terminated_at(api->host.context, namespace_name, name));
 }
 
-void logs_ended_handle(struct api_connection *connection)
+void logs_terminated_handle(struct api_connection *connection)
 {
     const char *namespace_name = request_query(&connection->request, "namespace");
     const char *name = request_query(&connection->request, "name");
@@ -32,14 +33,14 @@ void logs_ended_handle(struct api_connection *connection)
         respond_failure(connection, 400, "BadRequest", NULL,
                         "the name and namespace parameters are required");
     else
-        respond_json(connection, 200, answer(connection->api, namespace_name, name));
+        respond_json(connection, 200, local_result(connection->api, namespace_name, name));
 }
 
-static void take(void *state, const json_t *answer)
+static void take(void *state, const json_t *local_result)
 {
     struct search *search = state;
-    json_int_t ended = json_integer_value(json_object_get(answer, "ended"));
-    const char *node = json_string_value(json_object_get(answer, "node"));
+    json_int_t ended = json_integer_value(json_object_get(local_result, "ended"));
+    const char *node = json_string_value(json_object_get(local_result, "node"));
     if (ended <= search->ended || node == NULL)
         return;
     search->ended = ended;
@@ -51,30 +52,30 @@ static void finish(void *state, struct api_connection *connection)
     const struct search *search = state;
     const struct resource_path *path = &connection->request.subject;
     if (search->ended == 0)
-        pods_refuse_unplaced(connection, path, "it has no logs");
+        pods_reject_unscheduled(connection, path, "it has no logs");
     else if (search->node == relay_self(connection->api))
-        logs_serve_ended(connection, path);
+        logs_serve_terminated(connection, path);
     else
         relay(connection, search->node, "the pod's node");
 }
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = mem_free};
 
-void logs_find_ended(struct api_connection *connection, const struct resource_path *path)
+void logs_find_terminated(struct api_connection *connection, const struct resource_path *path)
 {
     json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
     json_decref(pod);
     if (pod != NULL) {
-        pods_refuse_unplaced(connection, path, "it has no logs");
+        pods_reject_unscheduled(connection, path, "it has no logs");
         return;
     }
     if (connection->from_peer) {
-        logs_serve_ended(connection, path);
+        logs_serve_terminated(connection, path);
         return;
     }
     struct peer_target target = PEER_TARGET("/shoal/v1/ended");
     peer_target_query(&target, "namespace", path->namespace_name);
     peer_target_query(&target, "name", path->name);
-    gather(connection, target, answer(connection->api, path->namespace_name, path->name), &handler,
-           MEM_NEW(struct search));
+    gather(connection, target, local_result(connection->api, path->namespace_name, path->name),
+           &handler, MEM_NEW(struct search));
 }

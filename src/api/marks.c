@@ -9,10 +9,10 @@
 #include "spec/node.h"
 
 /* Applies the request to `*node`. Sends an error response and returns false on failure. */
-static bool take_change(struct api_connection *connection, json_t **node)
+static bool apply_change(struct api_connection *connection, json_t **node)
 {
     struct error error = ERROR_INIT;
-    bool patch = connection->request.method == HTTP_PATCH;
+    bool patch = connection->request.method == HTTP1_PATCH;
     if (patch && !write_patch(connection, node, NULL))
         return false;
     if (!patch) {
@@ -23,7 +23,7 @@ static bool take_change(struct api_connection *connection, json_t **node)
     }
     if (json_object_size(field_at(*node, "metadata.annotations")) > 0)
         respond_warning(connection, "node annotations are not stored");
-    if (spec_node_check_marks(*node, &error) == 0)
+    if (model_node_check_labels_and_taints(*node, &error) == 0)
         return true;
     respond_failure(connection, 422, "Invalid",
                     json_pack("[{s:s, s:s%, s:s}]", "reason", "FieldValueInvalid", "field",
@@ -33,15 +33,15 @@ static bool take_change(struct api_connection *connection, json_t **node)
     return false;
 }
 
-static void write_here(struct api_connection *connection, const struct resource_path *path,
-                       json_t *node)
+static void write_local(struct api_connection *connection, const struct resource_path *path,
+                        json_t *node)
 {
     const struct api_host *host = &connection->api->host;
     const char *dry_run = request_query(&connection->request, "dryRun");
-    if (take_change(connection, &node)) {
+    if (apply_change(connection, &node)) {
         if (dry_run == NULL || dry_run[0] == '\0') {
-            access_log(connection, http_method_str(connection->request.method), path->name);
-            host->mark(host->context, node);
+            access_log(connection, http1_method_str(connection->request.method), path->name);
+            host->set_node_metadata(host->context, node);
             json_decref(node);
             node = nodes_find(connection->api, "", path->name);
         }
@@ -52,16 +52,16 @@ static void write_here(struct api_connection *connection, const struct resource_
 
 void nodes_write(struct api_connection *connection, const struct resource_path *path)
 {
-    enum http_method method = connection->request.method;
+    enum http1_method method = connection->request.method;
     json_t *node = path->name != NULL ? nodes_find(connection->api, "", path->name) : NULL;
-    if (path->name == NULL || (method != HTTP_PATCH && method != HTTP_PUT)) {
+    if (path->name == NULL || (method != HTTP1_PATCH && method != HTTP1_PUT)) {
         respond_failure(connection, 405, "MethodNotAllowed", NULL,
                         "nodes cannot be created or deleted through the API: use `shoal agent "
                         "--join` and `shoal leave` on the node");
     } else if (node == NULL) {
         respond_not_found(connection, path->kind, path->name);
     } else if (field_true(node, "status.shoal.self")) {
-        write_here(connection, path, json_incref(node));
+        write_local(connection, path, json_incref(node));
     } else if (connection->from_peer) {
         respond_failure(connection, 409, "Conflict", NULL, "node %s has been renamed", path->name);
     } else {

@@ -48,30 +48,28 @@ static void put_build(struct buf *out, const struct api_host *host)
     buf_append_text(out, "} 1\n");
 }
 
-static void put_members(struct buf *out, const struct brain_stats *stats)
+static void put_members(struct buf *out, const struct core_stats *stats)
 {
     const uint32_t counts[] = {
-        [BRAIN_MEMBER_UNKNOWN] = stats->members_unknown,
-        [BRAIN_MEMBER_ALIVE] = stats->members_alive,
-        [BRAIN_MEMBER_SUSPECT] = stats->members_suspect,
-        [BRAIN_MEMBER_DEAD] = stats->members_dead,
-        [BRAIN_MEMBER_LEFT] = stats->members_left,
+        [CORE_MEMBER_UNKNOWN] = stats->members_unknown, [CORE_MEMBER_ALIVE] = stats->members_alive,
+        [CORE_MEMBER_SUSPECT] = stats->members_suspect, [CORE_MEMBER_DEAD] = stats->members_dead,
+        [CORE_MEMBER_LEFT] = stats->members_left,
     };
     heading(out, "members", true, "Members by state as seen by this node, including itself.");
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
         buf_printf(out, "shoal_members{state=\"%s\"} %u\n",
-                   brain_member_status_name((enum brain_member_status)i), counts[i]);
+                   core_member_status_name((enum core_member_status)i), counts[i]);
     single(out, "local_health", true, "This node's Lifeguard health score, from 0 (healthy) to 8.",
            stats->local_health);
     single(out, "healing_held", true,
            "1 while rescheduling is paused because many nodes failed at once.", stats->holding);
 }
 
-static void put_accounts(struct buf *out, const struct brain_stats *stats)
+static void put_stats(struct buf *out, const struct core_stats *stats)
 {
-    for (size_t i = 0; i < accounts_count(); i++) {
-        const struct account *account = accounts_at(i);
-        single(out, account->field, account->gauge, account->help, account_value(account, stats));
+    for (size_t i = 0; i < stat_infos_count(); i++) {
+        const struct stat_info *info = stat_infos_at(i);
+        single(out, info->field, info->gauge, info->help, stat_info_value(info, stats));
     }
 }
 
@@ -82,20 +80,20 @@ static void put_counter(void *user, const struct api_counter *counter)
     single(user, name, counter->gauge, counter->help, counter->value);
 }
 
-static void put_refused(void *user, const struct api_refused *refused)
+static void put_rejected(void *user, const struct api_rejections *rejected)
 {
     struct buf *out = user;
     buf_printf(out, "shoal_net_refused_total{what=\"%s\",reason=\"%s\"} %" PRIu64 "\n",
-               refused->what, refused->reason, refused->count);
+               rejected->what, rejected->reason, rejected->count);
 }
 
-static void put_verdicts(struct buf *out, const struct brain_stats *stats)
+static void put_verdicts(struct buf *out, const struct core_stats *stats)
 {
     heading(out, "messages_undecoded", false, "Messages that could not be decoded, by reason.");
     for (int verdict = WIRE_OK + 1; verdict < WIRE_VERDICTS_COUNT; verdict++)
         buf_printf(out, "shoal_messages_undecoded_total{reason=\"%s\"} %" PRIu64 "\n",
                    wire_verdict_name((enum wire_verdict)verdict),
-                   stats->refused_by_verdict[verdict]);
+                   stats->rejected_by_verdict[verdict]);
 }
 
 static void put_limits(struct buf *out, const struct api_host *host)
@@ -112,7 +110,7 @@ static void put_limits(struct buf *out, const struct api_host *host)
                    limits.of[limit].max);
 }
 
-static bool put_own_problems(void *context, const struct brain_member *member)
+static bool put_own_problems(void *context, const struct core_member *member)
 {
     struct buf *out = context;
     for (size_t i = 0; member->self && i < member->problems_count; i++) {
@@ -157,19 +155,19 @@ static void put_process(struct buf *out, const struct api_host *host)
 void metrics_handle(struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
-    struct brain_stats stats;
+    struct core_stats stats;
     struct buf out = BUF_INIT;
-    brain_stats(host->brain(host->context), &stats);
+    core_stats(host->core(host->context), &stats);
     put_build(&out, host);
     put_members(&out, &stats);
-    put_accounts(&out, &stats);
+    put_stats(&out, &stats);
     put_limits(&out, host);
     heading(&out, "problem", true, "1 for each current problem of this node.");
-    brain_each_member(host->brain(host->context), put_own_problems, &out);
+    core_each_member(host->core(host->context), put_own_problems, &out);
     put_verdicts(&out, &stats);
     host->counter_each(host->context, put_counter, &out);
     heading(&out, "net_refused", false, "Inbound datagrams and streams rejected, by reason.");
-    host->refused_each(host->context, put_refused, &out);
+    host->rejected_each(host->context, put_rejected, &out);
     metrics_put_requests(host, &out);
     put_process(&out, host);
     metrics_put_pods(host, &out);

@@ -92,7 +92,7 @@ static void put_pod(void *user, const struct pod_usage *usage)
 
 void metrics_put_pods(const struct api_host *host, struct buf *out)
 {
-    struct usage machine = host->usage_machine(host->context);
+    struct usage node_usage = host->usage_node(host->context);
     for (size_t i = 0; i < sizeof(families) / sizeof(families[0]); i++) {
         struct writer writer = {.out = out, .family = &families[i]};
         buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", families[i].name, families[i].help,
@@ -102,10 +102,10 @@ void metrics_put_pods(const struct api_host *host, struct buf *out)
     buf_append_text(out, "# HELP node_cpu_usage_seconds_total CPU time since the node booted.\n"
                          "# TYPE node_cpu_usage_seconds_total counter\n"
                          "node_cpu_usage_seconds_total ");
-    put_seconds(out, machine.cpu_ns);
+    put_seconds(out, node_usage.cpu_ns);
     buf_printf(out,
                "# HELP node_memory_working_set_bytes Total memory minus available memory.\n"
                "# TYPE node_memory_working_set_bytes gauge\n"
                "node_memory_working_set_bytes %" PRIu64 "\n",
-               machine.memory_bytes);
+               node_usage.memory_bytes);
 }

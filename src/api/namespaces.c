@@ -4,24 +4,24 @@
 #include "api_internal.h"
 #include "kinds.h"
 
-static const char *const given[NAMESPACES_GIVEN_COUNT] = {SPEC_NAMESPACE_DEFAULT, "kube-node-lease",
-                                                          "kube-public", "kube-system"};
+static const char *const builtin[NAMESPACES_BUILTIN_COUNT] = {
+    MODEL_NAMESPACE_DEFAULT, "kube-node-lease", "kube-public", "kube-system"};
 
-bool namespace_is_given(const char *name)
+bool namespace_is_builtin(const char *name)
 {
-    for (size_t i = 0; i < NAMESPACES_GIVEN_COUNT; i++)
-        if (strcmp(name, given[i]) == 0)
+    for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
+        if (strcmp(name, builtin[i]) == 0)
             return true;
     return false;
 }
 
-json_t *namespace_status(struct api *api, const struct brain_object *object)
+json_t *namespace_status(struct api *api, const struct core_object *object)
 {
     (void)api, (void)object;
     return json_pack("{s:s}", "phase", "Active");
 }
 
-static json_t *present_given(const char *name)
+static json_t *present_builtin(const char *name)
 {
     return json_pack("{s:s, s:s, s:{s:s, s:{s:s}, s:s}, s:{s:s}}", "apiVersion", "v1", "kind",
                      "Namespace", "metadata", "name", name, "labels", "kubernetes.io/metadata.name",
@@ -30,32 +30,32 @@ static json_t *present_given(const char *name)
 
 json_t *namespaces_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct brain_object object;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
+    struct core_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
     (void)namespace_name;
-    if (!spec_key_set(&key, SPEC_KIND_NAMESPACE, "", name))
+    if (!model_key_set(&key, MODEL_KIND_NAMESPACE, "", name))
         return NULL;
-    if (brain_object(api->host.brain(api->host.context), spec_key_format(&key, text), &object))
-        return present_object(api, &object, &spec_kind_namespace);
-    return namespace_is_given(name) ? present_given(name) : NULL;
+    if (core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+        return present_object(api, &object, &model_kind_namespace);
+    return namespace_is_builtin(name) ? present_builtin(name) : NULL;
 }
 
 /* The list has one part for each built-in namespace, followed by the stored ones. */
-bool namespaces_each(struct api *api, const char *namespace_name, struct list_place *place,
+bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context)
 {
-    struct brain_object object;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
+    struct core_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
     (void)namespace_name;
-    for (; place->part < NAMESPACES_GIVEN_COUNT; place->part++)
-        if (spec_key_set(&key, SPEC_KIND_NAMESPACE, "", given[place->part]) &&
-            !brain_object(api->host.brain(api->host.context), spec_key_format(&key, text),
-                          &object) &&
-            !add(context, present_given(given[place->part])))
+    for (; cursor->part < NAMESPACES_BUILTIN_COUNT; cursor->part++)
+        if (model_key_set(&key, MODEL_KIND_NAMESPACE, "", builtin[cursor->part]) &&
+            !core_object(api->host.core(api->host.context), model_key_format(&key, text),
+                         &object) &&
+            !add(context, present_builtin(builtin[cursor->part])))
             return false;
-    return objects_each(api, &spec_kind_namespace, "", place, add, context);
+    return objects_each(api, &model_kind_namespace, "", cursor, add, context);
 }
 
 bool namespace_exists(struct api *api, const char *name)

@@ -9,7 +9,7 @@ struct checking {
     struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
     ((struct checking *)state)->connection = NULL;
 }
@@ -18,7 +18,7 @@ static void on_done(void *user, json_t *probes)
 {
     struct checking *checking = user;
     if (checking->connection != NULL) {
-        checking->connection->ongoing = (struct ongoing){.state = NULL};
+        checking->connection->pending = (struct pending){.state = NULL};
         respond_json(checking->connection, 200,
                      json_pack("{s:s, s:s, s:O}", "kind", "NetworkCheck", "node",
                                checking->api->host.node_name, "probes", probes));
@@ -33,7 +33,7 @@ struct search {
     bool self;
 };
 
-static bool match(void *context, const struct brain_member *member)
+static bool match(void *context, const struct core_member *member)
 {
     struct search *search = context;
     const struct bytes name = member->record->name;
@@ -49,9 +49,9 @@ void net_handle(struct api_connection *connection)
 {
     struct api *api = connection->api;
     struct search search = {.name = connection->request.name};
-    brain_each_member(api->host.brain(api->host.context), match, &search);
+    core_each_member(api->host.core(api->host.context), match, &search);
     if (search.node == 0) {
-        respond_not_found(connection, &spec_kind_node, search.name);
+        respond_not_found(connection, &model_kind_node, search.name);
         return;
     }
     if (!search.self) {
@@ -60,7 +60,6 @@ void net_handle(struct api_connection *connection)
     }
     struct checking *checking = MEM_NEW(struct checking);
     *checking = (struct checking){.api = api, .connection = connection};
-    connection->ongoing =
-        (struct ongoing){.state = checking, .abandon = abandon, .times_out = true};
+    connection->pending = (struct pending){.state = checking, .cancel = cancel, .times_out = true};
     api->host.net_check(api->host.context, on_done, checking);
 }

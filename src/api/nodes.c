@@ -13,15 +13,15 @@
 
 static json_t *resources(const struct wire_resources *amounts)
 {
-    char cpu[SPEC_QUANTITY_TEXT_BYTES_MAX];
-    char memory[SPEC_QUANTITY_TEXT_BYTES_MAX];
-    char disk[SPEC_QUANTITY_TEXT_BYTES_MAX];
+    char cpu[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    char memory[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    char disk[MODEL_QUANTITY_TEXT_BYTES_MAX];
     char pods[16];
     (void)snprintf(pods, sizeof(pods), "%" PRIu32, amounts->pods);
     json_t *json = json_pack(
-        "{s:s, s:s, s:s, s:s}", "cpu", spec_quantity_format_milli(amounts->cpu_milli, cpu),
-        "memory", spec_quantity_format_whole(amounts->memory_bytes, memory), "ephemeral-storage",
-        spec_quantity_format_whole(amounts->ephemeral_bytes, disk), "pods", pods);
+        "{s:s, s:s, s:s, s:s}", "cpu", model_quantity_format_milli(amounts->cpu_milli, cpu),
+        "memory", model_quantity_format_whole(amounts->memory_bytes, memory), "ephemeral-storage",
+        model_quantity_format_whole(amounts->ephemeral_bytes, disk), "pods", pods);
     for (size_t i = 0; i < amounts->devices_count; i++) {
         char count[16];
         json_t *name = present_text(amounts->devices[i].name);
@@ -32,7 +32,7 @@ static json_t *resources(const struct wire_resources *amounts)
     return json;
 }
 
-static json_t *pairs(const struct wire_pair *items, size_t count)
+static json_t *pairs(const struct wire_label *items, size_t count)
 {
     json_t *json = json_object();
     for (size_t i = 0; i < count; i++) {
@@ -54,29 +54,29 @@ static json_t *taints(const struct wire_member *record)
     return json;
 }
 
-static const char *ready_status(const struct brain_member *member)
+static const char *ready_status(const struct core_member *member)
 {
     switch (member->status) {
-    case BRAIN_MEMBER_ALIVE:
+    case CORE_MEMBER_ALIVE:
         return "True";
-    case BRAIN_MEMBER_DEAD:
-    case BRAIN_MEMBER_LEFT:
+    case CORE_MEMBER_DEAD:
+    case CORE_MEMBER_LEFT:
         return "False";
-    case BRAIN_MEMBER_SUSPECT:
-    case BRAIN_MEMBER_UNKNOWN:
+    case CORE_MEMBER_SUSPECT:
+    case CORE_MEMBER_UNKNOWN:
         return "Unknown";
     }
     return "Unknown";
 }
 
 /* Returns a condition that is "True" if `reason` is not empty, with `reason` as its message. */
-static json_t *condition(const char *type, struct bytes reason, const char *wrong, const char *well,
-                         const json_t *ready)
+static json_t *condition(const char *type, struct bytes reason, const char *bad_reason,
+                         const char *good_reason, const json_t *ready)
 {
     bool holds = reason.size_bytes > 0;
     return json_pack("{s:s, s:s, s:s, s:o, s:O, s:O}", "type", type, "status",
-                     holds ? "True" : "False", "reason", holds ? wrong : well, "message",
-                     present_text(reason), "lastHeartbeatTime",
+                     holds ? "True" : "False", "reason", holds ? bad_reason : good_reason,
+                     "message", present_text(reason), "lastHeartbeatTime",
                      json_object_get(ready, "lastHeartbeatTime"), "lastTransitionTime",
                      json_object_get(ready, "lastTransitionTime"));
 }
@@ -87,20 +87,20 @@ static json_t *time_of(struct instant now, boot_ms_t boot_ms)
     return present_time(boot_ms == 0 ? now.wall_ms : now.wall_ms - (now.boot_ms - boot_ms));
 }
 
-static json_t *conditions(const struct brain_member *member, struct instant now)
+static json_t *conditions(const struct core_member *member, struct instant now)
 {
     json_t *ready =
         json_pack("{s:s, s:s, s:s, s:o, s:o}", "type", "Ready", "status", ready_status(member),
-                  "reason", brain_member_status_name(member->status), "lastHeartbeatTime",
+                  "reason", core_member_status_name(member->status), "lastHeartbeatTime",
                   time_of(now, member->self ? 0 : member->last_heard_boot_ms), "lastTransitionTime",
                   time_of(now, member->since_boot_ms));
     bool is_safe =
-        member->pressure.size_bytes == strlen(BRAIN_SAFE_MODE_PRESSURE) &&
-        memcmp(member->pressure.data, BRAIN_SAFE_MODE_PRESSURE, member->pressure.size_bytes) == 0;
+        member->pressure.size_bytes == strlen(CORE_SAFE_MODE_PRESSURE) &&
+        memcmp(member->pressure.data, CORE_SAFE_MODE_PRESSURE, member->pressure.size_bytes) == 0;
     json_t *disk = is_safe ? condition("SafeMode", member->pressure, "AgentInSafeMode", "", ready)
                            : condition("DiskPressure", member->pressure, "NodeHasDiskPressure",
                                        "NodeHasNoDiskPressure", ready);
-    json_t *network = condition("NetworkUnavailable", member->cut_off, "PodsAreCutOff",
+    json_t *network = condition("NetworkUnavailable", member->network_problem, "PodsAreCutOff",
                                 "PodsReachOtherMachines", ready);
     json_t *overlap =
         condition("RouteOverlap", member->overlap, "RouteOverlapsSubnet", "NoRouteOverlaps", ready);
@@ -117,7 +117,7 @@ static json_t *conditions(const struct brain_member *member, struct instant now)
 }
 
 /* The revision changes with the node's own records and with its membership state. */
-static json_t *revision_of(struct api *api, const struct brain_member *member)
+static json_t *revision_of(struct api *api, const struct core_member *member)
 {
     struct instant now = api->host.now(api->host.context);
     uint64_t since = (now.wall_ms - (now.boot_ms - member->since_boot_ms)) << 16;
@@ -135,7 +135,7 @@ static json_t *node_info(const struct wire_member *record, const json_t *labels,
                      "containerRuntimeVersion", "shoal", "kubeProxyVersion", "");
 }
 
-static json_t *present(struct api *api, const struct brain_member *member)
+static json_t *present(struct api *api, const struct core_member *member)
 {
     const struct wire_member *record = member->record;
     char address_text[ADDRESS_TEXT_BYTES_MAX];
@@ -155,7 +155,7 @@ static json_t *present(struct api *api, const struct brain_member *member)
                   "address", address_text, "type", "Hostname", "address",
                   present_text(record->name), "nodeInfo", node_info(record, labels, id));
     json_t *own = json_pack("{s:s, s:s, s:b, s:I}", "id", id, "state",
-                            brain_member_status_name(member->status), "self", (int)member->self,
+                            core_member_status_name(member->status), "self", (int)member->self,
                             "forMs", (json_int_t)for_ms);
     if (member->allocated != NULL)
         (void)json_object_set_new(own, "allocated", resources(member->allocated));
@@ -171,24 +171,24 @@ struct node_listing {
     struct api *api;
     const char *name; /* If NULL, passes all nodes after `after` to `add`. */
     uint64_t after;
-    struct list_place *place;
+    struct list_cursor *cursor;
     list_item add;
     void *context;
     bool stopped;
     json_t *found;
 };
 
-static bool add_node(struct node_listing *listing, const struct brain_member *member)
+static bool add_node(struct node_listing *listing, const struct core_member *member)
 {
     if (listing->add(listing->context, present(listing->api, member)))
-        (void)snprintf(listing->place->after, sizeof(listing->place->after), "%" PRIu64,
+        (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%" PRIu64,
                        member->node);
     else
         listing->stopped = true;
     return !listing->stopped;
 }
 
-static bool visit(void *context, const struct brain_member *member)
+static bool visit(void *context, const struct core_member *member)
 {
     struct node_listing *listing = context;
     if (member->record == NULL)
@@ -201,20 +201,20 @@ static bool visit(void *context, const struct brain_member *member)
         return true;
     json_decref(listing->found);
     listing->found = present(listing->api, member);
-    return member->status == BRAIN_MEMBER_DEAD ||
-           member->status == BRAIN_MEMBER_LEFT; /* Keep looking for a live node. */
+    return member->status == CORE_MEMBER_DEAD ||
+           member->status == CORE_MEMBER_LEFT; /* Keep looking for a live node. */
 }
 
-bool nodes_each(struct api *api, const char *namespace_name, struct list_place *place,
+bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                 list_item add, void *context)
 {
     struct node_listing listing = {.api = api,
-                                   .after = strtoull(place->after, NULL, 10),
-                                   .place = place,
+                                   .after = strtoull(cursor->after, NULL, 10),
+                                   .cursor = cursor,
                                    .add = add,
                                    .context = context};
     (void)namespace_name;
-    brain_each_member(api->host.brain(api->host.context), visit, &listing);
+    core_each_member(api->host.core(api->host.context), visit, &listing);
     return !listing.stopped;
 }
 
@@ -222,14 +222,14 @@ json_t *nodes_find(struct api *api, const char *namespace_name, const char *name
 {
     struct node_listing listing = {.api = api, .name = name};
     (void)namespace_name;
-    brain_each_member(api->host.brain(api->host.context), visit, &listing);
+    core_each_member(api->host.core(api->host.context), visit, &listing);
     return listing.found;
 }
 
 const char *nodes_name(struct api *api, uint64_t node, char text[static 256])
 {
-    struct brain_member member;
-    if (brain_member(api->host.brain(api->host.context), node, &member) && member.record != NULL)
+    struct core_member member;
+    if (core_member(api->host.core(api->host.context), node, &member) && member.record != NULL)
         (void)snprintf(text, 256, "%.*s", (int)member.record->name.size_bytes,
                        (const char *)member.record->name.data);
     else

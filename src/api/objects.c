@@ -9,14 +9,14 @@
 
 json_t *object_find(struct api *api, const struct resource_path *path)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
     const struct api_kind *kind = api_kind(path->kind);
     bool is_stored =
-        spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                     path->name) &&
-        brain_raw_object(api->host.brain(api->host.context), spec_key_format(&key, text), &object);
+        model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name) &&
+        core_raw_object(api->host.core(api->host.context), model_key_format(&key, text), &object);
     if (is_stored && (kind->find == NULL || quarantine_shows_raw(api, &object)))
         return present_object(api, &object, path->kind);
     return kind->find != NULL ? kind->find(api, path->namespace_name, path->name) : NULL;
@@ -24,9 +24,9 @@ json_t *object_find(struct api *api, const struct resource_path *path)
 
 json_t *object_stored(struct api *api, const char *key)
 {
-    struct brain_object object;
+    struct core_object object;
     char version[24];
-    if (!brain_raw_object(api->host.brain(api->host.context), key, &object))
+    if (!core_raw_object(api->host.core(api->host.context), key, &object))
         return NULL;
     json_t *json = present_body(api, &object);
     (void)snprintf(version, sizeof(version), "%" PRIu64, object.version.hlc);
@@ -38,12 +38,12 @@ json_t *object_stored(struct api *api, const char *key)
 static void get_object(struct api_connection *connection, const struct resource_path *path)
 {
     struct view view;
-    if (!view_take(connection, path->kind, &view))
+    if (!view_parse(connection, path->kind, &view))
         return;
     json_t *json = object_find(connection->api, path);
     quarantine_warn(connection, json);
     if (json != NULL)
-        respond_json(connection, 200, view_alone(&view, connection->api, json, true));
+        respond_json(connection, 200, view_standalone(&view, connection->api, json, true));
     else
         respond_not_found(connection, path->kind, path->name);
     view_fini(&view);
@@ -51,26 +51,26 @@ static void get_object(struct api_connection *connection, const struct resource_
 
 void objects_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    enum http_method method = connection->request.method;
-    if (method == HTTP_GET && api_kind(path->kind)->read != NULL)
+    enum http1_method method = connection->request.method;
+    if (method == HTTP1_GET && api_kind(path->kind)->read != NULL)
         api_kind(path->kind)->read(connection, path);
-    else if ((method == HTTP_GET || method == HTTP_HEAD) && path->name == NULL)
+    else if ((method == HTTP1_GET || method == HTTP1_HEAD) && path->name == NULL)
         list_handle(connection, path);
-    else if (method == HTTP_GET || method == HTTP_HEAD)
+    else if (method == HTTP1_GET || method == HTTP1_HEAD)
         get_object(connection, path);
     else if (api_kind(path->kind)->write != NULL)
         api_kind(path->kind)->write(connection, path);
-    else if (method == HTTP_POST && path->name == NULL)
-        write_object(connection, path, BRAIN_CREATE);
-    else if (method == HTTP_PUT && path->name != NULL)
-        write_object(connection, path, BRAIN_REPLACE);
-    else if (method == HTTP_PATCH && path->name != NULL)
+    else if (method == HTTP1_POST && path->name == NULL)
+        write_object(connection, path, CORE_CREATE);
+    else if (method == HTTP1_PUT && path->name != NULL)
+        write_object(connection, path, CORE_REPLACE);
+    else if (method == HTTP1_PATCH && path->name != NULL)
         patch_object(connection, path);
-    else if (method == HTTP_DELETE && path->name != NULL)
+    else if (method == HTTP1_DELETE && path->name != NULL)
         delete_object(connection, path);
-    else if (method == HTTP_DELETE)
+    else if (method == HTTP1_DELETE)
         delete_collection(connection, path);
     else
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
-                        http_method_str(method));
+                        http1_method_str(method));
 }

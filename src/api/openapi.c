@@ -53,7 +53,7 @@ static void put_extension(struct buf *buf, uint32_t field, const char *name, con
 const char *const openapi_patch_parameters[] = {"dryRun", "fieldManager", "fieldValidation",
                                                 "force", NULL};
 
-size_t openapi_type_index(struct openapi_types *types, const struct spec_schema_object *object)
+size_t openapi_type_index(struct openapi_types *types, const struct model_schema_object *object)
 {
     for (size_t i = 0; i < types->count; i++)
         if (types->items[i] == object)
@@ -63,52 +63,52 @@ size_t openapi_type_index(struct openapi_types *types, const struct spec_schema_
     return types->count++;
 }
 
-void openapi_type_name(struct openapi_types *types, const struct spec_schema_object *object,
+void openapi_type_name(struct openapi_types *types, const struct model_schema_object *object,
                        struct buf *name)
 {
     buf_printf(name, "dev.shoal.%zu.%s", openapi_type_index(types, object), object->name);
 }
 
-const char *openapi_patch_strategy(const struct spec_schema_field *field)
+const char *openapi_patch_strategy(const struct model_schema_field *field)
 {
     if (field->merge_key != NULL)
         return field->retain_keys ? "merge,retainKeys" : "merge";
     return field->retain_keys ? "retainKeys" : NULL;
 }
 
-void openapi_path(const struct spec_kind_info *kind, struct buf *path)
+void openapi_path(const struct model_kind_info *kind, struct buf *path)
 {
     buf_printf(path, "/%s%s/%s%s/%s/{name}", kind->group[0] != '\0' ? "apis/" : "api", kind->group,
                kind->version, kind->namespaced ? "/namespaces/{namespace}" : "", kind->plural);
 }
 
-const struct spec_kind_info *openapi_kind_of(const struct spec_schema_object *object)
+const struct model_kind_info *openapi_kind_of(const struct model_schema_object *object)
 {
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++)
-        if (spec_kind_info((enum spec_kind)i)->schema == object)
-            return spec_kind_info((enum spec_kind)i);
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++)
+        if (model_kind_info((enum model_kind)i)->schema == object)
+            return model_kind_info((enum model_kind)i);
     return NULL;
 }
 
 /* ---- Definitions */
 
-/* Schema: 1 $ref, 2 format, 22 type. Fields of SPEC_TYPE_ANY are left unconstrained. */
-static void put_single(struct openapi_types *types, const struct spec_schema_field *field,
+/* Schema: 1 $ref, 2 format, 22 type. Fields of MODEL_TYPE_ANY are left unconstrained. */
+static void put_single(struct openapi_types *types, const struct model_schema_field *field,
                        struct buf *schema)
 {
     static const char *const names[] = {
-        [SPEC_TYPE_STRING] = "string",        [SPEC_TYPE_BOOL] = "boolean",
-        [SPEC_TYPE_INT] = "integer",          [SPEC_TYPE_QUANTITY] = "string",
-        [SPEC_TYPE_INT_OR_STRING] = "string",
+        [MODEL_TYPE_STRING] = "string",        [MODEL_TYPE_BOOL] = "boolean",
+        [MODEL_TYPE_INT] = "integer",          [MODEL_TYPE_QUANTITY] = "string",
+        [MODEL_TYPE_INT_OR_STRING] = "string",
     };
     struct buf type = BUF_INIT;
-    if (field->type == SPEC_TYPE_OBJECT) {
+    if (field->type == MODEL_TYPE_OBJECT) {
         buf_append_text(&type, "#/definitions/");
         openapi_type_name(types, field->object, &type);
         put_text(schema, 1, buf_text(&type));
         buf_fini(&type);
-    } else if (field->type != SPEC_TYPE_ANY) {
-        if (field->type == SPEC_TYPE_INT_OR_STRING)
+    } else if (field->type != MODEL_TYPE_ANY) {
+        if (field->type == MODEL_TYPE_INT_OR_STRING)
             put_text(schema, 2, "int-or-string");
         put_text(&type, 1, names[field->type]);
         put_message(schema, 22, &type);
@@ -116,7 +116,7 @@ static void put_single(struct openapi_types *types, const struct spec_schema_fie
 }
 
 /* Writes the extensions (field 31) that kubectl uses to build strategic merge patches. */
-static void put_merging(const struct spec_schema_field *field, struct buf *schema)
+static void put_merging(const struct model_schema_field *field, struct buf *schema)
 {
     const char *strategy = openapi_patch_strategy(field);
     if (field->merge_key != NULL && field->merge_key[0] != '\0')
@@ -127,16 +127,16 @@ static void put_merging(const struct spec_schema_field *field, struct buf *schem
 
 /* Lists: 22 type "array", 23 items (1 schema). Maps: "object", 21 additionalProperties (1 schema).
  */
-static void put_field(struct openapi_types *types, const struct spec_schema_field *field,
+static void put_field(struct openapi_types *types, const struct model_schema_field *field,
                       struct buf *schema)
 {
     struct buf single = BUF_INIT, holder = BUF_INIT, type = BUF_INIT;
     put_merging(field, schema);
-    if (field->shape == SPEC_SHAPE_SINGLE || field->type == SPEC_TYPE_ANY) {
+    if (field->shape == MODEL_SHAPE_SINGLE || field->type == MODEL_TYPE_ANY) {
         put_single(types, field, schema);
         return;
     }
-    bool list = field->shape == SPEC_SHAPE_LIST;
+    bool list = field->shape == MODEL_SHAPE_LIST;
     put_single(types, field, &single);
     put_message(&holder, 1, &single);
     put_message(schema, list ? 23 : 21, &holder);
@@ -145,12 +145,12 @@ static void put_field(struct openapi_types *types, const struct spec_schema_fiel
 }
 
 /* Schema: 19 required, 22 type, 25 properties (1 NamedSchema: 1 name, 2 schema), 31 extensions. */
-static void put_object(struct openapi_types *types, const struct spec_schema_object *object,
-                       const struct spec_kind_info *kind, struct buf *schema)
+static void put_object(struct openapi_types *types, const struct model_schema_object *object,
+                       const struct model_kind_info *kind, struct buf *schema)
 {
     struct buf properties = BUF_INIT, type = BUF_INIT;
     for (size_t i = 0; i < object->fields_count; i++) {
-        const struct spec_schema_field *field = &object->fields[i];
+        const struct model_schema_field *field = &object->fields[i];
         struct buf value = BUF_INIT, named = BUF_INIT;
         put_field(types, field, &value);
         put_text(&named, 1, field->name);
@@ -176,9 +176,9 @@ static void put_object(struct openapi_types *types, const struct spec_schema_obj
 static void put_definitions(struct buf *definitions)
 {
     struct openapi_types types = {.count = 0};
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++)
-        if (spec_kind_info((enum spec_kind)i)->schema != NULL)
-            (void)openapi_type_index(&types, spec_kind_info((enum spec_kind)i)->schema);
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++)
+        if (model_kind_info((enum model_kind)i)->schema != NULL)
+            (void)openapi_type_index(&types, model_kind_info((enum model_kind)i)->schema);
     for (size_t i = 0; i < types.count; i++) {
         struct buf schema = BUF_INIT, named = BUF_INIT, name = BUF_INIT;
         openapi_type_name(&types, types.items[i], &name);
@@ -207,7 +207,7 @@ static void put_query_parameter(struct buf *operation, const char *name)
 
 /* Paths: 2 NamedPathItem (1 name, 2 PathItem: 8 patch). Clients read only the PATCH operation, to
  * see whether it supports dryRun. */
-static void put_path(struct buf *paths, const struct spec_kind_info *kind)
+static void put_path(struct buf *paths, const struct model_kind_info *kind)
 {
     struct buf operation = BUF_INIT, item = BUF_INIT, named = BUF_INIT, text = BUF_INIT;
     buf_printf(&text, "group: \"%s\"\nkind: %s\nversion: %s\n", kind->group, kind->name,
@@ -238,10 +238,10 @@ void openapi_handle(struct api_connection *connection)
     put_text(&info, 1, "Shoal");
     put_text(&info, 2, connection->api->host.version);
     put_message(&document, 2, &info);
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++)
-        if (spec_kind_info((enum spec_kind)i)->writable ||
-            api_kind(spec_kind_info((enum spec_kind)i))->write != NULL)
-            put_path(&paths, spec_kind_info((enum spec_kind)i));
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++)
+        if (model_kind_info((enum model_kind)i)->writable ||
+            api_kind(model_kind_info((enum model_kind)i))->write != NULL)
+            put_path(&paths, model_kind_info((enum model_kind)i));
     put_message(&document, 8, &paths);
     put_definitions(&definitions);
     put_message(&document, 9, &definitions);

@@ -9,39 +9,39 @@
 
 /* ---- Schemas */
 
-static void put_format(json_t *json, const char *key, enum spec_format format)
+static void put_format(json_t *json, const char *key, enum model_format format)
 {
-    if (format != SPEC_FORMAT_ANY)
-        (void)json_object_set_new(json, key, json_string(spec_format_name(format)));
+    if (format != MODEL_FORMAT_ANY)
+        (void)json_object_set_new(json, key, json_string(model_format_name(format)));
 }
 
 /* The boundary test (tests/cluster/boundary.py) generates its objects from these limits. */
-static void put_limits(json_t *json, const struct spec_schema_field *field)
+static void put_limits(json_t *json, const struct model_schema_field *field)
 {
     bool has_range = field->min != 0 || field->max != 0;
-    if (field->type == SPEC_TYPE_INT) {
+    if (field->type == MODEL_TYPE_INT) {
         (void)json_object_set_new(json, "minimum",
                                   json_integer(has_range ? field->min : INT32_MIN));
         (void)json_object_set_new(json, "maximum",
                                   json_integer(has_range ? field->max : INT32_MAX));
-    } else if (field->type != SPEC_TYPE_BOOL) {
-        (void)json_object_set_new(json, "maxLength", json_integer(spec_schema_bytes_max(field)));
+    } else if (field->type != MODEL_TYPE_BOOL) {
+        (void)json_object_set_new(json, "maxLength", json_integer(model_schema_bytes_max(field)));
     }
     put_format(json, "x-shoal-format", field->format);
-    if (field->type == SPEC_TYPE_QUANTITY)
+    if (field->type == MODEL_TYPE_QUANTITY)
         (void)json_object_set_new(json, "x-shoal-format", json_string("quantity"));
 }
 
-static json_t *type_of(struct openapi_types *types, const struct spec_schema_field *field)
+static json_t *type_of(struct openapi_types *types, const struct model_schema_field *field)
 {
     static const char *const names[] = {
-        [SPEC_TYPE_STRING] = "string",        [SPEC_TYPE_BOOL] = "boolean",
-        [SPEC_TYPE_INT] = "integer",          [SPEC_TYPE_QUANTITY] = "string",
-        [SPEC_TYPE_INT_OR_STRING] = "string",
+        [MODEL_TYPE_STRING] = "string",        [MODEL_TYPE_BOOL] = "boolean",
+        [MODEL_TYPE_INT] = "integer",          [MODEL_TYPE_QUANTITY] = "string",
+        [MODEL_TYPE_INT_OR_STRING] = "string",
     };
-    if (field->type == SPEC_TYPE_ANY)
+    if (field->type == MODEL_TYPE_ANY)
         return json_pack("{s:s, s:b}", "type", "object", "x-kubernetes-preserve-unknown-fields", 1);
-    if (field->type == SPEC_TYPE_OBJECT) {
+    if (field->type == MODEL_TYPE_OBJECT) {
         struct buf name = BUF_INIT;
         buf_append_text(&name, "#/components/schemas/");
         openapi_type_name(types, field->object, &name);
@@ -52,7 +52,7 @@ static json_t *type_of(struct openapi_types *types, const struct spec_schema_fie
     }
     json_t *json = json_pack("{s:s}", "type", names[field->type]);
     put_limits(json, field);
-    if (field->type == SPEC_TYPE_INT_OR_STRING)
+    if (field->type == MODEL_TYPE_INT_OR_STRING)
         (void)json_object_set_new(json, "format", json_string("int-or-string"));
     for (size_t i = 0; field->values != NULL && field->values[i] != NULL; i++) {
         if (i == 0)
@@ -62,23 +62,23 @@ static json_t *type_of(struct openapi_types *types, const struct spec_schema_fie
     return json;
 }
 
-static json_t *field_schema(struct openapi_types *types, const struct spec_schema_field *field)
+static json_t *field_schema(struct openapi_types *types, const struct model_schema_field *field)
 {
     json_t *json = type_of(types, field);
     struct buf text = BUF_INIT;
     const char *strategy = openapi_patch_strategy(field);
-    const json_int_t items_max = spec_schema_items_max(field);
-    if (field->shape == SPEC_SHAPE_LIST)
+    const json_int_t items_max = model_schema_items_max(field);
+    if (field->shape == MODEL_SHAPE_LIST)
         json = json_pack("{s:s, s:o, s:I}", "type", "array", "items", json, "maxItems", items_max);
-    else if (field->shape == SPEC_SHAPE_MAP)
+    else if (field->shape == MODEL_SHAPE_MAP)
         json = json_pack("{s:s, s:o, s:I}", "type", "object", "additionalProperties", json,
                          "maxProperties", items_max);
     put_format(json, "x-shoal-key-format", field->key_format);
     if (field->required)
         (void)json_object_set_new(json, "x-shoal-required", json_true());
-    if (field->support == SPEC_REFUSED || field->support == SPEC_SERVER)
+    if (field->support == MODEL_REJECTED || field->support == MODEL_SERVER)
         (void)json_object_set_new(json, "x-shoal-not-stored", json_true());
-    spec_explain_field(field, &text);
+    model_explain_field(field, &text);
     if (text.size_bytes > 0)
         (void)json_object_set_new(json, "description", json_string(buf_text(&text)));
     if (field->merge_key != NULL && field->merge_key[0] != '\0')
@@ -89,18 +89,18 @@ static json_t *field_schema(struct openapi_types *types, const struct spec_schem
     return json;
 }
 
-static json_t *identity_of(const struct spec_kind_info *kind)
+static json_t *identity_of(const struct model_kind_info *kind)
 {
     return json_pack("{s:s, s:s, s:s}", "group", kind->group, "kind", kind->name, "version",
                      kind->version);
 }
 
-static json_t *object_schema(struct openapi_types *types, const struct spec_schema_object *object)
+static json_t *object_schema(struct openapi_types *types, const struct model_schema_object *object)
 {
-    const struct spec_kind_info *kind = openapi_kind_of(object);
+    const struct model_kind_info *kind = openapi_kind_of(object);
     json_t *properties = json_object(), *required = json_array();
     for (size_t i = 0; i < object->fields_count; i++) {
-        const struct spec_schema_field *field = &object->fields[i];
+        const struct model_schema_field *field = &object->fields[i];
         (void)json_object_set_new(properties, field->name, field_schema(types, field));
         /* Scalars such as kind, apiVersion and name are optional, because the URL implies them. */
         if (field->required && field->object != NULL)
@@ -117,13 +117,13 @@ static json_t *object_schema(struct openapi_types *types, const struct spec_sche
 
 /* ---- Documents */
 
-static json_t *operation(const struct spec_kind_info *kind)
+static json_t *operation(const struct model_kind_info *kind)
 {
     return json_pack("{s:o, s:{s:{s:s}}}", OPENAPI_GVK, identity_of(kind), "responses", "200",
                      "description", "OK");
 }
 
-static json_t *patch_operation(const struct spec_kind_info *kind)
+static json_t *patch_operation(const struct model_kind_info *kind)
 {
     static const char *const types[] = {
         "application/apply-patch+yaml", "application/json-patch+json",
@@ -141,7 +141,7 @@ static json_t *patch_operation(const struct spec_kind_info *kind)
     return json;
 }
 
-static bool is_of(const struct spec_kind_info *kind, const char *group, const char *version)
+static bool is_of(const struct model_kind_info *kind, const char *group, const char *version)
 {
     return strcmp(kind->group, group) == 0 && strcmp(kind->version, version) == 0;
 }
@@ -152,8 +152,8 @@ static json_t *document(const char *group, const char *version, const char *soft
     struct openapi_types types = {.count = 0};
     json_t *paths = json_object(), *schemas = json_object();
     struct buf text = BUF_INIT;
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (!is_of(kind, group, version))
             continue;
         json_t *path = json_pack("{s:o}", "get", operation(kind));
@@ -183,8 +183,8 @@ static json_t *document(const char *group, const char *version, const char *soft
 void openapi_v3_list(struct api_connection *connection)
 {
     json_t *paths = json_object();
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         struct buf url = BUF_INIT;
         buf_printf(&url, "/openapi/v3/%s%s/%s", kind->group[0] != '\0' ? "apis/" : "api",
                    kind->group, kind->version);

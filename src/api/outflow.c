@@ -22,7 +22,7 @@ void outflow_free(struct outflow *outflow)
     mem_free(outflow);
 }
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
     struct outflow *outflow = state;
     outflow->source.close(outflow->connection->api->host.context, outflow->handle);
@@ -47,8 +47,8 @@ void outflow_on_more(void *state)
     buf_fini(&data);
     if (result == 0 && next != API_LOG_END)
         return;
-    connection->ongoing = (struct ongoing){.state = NULL};
-    abandon(outflow);
+    connection->pending = (struct pending){.state = NULL};
+    cancel(outflow);
     if (result == 0)
         respond_end(connection);
     else
@@ -59,8 +59,8 @@ void outflow_begin(struct outflow *outflow, void *handle)
 {
     struct api_connection *connection = outflow->connection;
     outflow->handle = handle;
-    connection->ongoing =
-        (struct ongoing){.state = outflow, .abandon = abandon, .writable = outflow_on_more};
+    connection->pending =
+        (struct pending){.state = outflow, .cancel = cancel, .writable = outflow_on_more};
     respond_begin(connection, 200, "application/octet-stream");
     outflow_on_more(outflow);
 }

@@ -62,7 +62,7 @@ int peer_request_send(struct api *api, uint64_t node, const struct peer_request 
     const char *target = peer_target_text(request->target);
     struct head head = {.text = BUF_INIT, .invalid = target == NULL};
     buf_printf(&head.text, "%s %s HTTP/1.1\r\nHost: shoal\r\n",
-               client != NULL ? http_method_str(client->request.method) : "GET",
+               client != NULL ? http1_method_str(client->request.method) : "GET",
                target != NULL ? target : "");
     if (client != NULL)
         add_client(&head, client);

@@ -19,9 +19,9 @@ static const char *const role_names[] = {[ACCESS_NONE] = "none",
 
 static const struct {
     enum level level;
-    bool whole;    /* Denied to users confined to one namespace. */
-    bool nodes;    /* Allowed for anonymous peer tunnels. */
-    bool bindable; /* False for routes that are equivalent to owner access. */
+    bool cluster_wide; /* Denied to users confined to one namespace. */
+    bool nodes;        /* Allowed for anonymous peer tunnels. */
+    bool bindable;     /* False for routes that are equivalent to owner access. */
 } rules[] = {
     [RULE_OWNER] = {LEVEL_OWNER, true, false, false},
     [RULE_OWNER_OR_NODE] = {LEVEL_OWNER, true, true, false},
@@ -87,16 +87,16 @@ bool access_is_owner(const struct access_user *user)
     return user->role == ACCESS_ADMIN && user->namespace_name[0] == '\0';
 }
 
-static bool reaches(const struct access_user *user, enum level level)
+static bool has_level(const struct access_user *user, enum level level)
 {
     return level == LEVEL_OWNER ? access_is_owner(user) : (enum level)user->role >= level;
 }
 
-static bool reads(const struct access_wish *wish)
+static bool reads(const struct access_attrs *attrs)
 {
     static const char *const verbs[] = {"get", "list", "watch"};
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
-        if (strcmp(wish->verb, verbs[i]) == 0)
+        if (strcmp(attrs->verb, verbs[i]) == 0)
             return true;
     return false;
 }
@@ -110,31 +110,31 @@ static bool permits_path(const struct access_user *user, enum access_rule rule)
 {
     if (user->is_node && rules[rule].nodes)
         return true;
-    return reaches(user, rules[rule].level) &&
-           (!rules[rule].whole || user->namespace_name[0] == '\0');
+    return has_level(user, rules[rule].level) &&
+           (!rules[rule].cluster_wide || user->namespace_name[0] == '\0');
 }
 
-bool access_permits(const struct access_user *user, const struct access_wish *wish)
+bool access_permits(const struct access_user *user, const struct access_attrs *attrs)
 {
-    bool reading = reads(wish);
+    bool reading = reads(attrs);
     enum level needed = reading ? LEVEL_VIEW : LEVEL_EDIT;
-    if (wish->path != NULL)
-        return permits_path(user, wish->rule);
-    if (strcmp(wish->verb, "*") == 0 || strcmp(wish->resource, "*") == 0)
+    if (attrs->path != NULL)
+        return permits_path(user, attrs->rule);
+    if (strcmp(attrs->verb, "*") == 0 || strcmp(attrs->resource, "*") == 0)
         return access_is_owner(user);
     for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
-        if (strcmp(resources[i].group, wish->group) != 0 ||
-            (resources[i].resource != NULL && strcmp(resources[i].resource, wish->resource) != 0))
+        if (strcmp(resources[i].group, attrs->group) != 0 ||
+            (resources[i].resource != NULL && strcmp(resources[i].resource, attrs->resource) != 0))
             continue;
         needed = reading ? resources[i].read : resources[i].write;
         if (resources[i].anywhere)
-            return reaches(user, needed);
+            return has_level(user, needed);
         break;
     }
     if (user->namespace_name[0] != '\0')
-        return strcmp(user->namespace_name, wish->namespace_name) == 0 && reaches(user, needed);
+        return strcmp(user->namespace_name, attrs->namespace_name) == 0 && has_level(user, needed);
     /* Only owners may write cluster-scoped objects. */
-    if (!reading && wish->namespace_name[0] == '\0')
+    if (!reading && attrs->namespace_name[0] == '\0')
         needed = LEVEL_OWNER;
-    return reaches(user, needed);
+    return has_level(user, needed);
 }

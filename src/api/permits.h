@@ -13,7 +13,7 @@
 #define ACCESS_NAME_CHARS_MAX 63
 #define ACCESS_HASH_BYTES     32
 /* "system:serviceaccount:NAMESPACE:NAME" */
-#define ACCESS_USER_CHARS_MAX (22 + SPEC_NAMESPACE_CHARS_MAX + 1 + SPEC_NAME_CHARS_MAX)
+#define ACCESS_USER_CHARS_MAX (22 + MODEL_NAMESPACE_CHARS_MAX + 1 + MODEL_NAME_CHARS_MAX)
 
 /* Each role includes the permissions of the preceding ones. */
 enum access_role {
@@ -29,7 +29,7 @@ struct access_user {
     enum access_role role;
     /* "" for the whole cluster. Otherwise the credential is confined: neither its role nor a
      * binding to its name applies outside this namespace. */
-    char namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     bool is_node; /* An anonymous peer tunnel; the role is ACCESS_NOBODY. */
     /* Key hash of the pod or Secret that the token is bound to. A change to it triggers a new
      * check. */
@@ -60,7 +60,7 @@ enum access_rule {
 };
 
 /* The authorization attributes of a request, as in Kubernetes. Only `path` may be NULL. */
-struct access_wish {
+struct access_attrs {
     const char
         *verb; /* get, list, watch, create, update, patch, delete, deletecollection or "*". */
     const char *path;      /* A non-resource path such as "/metrics", or NULL for a resource. */
@@ -70,7 +70,7 @@ struct access_wish {
     const char *name;           /* "" for the collection. */
 };
 
-bool access_permits(const struct access_user *user, const struct access_wish *wish);
+bool access_permits(const struct access_user *user, const struct access_attrs *attrs);
 /* Returns true if `nonResourceURLs` of a ClusterRole can grant a path with this rule. */
 bool access_rule_is_bindable(enum access_rule rule);
 /* Returns true for a cluster administrator, who has full access, including to the nodes. */

@@ -11,12 +11,12 @@
 static void complete_steps(struct api *api, const struct resource_path *path, const json_t *json)
 {
     const json_t *steps = field_at(json, "spec.steps");
-    const struct resource_path job = {.kind = &spec_kind_job,
+    const struct resource_path job = {.kind = &model_kind_job,
                                       .namespace_name = path->namespace_name};
-    for (size_t i = 0; i < json_array_size(steps) && i < SPEC_STEPS_MAX; i++) {
-        json_t *made = json_pack("{s:O}", "spec", json_array_get(steps, i));
-        limitranges_complete(api, &job, made);
-        json_decref(made);
+    for (size_t i = 0; i < json_array_size(steps) && i < MODEL_STEPS_MAX; i++) {
+        json_t *created = json_pack("{s:O}", "spec", json_array_get(steps, i));
+        limitranges_complete(api, &job, created);
+        json_decref(created);
     }
 }
 
@@ -29,15 +29,15 @@ bool pipeline_choose(struct api_connection *connection, const struct resource_pa
 
 /* ---- PipelineRuns */
 
-static bool find(struct api *api, enum spec_kind kind, const char *namespace_name, const char *name,
-                 struct spec_key *ret_key, struct brain_object *ret_object)
+static bool find(struct api *api, enum model_kind kind, const char *namespace_name,
+                 const char *name, struct model_key *ret_key, struct core_object *ret_object)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (namespace_name[0] == '\0')
-        namespace_name = SPEC_NAMESPACE_DEFAULT;
-    return spec_key_set(ret_key, kind, namespace_name, name) &&
-           brain_object(api->host.brain(api->host.context), spec_key_format(ret_key, text),
-                        ret_object);
+        namespace_name = MODEL_NAMESPACE_DEFAULT;
+    return model_key_set(ret_key, kind, namespace_name, name) &&
+           core_object(api->host.core(api->host.context), model_key_format(ret_key, text),
+                       ret_object);
 }
 
 static void put_owner(json_t *json, json_t *owners)
@@ -53,7 +53,7 @@ static void put_owner(json_t *json, json_t *owners)
 static bool fill(struct api_connection *connection, const json_t *source, json_t *json)
 {
     struct error error = ERROR_INIT;
-    if (spec_pipeline_fill(source, json, &error) == 0)
+    if (model_pipeline_fill(source, json, &error) == 0)
         return true;
     respond_failure(connection, 422, "Invalid", NULL, "spec.parameters: %s", error.message);
     return false;
@@ -64,17 +64,17 @@ bool pipelinerun_choose(struct api_connection *connection, const struct resource
 {
     struct api *api = connection->api;
     const char *pipeline = field_text(json, "spec.pipeline");
-    struct spec_key key;
-    struct brain_object object;
+    struct model_key key;
+    struct core_object object;
     json_t *source = NULL;
     bool steps = field_at(json, "spec.steps") != NULL;
-    if (find(api, SPEC_KIND_PIPELINERUN, path->namespace_name, field_text(json, "metadata.name"),
+    if (find(api, MODEL_KIND_PIPELINERUN, path->namespace_name, field_text(json, "metadata.name"),
              &key, &object)) {
         source = present_body(api, &object);
         put_owner(json, json_incref(field_at(source, "metadata.ownerReferences")));
-    } else if (find(api, SPEC_KIND_PIPELINE, path->namespace_name, pipeline, &key, &object)) {
+    } else if (find(api, MODEL_KIND_PIPELINE, path->namespace_name, pipeline, &key, &object)) {
         source = present_body(api, &object);
-        put_owner(json, json_pack("[o]", spec_owner_reference(&key, object.uid)));
+        put_owner(json, json_pack("[o]", model_owner_reference(&key, object.uid)));
     } else if (pipeline[0] != '\0' && !steps) {
         respond_failure(connection, 422, "Invalid", NULL,
                         "spec.pipeline: pipeline '%.100s' not found in this namespace", pipeline);
@@ -87,7 +87,7 @@ bool pipelinerun_choose(struct api_connection *connection, const struct resource
     return good;
 }
 
-json_t *pipelinerun_status(struct api *api, const struct brain_object *object)
+json_t *pipelinerun_status(struct api *api, const struct core_object *object)
 {
-    return progress_status(api, object, SPEC_KIND_PIPELINERUNPROGRESS);
+    return progress_status(api, object, MODEL_KIND_PIPELINERUNPROGRESS);
 }

@@ -5,19 +5,19 @@
 void plan_handle(struct api_connection *connection, const struct resource_path *path)
 {
     const struct api_host *host = &connection->api->host;
-    struct spec_object object;
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    struct model_object object;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *json = body_document(connection);
     if (json == NULL)
         return;
-    shown_leave_out(connection->api, path, json);
+    computed_fields_remove(connection->api, path, json);
     if (body_check(connection, path, json, &object)) {
         const struct bytes body = {(const uint8_t *)object.canonical, object.size_bytes};
         respond_json(connection, 200,
                      json_pack("{s:s, s:o}", "kind", "Plan", "pods",
-                               brain_plan(host->brain(host->context),
-                                          spec_key_format(&object.key, key), body)));
-        spec_object_fini(&object);
+                               core_plan(host->core(host->context),
+                                         model_key_format(&object.key, key), body)));
+        model_object_fini(&object);
     }
     json_decref(json);
 }

@@ -122,75 +122,80 @@ static json_t *container_status(const struct wire_container_status *status, cons
 
 /* Returns the statuses of `containers`, or of `initContainers` if `init` is set. Containers without
  * a status yet are shown as waiting, with the pod's reason. */
-static json_t *container_statuses(const struct wire_claim *claim, const json_t *spec, bool init)
+static json_t *container_statuses(const struct wire_assignment *assignment, const json_t *spec,
+                                  bool init)
 {
     json_t *json = json_array();
-    for (size_t i = 0; i < claim->containers_count; i++)
-        if (claim->containers[i].init == init && claim->containers[i].ephemeral.size_bytes == 0)
-            (void)json_array_append_new(json, container_status(&claim->containers[i], spec));
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].init == init &&
+            assignment->containers[i].ephemeral.size_bytes == 0)
+            (void)json_array_append_new(json, container_status(&assignment->containers[i], spec));
     const json_t *containers = json_object_get(spec, init ? "initContainers" : "containers");
-    for (size_t i = 0; claim->containers_count == 0 && i < json_array_size(containers); i++) {
+    for (size_t i = 0; assignment->containers_count == 0 && i < json_array_size(containers); i++) {
         const char *name = json_text(json_object_get(json_array_get(containers, i), "name"));
         struct wire_container_status waiting = {
             .name = {(const uint8_t *)(name ? name : ""), name ? strlen(name) : 0},
-            .reason = claim->reason,
-            .message = claim->message,
+            .reason = assignment->reason,
+            .message = assignment->message,
         };
         (void)json_array_append_new(json, container_status(&waiting, spec));
     }
     return json;
 }
 
-static json_t *ephemeral_statuses(const struct wire_claim *claim, const json_t *spec)
+static json_t *ephemeral_statuses(const struct wire_assignment *assignment, const json_t *spec)
 {
     json_t *json = json_array();
-    for (size_t i = 0; i < claim->containers_count; i++)
-        if (claim->containers[i].ephemeral.size_bytes > 0)
-            (void)json_array_append_new(json, container_status(&claim->containers[i], spec));
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].ephemeral.size_bytes > 0)
+            (void)json_array_append_new(json, container_status(&assignment->containers[i], spec));
     return json;
 }
 
 /* ---- Conditions */
 
-static bool is_initialized(const struct wire_claim *claim, const json_t *spec)
+static bool is_initialized(const struct wire_assignment *assignment, const json_t *spec)
 {
-    for (size_t i = 0; i < claim->containers_count; i++)
-        if (!claim->containers[i].init && claim->containers[i].ephemeral.size_bytes == 0 &&
-            claim->containers[i].started_wall_ms > 0)
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (!assignment->containers[i].init &&
+            assignment->containers[i].ephemeral.size_bytes == 0 &&
+            assignment->containers[i].started_wall_ms > 0)
             return true; /* Sidecars may have stopped since. */
-    for (size_t i = 0; i < claim->containers_count; i++)
-        if (claim->containers[i].init && !is_done(&claim->containers[i], spec) &&
-            !(is_sidecar(spec, claim->containers[i].name) &&
-              claim->containers[i].state == WIRE_CONTAINER_STATE_RUNNING))
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].init && !is_done(&assignment->containers[i], spec) &&
+            !(is_sidecar(spec, assignment->containers[i].name) &&
+              assignment->containers[i].state == WIRE_CONTAINER_STATE_RUNNING))
             return false;
-    return claim->containers_count > 0 ||
+    return assignment->containers_count > 0 ||
            json_array_size(json_object_get(spec, "initContainers")) == 0;
 }
 
 /* Returns the kubelet's message, "containers with unready status: [web log]", followed by the first
  * probe failure or waiting reason of those containers. */
-static json_t *unready_message(const struct wire_claim *claim, const json_t *spec, bool init)
+static json_t *unready_message(const struct wire_assignment *assignment, const json_t *spec,
+                               bool init)
 {
     struct buf text = BUF_INIT;
-    const struct wire_container_status *telling = NULL;
+    const struct wire_container_status *first_with_message = NULL;
     buf_printf(&text, "containers with %s status: [", init ? "incomplete" : "unready");
     size_t begin_bytes = text.size_bytes;
-    for (size_t i = 0; i < claim->containers_count; i++) {
-        const struct wire_container_status *status = &claim->containers[i];
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct wire_container_status *status = &assignment->containers[i];
         if (status->init != init || status->ephemeral.size_bytes > 0 || is_done(status, spec))
             continue;
         if (text.size_bytes > begin_bytes)
             buf_append_byte(&text, ' ');
         buf_append(&text, status->name.data, status->name.size_bytes);
-        if (telling == NULL && status->message.size_bytes > 0)
-            telling = status;
+        if (first_with_message == NULL && status->message.size_bytes > 0)
+            first_with_message = status;
     }
     const json_t *containers = json_object_get(spec, init ? "initContainers" : "containers");
-    for (size_t i = 0; claim->containers_count == 0 && i < json_array_size(containers); i++)
+    for (size_t i = 0; assignment->containers_count == 0 && i < json_array_size(containers); i++)
         buf_printf(&text, "%s%s", i > 0 ? " " : "",
                    field_text(json_array_get(containers, i), "name"));
     buf_append_byte(&text, ']');
-    struct bytes message = telling != NULL ? telling->message : claim->message;
+    struct bytes message =
+        first_with_message != NULL ? first_with_message->message : assignment->message;
     if (message.size_bytes > 0) {
         buf_append_text(&text, ": ");
         buf_append(&text, message.data, message.size_bytes);
@@ -200,50 +205,52 @@ static json_t *unready_message(const struct wire_claim *claim, const json_t *spe
     return json;
 }
 
-static json_t *condition(const struct wire_claim *claim, const json_t *spec, const char *type,
-                         bool holds)
+static json_t *condition(const struct wire_assignment *assignment, const json_t *spec,
+                         const char *type, bool holds)
 {
     bool init = strcmp(type, "Initialized") == 0;
     json_t *json = json_pack("{s:s, s:s}", "type", type, "status", holds ? "True" : "False");
     if (holds)
         return json;
-    if (claim->state == WIRE_CLAIM_STATE_SUCCEEDED) {
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED) {
         (void)json_object_set_new(json, "reason", json_string("PodCompleted"));
         return json;
     }
     (void)json_object_set_new(
         json, "reason", json_string(init ? "ContainersNotInitialized" : "ContainersNotReady"));
-    (void)json_object_set_new(json, "message", unready_message(claim, spec, init));
+    (void)json_object_set_new(json, "message", unready_message(assignment, spec, init));
     return json;
 }
 
-static json_t *conditions(const struct wire_claim *claim, const json_t *spec)
+static json_t *conditions(const struct wire_assignment *assignment, const json_t *spec)
 {
-    json_t *ready = condition(claim, spec, "Ready", claim->ready);
-    if (claim->ready_wall_ms > 0)
-        (void)json_object_set_new(ready, "lastTransitionTime", present_time(claim->ready_wall_ms));
-    return json_pack("[o, o, o, o]", condition(claim, spec, "PodScheduled", true),
-                     condition(claim, spec, "Initialized", is_initialized(claim, spec)),
-                     condition(claim, spec, "ContainersReady", claim->ready), ready);
+    json_t *ready = condition(assignment, spec, "Ready", assignment->ready);
+    if (assignment->ready_wall_ms > 0)
+        (void)json_object_set_new(ready, "lastTransitionTime",
+                                  present_time(assignment->ready_wall_ms));
+    return json_pack("[o, o, o, o]", condition(assignment, spec, "PodScheduled", true),
+                     condition(assignment, spec, "Initialized", is_initialized(assignment, spec)),
+                     condition(assignment, spec, "ContainersReady", assignment->ready), ready);
 }
 
 /* ---- Pod status */
 
-static const char *phase_of(const struct wire_claim *claim, const json_t *spec)
+static const char *phase_of(const struct wire_assignment *assignment, const json_t *spec)
 {
-    switch (claim->state) {
-    case WIRE_CLAIM_STATE_INTENT:
-    case WIRE_CLAIM_STATE_STARTING:
+    switch (assignment->state) {
+    case WIRE_ASSIGNMENT_STATE_INTENT:
+    case WIRE_ASSIGNMENT_STATE_STARTING:
         return "Pending";
-    case WIRE_CLAIM_STATE_WAITING:
-        return claim->containers_count > 0 && is_initialized(claim, spec) ? "Running" : "Pending";
-    case WIRE_CLAIM_STATE_SUCCEEDED:
+    case WIRE_ASSIGNMENT_STATE_WAITING:
+        return assignment->containers_count > 0 && is_initialized(assignment, spec) ? "Running"
+                                                                                    : "Pending";
+    case WIRE_ASSIGNMENT_STATE_SUCCEEDED:
         return "Succeeded";
-    case WIRE_CLAIM_STATE_FAILED:
+    case WIRE_ASSIGNMENT_STATE_FAILED:
         return "Failed";
-    case WIRE_CLAIM_STATE_RUNNING:
-    case WIRE_CLAIM_STATE_STOPPING:
-    case WIRE_CLAIM_STATE_RELEASED:
+    case WIRE_ASSIGNMENT_STATE_RUNNING:
+    case WIRE_ASSIGNMENT_STATE_STOPPING:
+    case WIRE_ASSIGNMENT_STATE_RELEASED:
         return "Running";
     }
     return "Unknown";
@@ -258,28 +265,28 @@ static void add_ip(json_t *status, const char *name, const char *list_name,
     (void)json_object_set_new(status, list_name, json_pack("[{s:s}]", "ip", text));
 }
 
-json_t *pod_status(struct api *api, const struct wire_claim *claim, const json_t *spec)
+json_t *pod_status(struct api *api, const struct wire_assignment *assignment, const json_t *spec)
 {
-    struct brain_member node;
-    json_t *json = json_pack("{s:s, s:o, s:o, s:o}", "phase", phase_of(claim, spec), "conditions",
-                             conditions(claim, spec), "containerStatuses",
-                             container_statuses(claim, spec, false), "startTime",
-                             present_time(claim->created_wall_ms));
-    json_t *init = container_statuses(claim, spec, true);
+    struct core_member node;
+    json_t *json = json_pack("{s:s, s:o, s:o, s:o}", "phase", phase_of(assignment, spec),
+                             "conditions", conditions(assignment, spec), "containerStatuses",
+                             container_statuses(assignment, spec, false), "startTime",
+                             present_time(assignment->created_wall_ms));
+    json_t *init = container_statuses(assignment, spec, true);
     if (json_array_size(init) > 0)
         (void)json_object_set(json, "initContainerStatuses", init);
     json_decref(init);
-    json_t *ephemeral = ephemeral_statuses(claim, spec);
+    json_t *ephemeral = ephemeral_statuses(assignment, spec);
     if (json_array_size(ephemeral) > 0)
         (void)json_object_set(json, "ephemeralContainerStatuses", ephemeral);
     json_decref(ephemeral);
-    if (claim->ip.size_bytes == 16)
-        add_ip(json, "podIP", "podIPs", claim->ip.data);
-    if (brain_member(api->host.brain(api->host.context), claim->node, &node))
+    if (assignment->ip.size_bytes == 16)
+        add_ip(json, "podIP", "podIPs", assignment->ip.data);
+    if (core_member(api->host.core(api->host.context), assignment->node, &node))
         add_ip(json, "hostIP", "hostIPs", node.record->address.ip);
-    if (claim->reason.size_bytes > 0)
-        (void)json_object_set_new(json, "reason", present_text(claim->reason));
-    if (claim->message.size_bytes > 0)
-        (void)json_object_set_new(json, "message", present_text(claim->message));
+    if (assignment->reason.size_bytes > 0)
+        (void)json_object_set_new(json, "reason", present_text(assignment->reason));
+    if (assignment->message.size_bytes > 0)
+        (void)json_object_set_new(json, "message", present_text(assignment->message));
     return json;
 }

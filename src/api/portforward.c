@@ -45,7 +45,7 @@ static void free_forwarded(struct forwarded *one)
     mem_free(one);
 }
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
     struct forwarding *forwarding = state;
     while (!LIST_EMPTY(&forwarding->all))
@@ -88,7 +88,7 @@ static void pause_client(struct forwarding *forwarding, bool paused)
     forwarding->paused = paused;
 }
 
-static void on_taken(void *user)
+static void on_sent(void *user)
 {
     pause_client(((struct forwarded *)user)->forwarding, false);
 }
@@ -128,7 +128,7 @@ static void connect_to(struct forwarded *one, const char *port)
 {
     const struct api_host *host = host_of(one->forwarding);
     const struct api_dial_callbacks callbacks = {
-        .user = one, .on_data = on_data, .on_taken = on_taken, .on_ended = on_ended};
+        .user = one, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
     struct error error = ERROR_INIT;
     long number = strtol(port, NULL, 10);
     if (number < 1 || number > UINT16_MAX)
@@ -168,7 +168,7 @@ static struct forwarded *find_open(struct forwarding *forwarding, uint32_t data_
     return NULL;
 }
 
-static void take_data(struct forwarding *forwarding, const struct spdy_event *event)
+static void on_stream_data(struct forwarding *forwarding, const struct spdy_event *event)
 {
     const struct api_host *host = host_of(forwarding);
     struct forwarded *one = find_open(forwarding, event->stream);
@@ -185,29 +185,29 @@ static void take_data(struct forwarding *forwarding, const struct spdy_event *ev
         pause_client(forwarding, true);
 }
 
-static bool take_event(void *context, const struct spdy_event *event)
+static bool on_event(void *context, const struct spdy_event *event)
 {
     if (event->kind == SPDY_OPEN)
         open_stream(context, event);
     else
-        take_data(context, event);
+        on_stream_data(context, event);
     return true;
 }
 
-static void take_input(void *state, struct bytes data)
+static void on_input(void *state, struct bytes data)
 {
     struct forwarding *forwarding = state;
     struct api_connection *connection = forwarding->connection;
-    if (spdy_link_take(&forwarding->spdy, data, take_event, forwarding))
+    if (spdy_link_receive(&forwarding->spdy, data, on_event, forwarding))
         return;
-    connection->ongoing = (struct ongoing){.state = NULL};
-    abandon(forwarding);
+    connection->pending = (struct pending){.state = NULL};
+    cancel(forwarding);
     respond_raw_end(connection);
 }
 
 /* ---- Starting a session */
 
-static void serve_here(struct api_connection *connection, const struct wire_claim *claim)
+static void serve_local(struct api_connection *connection, const struct wire_assignment *assignment)
 {
     static const char *const protocols[] = {"SPDY/3.1+portforward.k8s.io", "portforward.k8s.io",
                                             "v4.channel.k8s.io"};
@@ -219,21 +219,21 @@ static void serve_here(struct api_connection *connection, const struct wire_clai
         return;
     }
     if (protocol == protocols[2]) {
-        portforward_ports(connection, claim, protocol);
+        portforward_ports(connection, assignment, protocol);
         return;
     }
     struct forwarding *forwarding = MEM_NEW(struct forwarding);
     forwarding->connection = connection;
-    memcpy(forwarding->pod_uid, claim->pod_uid, sizeof(forwarding->pod_uid));
+    memcpy(forwarding->pod_uid, assignment->pod_uid, sizeof(forwarding->pod_uid));
     LIST_INIT(&forwarding->all);
     spdy_link_init(&forwarding->spdy, connection,
                    upgrade_kind(&connection->request) == UPGRADE_WEBSOCKET);
-    connection->ongoing = (struct ongoing){
-        .state = forwarding, .abandon = abandon, .writable = writable, .input = take_input};
+    connection->pending = (struct pending){
+        .state = forwarding, .cancel = cancel, .writable = writable, .input = on_input};
     upgrade_accept(connection, protocol);
 }
 
 void portforward_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    upgrade_lead(connection, path, "portforward", "its ports cannot be forwarded", serve_here);
+    upgrade_route(connection, path, "portforward", "its ports cannot be forwarded", serve_local);
 }

@@ -54,7 +54,7 @@ static void send_channel(const struct port *port, bool is_error, struct bytes da
 
 /* ---- Closing */
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
     struct ports *ports = state;
     const struct api_host *host = host_of(ports);
@@ -69,8 +69,8 @@ static void finish(struct ports *ports)
     struct api_connection *connection = ports->connection;
     send_frame(ports, WEBSOCKET_CLOSE, (struct bytes){close_normal, sizeof(close_normal)},
                (struct bytes){.data = NULL});
-    connection->ongoing = (struct ongoing){.state = NULL};
-    abandon(ports);
+    connection->pending = (struct pending){.state = NULL};
+    cancel(ports);
     respond_raw_end(connection);
 }
 
@@ -106,7 +106,7 @@ static void pause_client(struct ports *ports, bool paused)
     ports->paused = paused;
 }
 
-static void on_taken(void *user)
+static void on_sent(void *user)
 {
     pause_client(((struct port *)user)->ports, false);
 }
@@ -125,7 +125,7 @@ static void on_ended(void *user, const struct error *error)
 
 /* ---- Data from the client */
 
-static void take_message(struct ports *ports, const struct websocket_part *part)
+static void on_message(struct ports *ports, const struct websocket_part *part)
 {
     const struct api_host *host = host_of(ports);
     struct bytes data = part->data;
@@ -147,7 +147,7 @@ static void take_message(struct ports *ports, const struct websocket_part *part)
         pause_client(ports, true);
 }
 
-static void take_input(void *state, struct bytes data)
+static void on_input(void *state, struct bytes data)
 {
     struct ports *ports = state;
     struct websocket_part part;
@@ -158,7 +158,7 @@ static void take_input(void *state, struct bytes data)
         if (part.opcode == WEBSOCKET_PING)
             send_frame(ports, WEBSOCKET_PONG, part.data, (struct bytes){.data = NULL});
         else if (part.opcode == WEBSOCKET_BINARY)
-            take_message(ports, &part);
+            on_message(ports, &part);
     }
     if (result != 0)
         finish(ports);
@@ -200,7 +200,7 @@ static void begin(struct ports *ports, const uint8_t pod_uid[static 16])
     for (size_t i = 0, count = ports->count; i < count; i++) {
         struct port *port = &ports->items[i];
         const struct api_dial_callbacks callbacks = {
-            .user = port, .on_data = on_data, .on_taken = on_taken, .on_ended = on_ended};
+            .user = port, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
         struct error error = ERROR_INIT;
         bool last = ports->open_count == 1;
         if (host->dial_open(host->context, pod_uid, port->number, &callbacks, &port->dial, &error) <
@@ -212,7 +212,7 @@ static void begin(struct ports *ports, const uint8_t pod_uid[static 16])
     }
 }
 
-void portforward_ports(struct api_connection *connection, const struct wire_claim *claim,
+void portforward_ports(struct api_connection *connection, const struct wire_assignment *assignment,
                        const char *protocol)
 {
     struct ports *ports = MEM_NEW(struct ports);
@@ -224,8 +224,8 @@ void portforward_ports(struct api_connection *connection, const struct wire_clai
                         "specify ports from 1 to 65535, for example ?ports=80,443");
         return;
     }
-    connection->ongoing = (struct ongoing){
-        .state = ports, .abandon = abandon, .writable = writable, .input = take_input};
+    connection->pending =
+        (struct pending){.state = ports, .cancel = cancel, .writable = writable, .input = on_input};
     upgrade_accept(connection, protocol);
-    begin(ports, claim->pod_uid);
+    begin(ports, assignment->pod_uid);
 }

@@ -37,15 +37,15 @@ json_t *present_text(struct bytes text)
     return json;
 }
 
-json_t *progress_status(struct api *api, const struct brain_object *object, enum spec_kind kind)
+json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object progress;
-    if (!spec_key_parse(object->key, &key))
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object progress;
+    if (!model_key_parse(object->key, &key))
         return json_object();
-    spec_progress_key(&key, kind, object->uid);
-    if (!brain_object(api->host.brain(api->host.context), spec_key_format(&key, text), &progress))
+    model_progress_key(&key, kind, object->uid);
+    if (!core_object(api->host.core(api->host.context), model_key_format(&key, text), &progress))
         return json_object();
     json_t *json = present_body(api, &progress);
     json_t *status = json_incref(json_object_get(json, "status"));
@@ -53,14 +53,14 @@ json_t *progress_status(struct api *api, const struct brain_object *object, enum
     return status != NULL ? status : json_object();
 }
 
-json_t *cronjob_status(struct api *api, const struct brain_object *object)
+json_t *cronjob_status(struct api *api, const struct core_object *object)
 {
-    return progress_status(api, object, SPEC_KIND_CRONJOBPROGRESS);
+    return progress_status(api, object, MODEL_KIND_CRONJOBPROGRESS);
 }
 
-json_t *workload_status(struct api *api, const struct brain_object *object)
+json_t *workload_status(struct api *api, const struct core_object *object)
 {
-    return brain_workload_status(api->host.brain(api->host.context), object->uid);
+    return core_workload_status(api->host.core(api->host.context), object->uid);
 }
 
 /* ---- Generic objects */
@@ -70,7 +70,7 @@ struct conflicts {
     json_t *items;
 };
 
-static bool add_conflict(void *context, const struct brain_object *object, bool lost)
+static bool add_conflict(void *context, const struct core_object *object, bool lost)
 {
     struct conflicts *conflicts = context;
     char name[256];
@@ -89,18 +89,18 @@ static bool add_conflict(void *context, const struct brain_object *object, bool 
 static void add_conflicts(struct api *api, const char *key, json_t *json)
 {
     struct conflicts conflicts = {.api = api, .items = json_array()};
-    brain_each_version(api->host.brain(api->host.context), key, add_conflict, &conflicts);
+    core_each_version(api->host.core(api->host.context), key, add_conflict, &conflicts);
     if (json_array_size(conflicts.items) > 0)
         (void)json_object_set_new(json, "shoal",
                                   json_pack("{s:O}", "conflictsLost", conflicts.items));
     json_decref(conflicts.items);
 }
 
-json_t *present_body(struct api *api, const struct brain_object *object)
+json_t *present_body(struct api *api, const struct core_object *object)
 {
     struct error error = ERROR_INIT;
-    const struct spec_kind_info *kind = spec_key_kind(object->key);
-    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
+    const struct model_kind_info *kind = model_key_kind(object->key);
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     if (!json_is_object(json)) {
         json_decref(json);
         return json_object();
@@ -110,10 +110,10 @@ json_t *present_body(struct api *api, const struct brain_object *object)
     return json;
 }
 
-static void add_computed(struct api *api, const struct brain_object *object,
+static void add_computed(struct api *api, const struct core_object *object,
                          const struct api_kind *kind, json_t *json)
 {
-    brain_enter(api->host.brain(api->host.context), object->key);
+    core_enter(api->host.core(api->host.context), object->key);
     add_conflicts(api, object->key, json);
     if (kind->enrich != NULL)
         kind->enrich(api, object, json);
@@ -121,13 +121,13 @@ static void add_computed(struct api *api, const struct brain_object *object,
         (void)json_object_set_new(json, "status", kind->status(api, object));
     if (kind->complete != NULL)
         kind->complete(json);
-    brain_leave(api->host.brain(api->host.context));
+    core_leave(api->host.core(api->host.context));
 }
 
-json_t *present_object(struct api *api, const struct brain_object *object,
-                       const struct spec_kind_info *kind)
+json_t *present_object(struct api *api, const struct core_object *object,
+                       const struct model_kind_info *kind)
 {
-    char uid[SPEC_UID_TEXT_BYTES];
+    char uid[MODEL_UID_TEXT_BYTES];
     json_t *json = present_body(api, object);
     json_t *metadata = json_object_get(json, "metadata");
     if (metadata == NULL) {
@@ -136,7 +136,7 @@ json_t *present_object(struct api *api, const struct brain_object *object,
     }
     (void)json_object_set_new(json, "apiVersion", json_string(kind->api_version));
     (void)json_object_set_new(json, "kind", json_string(kind->name));
-    (void)json_object_set_new(metadata, "uid", json_string(spec_uid_format(object->uid, uid)));
+    (void)json_object_set_new(metadata, "uid", json_string(model_uid_format(object->uid, uid)));
     (void)json_object_set_new(metadata, "resourceVersion", revision_of_object(api, object));
     (void)json_object_set_new(metadata, "generation", json_integer((json_int_t)object->generation));
     (void)json_object_set_new(metadata, "creationTimestamp", present_time(object->created_wall_ms));

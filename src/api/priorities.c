@@ -8,9 +8,9 @@
 
 static json_t *present_builtin(size_t index)
 {
-    const struct spec_priority_builtin *builtin = &spec_priority_builtins[index];
+    const struct model_priority_builtin *builtin = &model_priority_builtins[index];
     return json_pack("{s:s, s:s, s:{s:s, s:s}, s:I, s:s, s:s}", "apiVersion",
-                     spec_kind_priorityclass.api_version, "kind", spec_kind_priorityclass.name,
+                     model_kind_priorityclass.api_version, "kind", model_kind_priorityclass.name,
                      "metadata", "name", builtin->name, "resourceVersion", "1", "value",
                      (json_int_t)builtin->value, "description", builtin->description,
                      "preemptionPolicy", "PreemptLowerPriority");
@@ -18,46 +18,45 @@ static json_t *present_builtin(size_t index)
 
 bool priorityclasses_is_builtin(const char *name)
 {
-    return spec_priority_builtin_find(name) < SPEC_PRIORITY_BUILTINS_COUNT;
+    return model_priority_builtin_find(name) < MODEL_PRIORITY_BUILTINS_COUNT;
 }
 
-bool priorityclasses_each(struct api *api, const char *namespace_name, struct list_place *place,
+bool priorityclasses_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                           list_item add, void *context)
 {
-    size_t first = place->after[0] != '\0' ? spec_priority_builtin_find(place->after) + 1 : 0;
-    for (size_t i = first; place->part == 0 && i < SPEC_PRIORITY_BUILTINS_COUNT; i++) {
+    size_t first = cursor->after[0] != '\0' ? model_priority_builtin_find(cursor->after) + 1 : 0;
+    for (size_t i = first; cursor->part == 0 && i < MODEL_PRIORITY_BUILTINS_COUNT; i++) {
         if (!add(context, present_builtin(i)))
             return false;
-        (void)snprintf(place->after, sizeof(place->after), "%s", spec_priority_builtins[i].name);
+        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", model_priority_builtins[i].name);
     }
-    if (place->part == 0)
-        *place = (struct list_place){.part = 1};
-    return objects_each(api, &spec_kind_priorityclass, namespace_name, place, add, context);
+    if (cursor->part == 0)
+        *cursor = (struct list_cursor){.part = 1};
+    return objects_each(api, &model_kind_priorityclass, namespace_name, cursor, add, context);
 }
 
-static bool find_object(struct api *api, const char *name, struct brain_object *ret_object)
+static bool find_object(struct api *api, const char *name, struct core_object *ret_object)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    return spec_key_set(&key, SPEC_KIND_PRIORITYCLASS, NULL, name) &&
-           brain_object(api->host.brain(api->host.context), spec_key_format(&key, text),
-                        ret_object);
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return model_key_set(&key, MODEL_KIND_PRIORITYCLASS, NULL, name) &&
+           core_object(api->host.core(api->host.context), model_key_format(&key, text), ret_object);
 }
 
 json_t *priorityclasses_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct brain_object object;
-    size_t builtin = spec_priority_builtin_find(name);
+    struct core_object object;
+    size_t builtin = model_priority_builtin_find(name);
     (void)namespace_name;
-    if (builtin < SPEC_PRIORITY_BUILTINS_COUNT)
+    if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         return present_builtin(builtin);
-    return find_object(api, name, &object) ? present_object(api, &object, &spec_kind_priorityclass)
+    return find_object(api, name, &object) ? present_object(api, &object, &model_kind_priorityclass)
                                            : NULL;
 }
 
 void priorityclasses_check(struct api_connection *connection, const char *name)
 {
-    struct brain_object object;
+    struct core_object object;
     struct buf warning = BUF_INIT;
     if (name[0] == '\0' || priorityclasses_is_builtin(name) ||
         find_object(connection->api, name, &object))

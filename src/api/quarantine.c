@@ -10,22 +10,22 @@
 #include "route.h"
 #include "spec/field.h"
 
-static struct brain *brain_of(struct api *api)
+static struct core *core_of(struct api *api)
 {
-    return api->host.brain(api->host.context);
+    return api->host.core(api->host.context);
 }
 
 /* ---- Objects */
 
-bool quarantine_shows_raw(struct api *api, const struct brain_object *object)
+bool quarantine_shows_raw(struct api *api, const struct core_object *object)
 {
-    return brain_is_in_safe_mode(brain_of(api)) ||
-           brain_version_is_quarantined(brain_of(api), &object->version);
+    return core_is_in_safe_mode(core_of(api)) ||
+           core_version_is_quarantined(core_of(api), &object->version);
 }
 
-void quarantine_mark(struct api *api, const struct brain_object *object, json_t *json)
+void quarantine_mark(struct api *api, const struct core_object *object, json_t *json)
 {
-    if (brain_version_is_quarantined(brain_of(api), &object->version))
+    if (core_version_is_quarantined(core_of(api), &object->version))
         (void)json_object_set_new(json, "shoal", json_pack("{s:b}", "quarantined", true));
 }
 
@@ -44,17 +44,17 @@ void quarantine_warn(struct api_connection *connection, const json_t *json)
 /* ---- Admission */
 
 struct restriction {
-    const struct spec_key *written;
+    const struct model_key *written;
     const char *found; /* Key of a quarantined object that restricts the namespace. */
 };
 
-static bool find_restriction(void *context, const struct brain_quarantine *quarantine,
+static bool find_restriction(void *context, const struct core_quarantine *quarantine,
                              bool is_current)
 {
     struct restriction *search = context;
-    struct spec_key key;
-    if (!is_current || !spec_key_parse(quarantine->key, &key) ||
-        !api_kind(spec_kind_info(key.kind))->restricts_namespace)
+    struct model_key key;
+    if (!is_current || !model_key_parse(quarantine->key, &key) ||
+        !api_kind(model_kind_info(key.kind))->restricts_namespace)
         return true;
     bool is_itself =
         key.kind == search->written->kind && strcmp(key.name, search->written->name) == 0;
@@ -64,13 +64,13 @@ static bool find_restriction(void *context, const struct brain_quarantine *quara
     return search->found == NULL;
 }
 
-bool quarantine_admits(struct api_connection *connection, const struct spec_key *key)
+bool quarantine_admits(struct api_connection *connection, const struct model_key *key)
 {
-    const struct brain *brain = brain_of(connection->api);
+    const struct core *core = core_of(connection->api);
     struct restriction search = {.written = key};
     if (key->namespace_name[0] == '\0' || access_is_owner(&connection->user))
         return true;
-    brain_each_quarantine(brain, find_restriction, &search);
+    core_each_quarantine(core, find_restriction, &search);
     if (search.found != NULL)
         respond_failure(connection, 403, "Forbidden", NULL,
                         "%s restricts this namespace and is quarantined; ask an administrator to "
@@ -84,24 +84,24 @@ void quarantine_guard(struct api_connection *connection, const struct resource_p
                                      const struct resource_path *path))
 {
     struct api *api = connection->api;
-    enum http_method method = connection->request.method;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    if (method == HTTP_GET || method == HTTP_HEAD || method == HTTP_DELETE) {
+    enum http1_method method = connection->request.method;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (method == HTTP1_GET || method == HTTP1_HEAD || method == HTTP1_DELETE) {
         handle(connection, path);
-    } else if (brain_namespace_is_blocked(brain_of(api), path->namespace_name) &&
+    } else if (core_namespace_is_blocked(core_of(api), path->namespace_name) &&
                !access_is_owner(&connection->user)) {
         respond_failure(connection, 403, "Forbidden", NULL,
                         "namespace %s accepts only deletions, because its objects crashed agents "
                         "repeatedly; ask an administrator to run `shoal quarantine list`",
                         path->namespace_name);
     } else {
-        bool named = spec_key_set(&key, path->kind->kind, path->namespace_name,
-                                  path->name != NULL ? path->name : "(new)");
-        brain_enter_request(brain_of(api), named ? spec_key_format(&key, text) : NULL,
-                            api->host.now(api->host.context).wall_ms);
+        bool named = model_key_set(&key, path->kind->kind, path->namespace_name,
+                                   path->name != NULL ? path->name : "(new)");
+        core_enter_request(core_of(api), named ? model_key_format(&key, text) : NULL,
+                           api->host.now(api->host.context).wall_ms);
         handle(connection, path);
-        brain_leave(brain_of(api));
+        core_leave(core_of(api));
     }
 }
 
@@ -115,7 +115,7 @@ bool safe_mode_excludes(struct api_connection *connection)
         "/shoal/v1/gossip", "/shoal/v1/quarantines",      "/shoal/v1/servers"};
     const struct request *request = &connection->request;
     const struct route *route = request->route;
-    if (!brain_is_in_safe_mode(brain_of(connection->api)))
+    if (!core_is_in_safe_mode(core_of(connection->api)))
         return false;
     if (route == NULL)
         return request->url.resource != NULL && request->url.subresource[0] != '\0';
@@ -133,23 +133,23 @@ struct listing {
     json_t *items;
 };
 
-static bool add_item(void *context, const struct brain_quarantine *quarantine, bool is_current)
+static bool add_item(void *context, const struct core_quarantine *quarantine, bool is_current)
 {
     const struct listing *listing = context;
-    struct spec_key key;
+    struct model_key key;
     char version[24], node[256];
-    if (!spec_key_parse(quarantine->key, &key))
+    if (!model_key_parse(quarantine->key, &key))
         return true;
     (void)snprintf(version, sizeof(version), "%" PRIu64, quarantine->version.hlc);
     (void)json_array_append_new(
         listing->items,
         json_pack("{s:s, s:{s:s, s:s, s:s, s:s}, s:b, s:b, s:b, s:s, s:o}", "id",
-                  quarantine->record_key + strlen(BRAIN_QUARANTINE_PREFIX), "object", "resource",
-                  spec_kind_info(key.kind)->singular, "namespace", key.namespace_name, "name",
+                  quarantine->record_key + strlen(CORE_QUARANTINE_PREFIX), "object", "resource",
+                  model_kind_info(key.kind)->singular, "namespace", key.namespace_name, "name",
                   key.name, "resourceVersion", version, "request",
                   quarantine->version.node == TRAIL_REQUEST, "current", is_current,
                   "blocksNamespace",
-                  brain_namespace_is_blocked(brain_of(listing->api), key.namespace_name),
+                  core_namespace_is_blocked(core_of(listing->api), key.namespace_name),
                   "reportedBy", nodes_name(listing->api, quarantine->reporter, node), "since",
                   present_time(quarantine->since_wall_ms)));
     return true;
@@ -158,7 +158,7 @@ static bool add_item(void *context, const struct brain_quarantine *quarantine, b
 void quarantines_list(struct api_connection *connection)
 {
     struct listing listing = {.api = connection->api, .items = json_array()};
-    brain_each_quarantine(brain_of(connection->api), add_item, &listing);
+    core_each_quarantine(core_of(connection->api), add_item, &listing);
     respond_json(connection, 200,
                  json_pack("{s:s, s:o}", "kind", "QuarantineList", "items", listing.items));
 }
@@ -167,7 +167,7 @@ struct release {
     struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
-static void release_abandon(void *state)
+static void release_cancel(void *state)
 {
     ((struct release *)state)->connection = NULL;
 }
@@ -179,7 +179,7 @@ static void on_released(void *user, enum error_code code, const char *message, s
     mem_free(user);
     if (connection == NULL)
         return;
-    connection->ongoing = (struct ongoing){.state = NULL};
+    connection->pending = (struct pending){.state = NULL};
     if (code == ERROR_NONE)
         quarantines_list(connection);
     else
@@ -189,13 +189,13 @@ static void on_released(void *user, enum error_code code, const char *message, s
 void quarantines_release(struct api_connection *connection)
 {
     struct api *api = connection->api;
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), BRAIN_QUARANTINE_PREFIX "%s", connection->request.name);
-    const struct brain_request request = {.verb = BRAIN_DELETE, .key = key};
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(key, sizeof(key), CORE_QUARANTINE_PREFIX "%s", connection->request.name);
+    const struct core_request request = {.verb = CORE_DELETE, .key = key};
     struct release *release = MEM_NEW(struct release);
     release->connection = connection;
     access_log(connection, "DELETE", key);
-    connection->ongoing =
-        (struct ongoing){.state = release, .abandon = release_abandon, .times_out = true};
+    connection->pending =
+        (struct pending){.state = release, .cancel = release_cancel, .times_out = true};
     api->host.submit(api->host.context, &request, on_released, release);
 }

@@ -12,9 +12,9 @@ void quarantines_release(struct api_connection *connection);
 
 /* Returns true if the object must be shown as stored, without computed fields, because it is
  * quarantined or the agent is in safe mode. */
-bool quarantine_shows_raw(struct api *api, const struct brain_object *object);
+bool quarantine_shows_raw(struct api *api, const struct core_object *object);
 /* Marks the presented object if it is quarantined. `quarantine_is_marked` reads the mark. */
-void quarantine_mark(struct api *api, const struct brain_object *object, json_t *json);
+void quarantine_mark(struct api *api, const struct core_object *object, json_t *json);
 bool quarantine_is_marked(const json_t *json);
 /* Adds a warning to the response if the presented object is marked. */
 void quarantine_warn(struct api_connection *connection, const json_t *json);
@@ -26,7 +26,7 @@ void quarantine_guard(struct api_connection *connection, const struct resource_p
                                      const struct resource_path *path));
 /* Returns false, after responding with 403, if the user may not create or change `key` because an
  * object that restricts its namespace is quarantined. */
-bool quarantine_admits(struct api_connection *connection, const struct spec_key *key);
+bool quarantine_admits(struct api_connection *connection, const struct model_key *key);
 
 /* Returns true if the agent is in safe mode and the resolved request may need a component that is
  * disabled. New routes and subresources are excluded unless they are listed. */

@@ -13,7 +13,7 @@
 #include "spec/stored.h"
 
 /* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */
-#define CLAIMS_FORESEEN_MAX 20000
+#define PVCS_COUNTED_MAX 20000
 
 /* Limit for the data parsed to sum all quotas of a namespace, at one pass per quota. Ten times as
  * much would block the event loop until the watchdog aborts the agent. */
@@ -27,16 +27,16 @@ struct tally {
     json_t *used;   /* Milli-units by resource. */
     json_t *scaled; /* Maps "Deployment/web" to its autoscaler's maxReplicas. */
     uint32_t nodes_count;
-    const struct spec_kind_info *info; /* The kind being scanned. */
+    const struct model_kind_info *info; /* The kind being scanned. */
     /* Key of an object to skip because its new version is counted instead, or NULL. */
     const char *except;
 };
 
 /* ---- Counting pods */
 
-static bool count_node(void *context, const struct brain_member *member)
+static bool count_node(void *context, const struct core_member *member)
 {
-    *(uint32_t *)context += member->status == BRAIN_MEMBER_ALIVE;
+    *(uint32_t *)context += member->status == CORE_MEMBER_ALIVE;
     return true;
 }
 
@@ -52,15 +52,15 @@ static void note_autoscaler(struct tally *tally, const json_t *autoscaler)
 
 /* Returns true if a controller created the object, in which case its pods count toward its owner.
  * Users can name any owner, so the UID must also match. `stored` is NULL for a new object. */
-static bool is_made(const json_t *object, const struct brain_object *stored)
+static bool is_controller_owned(const json_t *object, const struct core_object *stored)
 {
     const json_t *owners = field_at(object, "metadata.ownerReferences");
-    if (stored == NULL || !spec_uid_is_made(stored->uid))
+    if (stored == NULL || !model_uid_is_generated(stored->uid))
         return false;
     for (size_t i = 0; i < json_array_size(owners); i++) {
         const json_t *owner = json_array_get(owners, i);
-        const struct spec_kind_info *kind =
-            spec_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
+        const struct model_kind_info *kind =
+            model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
         if (field_true(owner, "controller"))
             return kind != NULL && kind->pod_keys != NULL;
     }
@@ -68,10 +68,10 @@ static bool is_made(const json_t *object, const struct brain_object *stored)
 }
 
 /* Returns true for a finished Pod or Job, which no longer uses quota. */
-static bool is_over(const struct tally *tally, const char *name)
+static bool is_finished(const struct tally *tally, const char *name)
 {
-    const struct spec_kind_info *info = tally->info;
-    if (info->rolled_out || info->pods_by_others)
+    const struct model_kind_info *info = tally->info;
+    if (info->has_rollouts || info->has_indirect_pods)
         return false;
     json_t *shown = object_find(
         tally->api, &(struct resource_path){
@@ -85,11 +85,11 @@ static bool is_over(const struct tally *tally, const char *name)
 }
 
 static uint32_t pods_count(const struct tally *tally, const json_t *object,
-                           const struct brain_object *stored)
+                           const struct core_object *stored)
 {
     struct buf target = BUF_INIT;
-    uint32_t count = spec_quota_pods(tally->info, object, tally->nodes_count);
-    if (count == 0 || is_made(object, stored))
+    uint32_t count = model_quota_pods(tally->info, object, tally->nodes_count);
+    if (count == 0 || is_controller_owned(object, stored))
         return 0;
     buf_printf(&target, "%s/%s", tally->info->name, field_text(object, "metadata.name"));
     int64_t scaled = json_integer_value(json_object_get(tally->scaled, buf_text(&target)));
@@ -99,78 +99,77 @@ static uint32_t pods_count(const struct tally *tally, const json_t *object,
 
 /* ---- Summing usage */
 
-static void add_copies(struct tally *tally, const struct spec_quota_object *object, uint64_t count)
+static void add_copies(struct tally *tally, const struct model_quota_object *object, uint64_t count)
 {
     const char *resource = NULL;
     json_t *hard = NULL;
     json_object_foreach(field_at(tally->quota, "spec.hard"), resource, hard)
     {
         uint64_t before = (uint64_t)json_integer_value(json_object_get(tally->used, resource));
-        uint64_t more = spec_quota_amount(tally->quota, resource, object);
+        uint64_t more = model_quota_amount(tally->quota, resource, object);
         uint64_t sum = more > (INT64_MAX - before) / count ? INT64_MAX : before + more * count;
         (void)json_object_set_new(tally->used, resource, json_integer((json_int_t)sum));
     }
 }
 
-static bool claim_exists(const struct tally *tally, const char *name)
+static bool pvc_exists(const struct tally *tally, const char *name)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object claim;
-    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, tally->namespace_name, name))
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object pvc;
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, tally->namespace_name, name))
         return false;
-    (void)spec_key_format(&key, text);
+    (void)model_key_format(&key, text);
     return (tally->except != NULL && strcmp(text, tally->except) == 0) ||
-           brain_object(tally->api->host.brain(tally->api->host.context), text, &claim);
+           core_object(tally->api->host.core(tally->api->host.context), text, &pvc);
 }
 
 /* Adds the object, and the PVCs that have yet to be created from its templates. */
-static void add(struct tally *tally, const struct spec_quota_object *object)
+static void add(struct tally *tally, const struct model_quota_object *object)
 {
     const json_t *templates = field_at(object->json, "spec.volumeClaimTemplates");
     long long first = field_number(object->json, "spec.ordinals.start", 0);
-    size_t left = CLAIMS_FORESEEN_MAX;
+    size_t left = PVCS_COUNTED_MAX;
     add_copies(tally, object, 1);
     for (size_t i = 0; i < json_array_size(templates); i++) {
-        const struct spec_quota_object claim = {.info = &spec_kind_persistentvolumeclaim,
-                                                .json = json_array_get(templates, i)};
+        const struct model_quota_object pvc = {.info = &model_kind_persistentvolumeclaim,
+                                               .json = json_array_get(templates, i)};
         uint64_t missing_count = 0;
         for (uint32_t member = 0; member < object->pods_count && left > 0; member++, left--) {
-            char name[SPEC_NAME_CHARS_MAX + 1];
-            (void)snprintf(name, sizeof(name), "%s-%s-%lld",
-                           field_text(claim.json, "metadata.name"),
+            char name[MODEL_NAME_CHARS_MAX + 1];
+            (void)snprintf(name, sizeof(name), "%s-%s-%lld", field_text(pvc.json, "metadata.name"),
                            field_text(object->json, "metadata.name"), first + member);
-            missing_count += !claim_exists(tally, name);
+            missing_count += !pvc_exists(tally, name);
         }
         if (missing_count > 0)
-            add_copies(tally, &claim, missing_count);
+            add_copies(tally, &pvc, missing_count);
     }
 }
 
-static bool add_stored(void *context, const struct brain_object *stored)
+static bool add_stored(void *context, const struct core_object *stored)
 {
     struct tally *tally = context;
-    struct spec_quota_object object = {.info = tally->info};
+    struct model_quota_object object = {.info = tally->info};
     if (tally->except != NULL && strcmp(stored->key, tally->except) == 0)
         return true;
-    json_t *json = spec_quota_reads(tally->info)
-                       ? spec_stored_parse(stored->body.data, stored->body.size_bytes)
+    json_t *json = model_quota_reads(tally->info)
+                       ? model_stored_parse(stored->body.data, stored->body.size_bytes)
                        : NULL;
     object.json = json;
     object.pods_count = pods_count(tally, json, stored);
-    if (object.pods_count > 0 && is_over(tally, field_text(json, "metadata.name")))
+    if (object.pods_count > 0 && is_finished(tally, field_text(json, "metadata.name")))
         object.pods_count = 0;
     add(tally, &object);
     json_decref(json);
     return true;
 }
 
-static bool add_autoscaler(void *context, const struct brain_object *stored)
+static bool add_autoscaler(void *context, const struct core_object *stored)
 {
     struct tally *tally = context;
     if (tally->except != NULL && strcmp(stored->key, tally->except) == 0)
         return true;
-    json_t *json = spec_stored_parse(stored->body.data, stored->body.size_bytes);
+    json_t *json = model_stored_parse(stored->body.data, stored->body.size_bytes);
     note_autoscaler(tally, json);
     json_decref(json);
     return true;
@@ -179,46 +178,45 @@ static bool add_autoscaler(void *context, const struct brain_object *stored)
 /* Returns the usage of `quota` if the object `key` were replaced by `json`, or the current usage if
  * `json` is NULL. The result is a new reference that maps resources to milli-units. */
 static json_t *used_of(struct api *api, const char *namespace_name, const json_t *quota,
-                       const struct spec_kind_info *info, const char *key, json_t *json)
+                       const struct model_kind_info *info, const char *key, json_t *json)
 {
-    const struct brain *brain = api->host.brain(api->host.context);
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    const struct core *core = api->host.core(api->host.context);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct tally tally = {.api = api,
                           .namespace_name = namespace_name,
                           .quota = quota,
                           .used = json_object(),
                           .scaled = json_object(),
                           .except = json != NULL ? key : NULL};
-    brain_each_member(brain, count_node, &tally.nodes_count);
-    brain_each_object(brain,
-                      spec_key_prefix(&spec_kind_horizontalpodautoscaler, namespace_name, prefix),
-                      add_autoscaler, &tally);
-    if (json != NULL && info->kind == SPEC_KIND_HORIZONTALPODAUTOSCALER)
+    core_each_member(core, count_node, &tally.nodes_count);
+    core_each_object(core,
+                     model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix),
+                     add_autoscaler, &tally);
+    if (json != NULL && info->kind == MODEL_KIND_HORIZONTALPODAUTOSCALER)
         note_autoscaler(&tally, json);
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
-        tally.info = spec_kind_info((enum spec_kind)kind);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        tally.info = model_kind_info((enum model_kind)kind);
         if (tally.info->namespaced)
-            brain_each_object(brain, spec_key_prefix(tally.info, namespace_name, prefix),
-                              add_stored, &tally);
+            core_each_object(core, model_key_prefix(tally.info, namespace_name, prefix), add_stored,
+                             &tally);
     }
     if (json != NULL) {
-        struct brain_object stored;
+        struct core_object stored;
         tally.info = info;
-        uint32_t count =
-            pods_count(&tally, json, brain_object(brain, key, &stored) ? &stored : NULL);
-        add(&tally, &(struct spec_quota_object){.info = info, .json = json, .pods_count = count});
+        uint32_t count = pods_count(&tally, json, core_object(core, key, &stored) ? &stored : NULL);
+        add(&tally, &(struct model_quota_object){.info = info, .json = json, .pods_count = count});
     }
     json_decref(tally.scaled);
     return tally.used;
 }
 
-static bool add_size(void *context, const struct brain_object *stored)
+static bool add_size(void *context, const struct core_object *stored)
 {
     *(size_t *)context += stored->body.size_bytes;
     return true;
 }
 
-static bool count_quota(void *context, const struct brain_object *stored)
+static bool count_quota(void *context, const struct core_object *stored)
 {
     (void)stored;
     ++*(size_t *)context;
@@ -228,51 +226,51 @@ static bool count_quota(void *context, const struct brain_object *stored)
 /* Returns true if `used_of` would parse more than PARSED_MIB_MAX for all quotas together. */
 static bool is_too_large(struct api *api, const char *namespace_name)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0, quotas_count = 0;
-    brain_each_object(api->host.brain(api->host.context),
-                      spec_key_prefix(&spec_kind_resourcequota, namespace_name, prefix),
-                      count_quota, &quotas_count);
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
-        const struct spec_kind_info *info = spec_kind_info((enum spec_kind)kind);
-        if (spec_quota_reads(info) || kind == SPEC_KIND_HORIZONTALPODAUTOSCALER)
-            brain_each_object(api->host.brain(api->host.context),
-                              spec_key_prefix(info, namespace_name, prefix), add_size, &size_bytes);
+    core_each_object(api->host.core(api->host.context),
+                     model_key_prefix(&model_kind_resourcequota, namespace_name, prefix),
+                     count_quota, &quotas_count);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (model_quota_reads(info) || kind == MODEL_KIND_HORIZONTALPODAUTOSCALER)
+            core_each_object(api->host.core(api->host.context),
+                             model_key_prefix(info, namespace_name, prefix), add_size, &size_bytes);
     }
     return size_bytes * quotas_count > (size_t)PARSED_MIB_MAX << 20;
 }
 
 /* ---- Checking a write */
 
-struct asking {
+struct quota_check {
     struct api *api;
-    const struct spec_object *object;
+    const struct model_object *object;
     const char *key;
     json_t *json;
-    struct buf refusal;
+    struct buf rejection;
 };
 
 /* Rejects containers that omit a resource that the quota limits: "must specify limits.cpu for:
  * web". */
-static void refuse_silent(struct asking *asking, const json_t *quota)
+static void reject_unspecified(struct quota_check *quota_check, const json_t *quota)
 {
-    const struct spec_kind_info *info = spec_kind_info(asking->object->key.kind);
-    const struct spec_quota_object object = {
-        .info = info, .json = asking->json, .pods_count = info->pod_keys != NULL};
+    const struct model_kind_info *info = model_kind_info(quota_check->object->key.kind);
+    const struct model_quota_object object = {
+        .info = info, .json = quota_check->json, .pods_count = info->pod_keys != NULL};
     const char *resource = NULL;
     json_t *hard = NULL;
     json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
     {
-        const char *container = spec_quota_silent(quota, resource, &object);
+        const char *container = model_quota_unset_container(quota, resource, &object);
         if (container != NULL)
-            buf_printf(&asking->refusal, "%s%s for: %s",
-                       asking->refusal.size_bytes > 0 ? "; " : "must specify ", resource,
+            buf_printf(&quota_check->rejection, "%s%s for: %s",
+                       quota_check->rejection.size_bytes > 0 ? "; " : "must specify ", resource,
                        container);
     }
 }
 
-static void refuse_more(struct asking *asking, const json_t *quota, const json_t *used_now,
-                        const json_t *used_then)
+static void reject_excess(struct quota_check *quota_check, const json_t *quota,
+                          const json_t *used_now, const json_t *used_then)
 {
     const char *resource = NULL;
     json_t *hard = NULL;
@@ -280,13 +278,13 @@ static void refuse_more(struct asking *asking, const json_t *quota, const json_t
     {
         uint64_t now = (uint64_t)json_integer_value(json_object_get(used_now, resource));
         uint64_t then = (uint64_t)json_integer_value(json_object_get(used_then, resource));
-        char more_text[SPEC_QUANTITY_TEXT_BYTES_MAX], now_text[SPEC_QUANTITY_TEXT_BYTES_MAX];
-        if (then <= spec_quota_milli(hard) || then <= now)
+        char more_text[MODEL_QUANTITY_TEXT_BYTES_MAX], now_text[MODEL_QUANTITY_TEXT_BYTES_MAX];
+        if (then <= model_quota_milli(hard) || then <= now)
             continue;
-        buf_printf(&asking->refusal, "%srequested: %s=%s, used: %s, limited: %s",
-                   asking->refusal.size_bytes > 0 ? "; " : "", resource,
-                   spec_quota_format(resource, then - now, more_text),
-                   spec_quota_format(resource, now, now_text), json_text(hard));
+        buf_printf(&quota_check->rejection, "%srequested: %s=%s, used: %s, limited: %s",
+                   quota_check->rejection.size_bytes > 0 ? "; " : "", resource,
+                   model_quota_format(resource, then - now, more_text),
+                   model_quota_format(resource, now, now_text), json_text(hard));
     }
 }
 
@@ -296,86 +294,89 @@ static bool exceeds(const json_t *quota, const json_t *used)
     json_t *hard = NULL;
     json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
     {
-        if ((uint64_t)json_integer_value(json_object_get(used, resource)) > spec_quota_milli(hard))
+        if ((uint64_t)json_integer_value(json_object_get(used, resource)) > model_quota_milli(hard))
             return true;
     }
     return false;
 }
 
-static bool ask_quota(void *context, const struct brain_object *stored)
+static bool check_quota(void *context, const struct core_object *stored)
 {
-    struct asking *asking = context;
-    const struct spec_key *key = &asking->object->key;
-    const struct spec_kind_info *info = spec_kind_info(key->kind);
-    json_t *quota = spec_stored_parse(stored->body.data, stored->body.size_bytes);
-    if (asking->json == NULL)
-        asking->json = spec_stored_parse(asking->object->canonical, asking->object->size_bytes);
-    refuse_silent(asking, quota);
-    if (asking->refusal.size_bytes == 0 && is_too_large(asking->api, key->namespace_name))
-        buf_printf(&asking->refusal,
+    struct quota_check *quota_check = context;
+    const struct model_key *key = &quota_check->object->key;
+    const struct model_kind_info *info = model_kind_info(key->kind);
+    json_t *quota = model_stored_parse(stored->body.data, stored->body.size_bytes);
+    if (quota_check->json == NULL)
+        quota_check->json =
+            model_stored_parse(quota_check->object->canonical, quota_check->object->size_bytes);
+    reject_unspecified(quota_check, quota);
+    if (quota_check->rejection.size_bytes == 0 &&
+        is_too_large(quota_check->api, key->namespace_name))
+        buf_printf(&quota_check->rejection,
                    "the namespace's workloads, Services and PVCs exceed %d MiB divided by its "
                    "number of quotas; delete some",
                    PARSED_MIB_MAX);
-    bool silent = asking->refusal.size_bytes > 0;
-    if (!silent) {
-        json_t *then =
-            used_of(asking->api, key->namespace_name, quota, info, asking->key, asking->json);
-        json_t *now = exceeds(quota, then) ? used_of(asking->api, key->namespace_name, quota, info,
-                                                     asking->key, NULL)
+    bool unspecified = quota_check->rejection.size_bytes > 0;
+    if (!unspecified) {
+        json_t *then = used_of(quota_check->api, key->namespace_name, quota, info, quota_check->key,
+                               quota_check->json);
+        json_t *now = exceeds(quota, then) ? used_of(quota_check->api, key->namespace_name, quota,
+                                                     info, quota_check->key, NULL)
                                            : NULL;
-        refuse_more(asking, quota, now, then);
+        reject_excess(quota_check, quota, now, then);
         json_decref(now);
         json_decref(then);
     }
-    if (asking->refusal.size_bytes > 0) {
+    if (quota_check->rejection.size_bytes > 0) {
         struct buf text = BUF_INIT;
-        buf_printf(&text, "%s: %s: %s", silent ? "failed quota" : "exceeded quota",
-                   field_text(quota, "metadata.name"), buf_text(&asking->refusal));
-        buf_fini(&asking->refusal);
-        asking->refusal = text;
+        buf_printf(&text, "%s: %s: %s", unspecified ? "failed quota" : "exceeded quota",
+                   field_text(quota, "metadata.name"), buf_text(&quota_check->rejection));
+        buf_fini(&quota_check->rejection);
+        quota_check->rejection = text;
     }
     json_decref(quota);
-    return asking->refusal.size_bytes == 0;
+    return quota_check->rejection.size_bytes == 0;
 }
 
 bool quotas_allow(struct api_connection *connection, const char *key,
-                  const struct spec_object *object)
+                  const struct model_object *object)
 {
-    const struct spec_kind_info *info = spec_kind_info(object->key.kind);
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    struct asking asking = {
-        .api = connection->api, .object = object, .key = key, .refusal = BUF_INIT};
+    const struct model_kind_info *info = model_kind_info(object->key.kind);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct quota_check quota_check = {
+        .api = connection->api, .object = object, .key = key, .rejection = BUF_INIT};
     if (!info->namespaced)
         return true;
 
-    brain_each_object(connection->api->host.brain(connection->api->host.context),
-                      spec_key_prefix(&spec_kind_resourcequota, object->key.namespace_name, prefix),
-                      ask_quota, &asking);
-    bool allowed = asking.refusal.size_bytes == 0;
+    core_each_object(
+        connection->api->host.core(connection->api->host.context),
+        model_key_prefix(&model_kind_resourcequota, object->key.namespace_name, prefix),
+        check_quota, &quota_check);
+    bool allowed = quota_check.rejection.size_bytes == 0;
     if (!allowed)
         respond_failure(connection, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s",
-                        info->plural, object->key.name, buf_text(&asking.refusal));
-    buf_fini(&asking.refusal);
-    json_decref(asking.json);
+                        info->plural, object->key.name, buf_text(&quota_check.rejection));
+    buf_fini(&quota_check.rejection);
+    json_decref(quota_check.json);
     return allowed;
 }
 
 /* ---- Status */
 
-json_t *quota_status(struct api *api, const struct brain_object *object)
+json_t *quota_status(struct api *api, const struct core_object *object)
 {
-    struct spec_key key;
-    json_t *quota = spec_stored_parse(object->body.data, object->body.size_bytes);
+    struct model_key key;
+    json_t *quota = model_stored_parse(object->body.data, object->body.size_bytes);
     json_t *hard = field_at(quota, "spec.hard"), *texts = json_object(), *amount = NULL;
     const char *resource = NULL;
-    if (spec_key_parse(object->key, &key) && !is_too_large(api, key.namespace_name)) {
+    if (model_key_parse(object->key, &key) && !is_too_large(api, key.namespace_name)) {
         json_t *used =
-            used_of(api, key.namespace_name, quota, &spec_kind_resourcequota, NULL, NULL);
+            used_of(api, key.namespace_name, quota, &model_kind_resourcequota, NULL, NULL);
         json_object_foreach(used, resource, amount)
         {
-            char text[SPEC_QUANTITY_TEXT_BYTES_MAX];
+            char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
             (void)json_object_set_new(texts, resource,
-                                      json_string(spec_quota_format(
+                                      json_string(model_quota_format(
                                           resource, (uint64_t)json_integer_value(amount), text)));
         }
         json_decref(used);

@@ -21,7 +21,7 @@ static const char *const prefixes[] = {ROLES, CLUSTER_ROLES, ROLE_BINDINGS, CLUS
 
 bool rbac_note(struct api *api, struct bytes key)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
         size_t length = strlen(prefixes[i]);
         if (key.size_bytes <= length || key.size_bytes >= sizeof(text) ||
@@ -35,14 +35,14 @@ bool rbac_note(struct api *api, struct bytes key)
     return false;
 }
 
-static const json_t *parsed(struct api *api, const struct brain_object *object)
+static const json_t *parsed(struct api *api, const struct core_object *object)
 {
     if (api->rights == NULL)
         api->rights = json_object();
     json_t *json = json_object_get(api->rights, object->key);
     if (json != NULL)
         return json;
-    json = spec_stored_parse(object->body.data, object->body.size_bytes);
+    json = model_stored_parse(object->body.data, object->body.size_bytes);
     (void)json_object_set_new(api->rights, object->key, json != NULL ? json : json_null());
     return json_object_get(api->rights, object->key);
 }
@@ -87,33 +87,33 @@ static bool lists_path(const json_t *rule, const char *path)
 }
 
 /* Matches patterns such as "pods", "pods/log" and "* /scale" (without the space). */
-static bool lists_resource(const json_t *rule, const struct access_wish *wish)
+static bool lists_resource(const json_t *rule, const struct access_attrs *attrs)
 {
     struct buf name = BUF_INIT, any = BUF_INIT;
-    buf_printf(&name, "%s%s%s", wish->resource, wish->subresource[0] != '\0' ? "/" : "",
-               wish->subresource);
-    buf_printf(&any, "*/%s", wish->subresource);
+    buf_printf(&name, "%s%s%s", attrs->resource, attrs->subresource[0] != '\0' ? "/" : "",
+               attrs->subresource);
+    buf_printf(&any, "*/%s", attrs->subresource);
     bool found = lists(rule, "resources", buf_text(&name)) ||
-                 (wish->subresource[0] != '\0' && lists(rule, "resources", buf_text(&any)));
+                 (attrs->subresource[0] != '\0' && lists(rule, "resources", buf_text(&any)));
     buf_fini(&name);
     buf_fini(&any);
     return found;
 }
 
-static bool rule_permits(const json_t *rule, const struct access_wish *wish)
+static bool rule_permits(const json_t *rule, const struct access_attrs *attrs)
 {
-    if (!lists(rule, "verbs", wish->verb))
+    if (!lists(rule, "verbs", attrs->verb))
         return false;
-    if (wish->path != NULL)
-        return lists_path(rule, wish->path);
-    return lists(rule, "apiGroups", wish->group) && lists_resource(rule, wish) &&
-           lists_name(rule, wish->name);
+    if (attrs->path != NULL)
+        return lists_path(rule, attrs->path);
+    return lists(rule, "apiGroups", attrs->group) && lists_resource(rule, attrs) &&
+           lists_name(rule, attrs->name);
 }
 
-static bool rules_permit(const json_t *rules, const struct access_wish *wish)
+static bool rules_permit(const json_t *rules, const struct access_attrs *attrs)
 {
     for (size_t i = 0; i < json_array_size(rules); i++)
-        if (rule_permits(json_array_get(rules, i), wish))
+        if (rule_permits(json_array_get(rules, i), attrs))
             return true;
     return false;
 }
@@ -155,21 +155,21 @@ bool clusterroles_is_builtin(const char *name)
 /* When bound cluster-wide, the roles other than cluster-admin apply to each namespace separately.
  * Only cluster-admin has root on the nodes and can grant permissions everywhere. */
 static bool builtin_permits(size_t index, const char *namespace_name,
-                            const struct access_wish *wish)
+                            const struct access_attrs *attrs)
 {
     struct access_user user = {.role = builtins[index].role};
     if (builtins[index].rules != NULL && namespace_name[0] == '\0') {
         json_t *rules = json_loads(builtins[index].rules, 0, NULL);
-        bool permits = rules_permit(rules, wish);
+        bool permits = rules_permit(rules, attrs);
         json_decref(rules);
         return permits;
     }
-    if (namespace_name[0] == '\0' && wish->path == NULL)
-        namespace_name = wish->namespace_name;
+    if (namespace_name[0] == '\0' && attrs->path == NULL)
+        namespace_name = attrs->namespace_name;
     if (user.role == ACCESS_ADMIN && namespace_name[0] == '\0')
         user.role = ACCESS_EDIT;
     (void)strncat(user.namespace_name, namespace_name, sizeof(user.namespace_name) - 1);
-    return access_permits(&user, wish);
+    return access_permits(&user, attrs);
 }
 
 /* ---- Bindings */
@@ -223,72 +223,75 @@ static bool names(const json_t *binding, const struct access_user *user, enum su
 }
 
 static bool role_permits(struct api *api, const json_t *reference, const char *namespace_name,
-                         const struct access_wish *wish)
+                         const struct access_attrs *attrs)
 {
     const char *name = field_text(reference, "name");
-    bool whole = strcmp(field_text(reference, "kind"), "ClusterRole") == 0;
-    size_t builtin = whole ? builtin_find(name) : BUILTINS_COUNT;
-    struct brain_object role;
+    bool is_cluster_role = strcmp(field_text(reference, "kind"), "ClusterRole") == 0;
+    size_t builtin = is_cluster_role ? builtin_find(name) : BUILTINS_COUNT;
+    struct core_object role;
     struct buf key = BUF_INIT;
     if (builtin < BUILTINS_COUNT)
-        return builtin_permits(builtin, namespace_name, wish);
-    buf_printf(&key, "%s%s/%s", whole ? CLUSTER_ROLES : ROLES, whole ? "" : namespace_name, name);
-    bool permits = brain_object(api->host.brain(api->host.context), buf_text(&key), &role) &&
-                   rules_permit(json_object_get(parsed(api, &role), "rules"), wish);
+        return builtin_permits(builtin, namespace_name, attrs);
+    buf_printf(&key, "%s%s/%s", is_cluster_role ? CLUSTER_ROLES : ROLES,
+               is_cluster_role ? "" : namespace_name, name);
+    bool permits = core_object(api->host.core(api->host.context), buf_text(&key), &role) &&
+                   rules_permit(json_object_get(parsed(api, &role), "rules"), attrs);
     buf_fini(&key);
     return permits;
 }
 
-struct question {
+struct binding_search {
     struct api *api;
     const struct access_user *user;
-    const struct access_wish *wish;
+    const struct access_attrs *attrs;
     enum subjects subjects;
     bool permitted;
 };
 
-static bool ask_binding(void *context, const struct brain_object *object)
+static bool check_binding(void *context, const struct core_object *object)
 {
-    struct question *question = context;
-    const json_t *binding = parsed(question->api, object);
+    struct binding_search *binding_search = context;
+    const json_t *binding = parsed(binding_search->api, object);
     const char *namespace_name = field_text(binding, "metadata.namespace");
-    bool named = names(binding, question->user, question->subjects);
-    question->permitted = named && role_permits(question->api, json_object_get(binding, "roleRef"),
-                                                namespace_name, question->wish);
-    return !question->permitted;
+    bool named = names(binding, binding_search->user, binding_search->subjects);
+    binding_search->permitted =
+        named && role_permits(binding_search->api, json_object_get(binding, "roleRef"),
+                              namespace_name, binding_search->attrs);
+    return !binding_search->permitted;
 }
 
 /* A namespace administrator writes its Roles, so they cannot grant more than that administrator
  * has. */
-static bool is_within_namespace(const struct access_wish *wish)
+static bool is_within_namespace(const struct access_attrs *attrs)
 {
     struct access_user admin = {.role = ACCESS_ADMIN};
-    if (wish->path != NULL || wish->namespace_name[0] == '\0')
+    if (attrs->path != NULL || attrs->namespace_name[0] == '\0')
         return false;
-    (void)strncat(admin.namespace_name, wish->namespace_name, sizeof(admin.namespace_name) - 1);
-    return access_permits(&admin, wish);
+    (void)strncat(admin.namespace_name, attrs->namespace_name, sizeof(admin.namespace_name) - 1);
+    return access_permits(&admin, attrs);
 }
 
-bool rbac_permits(struct api *api, const struct access_user *user, const struct access_wish *wish)
+bool rbac_permits(struct api *api, const struct access_user *user, const struct access_attrs *attrs)
 {
-    struct brain *brain = api->host.brain(api->host.context);
-    struct question question = {.api = api, .user = user, .wish = wish};
-    bool within = is_within_namespace(wish);
-    if (user->role == ACCESS_NOBODY || (wish->path != NULL && !access_rule_is_bindable(wish->rule)))
+    struct core *core = api->host.core(api->host.context);
+    struct binding_search binding_search = {.api = api, .user = user, .attrs = attrs};
+    bool within = is_within_namespace(attrs);
+    if (user->role == ACCESS_NOBODY ||
+        (attrs->path != NULL && !access_rule_is_bindable(attrs->rule)))
         return false;
     /* A namespace administrator chooses the names of its credentials. Beyond that administrator's
      * own permissions, those credentials get only what every user gets. */
     if (user->namespace_name[0] != '\0' &&
-        (!within || strcmp(user->namespace_name, wish->namespace_name) != 0))
-        question.subjects = SUBJECTS_EVERYONE;
-    brain_each_object(brain, CLUSTER_ROLE_BINDINGS, ask_binding, &question);
-    if (!question.permitted && within) {
+        (!within || strcmp(user->namespace_name, attrs->namespace_name) != 0))
+        binding_search.subjects = SUBJECTS_EVERYONE;
+    core_each_object(core, CLUSTER_ROLE_BINDINGS, check_binding, &binding_search);
+    if (!binding_search.permitted && within) {
         struct buf prefix = BUF_INIT;
-        buf_printf(&prefix, ROLE_BINDINGS "%s/", wish->namespace_name);
-        brain_each_object(brain, buf_text(&prefix), ask_binding, &question);
+        buf_printf(&prefix, ROLE_BINDINGS "%s/", attrs->namespace_name);
+        core_each_object(core, buf_text(&prefix), check_binding, &binding_search);
         buf_fini(&prefix);
     }
-    return question.permitted;
+    return binding_search.permitted;
 }
 
 struct comparison {
@@ -298,7 +301,7 @@ struct comparison {
     struct buf *key;
 };
 
-static bool compare_binding(void *context, const struct brain_object *object)
+static bool compare_binding(void *context, const struct core_object *object)
 {
     const struct comparison *comparison = context;
     const json_t *binding = parsed(comparison->api, object);
@@ -313,11 +316,11 @@ static bool compare_binding(void *context, const struct brain_object *object)
 bool rbac_find_outside(struct api *api, const struct access_user *account,
                        const char *namespace_name, const struct access_user *user, struct buf *key)
 {
-    struct brain *brain = api->host.brain(api->host.context);
+    struct core *core = api->host.core(api->host.context);
     struct comparison comparison = {api, account, user, namespace_name, key};
-    brain_each_object(brain, CLUSTER_ROLE_BINDINGS, compare_binding, &comparison);
+    core_each_object(core, CLUSTER_ROLE_BINDINGS, compare_binding, &comparison);
     if (key->size_bytes == 0)
-        brain_each_object(brain, ROLE_BINDINGS, compare_binding, &comparison);
+        core_each_object(core, ROLE_BINDINGS, compare_binding, &comparison);
     return key->size_bytes > 0;
 }
 
@@ -330,17 +333,17 @@ static json_t *rules_of(enum access_role role)
                                         "update", "patch", "delete", "deletecollection"};
     const struct access_user user = {.role = role, .namespace_name = "x"};
     json_t *rules = json_array();
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
-        const struct spec_kind_info *info = spec_kind_info((enum spec_kind)kind);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         json_t *permitted = json_array();
         for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]) && info->namespaced; i++) {
-            const struct access_wish wish = {.verb = verbs[i],
-                                             .group = info->group,
-                                             .resource = info->plural,
-                                             .subresource = "",
-                                             .namespace_name = "x",
-                                             .name = ""};
-            if ((i < 3 || info->writable) && access_permits(&user, &wish))
+            const struct access_attrs attrs = {.verb = verbs[i],
+                                               .group = info->group,
+                                               .resource = info->plural,
+                                               .subresource = "",
+                                               .namespace_name = "x",
+                                               .name = ""};
+            if ((i < 3 || info->writable) && access_permits(&user, &attrs))
                 (void)json_array_append_new(permitted, json_string(verbs[i]));
         }
         if (json_array_size(permitted) > 0)
@@ -361,31 +364,31 @@ static json_t *present_builtin(size_t index)
                      "1", "labels", "kubernetes.io/bootstrapping", "rbac-defaults", "rules", rules);
 }
 
-bool clusterroles_each(struct api *api, const char *namespace_name, struct list_place *place,
+bool clusterroles_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                        list_item add, void *context)
 {
-    size_t first = place->after[0] != '\0' ? builtin_find(place->after) + 1 : 0;
-    for (size_t i = first; place->part == 0 && i < BUILTINS_COUNT; i++) {
+    size_t first = cursor->after[0] != '\0' ? builtin_find(cursor->after) + 1 : 0;
+    for (size_t i = first; cursor->part == 0 && i < BUILTINS_COUNT; i++) {
         if (!add(context, present_builtin(i)))
             return false;
-        (void)snprintf(place->after, sizeof(place->after), "%s", builtins[i].name);
+        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", builtins[i].name);
     }
-    if (place->part == 0)
-        *place = (struct list_place){.part = 1};
-    return objects_each(api, &spec_kind_clusterrole, namespace_name, place, add, context);
+    if (cursor->part == 0)
+        *cursor = (struct list_cursor){.part = 1};
+    return objects_each(api, &model_kind_clusterrole, namespace_name, cursor, add, context);
 }
 
 json_t *clusterroles_find(struct api *api, const char *namespace_name, const char *name)
 {
     struct buf key = BUF_INIT;
-    struct brain_object object;
+    struct core_object object;
     size_t builtin = builtin_find(name);
     (void)namespace_name;
     if (builtin < BUILTINS_COUNT)
         return present_builtin(builtin);
     buf_printf(&key, CLUSTER_ROLES "/%s", name);
-    json_t *json = brain_object(api->host.brain(api->host.context), buf_text(&key), &object)
-                       ? present_object(api, &object, &spec_kind_clusterrole)
+    json_t *json = core_object(api->host.core(api->host.context), buf_text(&key), &object)
+                       ? present_object(api, &object, &model_kind_clusterrole)
                        : NULL;
     buf_fini(&key);
     return json;

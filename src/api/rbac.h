@@ -8,7 +8,8 @@
 #include "api_internal.h"
 
 /* Returns true if a binding permits the action. O(bindings). */
-bool rbac_permits(struct api *api, const struct access_user *user, const struct access_wish *wish);
+bool rbac_permits(struct api *api, const struct access_user *user,
+                  const struct access_attrs *attrs);
 /* Searches for a binding outside `namespace_name` that names `account` directly and does not apply
  * to `user`. If one exists, appends its key to the empty `key` and returns true. O(bindings). */
 bool rbac_find_outside(struct api *api, const struct access_user *account,
@@ -17,7 +18,7 @@ bool rbac_find_outside(struct api *api, const struct access_user *account,
 bool rbac_note(struct api *api, struct bytes key);
 
 /* Hooks for `struct api_kind` that include the built-in ClusterRoles. */
-bool clusterroles_each(struct api *api, const char *namespace_name, struct list_place *place,
+bool clusterroles_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                        list_item add, void *context);
 json_t *clusterroles_find(struct api *api, const char *namespace_name, const char *name);
 bool clusterroles_is_builtin(const char *name);

@@ -93,10 +93,11 @@ void recorder_free(struct recorder *recorder)
 
 /* ---- Pods */
 
-static const struct wire_claim *own_claim(struct api *api, const uint8_t uid[static 16])
+static const struct wire_assignment *own_assignment(struct api *api, const uint8_t uid[static 16])
 {
-    const struct wire_claim *claim = brain_claim_of_pod(api->host.brain(api->host.context), uid);
-    return claim != NULL && claim->node == relay_self(api) ? claim : NULL;
+    const struct wire_assignment *assignment =
+        core_assignment_of_pod(api->host.core(api->host.context), uid);
+    return assignment != NULL && assignment->node == relay_self(api) ? assignment : NULL;
 }
 
 /* There is no notification for deleted pods, so this removes them whenever the count has
@@ -108,7 +109,7 @@ static void sweep(struct api *api)
     if (recorder->count < recorder->sweep_at)
         return;
     RB_FOREACH_SAFE (pod, observed_pods, &recorder->pods, next) {
-        if (own_claim(api, pod->uid) == NULL)
+        if (own_assignment(api, pod->uid) == NULL)
             forget(recorder, pod);
     }
     recorder->sweep_at = 2 * recorder->count + SWEEP_COUNT_MIN;
@@ -128,28 +129,30 @@ static struct observed *observe(struct recorder *recorder, const uint8_t uid[sta
     return pod;
 }
 
-static void tell(void *context, const struct api_object_event *event)
+static void on_progress(void *context, const struct api_object_event *event)
 {
     api_object_event(context, event);
 }
 
 /* Discards the Events of an adopted pod, which the previous run of the agent already reported. */
-static void keep_quiet(void *context, const struct api_object_event *event)
+static void discard_event(void *context, const struct api_object_event *event)
 {
     (void)context;
     (void)event;
 }
 
-void record_claim(struct api *api, struct bytes pod_uid)
+void record_assignment(struct api *api, struct bytes pod_uid)
 {
-    const struct wire_claim *claim = pod_uid.size_bytes == 16 ? own_claim(api, pod_uid.data) : NULL;
-    if (claim == NULL)
+    const struct wire_assignment *assignment =
+        pod_uid.size_bytes == 16 ? own_assignment(api, pod_uid.data) : NULL;
+    if (assignment == NULL)
         return;
     sweep(api);
     struct observed *pod = observe(api->recorder, pod_uid.data);
-    json_t *spec = pods_spec(api, claim);
-    bool known = pod->facts.count > 0 || !claim->adopted;
-    facts_of_claim(&pod->facts, claim, api->host.node_name, spec, known ? tell : keep_quiet, api);
+    json_t *spec = pods_spec(api, assignment);
+    bool known = pod->facts.count > 0 || !assignment->adopted;
+    facts_of_assignment(&pod->facts, assignment, api->host.node_name, spec,
+                        known ? on_progress : discard_event, api);
     json_decref(spec);
 }
 
@@ -161,10 +164,10 @@ struct succession {
     size_t between_count;
 };
 
-static bool count_between(void *context, const struct brain_member *member)
+static bool count_between(void *context, const struct core_member *member)
 {
     struct succession *succession = context;
-    if (member->status == BRAIN_MEMBER_ALIVE &&
+    if (member->status == CORE_MEMBER_ALIVE &&
         member->node - succession->subject < succession->self - succession->subject)
         succession->between_count++;
     return true;
@@ -173,17 +176,17 @@ static bool count_between(void *context, const struct brain_member *member)
 static bool is_witness(struct api *api, uint64_t node)
 {
     struct succession succession = {.subject = node, .self = relay_self(api)};
-    brain_each_member(api->host.brain(api->host.context), count_between, &succession);
+    core_each_member(api->host.core(api->host.context), count_between, &succession);
     return succession.between_count < WITNESSES_COUNT;
 }
 
-static void tell_member(struct api *api, const struct brain_member *member, bool warning,
+static void emit_member(struct api *api, const struct core_member *member, bool warning,
                         const char *reason, const char *message)
 {
     char name[256], id[17], text[400];
     (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
     (void)snprintf(text, sizeof(text), "Node %s %s", nodes_name(api, member->node, name), message);
-    api_object_event(api, &(struct api_object_event){.kind = &spec_kind_node,
+    api_object_event(api, &(struct api_object_event){.kind = &model_kind_node,
                                                      .namespace_name = "",
                                                      .name = name,
                                                      .uid = id,
@@ -208,17 +211,17 @@ static bool was_dead(struct recorder *recorder, uint64_t node)
 void record_member(struct api *api, uint64_t node)
 {
     struct recorder *recorder = api->recorder;
-    struct brain_member member;
-    if (!brain_member(api->host.brain(api->host.context), node, &member) || member.self)
+    struct core_member member;
+    if (!core_member(api->host.core(api->host.context), node, &member) || member.self)
         return;
     bool dead = was_dead(recorder, node);
-    if (member.status == BRAIN_MEMBER_ALIVE && dead) {
-        tell_member(api, &member, false, "NodeReady", "is responding again");
-    } else if (member.status == BRAIN_MEMBER_LEFT && !dead && is_witness(api, node)) {
-        tell_member(api, &member, false, "RemovingNode", "has left the cluster");
-    } else if (member.status == BRAIN_MEMBER_DEAD && (dead || is_witness(api, node))) {
+    if (member.status == CORE_MEMBER_ALIVE && dead) {
+        emit_member(api, &member, false, "NodeReady", "is responding again");
+    } else if (member.status == CORE_MEMBER_LEFT && !dead && is_witness(api, node)) {
+        emit_member(api, &member, false, "RemovingNode", "has left the cluster");
+    } else if (member.status == CORE_MEMBER_DEAD && (dead || is_witness(api, node))) {
         if (!dead)
-            tell_member(api, &member, true, "NodeNotReady",
+            emit_member(api, &member, true, "NodeNotReady",
                         "is not responding and is considered dead");
         MEM_GROW(recorder->dead, recorder->dead_count, recorder->dead_capacity);
         recorder->dead[recorder->dead_count++] = node;
@@ -227,25 +230,25 @@ void record_member(struct api *api, uint64_t node)
 
 /* ---- Workloads */
 
-int64_t recorder_replicas(const struct spec_kind_info *kind, struct bytes body)
+int64_t recorder_replicas(const struct model_kind_info *kind, struct bytes body)
 {
     if (!kind->scalable)
         return -1;
-    json_t *json = spec_stored_parse(body.data, body.size_bytes);
+    json_t *json = model_stored_parse(body.data, body.size_bytes);
     int64_t replicas = field_number(json, "spec.replicas", -1);
     json_decref(json);
     return replicas;
 }
 
-static void tell_workload(struct api *api, const struct brain_object *object, bool warning,
+static void emit_workload(struct api *api, const struct core_object *object, bool warning,
                           const char *reason, const char *message)
 {
-    struct spec_key key;
-    char uid[SPEC_UID_TEXT_BYTES];
-    if (!spec_key_parse(object->key, &key))
+    struct model_key key;
+    char uid[MODEL_UID_TEXT_BYTES];
+    if (!model_key_parse(object->key, &key))
         return;
-    (void)spec_uid_format(object->uid, uid);
-    api_object_event(api, &(struct api_object_event){.kind = spec_kind_info(key.kind),
+    (void)model_uid_format(object->uid, uid);
+    api_object_event(api, &(struct api_object_event){.kind = model_kind_info(key.kind),
                                                      .namespace_name = key.namespace_name,
                                                      .name = key.name,
                                                      .uid = uid,
@@ -255,7 +258,7 @@ static void tell_workload(struct api *api, const struct brain_object *object, bo
                                                      .message = message});
 }
 
-static void tell_scaled(struct api *api, const struct brain_object *object, int64_t before,
+static void emit_scaled(struct api *api, const struct core_object *object, int64_t before,
                         int64_t after)
 {
     char text[100];
@@ -264,22 +267,22 @@ static void tell_scaled(struct api *api, const struct brain_object *object, int6
     else
         (void)snprintf(text, sizeof(text), "Scaled %s from %" PRId64 " to %" PRId64 " replicas",
                        after > before ? "up" : "down", before, after);
-    tell_workload(api, object, false, "ScalingReplicaSet", text);
+    emit_workload(api, object, false, "ScalingReplicaSet", text);
 }
 
-void record_made(struct api *api, const struct brain_object *owner,
-                 const struct brain_object *object)
+void record_created(struct api *api, const struct core_object *owner,
+                    const struct core_object *object)
 {
-    struct spec_key key;
-    char text[SPEC_NAME_CHARS_MAX + 80];
-    const struct spec_kind_info *kind = spec_key_kind(owner->key);
-    if (kind == NULL || (!kind->pods_by_others && kind->jobs == NULL) ||
-        object->version.node != relay_self(api) || !spec_key_parse(object->key, &key) ||
-        !spec_kind_is_workload(spec_kind_info(key.kind)))
+    struct model_key key;
+    char text[MODEL_NAME_CHARS_MAX + 80];
+    const struct model_kind_info *kind = model_key_kind(owner->key);
+    if (kind == NULL || (!kind->has_indirect_pods && kind->jobs == NULL) ||
+        object->version.node != relay_self(api) || !model_key_parse(object->key, &key) ||
+        !model_kind_is_workload(model_kind_info(key.kind)))
         return;
-    (void)snprintf(text, sizeof(text), "Created %s %s", spec_kind_info(key.kind)->singular,
+    (void)snprintf(text, sizeof(text), "Created %s %s", model_kind_info(key.kind)->singular,
                    key.name);
-    tell_workload(api, owner, false, "SuccessfulCreate", text);
+    emit_workload(api, owner, false, "SuccessfulCreate", text);
 }
 
 /* Starts checking the workload's scheduling. If the table is full, drops the oldest entry. */
@@ -299,27 +302,27 @@ static void follow(struct api *api, const char *key)
 }
 
 /* Records an Event if the object needs a port on the nodes that another object holds. */
-static void tell_port_taken(struct api *api, const struct spec_kind_info *kind,
-                            const struct brain_object *object)
+static void emit_port_taken(struct api *api, const struct model_kind_info *kind,
+                            const struct core_object *object)
 {
-    const struct services *services = brain_services(api->host.brain(api->host.context));
+    const struct services *services = core_services(api->host.core(api->host.context));
     const struct service *service = NULL;
-    struct spec_key key;
+    struct model_key key;
     struct buf text = BUF_INIT;
-    if (kind == &spec_kind_ingress)
+    if (kind == &model_kind_ingress)
         services_ingress_ports_taken(services, &text);
-    else if (spec_key_parse(object->key, &key))
+    else if (model_key_parse(object->key, &key))
         service = services_find(services, key.namespace_name, key.name);
     if (service != NULL)
         service_ports_taken(services, service, &text);
     if (text.size_bytes > 0)
-        tell_workload(api, object, true, "PortTaken", buf_text(&text));
+        emit_workload(api, object, true, "PortTaken", buf_text(&text));
     buf_fini(&text);
 }
 
 struct ingress_problems {
     struct api *api;
-    struct brain_object object;
+    struct core_object object;
     const char *last_reason;
 };
 
@@ -328,76 +331,74 @@ static void record_ingress_problem(void *context, const char *reason, const char
 {
     struct ingress_problems *problems = context;
     if (strcmp(reason, problems->last_reason) != 0)
-        tell_workload(problems->api, &problems->object, true, reason, message);
+        emit_workload(problems->api, &problems->object, true, reason, message);
     problems->last_reason = reason;
 }
 
 void ingress_record_problems(struct api *api, const char *key)
 {
-    struct brain *brain = api->host.brain(api->host.context);
+    struct core *core = api->host.core(api->host.context);
     struct ingress_problems problems = {.api = api, .last_reason = ""};
-    if (brain_object(brain, key, &problems.object) &&
-        problems.object.version.node == relay_self(api))
-        services_each_ingress_problem(brain_services(brain), key, record_ingress_problem,
-                                      &problems);
+    if (core_object(core, key, &problems.object) && problems.object.version.node == relay_self(api))
+        services_each_ingress_problem(core_services(core), key, record_ingress_problem, &problems);
 }
 
 void record_stopped(struct api *api, const char *key)
 {
-    struct brain_object ingress;
+    struct core_object ingress;
     char reason[512];
-    if (spec_key_kind(key) == &spec_kind_ingress &&
-        brain_object(api->host.brain(api->host.context), key, &ingress) &&
+    if (model_key_kind(key) == &model_kind_ingress &&
+        core_object(api->host.core(api->host.context), key, &ingress) &&
         ingress.version.node == relay_self(api) &&
-        slice_text(slice_annotation(ingress.body, SPEC_ANNOTATION_CANARY_STOPPED), reason,
+        slice_text(slice_annotation(ingress.body, MODEL_ANNOTATION_CANARY_STOPPED), reason,
                    sizeof(reason)))
-        tell_workload(api, &ingress, true, "CanaryStopped", reason);
+        emit_workload(api, &ingress, true, "CanaryStopped", reason);
 }
 
-void record_written(struct api *api, const struct spec_kind_info *kind,
-                    const struct brain_object *object, int64_t before)
+void record_user_write(struct api *api, const struct model_kind_info *kind,
+                       const struct core_object *object, int64_t before)
 {
-    if (kind == &spec_kind_ingress || kind == &spec_kind_service)
-        tell_port_taken(api, kind, object);
+    if (kind == &model_kind_ingress || kind == &model_kind_service)
+        emit_port_taken(api, kind, object);
     int64_t after = recorder_replicas(kind, object->body);
     if (after >= 0 && after != before)
-        tell_scaled(api, object, before, after);
-    if (spec_kind_is_workload(kind))
+        emit_scaled(api, object, before, after);
+    if (model_kind_is_workload(kind))
         follow(api, object->key);
 }
 
-static bool note_claim(void *context, const struct wire_claim *claim)
+static bool note_assignment(void *context, const struct wire_assignment *assignment)
 {
-    (void)claim;
+    (void)assignment;
     *(bool *)context = true;
     return false;
 }
 
 /* Explains why a pod of the workload is unscheduled, or sets "" if none is. A standalone Pod has no
  * workload status, so its assignment is checked instead. */
-static void why_unplaced(struct brain *brain, const uint8_t uid[static 16], char text[static 512])
+static void why_unscheduled(struct core *core, const uint8_t uid[static 16], char text[static 512])
 {
-    json_t *status = brain_workload_status(brain, uid);
+    json_t *status = core_workload_status(core, uid);
     bool placed = json_object_size(status) > 0;
     text[0] = '\0';
     if (!placed)
-        brain_each_claim_of(brain, uid, note_claim, &placed);
+        core_each_assignment_of(core, uid, note_assignment, &placed);
     if (!placed)
-        (void)brain_why_pending(brain, uid, 0, text, 512);
-    (void)unplaced_reason(status, text);
+        (void)core_why_pending(core, uid, 0, text, 512);
+    (void)unscheduled_reason(status, text);
     json_decref(status);
 }
 
 /* Records FailedScheduling. Returns false if all pods are scheduled or the workload is gone. */
-static bool tell_pending(struct api *api, const char *key)
+static bool emit_pending(struct api *api, const char *key)
 {
-    struct brain *brain = api->host.brain(api->host.context);
-    struct brain_object object;
+    struct core *core = api->host.core(api->host.context);
+    struct core_object object;
     char reason[512] = "";
-    if (brain_object(brain, key, &object))
-        why_unplaced(brain, object.uid, reason);
+    if (core_object(core, key, &object))
+        why_unscheduled(core, object.uid, reason);
     if (reason[0] != '\0')
-        tell_workload(api, &object, true, "FailedScheduling", reason);
+        emit_workload(api, &object, true, "FailedScheduling", reason);
     return reason[0] != '\0';
 }
 
@@ -409,9 +410,9 @@ void recorder_tick(struct api *api)
         struct followed *followed = &recorder->followed[i];
         if (followed->due_boot_ms > now_boot_ms)
             continue;
-        if (!work_goes_on(api))
+        if (!work_has_budget(api))
             break;
-        if (!tell_pending(api, followed->key)) {
+        if (!emit_pending(api, followed->key)) {
             drop_followed(recorder, i--);
             continue;
         }

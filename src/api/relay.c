@@ -26,7 +26,7 @@ static void relay_free(struct relay *relay)
     mem_free(relay);
 }
 
-static void relay_abandon(void *state)
+static void relay_cancel(void *state)
 {
     struct relay *relay = state;
     struct api *api = relay->connection->api;
@@ -98,7 +98,7 @@ static void relay_on_closed(void *context, const struct error *error)
 {
     struct relay *relay = context;
     struct api_connection *connection = relay->connection;
-    connection->ongoing = (struct ongoing){.state = NULL};
+    connection->pending = (struct pending){.state = NULL};
     if (relay->status_bytes > 0)
         respond_raw_end(connection);
     else
@@ -142,15 +142,15 @@ void relay(struct api_connection *connection, uint64_t node, const char *who)
         relay_free(relay);
         respond_error(connection, error.code, error.message);
     } else {
-        connection->ongoing =
-            (struct ongoing){.state = relay, .abandon = relay_abandon, .writable = relay_writable};
+        connection->pending =
+            (struct pending){.state = relay, .cancel = relay_cancel, .writable = relay_writable};
         if (peer_request_upgrades(&connection->request))
-            connection->ongoing.input = relay_input;
+            connection->pending.input = relay_input;
     }
     peer_target_fini(&target);
 }
 
-static bool find_self(void *context, const struct brain_member *member)
+static bool find_self(void *context, const struct core_member *member)
 {
     uint64_t *node = context;
     if (member->self)
@@ -161,6 +161,6 @@ static bool find_self(void *context, const struct brain_member *member)
 uint64_t relay_self(struct api *api)
 {
     uint64_t node = 0;
-    brain_each_member(api->host.brain(api->host.context), find_self, &node);
+    core_each_member(api->host.core(api->host.context), find_self, &node);
     return node;
 }

@@ -64,7 +64,7 @@ static char *decode(struct request *request, const char *text, size_t size_bytes
 
 /* Returns an error for an invalid segment, or NULL. Paths are never normalized, to avoid
  * ambiguity. */
-static const char *segment_fault(const char *segment)
+static const char *segment_problem(const char *segment)
 {
     if (segment[0] == '\0')
         return "has two slashes in a row";
@@ -76,7 +76,7 @@ static const char *segment_fault(const char *segment)
     return NULL;
 }
 
-void request_take_path(struct request *request, const char *path, size_t size_bytes)
+void request_parse_path(struct request *request, const char *path, size_t size_bytes)
 {
     const char *end = path + size_bytes;
     struct buf joined = BUF_INIT;
@@ -93,7 +93,7 @@ void request_take_path(struct request *request, const char *path, size_t size_by
         char *segment = decode(request, begin, (size_t)(path - begin), false);
         request->parts[request->parts_count++] = segment;
         if (request->malformed == NULL)
-            request->malformed = segment_fault(segment);
+            request->malformed = segment_problem(segment);
         buf_printf(&joined, "/%s", segment);
     }
     bool usable = request->malformed == NULL && joined.size_bytes > 0;
@@ -101,7 +101,7 @@ void request_take_path(struct request *request, const char *path, size_t size_by
     buf_fini(&joined);
 }
 
-void request_take_query(struct request *request, const char *query, size_t size_bytes)
+void request_parse_query(struct request *request, const char *query, size_t size_bytes)
 {
     const char *end = query + size_bytes;
     while (query < end) {

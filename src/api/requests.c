@@ -18,23 +18,23 @@ static void add_route(void *user, const struct api_requests *requests)
                         (json_int_t)requests->duration_ms));
 }
 
-static json_t *own_requests(const struct api_host *host)
+static json_t *local_requests(const struct api_host *host)
 {
     json_t *routes = json_array();
     host->requests_each(host->context, add_route, routes);
     return json_pack("{s:s, s:o}", "node", host->node_name, "routes", routes);
 }
 
-void requests_here(struct api_connection *connection)
+void requests_local(struct api_connection *connection)
 {
-    respond_json(connection, 200, own_requests(&connection->api->host));
+    respond_json(connection, 200, local_requests(&connection->api->host));
 }
 
 /* ---- All nodes */
 
-static void take(void *state, const json_t *answer)
+static void take(void *state, const json_t *response)
 {
-    (void)json_array_append_new(state, json_deep_copy(answer));
+    (void)json_array_append_new(state, json_deep_copy(response));
 }
 
 static void finish(void *state, struct api_connection *connection)
@@ -50,6 +50,6 @@ static void release(void *state)
 void requests_list(struct api_connection *connection)
 {
     static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
-    gather(connection, PEER_TARGET("/shoal/v1/requests/here"), own_requests(&connection->api->host),
-           &handler, json_array());
+    gather(connection, PEER_TARGET("/shoal/v1/requests/here"),
+           local_requests(&connection->api->host), &handler, json_array());
 }

@@ -20,7 +20,7 @@ struct others {
     bool complete;   /* No node is unreachable. */
 };
 
-static bool find_self(void *context, const struct brain_member *member)
+static bool find_self(void *context, const struct core_member *member)
 {
     struct others *others = context;
     if (member->self && member->record != NULL)
@@ -28,27 +28,27 @@ static bool find_self(void *context, const struct brain_member *member)
     return !member->self;
 }
 
-static bool compare(void *context, const struct brain_member *member)
+static bool compare(void *context, const struct core_member *member)
 {
     struct others *others = context;
-    if (member->banned || member->record == NULL || member->status == BRAIN_MEMBER_LEFT)
+    if (member->banned || member->record == NULL || member->status == CORE_MEMBER_LEFT)
         return true;
-    if (member->status != BRAIN_MEMBER_ALIVE && member->status != BRAIN_MEMBER_SUSPECT)
+    if (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT)
         others->complete = false;
     else if (member->record->other_keys != others->digest)
         others->settled = false;
     return true;
 }
 
-static struct others look(const struct brain *brain)
+static struct others compare_keys(const struct core *core)
 {
     struct others others = {.settled = true, .complete = true};
-    brain_each_member(brain, find_self, &others);
-    brain_each_member(brain, compare, &others);
+    core_each_member(core, find_self, &others);
+    core_each_member(core, compare, &others);
     return others;
 }
 
-static bool take_sealing(void *context, const struct brain_key *key)
+static bool note_primary(void *context, const struct core_key *key)
 {
     *(wall_ms_t *)context = key->created_wall_ms;
     return false; /* The first key is the primary one. */
@@ -70,10 +70,11 @@ struct stale {
 };
 
 /* Returns false if the object can no longer be decrypted. */
-static bool seal_again(const struct api *api, const struct brain_object *object, struct buf *sealed)
+static bool reseal_object(const struct api *api, const struct core_object *object,
+                          struct buf *sealed)
 {
     struct error error = ERROR_INIT;
-    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     bool opened = vault_open(&api->host, object->key, json, &error) == 0;
     char *text = opened ? json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     bool done = text != NULL && vault_seal(&api->host, object->key,
@@ -84,13 +85,13 @@ static bool seal_again(const struct api *api, const struct brain_object *object,
     return done;
 }
 
-static bool collect(void *context, const struct brain_object *object)
+static bool collect(void *context, const struct core_object *object)
 {
     struct stale *stale = context;
     struct buf sealed = BUF_INIT;
     if (vault_is_sealed_with(object->body, stale->fingerprint))
         return true;
-    if (!seal_again(stale->api, object, &sealed) ||
+    if (!reseal_object(stale->api, object, &sealed) ||
         (sealed.size_bytes == object->body.size_bytes &&
          memcmp(sealed.data, object->body.data, sealed.size_bytes) == 0)) {
         buf_fini(&sealed);
@@ -115,20 +116,20 @@ static size_t seal_some(struct api *api, const struct wire_ring_key *key)
     struct stale *stale = MEM_NEW(struct stale);
     stale->api = api;
     stale->fingerprint = key->fingerprint;
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
-        char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->sealed && stale->count < OBJECTS_MAX)
-            brain_each_object(api->host.brain(api->host.context),
-                              spec_key_prefix(kind, NULL, prefix), collect, stale);
+            core_each_object(api->host.core(api->host.context),
+                             model_key_prefix(kind, NULL, prefix), collect, stale);
     }
     size_t count = stale->count;
     for (size_t i = 0; i < count; i++) {
         struct buf *sealed = &stale->items[i].sealed;
-        const struct brain_request request = {.verb = BRAIN_REPLACE,
-                                              .key = stale->items[i].key,
-                                              .body = {sealed->data, sealed->size_bytes},
-                                              .precondition_hlc = stale->items[i].hlc};
+        const struct core_request request = {.verb = CORE_REPLACE,
+                                             .key = stale->items[i].key,
+                                             .body = {sealed->data, sealed->size_bytes},
+                                             .precondition_hlc = stale->items[i].hlc};
         api->host.submit(api->host.context, &request, on_written, NULL);
         buf_fini(sealed);
         mem_free(stale->items[i].key);
@@ -141,15 +142,15 @@ static size_t seal_some(struct api *api, const struct wire_ring_key *key)
 
 enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
 {
-    struct brain *brain = api->host.brain(api->host.context);
-    const struct others others = look(brain);
+    struct core *core = api->host.core(api->host.context);
+    const struct others others = compare_keys(core);
     struct wire_ring_key key;
     wall_ms_t rotated_wall_ms = 0;
     enum reseal_step step = RESEAL_DONE;
-    brain_each_key(brain, take_sealing, &rotated_wall_ms);
+    core_each_key(core, note_primary, &rotated_wall_ms);
     if (!api->host.key_secret(api->host.context, WIRE_KEY_PURPOSE_DATA, 0, &key) ||
         key.created_wall_ms <= rotated_wall_ms) {
-        api->host.key_make(api->host.context, ret_key);
+        api->host.key_generate(api->host.context, ret_key);
         ret_key->purpose = WIRE_KEY_PURPOSE_DATA;
         step = RESEAL_INSTALL;
     } else if (!others.settled || seal_some(api, &key) > 0) {

@@ -10,7 +10,7 @@
 #include "kinds.h"
 
 /* These limits keep the response headers within what the API proxy and the CLI can parse. */
-#define EXTRA_HEADERS_BYTES_MAX (HTTP_HEAD_BYTES_MAX / 2)
+#define EXTRA_HEADERS_BYTES_MAX (HTTP1_HEAD_BYTES_MAX / 2)
 #define EXTRA_HEADERS_MAX       80
 
 static void put(struct api_connection *connection, const struct buf *data)
@@ -47,7 +47,8 @@ static void put_head(struct api_connection *connection, int status, const char *
 {
     struct buf head = BUF_INIT;
     buf_printf(&head, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s%s\r\n", status,
-               http_reason((unsigned)status), content_type, length, buf_text(&connection->warnings),
+               http1_reason((unsigned)status), content_type, length,
+               buf_text(&connection->warnings),
                connection->request.keep_alive ? "" : "Connection: close\r\n");
     buf_clear(&connection->warnings);
     put(connection, &head);
@@ -59,7 +60,7 @@ static void finish(struct api_connection *connection)
 {
     /* After an early response, the rest of the body must not be read as the next request. */
     bool keep_alive = connection->request.keep_alive && connection->body.done;
-    connection->ongoing = (struct ongoing){.state = NULL};
+    connection->pending = (struct pending){.state = NULL};
     request_clear(&connection->request);
     connection->busy = false;
     connection->chunked = false;
@@ -76,7 +77,7 @@ void respond(struct api_connection *connection, int status, const char *content_
     char length[64];
     (void)snprintf(length, sizeof(length), "Content-Length: %zu\r\n", body.size_bytes);
     put_head(connection, status, content_type, length);
-    if (connection->request.method != HTTP_HEAD)
+    if (connection->request.method != HTTP1_HEAD)
         connection_send(connection, body);
     finish(connection);
 }
@@ -162,7 +163,7 @@ void respond_error(struct api_connection *connection, enum error_code code, cons
     respond_failure(connection, 500, "InternalError", NULL, "%s", message);
 }
 
-void respond_not_found(struct api_connection *connection, const struct spec_kind_info *kind,
+void respond_not_found(struct api_connection *connection, const struct model_kind_info *kind,
                        const char *name)
 {
     respond_failure(connection, 404, "NotFound", NULL, "%s%s%s \"%s\" not found", kind->plural,

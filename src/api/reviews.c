@@ -19,10 +19,10 @@ static json_t *begin(const struct api_connection *connection, const char *kind, 
     return review;
 }
 
-static const struct spec_kind_info *kind_of(const char *group, const char *plural)
+static const struct model_kind_info *kind_of(const char *group, const char *plural)
 {
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
-        const struct spec_kind_info *info = spec_kind_info((enum spec_kind)kind);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (strcmp(info->group, group) == 0 && strcmp(info->plural, plural) == 0)
             return info;
     }
@@ -35,26 +35,26 @@ static bool is_allowed(struct api *api, const struct access_user *user, const js
 {
     const json_t *resource = json_object_get(spec, "resourceAttributes");
     const json_t *other = json_object_get(spec, "nonResourceAttributes");
-    struct access_wish wish = {.verb = field_text(resource, "verb"),
-                               .group = field_text(resource, "group"),
-                               .resource = field_text(resource, "resource"),
-                               .subresource = field_text(resource, "subresource"),
-                               .namespace_name = field_text(resource, "namespace"),
-                               .name = field_text(resource, "name")};
-    const struct spec_kind_info *kind = kind_of(wish.group, wish.resource);
+    struct access_attrs attrs = {.verb = field_text(resource, "verb"),
+                                 .group = field_text(resource, "group"),
+                                 .resource = field_text(resource, "resource"),
+                                 .subresource = field_text(resource, "subresource"),
+                                 .namespace_name = field_text(resource, "namespace"),
+                                 .name = field_text(resource, "name")};
+    const struct model_kind_info *kind = kind_of(attrs.group, attrs.resource);
     const struct subresource *subresource =
-        kind != NULL ? subresource_find(kind, wish.subresource) : NULL;
+        kind != NULL ? subresource_find(kind, attrs.subresource) : NULL;
     if (subresource != NULL && subresource->rule == RULE_RESOURCE_CREATE)
-        wish.verb = "create";
+        attrs.verb = "create";
     if (!json_is_object(resource)) {
-        wish.verb = field_text(other, "verb");
-        wish.path = field_text(other, "path");
-        wish.rule = route_rule_of(wish.verb, wish.path);
+        attrs.verb = field_text(other, "verb");
+        attrs.path = field_text(other, "path");
+        attrs.rule = route_rule_of(attrs.verb, attrs.path);
         /* kubectl sends its namespace even for these. */
     } else if (kind != NULL && !kind->namespaced) {
-        wish.namespace_name = kind->kind == SPEC_KIND_NAMESPACE ? wish.name : "";
+        attrs.namespace_name = kind->kind == MODEL_KIND_NAMESPACE ? attrs.name : "";
     }
-    return access_may(api, user, &wish);
+    return access_may(api, user, &attrs);
 }
 
 static json_t *verdict_of(struct api *api, const struct access_user *user, const json_t *spec)
@@ -91,10 +91,10 @@ void subject_review_handle(struct api_connection *connection)
     bool local = request->url.namespace_name[0] != '\0';
     json_t *spec = json_object_get(document, "spec");
     const char *name = field_text(spec, "user");
-    const char *asked = field_text(spec, "resourceAttributes.namespace");
+    const char *requested = field_text(spec, "resourceAttributes.namespace");
     if (name[0] == '\0') {
         respond_failure(connection, 422, "Invalid", NULL, "spec.user: is required");
-    } else if (local && strcmp(asked, request->url.namespace_name) != 0) {
+    } else if (local && strcmp(requested, request->url.namespace_name) != 0) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         "spec.resourceAttributes.namespace: must be %s, the namespace of the URL",
                         request->url.namespace_name);
@@ -114,19 +114,19 @@ void subject_review_handle(struct api_connection *connection)
 /* ---- Rules reviews */
 
 static json_t *verbs_of(struct api *api, const struct access_user *user,
-                        const struct spec_kind_info *kind, const char *namespace_name)
+                        const struct model_kind_info *kind, const char *namespace_name)
 {
     static const char *const verbs[] = {"get",    "list",  "watch",  "create",
                                         "update", "patch", "delete", "deletecollection"};
     json_t *permitted = json_array();
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
-        const struct access_wish wish = {.verb = verbs[i],
-                                         .group = kind->group,
-                                         .resource = kind->plural,
-                                         .subresource = "",
-                                         .namespace_name = kind->namespaced ? namespace_name : "",
-                                         .name = ""};
-        if ((i < 3 || kind->writable) && access_may(api, user, &wish))
+        const struct access_attrs attrs = {.verb = verbs[i],
+                                           .group = kind->group,
+                                           .resource = kind->plural,
+                                           .subresource = "",
+                                           .namespace_name = kind->namespaced ? namespace_name : "",
+                                           .name = ""};
+        if ((i < 3 || kind->writable) && access_may(api, user, &attrs))
             (void)json_array_append_new(permitted, json_string(verbs[i]));
     }
     return permitted;
@@ -140,8 +140,8 @@ void rules_review_handle(struct api_connection *connection)
     json_t *spec = json_object_get(document, "spec");
     json_t *review = begin(connection, "SelfSubjectRulesReview", spec);
     json_t *rules = json_array();
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         json_t *verbs =
             verbs_of(connection->api, &connection->user, kind, field_text(spec, "namespace"));
         if (json_array_size(verbs) > 0)

@@ -14,83 +14,84 @@
 #include "volumes_move.h"
 
 static const struct route routes[] = {
-    {HTTP_GET, "/healthz", health_handle, NULL, RULE_PUBLIC},
-    {HTTP_GET, "/livez", health_handle, NULL, RULE_PUBLIC},
-    {HTTP_GET, "/readyz", health_handle, NULL, RULE_PUBLIC},
-    {HTTP_GET, "/version", version_handle, NULL, RULE_PUBLIC},
-    {HTTP_GET, "/metrics", metrics_handle, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP_GET, "/api", core_versions_handle, NULL, RULE_AUTHENTICATED},
-    {HTTP_GET, "/api/v1", resources_handle, NULL, RULE_AUTHENTICATED},
-    {HTTP_GET, "/apis", groups_handle, NULL, RULE_AUTHENTICATED},
-    {HTTP_GET, "/apis/{name}", group_handle, NULL, RULE_AUTHENTICATED},
-    {HTTP_GET, "/apis/{group}/{version}", resources_handle, NULL, RULE_AUTHENTICATED},
-    {HTTP_GET, "/openapi/v2", openapi_handle, NULL, RULE_AUTHENTICATED},
-    {HTTP_GET, "/apis/metrics.k8s.io/v1beta1/...", usage_all_handle, NULL, RULE_RESOURCE},
-    {HTTP_GET, "/openapi/v3", openapi_v3_list, NULL, RULE_AUTHENTICATED},
-    {HTTP_GET, "/openapi/v3/api/{version}", openapi_v3_document, NULL, RULE_AUTHENTICATED},
-    {HTTP_GET, "/openapi/v3/apis/{group}/{version}", openapi_v3_document, NULL, RULE_AUTHENTICATED},
-    {HTTP_GET, "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}",
+    {HTTP1_GET, "/healthz", health_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/livez", health_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/readyz", health_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/version", version_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/metrics", metrics_handle, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_GET, "/api", core_versions_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/api/v1", resources_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis", groups_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis/{name}", group_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis/{group}/{version}", resources_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/openapi/v2", openapi_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis/metrics.k8s.io/v1beta1/...", usage_all_handle, NULL, RULE_RESOURCE},
+    {HTTP1_GET, "/openapi/v3", openapi_v3_list, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/openapi/v3/api/{version}", openapi_v3_document, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/openapi/v3/apis/{group}/{version}", openapi_v3_document, NULL,
+     RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}",
      nodes_lease_handle, NULL, RULE_RESOURCE},
-    {HTTP_GET, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
-    {HTTP_HEAD, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
-    {HTTP_POST, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
-    {HTTP_PUT, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
-    {HTTP_PATCH, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
-    {HTTP_DELETE, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
-    {HTTP_POST, "/apis/authentication.k8s.io/{version}/selfsubjectreviews", self_review_handle,
+    {HTTP1_GET, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_HEAD, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_POST, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_PUT, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_PATCH, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_DELETE, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_POST, "/apis/authentication.k8s.io/{version}/selfsubjectreviews", self_review_handle,
      NULL, RULE_RESOURCE},
-    {HTTP_POST, "/apis/authentication.k8s.io/v1/tokenreviews", token_review_handle, NULL,
+    {HTTP1_POST, "/apis/authentication.k8s.io/v1/tokenreviews", token_review_handle, NULL,
      RULE_RESOURCE},
-    {HTTP_POST, "/apis/authorization.k8s.io/v1/subjectaccessreviews", subject_review_handle, NULL,
+    {HTTP1_POST, "/apis/authorization.k8s.io/v1/subjectaccessreviews", subject_review_handle, NULL,
      RULE_RESOURCE},
-    {HTTP_POST, "/apis/authorization.k8s.io/v1/namespaces/{name}/localsubjectaccessreviews",
+    {HTTP1_POST, "/apis/authorization.k8s.io/v1/namespaces/{name}/localsubjectaccessreviews",
      subject_review_handle, NULL, RULE_RESOURCE},
-    {HTTP_POST, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", access_review_handle,
+    {HTTP1_POST, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", access_review_handle,
      NULL, RULE_RESOURCE},
-    {HTTP_POST, "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", rules_review_handle, NULL,
+    {HTTP1_POST, "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", rules_review_handle, NULL,
      RULE_RESOURCE},
-    {HTTP_GET, "/shoal/v1/access", accesses_list, NULL, RULE_ADMIN},
-    {HTTP_POST, "/shoal/v1/access", accesses_create, NULL, RULE_ADMIN},
-    {HTTP_DELETE, "/shoal/v1/access/{name}", accesses_delete, NULL, RULE_ADMIN},
-    {HTTP_POST, "/shoal/v1/access/{name}/token", accesses_give, NULL, RULE_ADMIN},
-    {HTTP_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/bans", bans_list, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP_GET, "/shoal/v1/blobs/{name}", blobs_handle, NULL, RULE_OWNER_OR_NODE},
-    {HTTP_GET, "/shoal/v1/events/{name}", events_own, NULL, RULE_OWNER_OR_NODE},
-    {HTTP_GET, "/shoal/v1/gossip", gossip_handle, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP_GET, "/shoal/v1/gossip/trace", trace_handle, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/images", images_list, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP_POST, "/shoal/v1/images", NULL, images_load_begin, RULE_OWNER},
-    {HTTP_DELETE, "/shoal/v1/images", images_remove, NULL, RULE_OWNER},
-    {HTTP_DELETE, "/shoal/v1/images/unused", images_remove_unused, NULL, RULE_OWNER},
-    {HTTP_POST, "/shoal/v1/images/pull", images_pull, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/keys", keys_list, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP_POST, "/shoal/v1/keys", keys_step, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/leave", leave_check, NULL, RULE_OWNER},
-    {HTTP_POST, "/shoal/v1/leave", leave_handle, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL, RULE_OWNER},
-    {HTTP_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL, RULE_OWNER},
-    {HTTP_DELETE, "/shoal/v1/nodes/{name}/ban", bans_delete, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/quarantines", quarantines_list, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP_DELETE, "/shoal/v1/quarantines/{name}", quarantines_release, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/requests", requests_list, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP_GET, "/shoal/v1/requests/here", requests_here, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
-    {HTTP_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},
-    {HTTP_GET, "/shoal/v1/set-aside", set_aside_list, NULL, RULE_OWNER},
-    {HTTP_POST, "/shoal/v1/set-aside", set_aside_restore, NULL, RULE_OWNER},
-    {HTTP_DELETE, "/shoal/v1/set-aside", set_aside_discard, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/usage", usage_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
-    {HTTP_GET, "/shoal/v1/volumes", volumes_list, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP_POST, "/shoal/v1/volumes/adopt", volumes_adopt, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/volumes/here", volumes_here, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
-    {HTTP_GET, "/shoal/v1/volumes/move", volumes_move_check, NULL, RULE_OWNER},
-    {HTTP_POST, "/shoal/v1/volumes/move", volumes_move, NULL, RULE_OWNER},
-    {HTTP_DELETE, "/shoal/v1/volumes/move", volumes_move_cancel, NULL, RULE_OWNER},
-    {HTTP_POST, "/shoal/v1/volumes/renew", volumes_move_renew, NULL, RULE_OWNER},
-    {HTTP_POST, "/shoal/v1/volumes/copy", volumes_copy, NULL, RULE_OWNER},
-    {HTTP_GET, "/shoal/v1/volumes/data", volumes_data, NULL, RULE_OWNER_OR_NODE},
-    {HTTP_GET, "/shoal/v1/ended", logs_ended_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/access", credentials_list, NULL, RULE_ADMIN},
+    {HTTP1_POST, "/shoal/v1/access", credentials_create, NULL, RULE_ADMIN},
+    {HTTP1_DELETE, "/shoal/v1/access/{name}", credentials_delete, NULL, RULE_ADMIN},
+    {HTTP1_POST, "/shoal/v1/access/{name}/token", credentials_add_token, NULL, RULE_ADMIN},
+    {HTTP1_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/bans", bans_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_GET, "/shoal/v1/blobs/{name}", blobs_handle, NULL, RULE_OWNER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/events/{name}", events_local, NULL, RULE_OWNER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/gossip", gossip_handle, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_GET, "/shoal/v1/gossip/trace", trace_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/images", images_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_POST, "/shoal/v1/images", NULL, images_load_begin, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/images", images_remove, NULL, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/images/unused", images_remove_unused, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/images/pull", images_pull, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/keys", keys_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_POST, "/shoal/v1/keys", keys_step, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/leave", leave_check, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/leave", leave_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL, RULE_OWNER},
+    {HTTP1_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/nodes/{name}/ban", bans_delete, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/quarantines", quarantines_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_DELETE, "/shoal/v1/quarantines/{name}", quarantines_release, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/requests", requests_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_GET, "/shoal/v1/requests/here", requests_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},
+    {HTTP1_GET, "/shoal/v1/set-aside", set_aside_list, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/set-aside", set_aside_restore, NULL, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/set-aside", set_aside_discard, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/usage", usage_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/volumes", volumes_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_POST, "/shoal/v1/volumes/adopt", volumes_adopt, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/volumes/here", volumes_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/volumes/move", volumes_move_check, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/volumes/move", volumes_move, NULL, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/volumes/move", volumes_move_cancel, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/volumes/renew", volumes_move_renew, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/volumes/copy", volumes_copy, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/volumes/data", volumes_data, NULL, RULE_OWNER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/ended", logs_terminated_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
 };
 #define ROUTES_COUNT (sizeof(routes) / sizeof(routes[0]))
 
@@ -101,24 +102,24 @@ const struct route *route_at(size_t index)
 
 /* ---- Subresources */
 
-static bool is_pod(const struct spec_kind_info *kind)
+static bool is_pod(const struct model_kind_info *kind)
 {
-    return kind->kind == SPEC_KIND_POD;
+    return kind->kind == MODEL_KIND_POD;
 }
 
-static bool is_scalable(const struct spec_kind_info *kind)
+static bool is_scalable(const struct model_kind_info *kind)
 {
     return kind->scalable;
 }
 
-static bool is_writable(const struct spec_kind_info *kind)
+static bool is_writable(const struct model_kind_info *kind)
 {
     return kind->writable;
 }
 
-static bool is_account(const struct spec_kind_info *kind)
+static bool is_account(const struct model_kind_info *kind)
 {
-    return kind->kind == SPEC_KIND_SERVICEACCOUNT;
+    return kind->kind == MODEL_KIND_SERVICEACCOUNT;
 }
 
 /* Returns the whole object, as Kubernetes does. Status is computed, so it is read-only. */
@@ -130,17 +131,17 @@ static void status_handle(struct api_connection *connection, const struct resour
 }
 
 /* A rule for the status of all resources must not reveal Secrets. */
-static bool has_status(const struct spec_kind_info *kind)
+static bool has_status(const struct model_kind_info *kind)
 {
-    return (kind->writable && !kind->sealed) || is_pod(kind) || kind->kind == SPEC_KIND_NODE;
+    return (kind->writable && !kind->sealed) || is_pod(kind) || kind->kind == MODEL_KIND_NODE;
 }
 
 static const struct subresource subresources[] = {
-    {"log", is_pod, logs_handle, {HTTP_GET}, 1, "", "", "Pod", RULE_RESOURCE},
+    {"log", is_pod, logs_handle, {HTTP1_GET}, 1, "", "", "Pod", RULE_RESOURCE},
     {"exec",
      is_pod,
      exec_handle,
-     {HTTP_POST, HTTP_GET},
+     {HTTP1_POST, HTTP1_GET},
      2,
      "",
      "",
@@ -149,7 +150,7 @@ static const struct subresource subresources[] = {
     {"ephemeralcontainers",
      is_pod,
      ephemeral_handle,
-     {HTTP_GET, HTTP_PATCH, HTTP_PUT},
+     {HTTP1_GET, HTTP1_PATCH, HTTP1_PUT},
      3,
      "",
      "",
@@ -158,7 +159,7 @@ static const struct subresource subresources[] = {
     {"attach",
      is_pod,
      attach_handle,
-     {HTTP_POST, HTTP_GET},
+     {HTTP1_POST, HTTP1_GET},
      2,
      "",
      "",
@@ -167,7 +168,7 @@ static const struct subresource subresources[] = {
     {"portforward",
      is_pod,
      portforward_handle,
-     {HTTP_POST, HTTP_GET},
+     {HTTP1_POST, HTTP1_GET},
      2,
      "",
      "",
@@ -176,7 +177,7 @@ static const struct subresource subresources[] = {
     {"scale",
      is_scalable,
      scale_handle,
-     {HTTP_GET, HTTP_PATCH, HTTP_PUT},
+     {HTTP1_GET, HTTP1_PATCH, HTTP1_PUT},
      3,
      "autoscaling",
      "v1",
@@ -185,17 +186,17 @@ static const struct subresource subresources[] = {
     {"token",
      is_account,
      serviceaccounts_token_handle,
-     {HTTP_POST},
+     {HTTP1_POST},
      1,
      "authentication.k8s.io",
      "v1",
      "TokenRequest",
      RULE_RESOURCE},
-    {"eviction", is_pod, evict_handle, {HTTP_POST}, 1, "policy", "v1", "Eviction", RULE_RESOURCE},
-    {"status", has_status, status_handle, {HTTP_GET}, 1, "", "", NULL, RULE_RESOURCE},
-    {"plan", spec_kind_is_workload, plan_handle, {HTTP_POST}, 1, "", "", NULL, RULE_RESOURCE},
-    {"why", spec_kind_is_workload, why_handle, {HTTP_GET}, 1, "", "", NULL, RULE_RESOURCE},
-    {"history", is_writable, history_handle, {HTTP_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"eviction", is_pod, evict_handle, {HTTP1_POST}, 1, "policy", "v1", "Eviction", RULE_RESOURCE},
+    {"status", has_status, status_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"plan", model_kind_is_workload, plan_handle, {HTTP1_POST}, 1, "", "", NULL, RULE_RESOURCE},
+    {"why", model_kind_is_workload, why_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"history", is_writable, history_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
 };
 #define SUBRESOURCES_COUNT (sizeof(subresources) / sizeof(subresources[0]))
 
@@ -204,10 +205,10 @@ const struct subresource *subresource_at(size_t index)
     return index < SUBRESOURCES_COUNT ? &subresources[index] : NULL;
 }
 
-const struct subresource *subresource_find(const struct spec_kind_info *kind, const char *name)
+const struct subresource *subresource_find(const struct model_kind_info *kind, const char *name)
 {
     for (size_t i = 0; i < SUBRESOURCES_COUNT; i++)
-        if (strcmp(subresources[i].name, name) == 0 && subresources[i].offered(kind))
+        if (strcmp(subresources[i].name, name) == 0 && subresources[i].supported(kind))
             return &subresources[i];
     return NULL;
 }
@@ -230,7 +231,7 @@ static void serve_subresource(struct api_connection *connection, const struct re
                         "the status of %s is computed and cannot be written", path->kind->plural);
     else
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
-                        http_method_str(connection->request.method));
+                        http1_method_str(connection->request.method));
 }
 
 /* ---- Resources: /api/v1/... and /apis/GROUP/VERSION/... */
@@ -257,7 +258,7 @@ static void parse_url(struct request *request)
                                .namespace_name = ""};
     /* A Namespace has subresources too. Their names never collide with resource names. */
     if (is(request, at, "namespaces") && request->parts_count >= at + 3 &&
-        subresource_find(&spec_kind_namespace, request->parts[at + 2]) == NULL) {
+        subresource_find(&model_kind_namespace, request->parts[at + 2]) == NULL) {
         url.namespace_name = request->parts[at + 1];
         at += 2;
     }
@@ -267,21 +268,21 @@ static void parse_url(struct request *request)
     request->url = url;
     if (request->parts_count > at + 3)
         request->malformed = "has extra segments after the subresource";
-    else if (url.namespace_name[0] != '\0' && !spec_is_namespace_name(url.namespace_name))
+    else if (url.namespace_name[0] != '\0' && !model_is_namespace_name(url.namespace_name))
         request->malformed = "has an invalid namespace name";
 }
 
 /* Returns NULL if the URL does not name a served kind. */
-static const struct spec_kind_info *kind_of(const struct resource_url *url)
+static const struct model_kind_info *kind_of(const struct resource_url *url)
 {
-    const struct spec_kind_info *kind =
-        url->resource != NULL ? spec_kind_find_resource(url->group, url->version, url->resource)
+    const struct model_kind_info *kind =
+        url->resource != NULL ? model_kind_find_resource(url->group, url->version, url->resource)
                               : NULL;
     /* Namespace permissions must not reach cluster-scoped objects. */
     return kind != NULL && (kind->namespaced || url->namespace_name[0] == '\0') ? kind : NULL;
 }
 
-static void serve_resource(struct api_connection *connection, const struct spec_kind_info *kind)
+static void serve_resource(struct api_connection *connection, const struct model_kind_info *kind)
 {
     const struct resource_url *url = &connection->request.url;
     const struct resource_path path = {
@@ -293,7 +294,7 @@ static void serve_resource(struct api_connection *connection, const struct spec_
     connection->request.subject = path;
     if (path.subresource == NULL)
         quarantine_guard(connection, &path, objects_handle);
-    else if (spec_may_be_name(kind, path.name))
+    else if (model_may_be_name(kind, path.name))
         quarantine_guard(connection, &path, serve_subresource);
     else
         respond_not_found(connection, kind, path.name);
@@ -301,14 +302,15 @@ static void serve_resource(struct api_connection *connection, const struct spec_
 
 /* Responds with 404, and explains if the path is a Kubernetes resource that Shoal does not
  * support. */
-static void refuse_path(struct api_connection *connection)
+static void reject_path(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
     const struct resource_url *url = &request->url;
-    const struct spec_absent *absent =
-        url->resource != NULL ? spec_absent_find_resource(url->group, url->version, url->resource)
-                              : NULL;
-    const char *instead = absent != NULL ? spec_absent_instead(absent->name) : NULL;
+    const struct model_unsupported *absent =
+        url->resource != NULL
+            ? model_unsupported_find_resource(url->group, url->version, url->resource)
+            : NULL;
+    const char *instead = absent != NULL ? model_unsupported_advice(absent->name) : NULL;
     if (instead != NULL)
         respond_failure(connection, 404, "NotFound", NULL, "Shoal does not support %s: %s",
                         absent->plural, instead);
@@ -358,7 +360,7 @@ static void find_route(struct request *request)
 
 static enum access_rule rule_of(const struct request *request)
 {
-    const struct spec_kind_info *kind = kind_of(&request->url);
+    const struct model_kind_info *kind = kind_of(&request->url);
     const struct subresource *subresource =
         kind != NULL ? subresource_find(kind, request->url.subresource) : NULL;
     if (request->route != NULL)
@@ -366,7 +368,7 @@ static enum access_rule rule_of(const struct request *request)
     if (request->url.resource != NULL)
         return subresource != NULL ? subresource->rule : RULE_RESOURCE;
     /* Clients probe for API versions, and expect a 404 for those that do not exist. */
-    bool discovers = request->method == HTTP_GET &&
+    bool discovers = request->method == HTTP1_GET &&
                      (is(request, 0, "api") || is(request, 0, "apis") || is(request, 0, "openapi"));
     return discovers ? RULE_AUTHENTICATED : RULE_UNSERVED;
 }
@@ -389,14 +391,14 @@ enum access_rule route_rule_of(const char *verb, const char *path)
 {
     static const struct {
         const char *verb;
-        enum http_method method;
-    } verbs[] = {{"get", HTTP_GET}, {"post", HTTP_POST},  {"create", HTTP_POST},
-                 {"put", HTTP_PUT}, {"update", HTTP_PUT}, {"delete", HTTP_DELETE}};
-    struct request request = {.method = HTTP_PATCH}; /* No non-resource path uses this method. */
+        enum http1_method method;
+    } verbs[] = {{"get", HTTP1_GET}, {"post", HTTP1_POST},  {"create", HTTP1_POST},
+                 {"put", HTTP1_PUT}, {"update", HTTP1_PUT}, {"delete", HTTP1_DELETE}};
+    struct request request = {.method = HTTP1_PATCH}; /* No non-resource path uses this method. */
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
         if (strcmp(verbs[i].verb, verb) == 0)
             request.method = verbs[i].method;
-    request_take_path(&request, path, strlen(path));
+    request_parse_path(&request, path, strlen(path));
     resolve(&request);
     bool is_path = request.malformed == NULL && request.url.resource == NULL;
     enum access_rule rule = is_path ? request.rule : RULE_UNSERVED;
@@ -417,7 +419,7 @@ void route(struct api_connection *connection)
 {
     struct request *request = &connection->request;
     resolve(request);
-    const struct spec_kind_info *kind = kind_of(&request->url);
+    const struct model_kind_info *kind = kind_of(&request->url);
     /* Checked first, because authorization needs stored objects. */
     if (bootstrap_excludes(connection)) {
         bootstrap_reject(connection);
@@ -438,9 +440,9 @@ void route(struct api_connection *connection)
         request->route->handle(connection);
     else if (request->other_method)
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
-                        http_method_str(request->method));
+                        http1_method_str(request->method));
     else if (kind != NULL)
         serve_resource(connection, kind);
     else
-        refuse_path(connection);
+        reject_path(connection);
 }

@@ -8,7 +8,7 @@
 #include "api_internal.h"
 
 struct route {
-    enum http_method method;
+    enum http1_method method;
     /* A pattern such as "/shoal/v1/nodes/{name}/ban". "{name}" matches one segment, which is stored
      * in `request.name`. A trailing "..." matches one or more segments. The first match wins. */
     const char *path;
@@ -27,9 +27,9 @@ enum access_rule route_rule_of(const char *verb, const char *path);
 
 struct subresource {
     const char *name; /* "scale" */
-    bool (*offered)(const struct spec_kind_info *kind);
+    bool (*supported)(const struct model_kind_info *kind);
     void (*handle)(struct api_connection *connection, const struct resource_path *path);
-    enum http_method methods[ROUTE_METHODS_MAX];
+    enum http1_method methods[ROUTE_METHODS_MAX];
     size_t methods_count;
     /* The request and response type, for discovery. `kind` is NULL for subresources that discovery
      * omits, such as Shoal's extensions. */
@@ -38,7 +38,7 @@ struct subresource {
 };
 
 /* Returns NULL if `kind` has no such subresource. */
-const struct subresource *subresource_find(const struct spec_kind_info *kind, const char *name);
+const struct subresource *subresource_find(const struct model_kind_info *kind, const char *name);
 /* Returns the row at `index`, or NULL past the end. */
 const struct subresource *subresource_at(size_t index);
 

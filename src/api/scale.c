@@ -41,7 +41,7 @@ static json_t *scale_of(json_t *workload)
 }
 
 /* Copies the replica count and resourceVersion from `scale` to the workload. */
-static bool take_scale(struct api_connection *connection, json_t *workload, const json_t *scale)
+static bool apply_scale(struct api_connection *connection, json_t *workload, const json_t *scale)
 {
     const json_t *replicas = field_at(scale, "spec.replicas");
     json_t *metadata = json_object_get(workload, "metadata");
@@ -59,26 +59,26 @@ static bool take_scale(struct api_connection *connection, json_t *workload, cons
 
 void scale_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    enum http_method method = connection->request.method;
-    struct brain_request request = {.verb = BRAIN_REPLACE};
-    if (method != HTTP_GET && method != HTTP_PUT && method != HTTP_PATCH) {
+    enum http1_method method = connection->request.method;
+    struct core_request request = {.verb = CORE_REPLACE};
+    if (method != HTTP1_GET && method != HTTP1_PUT && method != HTTP1_PATCH) {
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
-                        http_method_str(method));
+                        http1_method_str(method));
         return;
     }
-    if (method != HTTP_GET && !write_begin(connection, path->kind, &request))
+    if (method != HTTP1_GET && !write_begin(connection, path->kind, &request))
         return;
     json_t *workload = write_current(connection, path);
     if (workload == NULL)
         return;
-    if (method == HTTP_GET) {
+    if (method == HTTP1_GET) {
         respond_json(connection, 200, scale_of(workload));
         return;
     }
     json_t *scale =
-        method == HTTP_PUT ? body_document(connection) : scale_of(json_incref(workload));
-    if (scale != NULL && (method == HTTP_PUT || write_patch(connection, &scale, NULL)) &&
-        take_scale(connection, workload, scale))
+        method == HTTP1_PUT ? body_document(connection) : scale_of(json_incref(workload));
+    if (scale != NULL && (method == HTTP1_PUT || write_patch(connection, &scale, NULL)) &&
+        apply_scale(connection, workload, scale))
         write_document(connection, path, workload, &request, scale_of);
     json_decref(scale);
     json_decref(workload);

@@ -30,8 +30,8 @@ static void put(json_t *data, const char *key, const char *text)
 
 /* Adds the token, namespace and CA to `data`. Sends an error response and returns false on
  * failure. */
-static bool make_token(struct api_connection *connection, const char *namespace_name,
-                       const json_t *secret, const json_t *account, json_t *data)
+static bool create_token(struct api_connection *connection, const char *namespace_name,
+                         const json_t *secret, const json_t *account, json_t *data)
 {
     const struct api_host *host = &connection->api->host;
     struct wire_ring_key key;
@@ -70,7 +70,7 @@ static bool keep_token(struct api *api, const char *namespace_name, const json_t
                        json_t *data)
 {
     json_t *before =
-        object_find(api, &(struct resource_path){.kind = &spec_kind_secret,
+        object_find(api, &(struct resource_path){.kind = &model_kind_secret,
                                                  .namespace_name = namespace_name,
                                                  .name = field_text(secret, "metadata.name")});
     bool same = field_text(before, "data.token")[0] != '\0' &&
@@ -102,7 +102,7 @@ bool secret_choose(struct api_connection *connection, const struct resource_path
     const char *dry_run = request_query(&connection->request, "dryRun");
     bool good = account != NULL;
     if (good)
-        good = make_token(connection, namespace_name, json, account, data);
+        good = create_token(connection, namespace_name, json, account, data);
     else if (dry_run != NULL && dry_run[0] != '\0')
         good = true; /* The same manifest may create the account earlier. */
     else
@@ -123,13 +123,13 @@ bool secret_holds_token(struct api *api, const json_t *claims)
 {
     const json_t *about = json_object_get(claims, "kubernetes.io");
     const char *name = field_text(about, "secret.name");
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
     if (name[0] == '\0')
         return true;
-    return spec_key_set(&key, SPEC_KIND_SECRET, field_text(about, "namespace"), name) &&
-           brain_object(api->host.brain(api->host.context), spec_key_format(&key, text), &object) &&
+    return model_key_set(&key, MODEL_KIND_SECRET, field_text(about, "namespace"), name) &&
+           core_object(api->host.core(api->host.context), model_key_format(&key, text), &object) &&
            (json_int_t)(object.created_wall_ms / 1000) <=
                field_number(claims, "iat", 0) + WRITE_S_MAX;
 }

@@ -13,13 +13,12 @@
 /* ---- Accounts */
 
 static bool is_stored(struct api *api, const char *namespace_name, const char *name,
-                      struct brain_object *ret_object)
+                      struct core_object *ret_object)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    return spec_key_set(&key, SPEC_KIND_SERVICEACCOUNT, namespace_name, name) &&
-           brain_object(api->host.brain(api->host.context), spec_key_format(&key, text),
-                        ret_object);
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name, name) &&
+           core_object(api->host.core(api->host.context), model_key_format(&key, text), ret_object);
 }
 
 static json_t *present_default(const char *namespace_name)
@@ -31,9 +30,9 @@ static json_t *present_default(const char *namespace_name)
 
 json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct brain_object object;
+    struct core_object object;
     if (is_stored(api, namespace_name, name, &object))
-        return present_object(api, &object, &spec_kind_serviceaccount);
+        return present_object(api, &object, &model_kind_serviceaccount);
     return strcmp(name, DEFAULT_NAME) == 0 && namespace_exists(api, namespace_name)
                ? present_default(namespace_name)
                : NULL;
@@ -49,28 +48,28 @@ static bool add_default(void *context, json_t *namespace)
 {
     const struct listing *listing = context;
     const char *name = field_text(namespace, "metadata.name");
-    struct brain_object object;
-    bool implied = namespace != NULL && !is_stored(listing->api, name, DEFAULT_NAME, &object);
-    bool goes_on = listing->add(listing->context, implied ? present_default(name) : NULL);
+    struct core_object object;
+    bool implicit = namespace != NULL && !is_stored(listing->api, name, DEFAULT_NAME, &object);
+    bool more = listing->add(listing->context, implicit ? present_default(name) : NULL);
     json_decref(namespace);
-    return goes_on;
+    return more;
 }
 
 /* The implicit accounts come first, and use the same list parts as the namespaces. */
-#define PART_MADE (NAMESPACES_GIVEN_COUNT + 1)
+#define PART_STORED (NAMESPACES_BUILTIN_COUNT + 1)
 
-bool serviceaccounts_each(struct api *api, const char *namespace_name, struct list_place *place,
+bool serviceaccounts_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                           list_item add, void *context)
 {
     struct listing listing = {.api = api, .add = add, .context = context};
     bool whole = namespace_name[0] == '\0';
-    if (place->part < PART_MADE &&
-        !(whole ? namespaces_each(api, "", place, add_default, &listing)
+    if (cursor->part < PART_STORED &&
+        !(whole ? namespaces_each(api, "", cursor, add_default, &listing)
                 : add_default(&listing, namespaces_find(api, "", namespace_name))))
         return false;
-    if (place->part < PART_MADE)
-        *place = (struct list_place){.part = PART_MADE};
-    return objects_each(api, &spec_kind_serviceaccount, namespace_name, place, add, context);
+    if (cursor->part < PART_STORED)
+        *cursor = (struct list_cursor){.part = PART_STORED};
+    return objects_each(api, &model_kind_serviceaccount, namespace_name, cursor, add, context);
 }
 
 /* ---- TokenRequest */
@@ -86,7 +85,7 @@ static const char *pod_of(const json_t *spec)
 }
 
 /* Validates the TokenRequest. Sends an error response and returns false if it is invalid. */
-static bool is_well_asked(struct api_connection *connection, const json_t *spec, int64_t ttl_s)
+static bool is_valid_request(struct api_connection *connection, const json_t *spec, int64_t ttl_s)
 {
     const json_t *audiences = json_object_get(spec, "audiences");
     const char *pod = pod_of(spec), *problem = NULL;
@@ -116,7 +115,7 @@ static bool bind_pod(struct api_connection *connection, const struct resource_pa
     if (same)
         (void)json_object_set_new(json_object_get(spec, "boundObjectRef"), "uid", json_string(own));
     else if (pod == NULL)
-        respond_not_found(connection, &spec_kind_pod, name);
+        respond_not_found(connection, &model_kind_pod, name);
     else
         respond_failure(connection, 409, "Conflict", NULL,
                         "spec.boundObjectRef.uid: pod \"%s\" has UID %s", name, own);
@@ -124,8 +123,8 @@ static bool bind_pod(struct api_connection *connection, const struct resource_pa
     return same;
 }
 
-static void give_token(struct api_connection *connection, const struct resource_path *path,
-                       json_t *account, json_t *document)
+static void issue_token(struct api_connection *connection, const struct resource_path *path,
+                        json_t *account, json_t *document)
 {
     const struct api_host *host = &connection->api->host;
     struct wire_ring_key authority;
@@ -134,7 +133,7 @@ static void give_token(struct api_connection *connection, const struct resource_
     json_t *audiences = json_object_get(spec, "audiences");
     int64_t ttl_s = field_number(spec, "expirationSeconds", 3600);
     wall_ms_t now_wall_ms = host->now(host->context).wall_ms;
-    if (!is_well_asked(connection, spec, ttl_s) ||
+    if (!is_valid_request(connection, spec, ttl_s) ||
         !escalation_allows_account(connection, path->namespace_name, path->name) ||
         !bind_pod(connection, path, spec))
         return;
@@ -177,7 +176,7 @@ void serviceaccounts_token_handle(struct api_connection *connection,
     }
     json_t *document = body_document(connection);
     if (document != NULL)
-        give_token(connection, path, account, document);
+        issue_token(connection, path, account, document);
     json_decref(document);
     json_decref(account);
 }

@@ -15,7 +15,7 @@
 
 static const struct services *table_of(struct api *api)
 {
-    return brain_services(api->host.brain(api->host.context));
+    return core_services(api->host.core(api->host.context));
 }
 
 static json_t *address_text(uint32_t ip)
@@ -32,7 +32,7 @@ static json_t *address_text(uint32_t ip)
 
 /* ---- Reading */
 
-void service_enrich(struct api *api, const struct brain_object *object, json_t *json)
+void service_enrich(struct api *api, const struct core_object *object, json_t *json)
 {
     json_t *spec = json_object_get(json, "spec");
     json_t *metadata = json_object_get(json, "metadata");
@@ -42,7 +42,7 @@ void service_enrich(struct api *api, const struct brain_object *object, json_t *
         return; /* This happens in a dry run. */
     if (service->cluster_ip != 0)
         (void)json_object_set_new(spec, "clusterIP", address_text(service->cluster_ip));
-    if (service->spec->type != SPEC_SERVICE_EXTERNAL_NAME) {
+    if (service->spec->type != MODEL_SERVICE_EXTERNAL_NAME) {
         (void)json_object_set_new(spec, "clusterIPs",
                                   json_pack("[O]", json_object_get(spec, "clusterIP")));
         (void)json_object_set_new(spec, "ipFamilies", json_pack("[s]", "IPv4"));
@@ -54,12 +54,12 @@ void service_enrich(struct api *api, const struct brain_object *object, json_t *
                                       json_integer(service->node_ports[i]));
 }
 
-struct machines {
+struct balancer_nodes {
     const struct service *service;
     json_t *ingress;
 };
 
-static bool has_endpoint(const struct service *service, const struct brain_member *member)
+static bool has_endpoint(const struct service *service, const struct core_member *member)
 {
     const struct bytes name = member->record->name;
     for (size_t i = 0; i < service->endpoints_count; i++) {
@@ -72,15 +72,16 @@ static bool has_endpoint(const struct service *service, const struct brain_membe
     return false;
 }
 
-static bool add_machine(void *context, const struct brain_member *member)
+static bool add_node(void *context, const struct core_member *member)
 {
-    const struct machines *machines = context;
+    const struct balancer_nodes *balancer_nodes = context;
     char text[ADDRESS_TEXT_BYTES_MAX];
-    if (member->status != BRAIN_MEMBER_ALIVE || member->banned ||
-        (machines->service->spec->external_local && !has_endpoint(machines->service, member)))
+    if (member->status != CORE_MEMBER_ALIVE || member->banned ||
+        (balancer_nodes->service->spec->external_local &&
+         !has_endpoint(balancer_nodes->service, member)))
         return true;
     (void)address_format_ip(member->record->address.ip, text);
-    (void)json_array_append_new(machines->ingress,
+    (void)json_array_append_new(balancer_nodes->ingress,
                                 json_pack("{s:s, s:s}", "ip", text, "ipMode", "VIP"));
     return true;
 }
@@ -113,22 +114,23 @@ static void add_conditions(const struct services *services, const struct service
 }
 
 /* The nodes act as the load balancer, so the status lists all live nodes unless a port is taken. */
-json_t *service_status(struct api *api, const struct brain_object *object)
+json_t *service_status(struct api *api, const struct core_object *object)
 {
-    struct spec_key key;
+    struct model_key key;
     const struct services *services = table_of(api);
-    struct machines machines = {.ingress = json_array()};
+    struct balancer_nodes balancer_nodes = {.ingress = json_array()};
     json_t *balancer = json_object(), *status = json_pack("{s:o}", "loadBalancer", balancer);
-    if (spec_key_parse(object->key, &key))
-        machines.service = services_find(services, key.namespace_name, key.name);
-    if (machines.service != NULL && machines.service->spec->type == SPEC_SERVICE_LOAD_BALANCER &&
-        !machines.service->port_taken && !machines.service->over_budget)
-        brain_each_member(api->host.brain(api->host.context), add_machine, &machines);
-    if (json_array_size(machines.ingress) > 0)
-        (void)json_object_set(balancer, "ingress", machines.ingress);
-    json_decref(machines.ingress);
-    if (machines.service != NULL)
-        add_conditions(services, machines.service, status);
+    if (model_key_parse(object->key, &key))
+        balancer_nodes.service = services_find(services, key.namespace_name, key.name);
+    if (balancer_nodes.service != NULL &&
+        balancer_nodes.service->spec->type == MODEL_SERVICE_LOAD_BALANCER &&
+        !balancer_nodes.service->port_taken && !balancer_nodes.service->over_budget)
+        core_each_member(api->host.core(api->host.context), add_node, &balancer_nodes);
+    if (json_array_size(balancer_nodes.ingress) > 0)
+        (void)json_object_set(balancer, "ingress", balancer_nodes.ingress);
+    json_decref(balancer_nodes.ingress);
+    if (balancer_nodes.service != NULL)
+        add_conditions(services, balancer_nodes.service, status);
     /* Transition times are not tracked, but clients need a stable value. */
     json_t *conditions = json_object_get(status, "conditions");
     for (size_t i = 0; i < json_array_size(conditions); i++)
@@ -147,13 +149,13 @@ struct writing {
     const json_t *stored; /* The stored spec; NULL for a new Service. */
 };
 
-static enum spec_protocol protocol_of(const json_t *port)
+static enum model_protocol protocol_of(const json_t *port)
 {
     const char *text = field_text(port, "protocol");
-    for (int i = 0; spec_protocol_names[i] != NULL; i++)
-        if (strcmp(text, spec_protocol_names[i]) == 0)
-            return (enum spec_protocol)i;
-    return SPEC_PROTOCOL_TCP;
+    for (int i = 0; model_protocol_names[i] != NULL; i++)
+        if (strcmp(text, model_protocol_names[i]) == 0)
+            return (enum model_protocol)i;
+    return MODEL_PROTOCOL_TCP;
 }
 
 /* Returns the index of the same port in the stored Service, or -1. */
@@ -186,9 +188,9 @@ static bool is_used_here(const struct writing *writing, const json_t *port, uint
 static void choose_node_port(const struct writing *writing, json_t *port, size_t index)
 {
     const json_t *ports = json_object_get(writing->spec, "ports");
-    uint16_t used[SPEC_SERVICE_PORTS_MAX];
+    uint16_t used[MODEL_SERVICE_PORTS_MAX];
     size_t used_count = 0;
-    for (size_t i = 0; i < json_array_size(ports) && i < SPEC_SERVICE_PORTS_MAX; i++) {
+    for (size_t i = 0; i < json_array_size(ports) && i < MODEL_SERVICE_PORTS_MAX; i++) {
         const json_t *other = json_array_get(ports, i);
         if (other != port && protocol_of(other) == protocol_of(port))
             used[used_count++] = (uint16_t)field_number(other, "nodePort", 0);
@@ -204,16 +206,16 @@ static void choose_node_port(const struct writing *writing, json_t *port, size_t
  * the Service's type no longer uses node ports. */
 static void complete_port(const struct writing *writing, json_t *port, size_t index, bool on_nodes)
 {
-    int place = find_port(writing, port);
-    json_t *stored =
-        place < 0
-            ? NULL
-            : json_object_get(json_array_get(field_at(writing->stored, "ports"), (size_t)place),
-                              "nodePort");
+    int stored_index = find_port(writing, port);
+    json_t *stored = stored_index < 0
+                         ? NULL
+                         : json_object_get(json_array_get(field_at(writing->stored, "ports"),
+                                                          (size_t)stored_index),
+                                           "nodePort");
     int64_t given = field_number(port, "nodePort", 0);
-    bool shown = place >= 0 && writing->current != NULL &&
-                 (size_t)place < writing->current->spec->ports_count &&
-                 given == writing->current->node_ports[place];
+    bool shown = stored_index >= 0 && writing->current != NULL &&
+                 (size_t)stored_index < writing->current->spec->ports_count &&
+                 given == writing->current->node_ports[stored_index];
     if (given != 0 && !shown)
         return;
     (void)json_object_del(port, "nodePort");
@@ -273,7 +275,7 @@ static bool is_another(const struct writing *writing, const struct service *othe
     return other != NULL && other != writing->current;
 }
 
-static bool refuse(struct api_connection *connection, const char *field, const char *value,
+static bool reject(struct api_connection *connection, const char *field, const char *value,
                    const char *owner_namespace, const char *owner_name)
 {
     json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
@@ -297,17 +299,17 @@ static bool check_address(struct api_connection *connection, const struct writin
     const uint8_t *bytes = address.ip + 12;
     uint32_t ip =
         (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
-    if (ip == SPEC_API_SERVICE_IP)
-        return refuse(connection, "spec.clusterIP", text, SPEC_API_SERVICE_NAMESPACE,
-                      SPEC_API_SERVICE_NAME);
+    if (ip == MODEL_API_SERVICE_IP)
+        return reject(connection, "spec.clusterIP", text, MODEL_API_SERVICE_NAMESPACE,
+                      MODEL_API_SERVICE_NAME);
     const struct service *other = services_at(writing->services, ip);
     return !is_another(writing, other) ||
-           refuse(connection, "spec.clusterIP", text, other->namespace_name, other->name);
+           reject(connection, "spec.clusterIP", text, other->namespace_name, other->name);
 }
 
 static bool check_name(struct api_connection *connection, const struct writing *writing)
 {
-    if (!spec_service_is_api(writing->namespace_name, writing->name))
+    if (!model_service_is_api(writing->namespace_name, writing->name))
         return true;
     json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
                                "already used by a built-in Service", "field", "metadata.name");
@@ -321,10 +323,10 @@ static bool check_name(struct api_connection *connection, const struct writing *
 /* A Service that has lost its stored node port to another one can still be changed. */
 static bool keeps_node_port(const struct writing *writing, const json_t *port)
 {
-    int place = find_port(writing, port);
+    int stored_index = find_port(writing, port);
     const json_t *ports = field_at(writing->stored, "ports");
-    return place >= 0 && field_number(json_array_get(ports, (size_t)place), "nodePort", 0) ==
-                             field_number(port, "nodePort", 0);
+    return stored_index >= 0 && field_number(json_array_get(ports, (size_t)stored_index),
+                                             "nodePort", 0) == field_number(port, "nodePort", 0);
 }
 
 static bool check_ports(struct api_connection *connection, const struct writing *writing)
@@ -344,7 +346,7 @@ static bool check_ports(struct api_connection *connection, const struct writing 
             (void)snprintf(field, sizeof(field), "spec.ports[%zu].nodePort", i);
             (void)snprintf(value, sizeof(value), "%lld", (long long)numbers[j]);
             if (is_another(writing, other) && j == 0)
-                return refuse(connection, field, value, other->namespace_name, other->name);
+                return reject(connection, field, value, other->namespace_name, other->name);
             if (!is_another(writing, other))
                 continue;
             struct buf warning = BUF_INIT;
@@ -406,13 +408,13 @@ static bool check_budget(struct api_connection *connection, const struct writing
 
 static json_t *stored_spec(struct api *api, const struct resource_path *path, const char *name)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
-    if (!spec_key_set(&key, SPEC_KIND_SERVICE, path->namespace_name, name) ||
-        !brain_object(api->host.brain(api->host.context), spec_key_format(&key, text), &object))
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    if (!model_key_set(&key, MODEL_KIND_SERVICE, path->namespace_name, name) ||
+        !core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
         return NULL;
-    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
+    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
     json_t *spec = json_incref(json_object_get(json, "spec"));
     json_decref(json);
     return spec;
@@ -438,7 +440,7 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
     bool external = strcmp(type, "ExternalName") == 0;
     bool on_nodes = strcmp(type, "NodePort") == 0 || strcmp(type, "LoadBalancer") == 0;
     json_t *ports = json_object_get(writing.spec, "ports");
-    if (json_array_size(ports) > SPEC_SERVICE_PORTS_MAX) { /* Validation rejects it. */
+    if (json_array_size(ports) > MODEL_SERVICE_PORTS_MAX) { /* Validation rejects it. */
         json_decref(stored);
         return true;
     }

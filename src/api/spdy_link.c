@@ -57,7 +57,7 @@ static int take_frames(struct spdy_link *link, struct bytes data, spdy_link_even
     struct spdy_event event;
     int result = 0;
     while ((result = spdy_read(link->spdy, &data, &event)) > 0) {
-        if (event.kind == SPDY_GOODBYE)
+        if (event.kind == SPDY_GOAWAY)
             return -1;
         if (event.kind == SPDY_PING) {
             struct buf out = BUF_INIT;
@@ -70,7 +70,8 @@ static int take_frames(struct spdy_link *link, struct bytes data, spdy_link_even
     return result < 0 ? -1 : 1;
 }
 
-bool spdy_link_take(struct spdy_link *link, struct bytes data, spdy_link_event take, void *context)
+bool spdy_link_receive(struct spdy_link *link, struct bytes data, spdy_link_event take,
+                       void *context)
 {
     struct websocket_part part;
     int result = 1, read = 0;

@@ -23,6 +23,7 @@ void spdy_link_send(struct spdy_link *link, uint32_t stream, struct bytes data, 
 /* Returns false if the link has been freed. */
 typedef bool (*spdy_link_event)(void *context, const struct spdy_event *event);
 /* Handles input and responds to pings. Returns false after a disconnect or protocol error. */
-bool spdy_link_take(struct spdy_link *link, struct bytes data, spdy_link_event take, void *context);
+bool spdy_link_receive(struct spdy_link *link, struct bytes data, spdy_link_event take,
+                       void *context);
 
 #endif

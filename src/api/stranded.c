@@ -17,14 +17,14 @@ struct search {
     size_t bound_count;
 };
 
-static bool note_claim(void *context, const struct brain_object *claim)
+static bool note_pvc(void *context, const struct core_object *pvc)
 {
     struct search *search = context;
     struct binding_change known;
-    struct spec_key key;
-    if (!binding_find(search->api, claim, &known) || known.binding.anywhere ||
+    struct model_key key;
+    if (!binding_find(search->api, pvc, &known) || known.binding.anywhere ||
         (known.binding.node != search->self && known.binding.moving_to != search->self) ||
-        !spec_key_parse(claim->key, &key))
+        !model_key_parse(pvc->key, &key))
         return true;
     (void)json_object_set_new(
         search->found, known.binding.volume,
@@ -37,12 +37,12 @@ static bool note_claim(void *context, const struct brain_object *claim)
 static void note_volume(struct search *search, const json_t *volume)
 {
     const char *name = field_text(volume, "name"), *state = field_text(volume, "state");
-    struct spec_key key;
+    struct model_key key;
     if (json_object_get(search->found, name) != NULL || strcmp(state, "Moved") == 0 ||
         strcmp(state, "Deleted") == 0)
         return;
     (void)json_object_set_new(search->found, name,
-                              spec_key_parse(field_text(volume, "claim"), &key)
+                              model_key_parse(field_text(volume, "claim"), &key)
                                   ? json_sprintf("unbound volume %s (formerly of %s/%s)", name,
                                                  key.namespace_name, key.name)
                                   : json_sprintf("unbound volume %s", name));
@@ -67,14 +67,14 @@ static void explain(const struct search *search, const json_t *volumes, struct b
 
 json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct search search = {.api = api, .self = relay_self(api), .found = json_object()};
     const json_t *present = field_at(disk, "volumes");
     json_t *volumes = json_array(), *description = NULL;
     const char *name = NULL;
-    brain_each_object(api->host.brain(api->host.context),
-                      spec_key_prefix(&spec_kind_persistentvolumeclaim, NULL, prefix), note_claim,
-                      &search);
+    core_each_object(api->host.core(api->host.context),
+                     model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix), note_pvc,
+                     &search);
     for (size_t i = 0; i < json_array_size(present); i++)
         note_volume(&search, json_array_get(present, i));
     json_object_foreach(search.found, name, description)

@@ -20,7 +20,7 @@ struct trace {
     uint64_t lost_count;
 };
 
-static void trace_abandon(void *state)
+static void trace_cancel(void *state)
 {
     struct trace *trace = state;
     struct api *api = trace->connection->api;
@@ -28,7 +28,7 @@ static void trace_abandon(void *state)
     if (trace->next != NULL)
         trace->next->link = trace->link;
     api->traces_count--;
-    brain_watch_protocol(api->host.brain(api->host.context), api->traces != NULL);
+    core_watch_protocol(api->host.core(api->host.context), api->traces != NULL);
     mem_free(trace);
 }
 
@@ -101,13 +101,13 @@ void traces_tick(struct api *api)
         if (trace->lost_count > 0)
             send_line(trace, json_pack("{s:s, s:I}", "event", "lost", "count",
                                        (json_int_t)trace->lost_count));
-        connection->ongoing = (struct ongoing){.state = NULL};
-        trace_abandon(trace);
+        connection->pending = (struct pending){.state = NULL};
+        trace_cancel(trace);
         respond_end(connection);
     }
 }
 
-static void serve_here(struct api_connection *connection, uint64_t duration_ms)
+static void serve_local(struct api_connection *connection, uint64_t duration_ms)
 {
     struct api *api = connection->api;
     if (api->traces_count >= TRACES_MAX) {
@@ -125,8 +125,8 @@ static void serve_here(struct api_connection *connection, uint64_t duration_ms)
         trace->next->link = &trace->next;
     api->traces = trace;
     api->traces_count++;
-    connection->ongoing = (struct ongoing){.state = trace, .abandon = trace_abandon};
-    brain_watch_protocol(api->host.brain(api->host.context), true);
+    connection->pending = (struct pending){.state = trace, .cancel = trace_cancel};
+    core_watch_protocol(api->host.core(api->host.context), true);
     respond_begin(connection, 200, "application/json");
 }
 
@@ -135,7 +135,7 @@ struct search {
     uint64_t node;
 };
 
-static bool find_node(void *context, const struct brain_member *member)
+static bool find_node(void *context, const struct core_member *member)
 {
     struct search *search = context;
     char id[17];
@@ -145,7 +145,7 @@ static bool find_node(void *context, const struct brain_member *member)
                  memcmp(member->record->name.data, search->name, strlen(search->name)) == 0;
     if (named || strcmp(id, search->name) == 0)
         search->node = member->node;
-    return search->node == 0 || member->status != BRAIN_MEMBER_ALIVE; /* Prefer a live node. */
+    return search->node == 0 || member->status != CORE_MEMBER_ALIVE; /* Prefer a live node. */
 }
 
 void trace_handle(struct api_connection *connection)
@@ -156,11 +156,11 @@ void trace_handle(struct api_connection *connection)
     struct search search = {.name = name};
     uint64_t self = relay_self(api);
     if (name != NULL && name[0] != '\0')
-        brain_each_member(api->host.brain(api->host.context), find_node, &search);
+        core_each_member(api->host.core(api->host.context), find_node, &search);
     if (name != NULL && name[0] != '\0' && search.node == 0)
         respond_failure(connection, 404, "NotFound", NULL, "node %s not found", name);
     else if (search.node == 0 || search.node == self)
-        serve_here(connection, duration != NULL ? strtoull(duration, NULL, 10) : 0);
+        serve_local(connection, duration != NULL ? strtoull(duration, NULL, 10) : 0);
     else if (connection->from_peer)
         respond_failure(connection, 404, "NotFound", NULL, "%s is a different node", name);
     else

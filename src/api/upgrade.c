@@ -10,7 +10,7 @@
 enum upgrade_kind upgrade_kind(const struct request *request)
 {
     const char *upgrade = buf_text(&request->upgrade);
-    if (strcasecmp(upgrade, "websocket") == 0 && request->method == HTTP_GET &&
+    if (strcasecmp(upgrade, "websocket") == 0 && request->method == HTTP1_GET &&
         request->websocket_key.size_bytes > 0)
         return UPGRADE_WEBSOCKET;
     return strcasecmp(upgrade, "SPDY/3.1") == 0 ? UPGRADE_SPDY : UPGRADE_NONE;
@@ -56,25 +56,26 @@ void upgrade_accept(struct api_connection *connection, const char *protocol)
     buf_fini(&head);
 }
 
-void upgrade_lead(struct api_connection *connection, const struct resource_path *path,
-                  const char *verb, const char *so,
-                  void (*serve)(struct api_connection *connection, const struct wire_claim *claim))
+void upgrade_route(struct api_connection *connection, const struct resource_path *path,
+                   const char *verb, const char *consequence,
+                   void (*serve)(struct api_connection *connection,
+                                 const struct wire_assignment *assignment))
 {
-    struct wire_claim claim;
-    if (!pods_claim(connection->api, path->namespace_name, path->name, &claim)) {
-        pods_refuse_unplaced(connection, path, so);
+    struct wire_assignment assignment;
+    if (!pods_assignment(connection->api, path->namespace_name, path->name, &assignment)) {
+        pods_reject_unscheduled(connection, path, consequence);
         return;
     }
-    if (!escalation_allows_entering(connection, &claim,
+    if (!escalation_allows_entering(connection, &assignment,
                                     strcmp(path->subresource, "portforward") != 0))
         return;
     if (!connection->from_peer)
         access_log(connection, verb, connection->request.path);
-    if (claim.node == relay_self(connection->api))
-        serve(connection, &claim);
+    if (assignment.node == relay_self(connection->api))
+        serve(connection, &assignment);
     else if (connection->from_peer)
         respond_failure(connection, 404, "NotFound", NULL, "pod %s is no longer on this node",
                         path->name);
     else
-        relay(connection, claim.node, "the pod's node");
+        relay(connection, assignment.node, "the pod's node");
 }

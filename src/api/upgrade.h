@@ -15,8 +15,9 @@ void upgrade_accept(struct api_connection *connection, const char *protocol);
 
 /* Calls `serve` if the pod is local, and otherwise forwards the request to the pod's node. `verb`
  * is for the audit log. `consequence` completes the error message for an unscheduled pod. */
-void upgrade_lead(struct api_connection *connection, const struct resource_path *path,
-                  const char *verb, const char *so,
-                  void (*serve)(struct api_connection *connection, const struct wire_claim *claim));
+void upgrade_route(struct api_connection *connection, const struct resource_path *path,
+                   const char *verb, const char *consequence,
+                   void (*serve)(struct api_connection *connection,
+                                 const struct wire_assignment *assignment));
 
 #endif

@@ -42,7 +42,7 @@ static void add_window(json_t *item, const struct usage *usage)
 }
 
 /* Selects the pod or node whose usage history is requested along with the current usage. */
-struct past {
+struct history {
     uint64_t seconds;                 /* 0 for no history. */
     const char *namespace_name, *pod; /* `pod` is NULL for a node's history. */
     const char *node;
@@ -50,7 +50,7 @@ struct past {
 
 struct own {
     const struct api_host *host;
-    const struct past *past;
+    const struct history *history;
     json_t *pods;
 };
 
@@ -60,9 +60,9 @@ static void add_hour(const struct own *own, const char *pod, json_t *item)
     const struct api_host *host = own->host;
     struct usage_point *points = MEM_NEW_ARRAY(struct usage_point, USAGE_POINTS_MAX);
     uint64_t now_s = host->now(host->context).wall_ms / 1000;
-    uint64_t since_s = now_s > own->past->seconds ? now_s - own->past->seconds : 0;
-    size_t count =
-        host->usage_hour(host->context, own->past->namespace_name, pod, (uint32_t)since_s, points);
+    uint64_t since_s = now_s > own->history->seconds ? now_s - own->history->seconds : 0;
+    size_t count = host->usage_hour(host->context, own->history->namespace_name, pod,
+                                    (uint32_t)since_s, points);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++)
         (void)json_array_append_new(
@@ -76,7 +76,7 @@ static void add_hour(const struct own *own, const char *pod, json_t *item)
 static void add_pod(void *user, const struct pod_usage *usage)
 {
     const struct own *own = user;
-    const struct past *past = own->past;
+    const struct history *history = own->history;
     json_t *containers = json_array();
     json_t *item =
         json_pack("{s:{s:s, s:s}, s:{s:I, s:I}}", "metadata", "name", usage->name, "namespace",
@@ -90,25 +90,26 @@ static void add_pod(void *user, const struct pod_usage *usage)
     }
     add_window(item, &usage->containers[0]);
     (void)json_object_set_new(item, "containers", containers);
-    if (past->seconds > 0 && past->pod != NULL && strcmp(past->pod, usage->name) == 0 &&
-        strcmp(past->namespace_name, usage->namespace_name) == 0)
-        add_hour(own, past->pod, item);
+    if (history->seconds > 0 && history->pod != NULL && strcmp(history->pod, usage->name) == 0 &&
+        strcmp(history->namespace_name, usage->namespace_name) == 0)
+        add_hour(own, history->pod, item);
     (void)json_array_append_new(own->pods, item);
 }
 
 /* Returns {"node": NodeMetrics, "pods": [PodMetrics]} as a new reference. */
-static json_t *usage_own(const struct api *api, const struct past *past)
+static json_t *usage_local(const struct api *api, const struct history *history)
 {
     const struct api_host *host = &api->host;
-    struct usage machine = host->usage_machine(host->context);
-    struct own own = {.host = host, .past = past, .pods = json_array()};
+    struct usage node_usage = host->usage_node(host->context);
+    struct own own = {.host = host, .history = history, .pods = json_array()};
     json_t *json = json_pack("{s:o}", "pods", own.pods);
     host->usage_each(host->context, add_pod, &own);
-    if (machine.window_ms > 0) {
+    if (node_usage.window_ms > 0) {
         json_t *node = json_pack("{s:{s:s}, s:o, s:o}", "metadata", "name", host->node_name,
-                                 "usage", amounts(&machine), "peak", peak(&machine));
-        add_window(node, &machine);
-        if (past->seconds > 0 && past->node != NULL && strcmp(past->node, host->node_name) == 0)
+                                 "usage", amounts(&node_usage), "peak", peak(&node_usage));
+        add_window(node, &node_usage);
+        if (history->seconds > 0 && history->node != NULL &&
+            strcmp(history->node, host->node_name) == 0)
             add_hour(&own, NULL, node);
         (void)json_object_set_new(json, "node", node);
     }
@@ -125,19 +126,19 @@ void usage_handle(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
     const char *namespace_name = request_query(request, "namespace");
-    const struct past past = {.seconds = seconds_of(request),
-                              .namespace_name = namespace_name != NULL ? namespace_name : "",
-                              .pod = request_query(request, "pod"),
-                              .node = request_query(request, "node")};
-    respond_json(connection, 200, usage_own(connection->api, &past));
+    const struct history history = {.seconds = seconds_of(request),
+                                    .namespace_name = namespace_name != NULL ? namespace_name : "",
+                                    .pod = request_query(request, "pod"),
+                                    .node = request_query(request, "node")};
+    respond_json(connection, 200, usage_local(connection->api, &history));
 }
 
 /* ---- Usage of all nodes */
 
 struct wanted {
-    const struct spec_kind_info *kind; /* Pod or Node. */
-    char *namespace_name, *name;       /* "" matches all. */
-    struct spec_query query;
+    const struct model_kind_info *kind; /* Pod or Node. */
+    char *namespace_name, *name;        /* "" matches all. */
+    struct model_query query;
     json_t *items;
 };
 
@@ -146,7 +147,7 @@ static void wanted_free(void *state)
     struct wanted *wanted = state;
     mem_free(wanted->namespace_name);
     mem_free(wanted->name);
-    spec_query_fini(&wanted->query);
+    model_query_fini(&wanted->query);
     json_decref(wanted->items);
     mem_free(wanted);
 }
@@ -160,13 +161,13 @@ static void take_item(struct wanted *wanted, json_t *item)
         (void)json_array_append(wanted->items, item);
 }
 
-static void take(void *state, const json_t *answer)
+static void take(void *state, const json_t *response)
 {
     struct wanted *wanted = state;
-    json_t *pods = json_object_get(answer, "pods");
-    if (wanted->kind->kind == SPEC_KIND_NODE)
-        take_item(wanted, json_object_get(answer, "node"));
-    for (size_t i = 0; wanted->kind->kind == SPEC_KIND_POD && i < json_array_size(pods); i++)
+    json_t *pods = json_object_get(response, "pods");
+    if (wanted->kind->kind == MODEL_KIND_NODE)
+        take_item(wanted, json_object_get(response, "node"));
+    for (size_t i = 0; wanted->kind->kind == MODEL_KIND_POD && i < json_array_size(pods); i++)
         take_item(wanted, json_array_get(pods, i));
 }
 
@@ -179,7 +180,7 @@ static bool is_selected(struct api *api, const struct wanted *wanted, json_t *it
     if (wanted->query.labels_count == 0 && wanted->query.fields_count == 0)
         return true;
     json_t *object = object_find(api, &path);
-    bool selected = object != NULL && spec_query_matches(&wanted->query, object);
+    bool selected = object != NULL && model_query_matches(&wanted->query, object);
     json_t *labels = field_at(object, "metadata.labels");
     if (selected && labels != NULL)
         (void)json_object_set(json_object_get(item, "metadata"), "labels", labels);
@@ -225,22 +226,23 @@ static void finish(void *state, struct api_connection *connection)
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = wanted_free};
 
-static void ask_all(struct api_connection *connection, struct wanted *wanted)
+static void gather_usage(struct api_connection *connection, struct wanted *wanted)
 {
-    struct past past = {.seconds = wanted->name[0] != '\0' ? seconds_of(&connection->request) : 0};
+    struct history history = {.seconds =
+                                  wanted->name[0] != '\0' ? seconds_of(&connection->request) : 0};
     struct peer_target target = PEER_TARGET("/shoal/v1/usage");
-    if (past.seconds > 0)
-        peer_target_number(&target, "sinceSeconds", past.seconds);
-    if (past.seconds > 0 && wanted->kind->kind == SPEC_KIND_NODE) {
-        past.node = wanted->name;
-        peer_target_query(&target, "node", past.node);
-    } else if (past.seconds > 0) {
-        past.pod = wanted->name;
-        past.namespace_name = wanted->namespace_name;
-        peer_target_query(&target, "namespace", past.namespace_name);
-        peer_target_query(&target, "pod", past.pod);
+    if (history.seconds > 0)
+        peer_target_number(&target, "sinceSeconds", history.seconds);
+    if (history.seconds > 0 && wanted->kind->kind == MODEL_KIND_NODE) {
+        history.node = wanted->name;
+        peer_target_query(&target, "node", history.node);
+    } else if (history.seconds > 0) {
+        history.pod = wanted->name;
+        history.namespace_name = wanted->namespace_name;
+        peer_target_query(&target, "namespace", history.namespace_name);
+        peer_target_query(&target, "pod", history.pod);
     }
-    gather(connection, target, usage_own(connection->api, &past), &handler, wanted);
+    gather(connection, target, usage_local(connection->api, &history), &handler, wanted);
 }
 
 /* Serves nodes[/NAME], pods and namespaces/NS/pods[/NAME] under /apis/metrics.k8s.io/v1beta1. With
@@ -257,15 +259,15 @@ void usage_all_handle(struct api_connection *connection)
         return;
     }
     struct wanted *wanted = MEM_NEW(struct wanted);
-    wanted->kind = is_nodes ? &spec_kind_node : &spec_kind_pod;
+    wanted->kind = is_nodes ? &model_kind_node : &model_kind_pod;
     wanted->namespace_name = mem_strdup(url->namespace_name);
     wanted->name = mem_strdup(url->name);
     wanted->items = json_array();
-    if (spec_query_parse(wanted->kind, request_query(request, "labelSelector"),
-                         request_query(request, "fieldSelector"), &wanted->query, &error) < 0) {
+    if (model_query_parse(wanted->kind, request_query(request, "labelSelector"),
+                          request_query(request, "fieldSelector"), &wanted->query, &error) < 0) {
         wanted_free(wanted);
         respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
         return;
     }
-    ask_all(connection, wanted);
+    gather_usage(connection, wanted);
 }

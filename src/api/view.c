@@ -28,8 +28,8 @@ static bool wants_table(const char *accept)
     return false;
 }
 
-bool view_take(struct api_connection *connection, const struct spec_kind_info *kind,
-               struct view *ret_view)
+bool view_parse(struct api_connection *connection, const struct model_kind_info *kind,
+                struct view *ret_view)
 {
     const struct request *request = &connection->request;
     const char *include = request_query(request, "includeObject");
@@ -39,37 +39,37 @@ bool view_take(struct api_connection *connection, const struct spec_kind_info *k
         .table = wants_table(buf_text(&request->accept)),
         .objects = include != NULL && strcmp(include, "Object") == 0,
         .no_objects = include != NULL && strcmp(include, "None") == 0,
-        .former = view_former(request, kind),
+        .old_version = view_old_version(request, kind),
     };
-    if (spec_query_parse(kind, request_query(request, "labelSelector"),
-                         request_query(request, "fieldSelector"), &ret_view->query, &error) == 0)
+    if (model_query_parse(kind, request_query(request, "labelSelector"),
+                          request_query(request, "fieldSelector"), &ret_view->query, &error) == 0)
         return true;
     respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
     return false;
 }
 
-const struct spec_former *view_former(const struct request *request,
-                                      const struct spec_kind_info *kind)
+const struct model_legacy_version *view_old_version(const struct request *request,
+                                                    const struct model_kind_info *kind)
 {
-    bool named = kind->former != NULL && request->parts_count > 2 &&
-                 strcmp(request->parts[2], kind->former->version) == 0;
-    return named ? kind->former : NULL;
+    bool named = kind->legacy_version != NULL && request->parts_count > 2 &&
+                 strcmp(request->parts[2], kind->legacy_version->version) == 0;
+    return named ? kind->legacy_version : NULL;
 }
 
-json_t *view_in_version(const struct spec_former *former, json_t *item)
+json_t *view_in_version(const struct model_legacy_version *old_version, json_t *item)
 {
-    if (former == NULL)
+    if (old_version == NULL)
         return item;
     json_t *copy = json_deep_copy(item);
     json_decref(item);
-    former->from_current(copy);
+    old_version->from_current(copy);
     return copy;
 }
 
 void view_narrow(const struct view *view, struct resource_path *path)
 {
     for (size_t i = 0; i < view->query.fields_count; i++) {
-        const struct spec_query_term *term = &view->query.fields[i];
+        const struct model_query_term *term = &view->query.fields[i];
         if (strcmp(term->key, "metadata.name") == 0 && !term->negated && term->values_count == 1 &&
             (!path->kind->namespaced || path->namespace_name[0] != '\0'))
             path->name = term->values[0];
@@ -78,7 +78,7 @@ void view_narrow(const struct view *view, struct resource_path *path)
 
 void view_fini(struct view *view)
 {
-    spec_query_fini(&view->query);
+    model_query_fini(&view->query);
 }
 
 /* ---- Tables */
@@ -110,7 +110,7 @@ static json_t *partial(const json_t *item)
                      "meta.k8s.io/v1", "metadata", metadata);
 }
 
-static json_t *value_of(const struct spec_column *column, const struct spec_cell *cell)
+static json_t *value_of(const struct model_column *column, const struct model_cell *cell)
 {
     const char *text = buf_text(&cell->text);
     if (strcmp(column->type, "integer") == 0)
@@ -123,15 +123,15 @@ static json_t *value_of(const struct spec_column *column, const struct spec_cell
 json_t *view_item(const struct view *view, struct api *api, json_t *item)
 {
     wall_ms_t now_wall_ms = api->host.now(api->host.context).wall_ms;
-    struct spec_cell cell = {.text = BUF_INIT};
+    struct model_cell cell = {.text = BUF_INIT};
     if (!view->table)
-        return view_in_version(view->former, item);
+        return view_in_version(view->old_version, item);
     json_t *cells = json_array();
     if (!view->kind->unnamed)
         (void)json_array_append_new(cells, json_string(field_text(item, "metadata.name")));
     for (size_t i = 0; i < view->kind->columns_count; i++) {
         if (!quarantine_is_marked(item))
-            spec_column_fill(&view->kind->columns[i], item, now_wall_ms, &cell);
+            model_column_fill(&view->kind->columns[i], item, now_wall_ms, &cell);
         (void)json_array_append_new(cells, value_of(&view->kind->columns[i], &cell));
     }
     buf_fini(&cell.text);
@@ -142,10 +142,10 @@ json_t *view_item(const struct view *view, struct api *api, json_t *item)
     return row;
 }
 
-json_t *view_alone(const struct view *view, struct api *api, json_t *item, bool columns)
+json_t *view_standalone(const struct view *view, struct api *api, json_t *item, bool columns)
 {
     if (!view->table)
-        return view_in_version(view->former, item);
+        return view_in_version(view->old_version, item);
     json_t *version = json_incref(field_at(item, "metadata.resourceVersion"));
     return json_pack("{s:s, s:s, s:{s:o}, s:o, s:[o]}", "kind", "Table", "apiVersion",
                      "meta.k8s.io/v1", "metadata", "resourceVersion",

@@ -17,13 +17,13 @@ struct adoption {
     bool is_bound; /* The PVC was bound before the adoption. */
     /* Arguments of `api_recover_volume`. */
     uint64_t from;
-    void (*done)(void *user, const char *claim_key, const struct error *error);
+    void (*done)(void *user, const char *pvc_key, const struct error *error);
     void *user;
 };
 
-static void name_this_node(struct binding_change *change)
+static void set_local_node(struct binding_change *change)
 {
-    struct spec_binding *binding = &change->binding;
+    struct model_binding *binding = &change->binding;
     binding->node = relay_self(change->api);
     (void)snprintf(binding->node_name, sizeof(binding->node_name), "%.*s",
                    (int)sizeof(binding->node_name) - 1, change->api->host.node_name);
@@ -39,9 +39,9 @@ static void finish(struct binding_change *change, enum error_code code, const ch
     if (code != ERROR_NONE)
         (void)error_set(&error, code, "%s", message);
     if (adoption->done != NULL)
-        adoption->done(adoption->user, change->claim, code != ERROR_NONE ? &error : NULL);
+        adoption->done(adoption->user, change->pvc, code != ERROR_NONE ? &error : NULL);
     if (connection != NULL)
-        connection->ongoing = (struct ongoing){.state = NULL};
+        connection->pending = (struct pending){.state = NULL};
     if (connection != NULL && code != ERROR_NONE)
         respond_error(connection, code, error.message);
     else if (connection != NULL)
@@ -67,20 +67,20 @@ static void on_recovery_read(struct binding_change *change, enum error_code code
     } else if (change->binding.node != ((struct adoption *)change)->from) {
         binding_publish(change, on_outdated);
     } else {
-        name_this_node(change);
+        set_local_node(change);
         binding_write(change, finish);
     }
 }
 
-void api_recover_volume(struct api *api, const char *claim_key, uint64_t from,
-                        void (*done)(void *user, const char *claim_key, const struct error *error),
+void api_recover_volume(struct api *api, const char *pvc_key, uint64_t from,
+                        void (*done)(void *user, const char *pvc_key, const struct error *error),
                         void *user)
 {
-    struct brain_object claim;
+    struct core_object pvc;
     struct adoption *adoption = MEM_NEW(struct adoption);
     *adoption = (struct adoption){.from = from, .done = done, .user = user};
-    if (brain_object(api->host.brain(api->host.context), claim_key, &claim) &&
-        binding_find(api, &claim, &adoption->change))
+    if (core_object(api->host.core(api->host.context), pvc_key, &pvc) &&
+        binding_find(api, &pvc, &adoption->change))
         binding_read(&adoption->change, on_recovery_read);
     else
         finish(&adoption->change, ERROR_CONFLICT, "the PVC was deleted during the operation");
@@ -109,7 +109,7 @@ static void on_assigned(void *user, const struct error *error)
     } else if (adoption->assignment.is_bound_here) {
         binding_publish(change, on_bound);
     } else {
-        name_this_node(change);
+        set_local_node(change);
         /* This is not a move, so the previous node must keep its data. */
         change->binding.moved_from = change->binding.moved_digest = 0;
         if (adoption->is_bound)
@@ -131,7 +131,7 @@ static void assign(struct adoption *adoption)
 static bool is_provisioned(const char *volume)
 {
     uint8_t uid[16];
-    return strncmp(volume, "pvc-", 4) == 0 && spec_uid_parse(volume + 4, uid);
+    return strncmp(volume, "pvc-", 4) == 0 && model_uid_parse(volume + 4, uid);
 }
 
 #define NOT_PROVISIONED                                                                            \
@@ -140,7 +140,7 @@ static bool is_provisioned(const char *volume)
 static void on_read(struct binding_change *change, enum error_code code, const char *message)
 {
     struct adoption *adoption = (struct adoption *)change;
-    const struct spec_binding *binding = &change->binding;
+    const struct model_binding *binding = &change->binding;
     struct error error = ERROR_INIT;
     adoption->assignment.is_bound_here = binding->node == relay_self(change->api);
     if (code != ERROR_NONE)
@@ -168,27 +168,27 @@ static void on_read_unbound(struct binding_change *change, enum error_code code,
         assign((struct adoption *)change);
 }
 
-static void adopt_unbound(struct adoption *adoption, const struct brain_object *object)
+static void adopt_unbound(struct adoption *adoption, const struct core_object *object)
 {
     struct binding_change *change = &adoption->change;
-    struct spec_claim claim = {.size_bytes = 0};
-    bool is_plain = spec_claim_decode(object->body, &claim) && claim.volume[0] == '\0' &&
-                    claim.source[0] == '\0';
-    spec_claim_fini(&claim);
+    struct model_claim pvc = {.size_bytes = 0};
+    bool is_plain =
+        model_claim_decode(object->body, &pvc) && pvc.volume[0] == '\0' && pvc.source[0] == '\0';
+    model_claim_fini(&pvc);
     change->binding =
-        (struct spec_binding){.claim_created_wall_ms = object->created_wall_ms, .revision = 1};
+        (struct model_binding){.claim_created_wall_ms = object->created_wall_ms, .revision = 1};
     memcpy(change->binding.claim_uid, object->uid, sizeof(object->uid));
-    spec_binding_volume_name(object->uid, change->binding.volume);
-    name_this_node(change);
+    model_binding_volume_name(object->uid, change->binding.volume);
+    set_local_node(change);
     if (!is_plain)
         finish(change, ERROR_INVALID, NOT_PROVISIONED);
-    else if (!spec_binding_key(object->key, object->uid, change->key))
+    else if (!model_binding_key(object->key, object->uid, change->key))
         finish(change, ERROR_INVALID, "the PVC's name is too long for a volume");
     else
         binding_read_unbound(change, on_read_unbound);
 }
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
     ((struct adoption *)state)->connection = NULL;
 }
@@ -199,32 +199,31 @@ static const char *query(const struct api_connection *connection, const char *na
     return value != NULL ? value : "";
 }
 
-static void adopt_here(struct api_connection *connection)
+static void adopt_local(struct api_connection *connection)
 {
     struct api *api = connection->api;
     struct api_volume_assignment wanted = {
         .replace = strcmp(query(connection, "replace"), "true") == 0,
         .discard = strcmp(query(connection, "discard"), "true") == 0};
-    struct spec_key key;
-    struct brain_object claim;
+    struct model_key key;
+    struct core_object pvc;
     (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(connection, "volume"));
-    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, query(connection, "namespace"),
-                      query(connection, "claim")) ||
-        !brain_object(api->host.brain(api->host.context), spec_key_format(&key, wanted.claim),
-                      &claim)) {
-        respond_not_found(connection, &spec_kind_persistentvolumeclaim, query(connection, "claim"));
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(connection, "namespace"),
+                       query(connection, "claim")) ||
+        !core_object(api->host.core(api->host.context), model_key_format(&key, wanted.pvc), &pvc)) {
+        respond_not_found(connection, &model_kind_persistentvolumeclaim,
+                          query(connection, "claim"));
         return;
     }
-    memcpy(wanted.claim_uid, claim.uid, sizeof(claim.uid));
+    memcpy(wanted.pvc_uid, pvc.uid, sizeof(pvc.uid));
     struct adoption *adoption = MEM_NEW(struct adoption);
     *adoption = (struct adoption){.connection = connection, .assignment = wanted};
-    connection->ongoing =
-        (struct ongoing){.state = adoption, .abandon = abandon, .times_out = true};
-    adoption->is_bound = binding_find(api, &claim, &adoption->change);
+    connection->pending = (struct pending){.state = adoption, .cancel = cancel, .times_out = true};
+    adoption->is_bound = binding_find(api, &pvc, &adoption->change);
     if (adoption->is_bound)
         binding_read(&adoption->change, on_read);
     else
-        adopt_unbound(adoption, &claim);
+        adopt_unbound(adoption, &pvc);
 }
 
 struct node_search {
@@ -233,11 +232,11 @@ struct node_search {
     size_t count;
 };
 
-static bool note_node(void *context, const struct brain_member *member)
+static bool note_node(void *context, const struct core_member *member)
 {
     struct node_search *search = context;
     const struct bytes name = member->record->name;
-    if (member->status == BRAIN_MEMBER_ALIVE && name.size_bytes == strlen(search->name) &&
+    if (member->status == CORE_MEMBER_ALIVE && name.size_bytes == strlen(search->name) &&
         memcmp(name.data, search->name, name.size_bytes) == 0) {
         search->node = member->node;
         search->count++;
@@ -249,14 +248,14 @@ void volumes_adopt(struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
     struct node_search search = {.name = query(connection, "node")};
-    brain_each_member(host->brain(host->context), note_node, &search);
+    core_each_member(host->core(host->context), note_node, &search);
     if (search.count == 0)
         respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
                         search.name);
     else if (search.count > 1)
         respond_error(connection, ERROR_CONFLICT, "several nodes have that name; rename one first");
     else if (search.node == relay_self(connection->api))
-        adopt_here(connection);
+        adopt_local(connection);
     else if (connection->from_peer)
         respond_error(connection, ERROR_UNAVAILABLE, "the membership is changing; try again");
     else

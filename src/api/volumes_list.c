@@ -9,16 +9,16 @@ struct listing {
     bool only_here;
 };
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
     ((struct listing *)state)->connection = NULL;
 }
 
 /* ---- All nodes */
 
-static void take(void *state, const json_t *answer)
+static void take(void *state, const json_t *response)
 {
-    (void)json_array_append_new(state, json_deep_copy(answer));
+    (void)json_array_append_new(state, json_deep_copy(response));
 }
 
 static void finish(void *state, struct api_connection *connection)
@@ -41,7 +41,7 @@ static void on_measured(void *user, json_t *volumes)
     struct listing *listing = user;
     struct api_connection *connection = listing->connection;
     if (connection != NULL)
-        connection->ongoing = (struct ongoing){.state = NULL};
+        connection->pending = (struct pending){.state = NULL};
     if (connection == NULL)
         json_decref(volumes);
     else if (listing->only_here)
@@ -56,7 +56,7 @@ static void begin(struct api_connection *connection, bool only_here)
     const struct api_host *host = &connection->api->host;
     struct listing *listing = MEM_NEW(struct listing);
     *listing = (struct listing){.connection = connection, .only_here = only_here};
-    connection->ongoing = (struct ongoing){.state = listing, .abandon = abandon, .times_out = true};
+    connection->pending = (struct pending){.state = listing, .cancel = cancel, .times_out = true};
     host->volumes_measure(host->context, on_measured, listing);
 }
 
@@ -65,7 +65,7 @@ void volumes_list(struct api_connection *connection)
     begin(connection, false);
 }
 
-void volumes_here(struct api_connection *connection)
+void volumes_local(struct api_connection *connection)
 {
     begin(connection, true);
 }

@@ -29,7 +29,7 @@ struct move {
     struct binding_change change;      /* Must be first, because callbacks cast it. */
     struct api_connection *connection; /* NULL if the client has disconnected. */
     uint64_t to;
-    char to_name[SPEC_NAMESPACE_CHARS_MAX + 1];
+    char to_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     void *copy;   /* Set while the data is being copied. */
     bool streams; /* A streaming response has started. */
 };
@@ -39,14 +39,14 @@ static const struct api_host *host_of(const struct move *move)
     return &move->change.api->host;
 }
 
-static struct brain *brain_of(const struct move *move)
+static struct core *core_of(const struct move *move)
 {
-    return host_of(move)->brain(host_of(move)->context);
+    return host_of(move)->core(host_of(move)->context);
 }
 
 /* ---- The response */
 
-static void tell(const struct move *move, json_t *line)
+static void send_line(const struct move *move, json_t *line)
 {
     char *text = json_dumps(line, JSON_COMPACT);
     json_decref(line);
@@ -60,9 +60,9 @@ static void finish(struct move *move, enum error_code code, const char *message,
 {
     struct api_connection *connection = move->connection;
     if (connection != NULL)
-        connection->ongoing = (struct ongoing){.state = NULL};
+        connection->pending = (struct pending){.state = NULL};
     if (connection != NULL && move->streams) {
-        tell(move, json_incref(json));
+        send_line(move, json_incref(json));
         respond_end(connection);
     } else if (connection != NULL && code != ERROR_NONE) {
         respond_error(connection, code, message);
@@ -75,14 +75,14 @@ static void finish(struct move *move, enum error_code code, const char *message,
 
 static void end(struct binding_change *change, enum error_code code, const char *message)
 {
-    const struct spec_binding *binding = &change->binding;
+    const struct model_binding *binding = &change->binding;
     finish((struct move *)change, code, message,
            code == ERROR_NONE ? json_pack("{s:s, s:s}", "machine", binding->node_name, "movingTo",
                                           binding->moving_to_name)
                               : json_pack("{s:s}", "error", message));
 }
 
-static void abandon(void *state)
+static void cancel(void *state)
 {
     struct move *move = state;
     move->connection = NULL;
@@ -94,8 +94,8 @@ static void abandon(void *state)
 
 static void wait_for_core(struct move *move)
 {
-    move->connection->ongoing =
-        (struct ongoing){.state = move, .abandon = abandon, .times_out = !move->streams};
+    move->connection->pending =
+        (struct pending){.state = move, .cancel = cancel, .times_out = !move->streams};
 }
 
 /* Finishes the request and returns false if the register read failed or the client disconnected. */
@@ -112,18 +112,18 @@ static bool proceeds(struct binding_change *change, enum error_code code, const 
 /* Returns false for a directory from a user-created PersistentVolume, which Shoal must not move. */
 static bool is_managed(const struct move *move)
 {
-    const struct spec_binding *binding = &move->change.binding;
-    char own[SPEC_NAME_CHARS_MAX + 1], text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
-    spec_binding_volume_name(binding->claim_uid, own);
+    const struct model_binding *binding = &move->change.binding;
+    char own[MODEL_NAME_CHARS_MAX + 1], text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    model_binding_volume_name(binding->claim_uid, own);
     if (strcmp(binding->volume, own) == 0)
         return true;
-    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", binding->volume) ||
-        !brain_object(brain_of(move), spec_key_format(&key, text), &object))
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume) ||
+        !core_object(core_of(move), model_key_format(&key, text), &object))
         return false;
     json_t *volume = present_body(move->change.api, &object);
-    bool managed = strcmp(field_text(volume, "spec.csi.driver"), SPEC_VOLUME_DRIVER) == 0;
+    bool managed = strcmp(field_text(volume, "spec.csi.driver"), MODEL_VOLUME_DRIVER) == 0;
     json_decref(volume);
     return managed;
 }
@@ -135,19 +135,19 @@ static struct move *begin(struct api_connection *connection)
     const struct api_host *host = &connection->api->host;
     const char *namespace_name = request_query(&connection->request, "namespace");
     const char *name = request_query(&connection->request, "claim");
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object claim;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object pvc;
     if (name == NULL ||
-        !spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM,
-                      namespace_name != NULL ? namespace_name : "default", name) ||
-        !brain_object(host->brain(host->context), spec_key_format(&key, text), &claim)) {
-        respond_not_found(connection, &spec_kind_persistentvolumeclaim, name != NULL ? name : "");
+        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
+                       namespace_name != NULL ? namespace_name : "default", name) ||
+        !core_object(host->core(host->context), model_key_format(&key, text), &pvc)) {
+        respond_not_found(connection, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
         return NULL;
     }
     struct move *move = MEM_NEW(struct move);
     move->connection = connection;
-    if (!binding_find(connection->api, &claim, &move->change))
+    if (!binding_find(connection->api, &pvc, &move->change))
         end(&move->change, ERROR_CONFLICT,
             "the PVC has no data yet: it is placed when a pod first uses it");
     else if (move->change.binding.anywhere)
@@ -170,15 +170,15 @@ static void read_binding(struct move *move, binding_done done)
 
 struct search {
     const char *name;
-    struct brain_member member;
+    struct core_member member;
     bool found;
 };
 
-static bool match(void *context, const struct brain_member *member)
+static bool match(void *context, const struct core_member *member)
 {
     struct search *search = context;
     const struct bytes name = member->record->name;
-    search->found = member->status == BRAIN_MEMBER_ALIVE &&
+    search->found = member->status == CORE_MEMBER_ALIVE &&
                     name.size_bytes == strlen(search->name) &&
                     memcmp(name.data, search->name, name.size_bytes) == 0;
     if (search->found)
@@ -190,9 +190,9 @@ static bool match(void *context, const struct brain_member *member)
 static uint64_t find_target(struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
-    const char *machine = request_query(&connection->request, "machine");
-    struct search search = {.name = machine != NULL ? machine : ""};
-    brain_each_member(host->brain(host->context), match, &search);
+    const char *node_name = request_query(&connection->request, "machine");
+    struct search search = {.name = node_name != NULL ? node_name : ""};
+    core_each_member(host->core(host->context), match, &search);
     if (search.found)
         return search.member.node;
     respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
@@ -203,47 +203,47 @@ static uint64_t find_target(struct api_connection *connection)
 /* ---- Starting and canceling */
 
 /* Returns true if the PVC's requested size fits on the node's disk. */
-static bool has_room(const struct move *move, const struct brain_member *member)
+static bool has_capacity(const struct move *move, const struct core_member *member)
 {
-    struct brain_object object;
-    struct spec_claim claim = {.size_bytes = 0};
+    struct core_object object;
+    struct model_claim pvc = {.size_bytes = 0};
     uint64_t disk_bytes = member->record->capacity.ephemeral_bytes;
-    bool known = brain_object(brain_of(move), move->change.claim, &object) &&
-                 spec_claim_decode(object.body, &claim);
-    bool fits = !known || disk_bytes == 0 || claim.size_bytes <= disk_bytes;
-    spec_claim_fini(&claim);
+    bool known = core_object(core_of(move), move->change.pvc, &object) &&
+                 model_claim_decode(object.body, &pvc);
+    bool fits = !known || disk_bytes == 0 || pvc.size_bytes <= disk_bytes;
+    model_claim_fini(&pvc);
     return fits;
 }
 
 static int check_nodes(const struct move *move, struct error *error)
 {
-    const struct spec_binding *binding = &move->change.binding;
-    struct brain_member from, to;
+    const struct model_binding *binding = &move->change.binding;
+    struct core_member from, to;
     if (binding->node == move->to)
         return 0;
-    if (!brain_member(brain_of(move), binding->node, &from) || from.status != BRAIN_MEMBER_ALIVE)
+    if (!core_member(core_of(move), binding->node, &from) || from.status != CORE_MEMBER_ALIVE)
         return error_set(error, ERROR_CONFLICT,
                          "node %s, which has the data, is down: start it and try again",
                          binding->node_name);
-    if (!brain_member(brain_of(move), move->to, &to) || to.status != BRAIN_MEMBER_ALIVE)
+    if (!core_member(core_of(move), move->to, &to) || to.status != CORE_MEMBER_ALIVE)
         return error_set(error, ERROR_CONFLICT, "node %s is down", move->to_name);
-    if (brain_is_leaving(&to))
+    if (core_is_leaving(&to))
         return error_set(error, ERROR_CONFLICT, "node %s is leaving the cluster", move->to_name);
     if (from.record->schema < MOVE_SCHEMA || to.record->schema < MOVE_SCHEMA)
         return error_set(error, ERROR_CONFLICT,
                          "node %s runs an older version of Shoal, which would lose hard links and "
                          "extended attributes: upgrade it first",
                          to.record->schema < MOVE_SCHEMA ? move->to_name : binding->node_name);
-    if (!has_room(move, &to))
+    if (!has_capacity(move, &to))
         return error_set(error, ERROR_NO_SPACE, "the disk of node %s is smaller than the PVC",
                          move->to_name);
     return 0;
 }
 
-static void add_companion(void *context, const char *claim_key)
+static void add_companion(void *context, const char *pvc_key)
 {
-    struct spec_key key;
-    if (spec_key_parse(claim_key, &key))
+    struct model_key key;
+    if (model_key_parse(pvc_key, &key))
         (void)json_object_set_new(context, key.name, json_true());
 }
 
@@ -254,8 +254,7 @@ static void on_checked(struct binding_change *change, enum error_code code, cons
     if (!proceeds(change, code, message))
         return;
     json_t *companions = json_object();
-    (void)brain_claim_can_move(brain_of(move), change->claim, move->to, add_companion, companions,
-                               &why);
+    (void)core_pvc_can_move(core_of(move), change->pvc, move->to, add_companion, companions, &why);
     finish(move, ERROR_NONE, NULL,
            json_pack("{s:s, s:s, s:o, s:s*}", "machine", change->binding.node_name, "volume",
                      change->binding.volume, "companions", companions, "obstacle",
@@ -333,7 +332,7 @@ void volumes_move_renew(struct api_connection *connection)
 static void on_copied(void *user, uint64_t digest, const struct error *error)
 {
     struct move *move = user;
-    struct spec_binding *binding = &move->change.binding;
+    struct model_binding *binding = &move->change.binding;
     move->copy = NULL;
     if (error != NULL) {
         end(&move->change, error->code, error->message);
@@ -354,18 +353,18 @@ static void on_progress(void *state)
     struct move *move = state;
     const struct api_host *host = host_of(move);
     volumes_review_renew(move->change.api->volumes_review);
-    move->connection->ongoing.due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS;
-    tell(move, json_pack("{s:I}", "copiedBytes",
-                         (json_int_t)host->volume_copied_bytes(host->context, move->copy)));
+    move->connection->pending.due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS;
+    send_line(move, json_pack("{s:I}", "copiedBytes",
+                              (json_int_t)host->volume_copied_bytes(host->context, move->copy)));
 }
 
 static void copy(struct move *move)
 {
     const struct api_host *host = host_of(move);
-    const struct spec_binding *binding = &move->change.binding;
+    const struct model_binding *binding = &move->change.binding;
     struct error error = ERROR_INIT;
-    const struct api_volume_copy wanted = {.claim = move->change.claim,
-                                           .claim_uid = binding->claim_uid,
+    const struct api_volume_copy wanted = {.pvc = move->change.pvc,
+                                           .pvc_uid = binding->claim_uid,
                                            .volume = binding->volume,
                                            .from = binding->node};
     if (host->volume_copy(host->context, &wanted, on_copied, move, &move->copy, &error) < 0) {
@@ -373,9 +372,9 @@ static void copy(struct move *move)
         return;
     }
     volumes_review_renew(move->change.api->volumes_review);
-    move->connection->ongoing =
-        (struct ongoing){.state = move,
-                         .abandon = abandon,
+    move->connection->pending =
+        (struct pending){.state = move,
+                         .cancel = cancel,
                          .due = on_progress,
                          .due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS};
     host->wake(host->context);
@@ -404,7 +403,7 @@ void volumes_copy(struct api_connection *connection)
     struct move *move = begin(connection);
     if (move == NULL)
         return;
-    const struct spec_binding *binding = &move->change.binding;
+    const struct model_binding *binding = &move->change.binding;
     uint64_t to = move->to = binding->moving_to != 0 ? binding->moving_to : binding->node;
     memcpy(move->to_name, binding->moving_to_name, sizeof(move->to_name));
     if (to == relay_self(connection->api)) {
@@ -421,7 +420,7 @@ void volumes_copy(struct api_connection *connection)
 void volumes_data(struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
-    const char *claim = request_query(&connection->request, "claim");
+    const char *pvc = request_query(&connection->request, "claim");
     const char *to = request_query(&connection->request, "to");
     struct error error = ERROR_INIT;
     void *volume = NULL;
@@ -433,7 +432,7 @@ void volumes_data(struct api_connection *connection)
     struct outflow *outflow =
         outflow_new(connection, &(struct outflow_source){.read = host->volume_read,
                                                          .close = host->volume_close});
-    if (host->volume_open(host->context, claim != NULL ? claim : "",
+    if (host->volume_open(host->context, pvc != NULL ? pvc : "",
                           to != NULL ? strtoull(to, NULL, 16) : 0, outflow_on_more, outflow,
                           &volume, &error) < 0) {
         outflow_free(outflow);

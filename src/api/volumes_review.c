@@ -26,13 +26,13 @@ struct volumes_review {
     boot_ms_t active_boot_ms; /* When `newest_hlc` last rose or a move was renewed. */
     uint32_t revision;        /* Revision of the move being canceled. */
 
-    uint64_t restored_lineage, lineage;  /* Roster lineages: last restored, and being restored. */
-    char after[SPEC_KEY_TEXT_BYTES_MAX]; /* The last PVC whose register was restored. */
+    uint64_t restored_lineage, lineage;   /* Roster lineages: last restored, and being restored. */
+    char after[MODEL_KEY_TEXT_BYTES_MAX]; /* The last PVC whose register was restored. */
 };
 
-static struct brain *brain_of(const struct volumes_review *review)
+static struct core *core_of(const struct volumes_review *review)
 {
-    return review->api->host.brain(review->api->host.context);
+    return review->api->host.core(review->api->host.context);
 }
 
 static boot_ms_t now_of(const struct volumes_review *review)
@@ -59,10 +59,10 @@ static struct volumes_review *review_of(const struct binding_change *change)
 static void on_canceled(struct binding_change *change, enum error_code code, const char *message)
 {
     struct volumes_review *review = review_of(change);
-    struct spec_key key;
+    struct model_key key;
     struct buf text = BUF_INIT;
     (void)message;
-    (void)spec_key_parse(change->claim, &key);
+    (void)model_key_parse(change->pvc, &key);
     buf_printf(&text, "the move of persistentvolumeclaim %.63s/%.63s was interrupted",
                key.namespace_name, key.name);
     if (code == ERROR_NONE) {
@@ -71,8 +71,7 @@ static void on_canceled(struct binding_change *change, enum error_code code, con
     } else if (code == ERROR_UNAVAILABLE || code == ERROR_TIMEOUT) {
         buf_append_text(&text, "; its pods wait until a majority of the voters is up (see `shoal "
                                "lease list`)");
-        (void)brain_set_problem(brain_of(review), "VolumeMoveStuck", PROBLEM_ERROR,
-                                buf_text(&text));
+        (void)core_set_problem(core_of(review), "VolumeMoveStuck", PROBLEM_ERROR, buf_text(&text));
     }
     buf_fini(&text);
     review->busy = false;
@@ -97,50 +96,50 @@ struct search {
     bool found;   /* `review->change` holds a move that this node may cancel. */
 };
 
-static bool is_down(const struct brain *brain, uint64_t node)
+static bool is_down(const struct core *core, uint64_t node)
 {
-    struct brain_member member;
-    return !brain_member(brain, node, &member) ||
-           (member.status != BRAIN_MEMBER_ALIVE && member.status != BRAIN_MEMBER_SUSPECT);
+    struct core_member member;
+    return !core_member(core, node, &member) ||
+           (member.status != CORE_MEMBER_ALIVE && member.status != CORE_MEMBER_SUSPECT);
 }
 
-static bool find_move(void *context, const struct brain_object *object)
+static bool find_move(void *context, const struct core_object *object)
 {
     struct search *search = context;
     struct volumes_review *review = search->review;
-    struct spec_binding binding;
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    struct brain_object claim;
+    struct model_binding binding;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    struct core_object pvc;
     if (memmem(object->body.data, object->body.size_bytes, "\"movingTo\"", 10) == NULL ||
-        !spec_binding_read(object->body, &binding) ||
+        !model_binding_read(object->body, &binding) ||
         (binding.node != search->self && binding.moving_to != search->self) ||
-        spec_owners_of(object->body, owners) == 0 ||
-        !brain_object(brain_of(review), owners[0].key, &claim) ||
-        memcmp(claim.uid, binding.claim_uid, sizeof(claim.uid)) != 0)
+        model_owners_of(object->body, owners) == 0 ||
+        !core_object(core_of(review), owners[0].key, &pvc) ||
+        memcmp(pvc.uid, binding.claim_uid, sizeof(pvc.uid)) != 0)
         return true;
     search->count++;
-    if (binding.moving_to != search->self && !is_down(brain_of(review), binding.moving_to))
+    if (binding.moving_to != search->self && !is_down(core_of(review), binding.moving_to))
         return true;
     search->newest_hlc =
         object->version.hlc > search->newest_hlc ? object->version.hlc : search->newest_hlc;
-    search->found = binding_find(review->api, &claim, &review->change);
+    search->found = binding_find(review->api, &pvc, &review->change);
     return true;
 }
 
 /* Returns true if it started a cancellation. */
 static bool cancel_interrupted(struct volumes_review *review)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct search search = {.review = review, .self = relay_self(review->api)};
-    brain_each_object(brain_of(review), spec_key_prefix(&spec_kind_volumebinding, NULL, prefix),
-                      find_move, &search);
+    core_each_object(core_of(review), model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+                     find_move, &search);
     if (search.newest_hlc > review->newest_hlc)
         review->active_boot_ms = now_of(review);
     review->newest_hlc = search.newest_hlc;
     if (search.count > 0)
         schedule(review, REVIEW_MS);
     if (!search.found || now_of(review) < review->active_boot_ms + IDLE_MS) {
-        (void)brain_set_problem(brain_of(review), "VolumeMoveStuck", PROBLEM_ERROR, NULL);
+        (void)core_set_problem(core_of(review), "VolumeMoveStuck", PROBLEM_ERROR, NULL);
         return false;
     }
     review->busy = true;
@@ -157,15 +156,15 @@ static void on_restored(struct binding_change *change, enum error_code code, con
     bool again = code != ERROR_NONE && code != ERROR_NOT_FOUND;
     (void)message;
     if (!again)
-        memcpy(review->after, change->claim, sizeof(review->after));
+        memcpy(review->after, change->pvc, sizeof(review->after));
     review->busy = false;
     schedule(review, again ? REVIEW_MS : 0);
 }
 
-static bool find_bound(void *context, const struct brain_object *claim)
+static bool find_bound(void *context, const struct core_object *pvc)
 {
     struct volumes_review *review = context;
-    review->busy = binding_find(review->api, claim, &review->change);
+    review->busy = binding_find(review->api, pvc, &review->change);
     return !review->busy;
 }
 
@@ -173,16 +172,16 @@ static bool find_bound(void *context, const struct brain_object *claim)
  * Each voter checks every register once after a reset, and again after its own restart. */
 static void restore_registers(struct volumes_review *review)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    uint64_t lineage = brain_roster_lineage(brain_of(review));
-    if (lineage == review->restored_lineage || !brain_is_voter(brain_of(review)))
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    uint64_t lineage = core_roster_lineage(core_of(review));
+    if (lineage == review->restored_lineage || !core_is_voter(core_of(review)))
         return;
     if (lineage != review->lineage)
         review->after[0] = '\0';
     review->lineage = lineage;
-    brain_each_object_after(brain_of(review),
-                            spec_key_prefix(&spec_kind_persistentvolumeclaim, NULL, prefix),
-                            review->after, find_bound, review);
+    core_each_object_after(core_of(review),
+                           model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
+                           review->after, find_bound, review);
     if (review->busy)
         binding_read(&review->change, on_restored);
     else
@@ -195,11 +194,11 @@ void api_review_volumes(struct api *api)
 {
     struct volumes_review *review = api->volumes_review;
     review->due_boot_ms = BOOT_MS_NEVER;
-    if (review->busy || !brain_synced(brain_of(review)) || brain_is_in_safe_mode(brain_of(review)))
+    if (review->busy || !core_synced(core_of(review)) || core_is_in_safe_mode(core_of(review)))
         return;
     /* Do not rescan all bindings after each restored register. */
     bool restoring = review->lineage != review->restored_lineage && review->newest_hlc == 0 &&
-                     brain_is_voter(brain_of(review));
+                     core_is_voter(core_of(review));
     if (restoring || !cancel_interrupted(review))
         restore_registers(review);
 }
@@ -224,8 +223,8 @@ void volumes_review_renew(struct volumes_review *review)
 
 void volumes_review_changed(struct volumes_review *review, struct bytes key)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    const char *prefix = spec_key_prefix(&spec_kind_volumebinding, NULL, text);
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const char *prefix = model_key_prefix(&model_kind_volumebinding, NULL, text);
     if (key.size_bytes >= strlen(prefix) && memcmp(key.data, prefix, strlen(prefix)) == 0)
         schedule(review, REVIEW_MS);
 }

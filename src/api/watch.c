@@ -28,10 +28,10 @@ struct watch {
     struct resource_path path;
     struct view view;
     char *namespace_name, *name;
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX]; /* Key prefix to match, or the exact key if named. */
-    bool told;  /* An event has been sent. Only the first Table includes columns. */
-    bool begun; /* The initial objects have been sent. */
-    struct list_place place;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX]; /* Key prefix to match, or the exact key if named. */
+    bool sent_any; /* An event has been sent. Only the first Table includes columns. */
+    bool begun;    /* The initial objects have been sent. */
+    struct list_cursor cursor;
     bool taken;          /* An item was processed in this iteration. */
     uint64_t position;   /* The journal has been read up to here. */
     uint64_t from, seen; /* See `journal_events`. */
@@ -40,7 +40,7 @@ struct watch {
     bool selects, resumed;
     struct keyset known;
     uint64_t certain;
-    bool bookmarks, marks_beginning;
+    bool bookmarks, needs_bookmark;
     boot_ms_t bookmark_boot_ms, end_boot_ms, hold_boot_ms;
 };
 
@@ -89,31 +89,32 @@ static void put_event(struct watch *watch, const char *type, json_t *object)
 
 static void send_item(struct watch *watch, const char *type, json_t *item)
 {
-    put_event(watch, type,
-              view_alone(&watch->view, watch->connection->api, json_incref(item), !watch->told));
-    watch->told = true;
+    put_event(
+        watch, type,
+        view_standalone(&watch->view, watch->connection->api, json_incref(item), !watch->sent_any));
+    watch->sent_any = true;
 }
 
 static void send_bookmark(struct watch *watch, bool beginning)
 {
-    const struct spec_kind_info *kind = watch->path.kind;
+    const struct model_kind_info *kind = watch->path.kind;
     json_t *metadata =
         json_pack("{s:o}", "resourceVersion", revision_json(revision_now(watch->connection->api)));
     if (beginning)
         (void)json_object_set_new(metadata, "annotations",
                                   json_pack("{s:s}", "k8s.io/initial-events-end", "true"));
-    put_event(
-        watch, "BOOKMARK",
-        json_pack("{s:s, s:s, s:o}", "kind", kind->name, "apiVersion",
-                  watch->view.former != NULL ? watch->view.former->api_version : kind->api_version,
-                  "metadata", metadata));
+    put_event(watch, "BOOKMARK",
+              json_pack("{s:s, s:s, s:o}", "kind", kind->name, "apiVersion",
+                        watch->view.old_version != NULL ? watch->view.old_version->api_version
+                                                        : kind->api_version,
+                        "metadata", metadata));
     watch->bookmark_boot_ms = now_boot_ms(watch->connection->api) + BOOKMARK_MS;
 }
 
 static void finish(struct watch *watch)
 {
     struct api_connection *connection = watch->connection;
-    connection->ongoing = (struct ongoing){.state = NULL};
+    connection->pending = (struct pending){.state = NULL};
     watch_free(watch);
     respond_end(connection);
 }
@@ -144,17 +145,18 @@ static uint64_t hash_of(const char *key)
 
 /* Chooses the events for a watch with selectors, based on the objects that the client is known to
  * have. */
-static struct journal_news select_news(const struct watch *watch, const struct journal_entry *entry,
-                                       struct journal_news news, bool there, bool matches)
+static struct journal_events select_events(const struct watch *watch,
+                                           const struct journal_entry *entry,
+                                           struct journal_events events, bool exists, bool matches)
 {
     bool had = keyset_has(&watch->known, hash_of(entry->key));
     if (entry->changed > watch->certain)
-        return (struct journal_news){.deleted = had && (!matches || news.deleted),
-                                     .added = matches && (!had || news.deleted),
-                                     .modified = matches && had && !news.deleted};
-    if (there && !matches) /* It may have stopped matching. */
-        return (struct journal_news){.deleted = entry->appeared_first <= watch->seen};
-    return news;
+        return (struct journal_events){.deleted = had && (!matches || events.deleted),
+                                       .added = matches && (!had || events.deleted),
+                                       .modified = matches && had && !events.deleted};
+    if (exists && !matches) /* It may have stopped matching. */
+        return (struct journal_events){.deleted = entry->appeared_first <= watch->seen};
+    return events;
 }
 
 /* Raises the revision of an object that changed without a write, such as a pod whose node died.
@@ -170,7 +172,7 @@ static void raise_revision(struct journal_entry *entry, json_t *item)
     if (revision <= entry->shown_revision) {
         revision = entry->shown == entry->changed
                        ? entry->shown_revision
-                       : brain_revision_raise(revision, entry->shown_revision);
+                       : core_revision_raise(revision, entry->shown_revision);
         (void)json_object_set_new(metadata, "resourceVersion", revision_json(revision));
     }
     entry->shown = entry->changed;
@@ -179,19 +181,19 @@ static void raise_revision(struct journal_entry *entry, json_t *item)
 
 /* ---- Cache of serialized objects, shared by all watches */
 
-static struct shown *find_shown(struct api *api, const struct journal_entry *entry)
+static struct watch_cache *find_cached(struct api *api, const struct journal_entry *entry)
 {
-    for (size_t i = 0; i < SHOWN_COUNT; i++)
-        if (api->shown[i].changed == entry->changed && api->shown[i].text != NULL)
-            return &api->shown[i];
+    for (size_t i = 0; i < WATCH_CACHE_COUNT; i++)
+        if (api->watch_cache[i].changed == entry->changed && api->watch_cache[i].text != NULL)
+            return &api->watch_cache[i];
     return NULL;
 }
 
-static void send_shown(struct watch *watch, const struct journal_entry *entry, const char *type,
-                       json_t *item)
+static void send_and_cache(struct watch *watch, const struct journal_entry *entry, const char *type,
+                           json_t *item)
 {
     struct api *api = watch->connection->api;
-    struct shown *shown = &api->shown[api->shown_next++ % SHOWN_COUNT];
+    struct watch_cache *shown = &api->watch_cache[api->watch_cache_next++ % WATCH_CACHE_COUNT];
     free(shown->text);
     shown->text = json_dumps(item, JSON_COMPACT);
     shown->changed = entry->changed;
@@ -199,51 +201,52 @@ static void send_shown(struct watch *watch, const struct journal_entry *entry, c
 }
 
 /* Sends the event from the cache. Returns false if the cache cannot be used. */
-static bool tell_shown(struct watch *watch, const struct journal_entry *entry)
+static bool send_from_cache(struct watch *watch, const struct journal_entry *entry)
 {
-    const struct shown *shown = find_shown(watch->connection->api, entry);
-    struct journal_news news = journal_news(entry, true, watch->from, watch->seen);
-    if (shown == NULL || watch->selects || watch->view.table || watch->view.former != NULL ||
-        news.deleted)
+    const struct watch_cache *shown = find_cached(watch->connection->api, entry);
+    struct journal_events events = journal_events(entry, true, watch->from, watch->seen);
+    if (shown == NULL || watch->selects || watch->view.table || watch->view.old_version != NULL ||
+        events.deleted)
         return false;
-    put_line(watch, news.added ? "ADDED" : "MODIFIED", shown->text);
+    put_line(watch, events.added ? "ADDED" : "MODIFIED", shown->text);
     return true;
 }
 
-static void tell(struct watch *watch, struct journal_entry *entry)
+static void send_change(struct watch *watch, struct journal_entry *entry)
 {
     struct api *api = watch->connection->api;
     struct resource_path path = watch->path;
-    struct spec_key key;
-    if (tell_shown(watch, entry) || !spec_key_parse(entry->key, &key))
+    struct model_key key;
+    if (send_from_cache(watch, entry) || !model_key_parse(entry->key, &key))
         return;
     path.namespace_name = key.namespace_name;
     path.name = key.name;
     json_t *item = object_find(api, &path);
     if (item != NULL)
         raise_revision(entry, item);
-    bool matches = item != NULL && spec_query_matches(&watch->view.query, item);
-    struct journal_news news = journal_news(entry, item != NULL, watch->from, watch->seen);
+    bool matches = item != NULL && model_query_matches(&watch->view.query, item);
+    struct journal_events events = journal_events(entry, item != NULL, watch->from, watch->seen);
     if (watch->selects) {
-        news = select_news(watch, entry, news, item != NULL, matches);
+        events = select_events(watch, entry, events, item != NULL, matches);
         keyset_set(&watch->known, hash_of(entry->key), matches);
     }
-    if (news.deleted) {
-        json_t *last = item != NULL && !matches ? json_incref(item) : last_of(api, &path, entry);
+    if (events.deleted) {
+        json_t *last =
+            item != NULL && !matches ? json_incref(item) : change_last_state(api, &path, entry);
         bool sure = !watch->selects || entry->changed > watch->certain || item != NULL;
         if (item == NULL)
             raise_revision(entry, last);
-        if (sure || spec_query_matches(&watch->view.query, last))
+        if (sure || model_query_matches(&watch->view.query, last))
             send_item(watch, "DELETED", last);
         json_decref(last);
     }
-    const char *type = news.added ? "ADDED" : "MODIFIED";
+    const char *type = events.added ? "ADDED" : "MODIFIED";
     /* Never cache decrypted Secrets or client-specific formats. */
-    if ((news.added || news.modified) &&
-        (watch->view.table || watch->view.former != NULL || watch->path.kind->sealed))
+    if ((events.added || events.modified) &&
+        (watch->view.table || watch->view.old_version != NULL || watch->path.kind->sealed))
         send_item(watch, type, item);
-    else if (news.added || news.modified)
-        send_shown(watch, entry, type, item);
+    else if (events.added || events.modified)
+        send_and_cache(watch, entry, type, item);
     json_decref(item);
 }
 
@@ -256,10 +259,10 @@ static bool follow(struct watch *watch)
     if (watch->seen < watch->position)
         watch->seen = watch->position;
     for (; entry != NULL; entry = journal_next(entry)) {
-        if (is_full(watch) || !work_goes_on(api))
+        if (is_full(watch) || !work_has_budget(api))
             return false;
         if (concerns(watch, entry))
-            tell(watch, entry);
+            send_change(watch, entry);
         watch->position = entry->changed;
     }
     watch->from = watch->position;
@@ -268,13 +271,13 @@ static bool follow(struct watch *watch)
 
 /* ---- Initial objects */
 
-static bool tell_first(void *context, json_t *item)
+static bool send_initial(void *context, json_t *item)
 {
     struct watch *watch = context;
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    bool matches = item != NULL && spec_query_matches(&watch->view.query, item);
-    if (watch->taken && (is_full(watch) || !work_goes_on(watch->connection->api))) {
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    bool matches = item != NULL && model_query_matches(&watch->view.query, item);
+    if (watch->taken && (is_full(watch) || !work_has_budget(watch->connection->api))) {
         json_decref(item);
         return false;
     }
@@ -283,10 +286,10 @@ static bool tell_first(void *context, json_t *item)
         send_item(watch, "ADDED", item);
     const json_t *metadata = json_object_get(item, "metadata");
     if (matches && watch->selects &&
-        spec_key_set(&key, watch->path.kind->kind,
-                     json_text(json_object_get(metadata, "namespace")),
-                     json_text(json_object_get(metadata, "name"))))
-        keyset_set(&watch->known, hash_of(spec_key_format(&key, text)), true);
+        model_key_set(&key, watch->path.kind->kind,
+                      json_text(json_object_get(metadata, "namespace")),
+                      json_text(json_object_get(metadata, "name"))))
+        keyset_set(&watch->known, hash_of(model_key_format(&key, text)), true);
     json_decref(item);
     return true;
 }
@@ -298,14 +301,14 @@ static void begin(void *state)
     watch->taken = false;
     if (is_full(watch))
         return; /* Wait for the client to read. */
-    if (!list_each(api, &watch->path, &watch->place, tell_first, watch)) {
+    if (!list_each(api, &watch->path, &watch->cursor, send_initial, watch)) {
         work_later(api, &watch->work);
         return;
     }
     watch->begun = true;
     watch->seen = journal_position(api->journal, api->host.now(api->host.context));
     watch->certain = watch->resumed ? watch->seen : 0;
-    if (watch->marks_beginning)
+    if (watch->needs_bookmark)
         send_bookmark(watch, true);
     api->changed = true;
 }
@@ -333,7 +336,7 @@ static bool selects(const struct view *view)
 
 /* Parses resourceVersion; 0 starts with all objects. Sends an error response and returns false if
  * it is invalid. */
-static bool take_revision(struct api_connection *connection, uint64_t *ret_revision)
+static bool parse_revision(struct api_connection *connection, uint64_t *ret_revision)
 {
     const char *text = request_query(&connection->request, "resourceVersion");
     char *end = NULL;
@@ -354,19 +357,19 @@ static struct watch *watch_new(struct api_connection *connection, const struct r
 {
     struct api *api = connection->api;
     struct watch *watch = MEM_NEW(struct watch);
-    struct spec_key key;
+    struct model_key key;
     watch->work = (struct work){.run = begin, .state = watch};
     watch->connection = connection;
     watch->path = *path;
     watch->view = *view;
     watch->selects = selects(view);
     watch->path.namespace_name = watch->namespace_name = mem_strdup(path->namespace_name);
-    (void)spec_key_prefix(path->kind, path->namespace_name[0] != '\0' ? path->namespace_name : NULL,
-                          watch->prefix);
+    (void)model_key_prefix(
+        path->kind, path->namespace_name[0] != '\0' ? path->namespace_name : NULL, watch->prefix);
     if (path->name != NULL) {
         watch->path.name = watch->name = mem_strdup(path->name);
-        if (spec_key_set(&key, path->kind->kind, path->namespace_name, path->name))
-            (void)spec_key_format(&key, watch->prefix);
+        if (model_key_set(&key, path->kind->kind, path->namespace_name, path->name))
+            (void)model_key_format(&key, watch->prefix);
     }
     TAILQ_INSERT_TAIL(&api->watches, watch, link);
     api->watches_count++;
@@ -382,20 +385,20 @@ void watch_handle(struct api_connection *connection, const struct resource_path 
     const char *timeout = request_query(request, "timeoutSeconds");
     unsigned long timeout_s = timeout != NULL ? strtoul(timeout, NULL, 10) : 0;
     uint64_t revision = 0;
-    if (!take_revision(connection, &revision)) {
+    if (!parse_revision(connection, &revision)) {
         struct view taken = *view;
         view_fini(&taken);
         return;
     }
     struct watch *watch = watch_new(connection, path, view);
-    watch->marks_beginning = request_flag(request, "sendInitialEvents");
-    watch->resumed = revision != 0 && !watch->marks_beginning;
+    watch->needs_bookmark = request_flag(request, "sendInitialEvents");
+    watch->resumed = revision != 0 && !watch->needs_bookmark;
     watch->bookmarks = request_flag(request, "allowWatchBookmarks");
     watch->bookmark_boot_ms = now.boot_ms + BOOKMARK_MS;
     watch->end_boot_ms =
         timeout_s > 0 && timeout_s < UINT32_MAX ? now.boot_ms + timeout_s * 1000 : BOOT_MS_NEVER;
-    connection->ongoing =
-        (struct ongoing){.state = watch, .abandon = watch_free, .writable = on_writable};
+    connection->pending =
+        (struct pending){.state = watch, .cancel = watch_free, .writable = on_writable};
     respond_begin(connection, 200, "application/json");
     watch->position = watch->seen = journal_position(api->journal, now);
     if (watch->resumed &&
@@ -460,10 +463,10 @@ void watches_tick(struct api *api)
     struct instant begin = api->host.now(api->host.context);
     bool follows = api->changed && begin.boot_ms >= api->watches_boot_ms;
     bool behind = false;
-    work_begin_share(api);
+    work_reset_budget(api);
     for (size_t left = api->watches_count; left > 0 && !TAILQ_EMPTY(&api->watches); left--) {
         struct watch *watch = TAILQ_FIRST(&api->watches);
-        if (!work_goes_on(api)) {
+        if (!work_has_budget(api)) {
             behind = true;
             break;
         }

@@ -3,7 +3,7 @@
 #include "api_internal.h"
 
 /* Time budget per event loop iteration for all requests. Watches get the same budget again. */
-#define SHARE_US 2000
+#define BUDGET_US 2000
 
 static uint64_t now_us(const struct api *api)
 {
@@ -11,7 +11,7 @@ static uint64_t now_us(const struct api *api)
     return now.boot_ms * 1000 + now.sub_us;
 }
 
-bool work_goes_on(struct api *api)
+bool work_has_budget(struct api *api)
 {
     uint64_t turn = api->host.turn(api->host.context);
     if (turn != api->turn) {
@@ -19,10 +19,10 @@ bool work_goes_on(struct api *api)
         api->turn_began_us = now_us(api);
         return true;
     }
-    return now_us(api) - api->turn_began_us < SHARE_US;
+    return now_us(api) - api->turn_began_us < BUDGET_US;
 }
 
-void work_begin_share(struct api *api)
+void work_reset_budget(struct api *api)
 {
     api->turn = api->host.turn(api->host.context);
     api->turn_began_us = now_us(api);
@@ -46,7 +46,7 @@ void work_cancel(struct api *api, struct work *work)
 
 void work_tick(struct api *api)
 {
-    while (!TAILQ_EMPTY(&api->work) && work_goes_on(api)) {
+    while (!TAILQ_EMPTY(&api->work) && work_has_budget(api)) {
         struct work *work = TAILQ_FIRST(&api->work);
         work_cancel(api, work);
         work->run(work->state); /* May free `work`. */

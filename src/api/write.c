@@ -20,9 +20,9 @@
 
 struct write {
     struct api_connection *connection; /* NULL if the client has disconnected. */
-    const struct spec_kind_info *kind;
-    enum brain_verb verb;
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    const struct model_kind_info *kind;
+    enum core_verb verb;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     bool existed;
     uint64_t hlc_before;
     int64_t replicas_before; /* -1 if there was no replica count. */
@@ -31,53 +31,54 @@ struct write {
     json_t *(*present)(json_t *object); /* See `write_submit`. */
 };
 
-static void write_abandon(void *state)
+static void write_cancel(void *state)
 {
     ((struct write *)state)->connection = NULL;
 }
 
 /* Returns the object as clients read it, for kinds with a `find` hook. Otherwise returns NULL. */
-static json_t *find_shown(const struct write *write)
+static json_t *find_presented(const struct write *write)
 {
-    struct spec_key key;
+    struct model_key key;
     const struct api_kind *kind = api_kind(write->kind);
-    if (kind->find == NULL || write->dry_run || write->verb == BRAIN_DELETE ||
-        !spec_key_parse(write->key, &key))
+    if (kind->find == NULL || write->dry_run || write->verb == CORE_DELETE ||
+        !model_key_parse(write->key, &key))
         return NULL;
     return kind->find(write->connection->api, key.namespace_name, key.name);
 }
 
 /* Adds the current object's computed fields to the result of a dry run. */
-static void add_shown(const struct write *write, json_t *json)
+static void add_computed_fields(const struct write *write, json_t *json)
 {
-    struct spec_key key;
-    if (spec_key_parse(write->key, &key))
-        shown_add(write->connection->api,
-                  &(struct resource_path){
-                      .kind = write->kind, .namespace_name = key.namespace_name, .name = key.name},
-                  json);
+    struct model_key key;
+    if (model_key_parse(write->key, &key))
+        computed_fields_add(write->connection->api,
+                            &(struct resource_path){.kind = write->kind,
+                                                    .namespace_name = key.namespace_name,
+                                                    .name = key.name},
+                            json);
 }
 
-static void answer(struct write *write, const char *result, int status,
-                   const struct brain_object *object)
+static void respond_result(struct write *write, const char *result, int status,
+                           const struct core_object *object)
 {
-    json_t *json = find_shown(write);
+    json_t *json = find_presented(write);
     if (json == NULL)
         json = present_object(write->connection->api, object, write->kind);
-    if (write->dry_run && write->verb != BRAIN_DELETE)
-        add_shown(write, json);
-    if (write->verb != BRAIN_DELETE && !write->dry_run)
+    if (write->dry_run && write->verb != CORE_DELETE)
+        add_computed_fields(write, json);
+    if (write->verb != CORE_DELETE && !write->dry_run)
         quarantine_warn(write->connection, json);
     respond_header(write->connection, "Shoal-Result",
-                   write->verb == BRAIN_DELETE ? "deleted" : result);
+                   write->verb == CORE_DELETE ? "deleted" : result);
     respond_json(
-        write->connection, write->verb == BRAIN_DELETE ? 200 : status,
+        write->connection, write->verb == CORE_DELETE ? 200 : status,
         write->present != NULL
             ? write->present(json)
-            : view_in_version(view_former(&write->connection->request, write->kind), json));
+            : view_in_version(view_old_version(&write->connection->request, write->kind), json));
 }
 
-static void answer_object(struct write *write, struct bytes encoded)
+static void respond_object(struct write *write, struct bytes encoded)
 {
     struct wire_arena arena;
     struct wire_object object;
@@ -85,7 +86,7 @@ static void answer_object(struct write *write, struct bytes encoded)
     if (wire_object_decode(encoded, &arena, &object) != WIRE_OK) {
         respond_failure(write->connection, 200, "Success", NULL, "done");
     } else {
-        struct brain_object view = {
+        struct core_object view = {
             .key = write->key,
             .version = object.version,
             .generation = object.generation,
@@ -94,40 +95,40 @@ static void answer_object(struct write *write, struct bytes encoded)
         };
         memcpy(view.uid, object.uid, sizeof(view.uid));
         bool same = write->existed && object.version.hlc == write->hlc_before;
-        if (write->verb != BRAIN_DELETE && !quarantine_shows_raw(write->connection->api, &view))
-            record_written(write->connection->api, write->kind, &view, write->replicas_before);
-        answer(write,
-               !write->existed ? "created"
-               : same          ? "unchanged"
-                               : "configured",
-               write->existed ? 200 : 201, &view);
+        if (write->verb != CORE_DELETE && !quarantine_shows_raw(write->connection->api, &view))
+            record_user_write(write->connection->api, write->kind, &view, write->replicas_before);
+        respond_result(write,
+                       !write->existed ? "created"
+                       : same          ? "unchanged"
+                                       : "configured",
+                       write->existed ? 200 : 201, &view);
     }
     wire_arena_fini(&arena);
 }
 
 /* Responds to a dry run with the result that the write would have had on the current object. */
-static void answer_dry_run(struct write *write)
+static void respond_dry_run(struct write *write)
 {
     struct api *api = write->connection->api;
-    struct brain_object view = {.created_wall_ms = api->host.now(api->host.context).wall_ms};
-    bool exists = brain_raw_object(api->host.brain(api->host.context), write->key, &view);
+    struct core_object view = {.created_wall_ms = api->host.now(api->host.context).wall_ms};
+    bool exists = core_raw_object(api->host.core(api->host.context), write->key, &view);
     struct bytes body = {write->body.data, write->body.size_bytes};
     bool same = exists && view.body.size_bytes == body.size_bytes &&
                 memcmp(view.body.data, body.data, body.size_bytes) == 0;
     view.key = write->key;
-    if (write->verb != BRAIN_DELETE)
+    if (write->verb != CORE_DELETE)
         view.body = body;
-    answer(write,
-           !exists ? "created"
-           : same  ? "unchanged"
-                   : "configured",
-           exists ? 200 : 201, &view);
+    respond_result(write,
+                   !exists ? "created"
+                   : same  ? "unchanged"
+                           : "configured",
+                   exists ? 200 : 201, &view);
 }
 
 /* Responds with an error in Kubernetes' wording. For a conflict, appends the core's message. */
-static void answer_failure(struct write *write, enum error_code code, const char *message)
+static void respond_write_failure(struct write *write, enum error_code code, const char *message)
 {
-    const struct spec_kind_info *kind = write->kind;
+    const struct model_kind_info *kind = write->kind;
     const char *name = strrchr(write->key, '/') + 1;
     const char *dot = kind->group[0] != '\0' ? "." : "";
     if (code == ERROR_NOT_FOUND)
@@ -147,13 +148,13 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
 {
     struct write *write = user;
     if (write->connection != NULL) {
-        write->connection->ongoing = (struct ongoing){.state = NULL};
+        write->connection->pending = (struct pending){.state = NULL};
         if (code != ERROR_NONE)
-            answer_failure(write, code, message);
+            respond_write_failure(write, code, message);
         else if (write->dry_run)
-            answer_dry_run(write);
+            respond_dry_run(write);
         else if (object.size_bytes > 0)
-            answer_object(write, object);
+            respond_object(write, object);
         else
             respond_json(write->connection, 200,
                          json_pack("{s:s, s:s, s:{}, s:s}", "kind", "Status", "apiVersion", "v1",
@@ -163,11 +164,11 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     mem_free(write);
 }
 
-static void submit(struct api_connection *connection, const struct spec_kind_info *kind,
-                   const struct brain_request *request, json_t *(*present)(json_t *object))
+static void submit(struct api_connection *connection, const struct model_kind_info *kind,
+                   const struct core_request *request, json_t *(*present)(json_t *object))
 {
     struct api *api = connection->api;
-    struct brain_object current;
+    struct core_object current;
     struct write *write = MEM_NEW(struct write);
     write->connection = connection;
     write->kind = kind;
@@ -175,7 +176,7 @@ static void submit(struct api_connection *connection, const struct spec_kind_inf
     write->present = present;
     ASSERT(strlen(request->key) < sizeof(write->key));
     memcpy(write->key, request->key, strlen(request->key) + 1);
-    write->existed = brain_raw_object(api->host.brain(api->host.context), request->key, &current);
+    write->existed = core_raw_object(api->host.core(api->host.context), request->key, &current);
     write->hlc_before = write->existed ? current.version.hlc : 0;
     write->replicas_before = write->existed && !quarantine_shows_raw(api, &current)
                                  ? recorder_replicas(kind, current.body)
@@ -184,18 +185,18 @@ static void submit(struct api_connection *connection, const struct spec_kind_inf
     if (request->dry_run)
         buf_append(&write->body, request->body.data, request->body.size_bytes);
     else
-        access_log(connection, http_method_str(connection->request.method), request->key);
-    connection->ongoing =
-        (struct ongoing){.state = write, .abandon = write_abandon, .times_out = true};
+        access_log(connection, http1_method_str(connection->request.method), request->key);
+    connection->pending =
+        (struct pending){.state = write, .cancel = write_cancel, .times_out = true};
     api->host.submit(api->host.context, request, on_reply, write);
 }
 
-void write_submit(struct api_connection *connection, const struct spec_kind_info *kind,
-                  const struct brain_request *request, json_t *(*present)(json_t *object))
+void write_submit(struct api_connection *connection, const struct model_kind_info *kind,
+                  const struct core_request *request, json_t *(*present)(json_t *object))
 {
     struct buf sealed = BUF_INIT;
     struct error error = ERROR_INIT;
-    struct brain_request stored = *request;
+    struct core_request stored = *request;
     if (kind->sealed && request->body.size_bytes > 0) {
         if (vault_seal(&connection->api->host, request->key, request->body, &sealed, &error) < 0) {
             respond_error(connection, error.code, error.message);
@@ -207,8 +208,8 @@ void write_submit(struct api_connection *connection, const struct spec_kind_info
     buf_fini(&sealed);
 }
 
-bool write_begin(struct api_connection *connection, const struct spec_kind_info *kind,
-                 struct brain_request *request)
+bool write_begin(struct api_connection *connection, const struct model_kind_info *kind,
+                 struct core_request *request)
 {
     const char *dry_run = request_query(&connection->request, "dryRun");
     if (!kind->writable) {
@@ -222,52 +223,51 @@ bool write_begin(struct api_connection *connection, const struct spec_kind_info 
         return false;
     }
     request->dry_run = dry_run != NULL && dry_run[0] != '\0';
-    return ack_take(connection, &request->ack, &request->ack_timeout_ms);
+    return ack_parse(connection, &request->ack, &request->ack_timeout_ms);
 }
 
 /* ---- Update validation */
 
 static bool update_allowed(struct api_connection *connection, const char *key,
-                           const struct spec_object *object)
+                           const struct model_object *object)
 {
-    struct brain_object current;
-    struct spec_issues issues = {.items = NULL};
-    if (!brain_raw_object(connection->api->host.brain(connection->api->host.context), key,
-                          &current))
+    struct core_object current;
+    struct model_issues issues = {.items = NULL};
+    if (!core_raw_object(connection->api->host.core(connection->api->host.context), key, &current))
         return true;
-    if (spec_is_revision(key, current.body)) {
-        struct spec_owner owners[SPEC_OWNERS_MAX];
-        (void)spec_owners_of(current.body, owners);
+    if (model_is_revision(key, current.body)) {
+        struct model_owner owners[MODEL_OWNERS_MAX];
+        (void)model_owners_of(current.body, owners);
         respond_failure(connection, 403, "Forbidden", NULL,
                         "%s \"%s\" is an immutable revision of %s; change that object instead",
-                        spec_kind_info(object->key.kind)->plural, object->key.name, owners[0].key);
+                        model_kind_info(object->key.kind)->plural, object->key.name, owners[0].key);
         return false;
     }
     struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
-    const struct spec_kind_info *kind = spec_kind_info(object->key.kind);
+    const struct model_kind_info *kind = model_kind_info(object->key.kind);
     if (kind->check_update == NULL)
         return true;
     json_t *opened = kind->sealed ? present_body(connection->api, &current) : NULL;
-    char *text = opened != NULL ? spec_dump_made(opened, &current.body.size_bytes) : NULL;
+    char *text = opened != NULL ? model_dump_generated(opened, &current.body.size_bytes) : NULL;
     if (text != NULL)
         current.body.data = (const uint8_t *)text;
-    bool allowed = spec_check_update(current.body, after, &issues) == 0;
+    bool allowed = model_check_update(current.body, after, &issues) == 0;
     mem_free(text);
     json_decref(opened);
     if (!allowed)
         respond_issues(connection, 422, "Invalid", &issues);
-    spec_issues_fini(&issues);
+    model_issues_fini(&issues);
     return allowed;
 }
 
 bool write_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
-                 struct brain_request *request, struct preconditions *preconditions,
-                 struct spec_object *ret_object)
+                 struct core_request *request, struct preconditions *preconditions,
+                 struct model_object *ret_object)
 {
     if (!body_preconditions(connection, json_object_get(json, "metadata"), preconditions) ||
         !body_check(connection, path, json, ret_object))
         return false;
-    if (request->verb != BRAIN_CREATE) {
+    if (request->verb != CORE_CREATE) {
         request->precondition_hlc = preconditions->hlc;
         request->precondition_uid = preconditions->has_uid ? preconditions->uid : NULL;
     }
@@ -275,36 +275,36 @@ bool write_check(struct api_connection *connection, const struct resource_path *
 }
 
 void write_checked(struct api_connection *connection, const struct resource_path *path,
-                   const struct spec_object *object, struct brain_request *request,
+                   const struct model_object *object, struct core_request *request,
                    json_t *(*present)(json_t *object))
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct api_kind *kind = api_kind(path->kind);
-    struct brain_object current;
-    request->key = spec_key_format(&object->key, key);
+    struct core_object current;
+    request->key = model_key_format(&object->key, key);
     request->body = (struct bytes){(const uint8_t *)object->canonical, object->size_bytes};
     if (kind->is_builtin != NULL && kind->is_builtin(object->key.name)) {
-        respond_failure(connection, request->verb == BRAIN_CREATE ? 409 : 403,
-                        request->verb == BRAIN_CREATE ? "AlreadyExists" : "Forbidden", NULL,
+        respond_failure(connection, request->verb == CORE_CREATE ? 409 : 403,
+                        request->verb == CORE_CREATE ? "AlreadyExists" : "Forbidden", NULL,
                         "%s \"%s\" is built in and cannot be changed; use another name",
                         path->kind->plural, object->key.name);
         return;
     }
     /* As in Kubernetes, a server-side apply that creates the object also needs "create". */
-    struct access_wish create = access_wish_of(&connection->request);
+    struct access_attrs create = access_attrs_of(&connection->request);
     create.verb = "create";
-    if (request->verb == BRAIN_APPLY && !kind->implied &&
-        !brain_object(connection->api->host.brain(connection->api->host.context), key, &current) &&
+    if (request->verb == CORE_APPLY && !kind->implicit &&
+        !core_object(connection->api->host.core(connection->api->host.context), key, &current) &&
         !access_requires(connection, &create))
         return;
-    if (kind->implied && request->verb == BRAIN_REPLACE &&
-        !brain_raw_object(connection->api->host.brain(connection->api->host.context), key,
-                          &current)) {
-        request->verb = BRAIN_APPLY;
+    if (kind->implicit && request->verb == CORE_REPLACE &&
+        !core_raw_object(connection->api->host.core(connection->api->host.context), key,
+                         &current)) {
+        request->verb = CORE_APPLY;
         request->precondition_hlc = 0;
     }
     if (quarantine_admits(connection, &object->key) &&
-        (request->verb == BRAIN_CREATE || update_allowed(connection, key, object)) &&
+        (request->verb == CORE_CREATE || update_allowed(connection, key, object)) &&
         admission_allows(connection, key, object))
         write_submit(connection, path->kind, request, present);
 }
@@ -313,27 +313,27 @@ void write_checked(struct api_connection *connection, const struct resource_path
  * not validated, because an older version may have stored data that is rejected today. Returns
  * false for any other write. */
 static bool complete_deletion(struct api_connection *connection, const struct resource_path *path,
-                              const json_t *json, struct brain_request *request)
+                              const json_t *json, struct core_request *request)
 {
     const struct api_host *host = &connection->api->host;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object current;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object current;
     struct preconditions preconditions;
     const json_t *finalizers = field_at(json, "metadata.finalizers");
     bool has_none = finalizers == NULL || json_is_null(finalizers) ||
                     (json_is_array(finalizers) && json_array_size(finalizers) == 0);
-    if (request->verb != BRAIN_REPLACE || path->name == NULL || !has_none ||
-        !spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name) ||
-        !brain_object(host->brain(host->context), spec_key_format(&key, text), &current) ||
-        !spec_deletion_of(current.body).marked)
+    if (request->verb != CORE_REPLACE || path->name == NULL || !has_none ||
+        !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                       path->name) ||
+        !core_object(host->core(host->context), model_key_format(&key, text), &current) ||
+        !model_deletion_of(current.body).marked)
         return false;
     if (!body_preconditions(connection, json_object_get(json, "metadata"), &preconditions))
         return true;
     json_t *stored = present_body(connection->api, &current);
     (void)json_object_del(json_object_get(stored, "metadata"), "finalizers");
-    char *body = spec_dump_made(stored, &request->body.size_bytes);
+    char *body = model_dump_generated(stored, &request->body.size_bytes);
     request->body.data = (const uint8_t *)body;
     request->key = text;
     request->precondition_hlc = preconditions.hlc;
@@ -345,28 +345,28 @@ static bool complete_deletion(struct api_connection *connection, const struct re
 }
 
 void write_document(struct api_connection *connection, const struct resource_path *path,
-                    json_t *json, struct brain_request *request, json_t *(*present)(json_t *object))
+                    json_t *json, struct core_request *request, json_t *(*present)(json_t *object))
 {
-    struct spec_object object;
+    struct model_object object;
     struct preconditions preconditions;
     if (complete_deletion(connection, path, json, request) ||
         !write_check(connection, path, json, request, &preconditions, &object))
         return;
-    if (request->verb != BRAIN_CREATE)
+    if (request->verb != CORE_CREATE)
         managed_update(connection, path, json, &object);
     write_checked(connection, path, &object, request, present);
-    spec_object_fini(&object);
+    model_object_fini(&object);
 }
 
 void write_object(struct api_connection *connection, const struct resource_path *path,
-                  enum brain_verb verb)
+                  enum core_verb verb)
 {
-    struct brain_request request = {.verb = verb};
+    struct core_request request = {.verb = verb};
     if (!write_begin(connection, path->kind, &request))
         return;
     json_t *json = body_document(connection);
     if (json != NULL) {
-        shown_leave_out(connection->api, path, json);
+        computed_fields_remove(connection->api, path, json);
         write_document(connection, path, json, &request, NULL);
     }
     json_decref(json);
@@ -376,17 +376,17 @@ void write_object(struct api_connection *connection, const struct resource_path 
 
 json_t *write_current(struct api_connection *connection, const struct resource_path *path)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
-    const struct brain *brain = connection->api->host.brain(connection->api->host.context);
-    if (spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                     path->name) &&
-        brain_raw_object(brain, spec_key_format(&key, text), &object))
-        return view_in_version(view_former(&connection->request, path->kind),
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    const struct core *core = connection->api->host.core(connection->api->host.context);
+    if (model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name) &&
+        core_raw_object(core, model_key_format(&key, text), &object))
+        return view_in_version(view_old_version(&connection->request, path->kind),
                                present_object(connection->api, &object, path->kind));
     json_t *shown = object_find(connection->api, path);
-    if (shown != NULL && api_kind(path->kind)->implied)
+    if (shown != NULL && api_kind(path->kind)->implicit)
         return shown;
     if (shown != NULL)
         respond_failure(connection, 405, "MethodNotAllowed", NULL,
@@ -401,7 +401,7 @@ json_t *write_current(struct api_connection *connection, const struct resource_p
 /* Applies the request's patch to `*document`, which it may replace. Sends an error response and
  * returns false on failure. */
 bool write_patch(struct api_connection *connection, json_t **document,
-                 const struct spec_schema_object *schema)
+                 const struct model_schema_object *schema)
 {
     const struct request *request = &connection->request;
     const char *type = buf_text(&request->content_type);
@@ -412,11 +412,11 @@ bool write_patch(struct api_connection *connection, json_t **document,
     if (patch == NULL)
         result = -1;
     else if (strstr(type, "application/json-patch+json") != NULL)
-        result = spec_patch_json(document, patch, &error);
+        result = model_patch_json(document, patch, &error);
     else if (strstr(type, "application/merge-patch+json") != NULL)
-        result = spec_patch_merge(*document, patch, &error);
+        result = model_patch_merge(*document, patch, &error);
     else
-        result = spec_patch_strategic(*document, patch, schema, &error);
+        result = model_patch_strategic(*document, patch, schema, &error);
     json_decref(patch);
     if (result < 0)
         respond_failure(connection, error.code == ERROR_CONFLICT ? 422 : 400,
@@ -428,7 +428,7 @@ bool write_patch(struct api_connection *connection, json_t **document,
 void patch_object(struct api_connection *connection, const struct resource_path *path)
 {
     const char *type = buf_text(&connection->request.content_type);
-    struct brain_request request = {.verb = BRAIN_REPLACE};
+    struct core_request request = {.verb = CORE_REPLACE};
     if (strstr(type, "application/apply-patch+yaml") != NULL) {
         apply_object(connection, path);
         return;

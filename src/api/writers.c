@@ -6,7 +6,7 @@
 #include "spec/volume.h"
 #include "spec/workload.h"
 
-static bool is_written_by(const struct spec_container *containers, size_t count, size_t volume)
+static bool is_written_by(const struct model_container *containers, size_t count, size_t volume)
 {
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < containers[i].mounts_count; k++)
@@ -15,7 +15,7 @@ static bool is_written_by(const struct spec_container *containers, size_t count,
     return false;
 }
 
-static bool is_written(const struct spec_pod *pod, size_t volume)
+static bool is_written(const struct model_pod *pod, size_t volume)
 {
     return !pod->volumes[volume].read_only &&
            (is_written_by(pod->containers, pod->containers_count, volume) ||
@@ -23,7 +23,7 @@ static bool is_written(const struct spec_pod *pod, size_t volume)
 }
 
 /* Returns false for devices, sockets and system directories, which hold no pod data. */
-static bool is_host_data(const struct spec_volume *volume)
+static bool is_host_data(const struct model_volume *volume)
 {
     static const char *const trees[] = {"/dev",     "/proc",    "/sys", "/run",
                                         "/var/run", "/var/log", "/etc"};
@@ -33,53 +33,53 @@ static bool is_host_data(const struct spec_volume *volume)
             (volume->host_path[length] == '/' || volume->host_path[length] == '\0'))
             return false;
     }
-    return volume->host_path_type != SPEC_HOST_PATH_SOCKET &&
-           volume->host_path_type != SPEC_HOST_PATH_CHAR_DEVICE;
+    return volume->host_path_type != MODEL_HOST_PATH_SOCKET &&
+           volume->host_path_type != MODEL_HOST_PATH_CHAR_DEVICE;
 }
 
 /* Returns 0 if the PVC does not exist yet. */
-static spec_access_modes_t modes_of(struct api *api, const char *namespace_name, const char *name)
+static model_access_modes_t modes_of(struct api *api, const char *namespace_name, const char *name)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object claim;
-    return spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, namespace_name, name) &&
-                   brain_object(api->host.brain(api->host.context), spec_key_format(&key, text),
-                                &claim)
-               ? spec_claim_modes(claim.body)
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object pvc;
+    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, name) &&
+                   core_object(api->host.core(api->host.context), model_key_format(&key, text),
+                               &pvc)
+               ? model_claim_modes(pvc.body)
                : 0;
 }
 
 /* Describes the risk that an update poses to the volume. Returns NULL if the volume is meant to be
  * shared, as shown by a PVC's access mode or, for a directory, by multiple replicas. */
-static const char *danger_of(struct api *api, const struct spec_workload *workload,
-                             const struct spec_volume *volume)
+static const char *danger_of(struct api *api, const struct model_workload *workload,
+                             const struct model_volume *volume)
 {
     static const char two_writers[] =
         "would run the old and the new pod at once on the writable volume";
-    if (volume->kind == SPEC_VOLUME_CLAIM) {
-        spec_access_modes_t modes = modes_of(api, workload->namespace_name, volume->claim);
-        if ((modes & SPEC_ACCESS_ONCE_POD) != 0)
+    if (volume->kind == MODEL_VOLUME_CLAIM) {
+        model_access_modes_t modes = modes_of(api, workload->namespace_name, volume->claim);
+        if ((modes & MODEL_ACCESS_ONCE_POD) != 0)
             return "cannot finish, because the new pod waits for the old one to release the "
                    "ReadWriteOncePod volume";
-        return (modes & SPEC_ACCESS_MANY) == 0 ? two_writers : NULL;
+        return (modes & MODEL_ACCESS_MANY) == 0 ? two_writers : NULL;
     }
-    bool is_directory = volume->kind == SPEC_VOLUME_NFS ||
-                        (volume->kind == SPEC_VOLUME_HOST_PATH && is_host_data(volume));
+    bool is_directory = volume->kind == MODEL_VOLUME_NFS ||
+                        (volume->kind == MODEL_VOLUME_HOST_PATH && is_host_data(volume));
     return is_directory && workload->replicas <= 1 ? two_writers : NULL;
 }
 
-static bool surges(const struct spec_workload *workload)
+static bool surges(const struct model_workload *workload)
 {
     uint32_t surge = 0, unavailable = 0;
-    if (workload->kind == SPEC_KIND_DEPLOYMENT || workload->kind == SPEC_KIND_DAEMONSET)
-        spec_strategy_resolve(&workload->strategy, workload->replicas > 0 ? workload->replicas : 1,
-                              &surge, &unavailable);
+    if (workload->kind == MODEL_KIND_DEPLOYMENT || workload->kind == MODEL_KIND_DAEMONSET)
+        model_strategy_resolve(&workload->strategy, workload->replicas > 0 ? workload->replicas : 1,
+                               &surge, &unavailable);
     return surge > 0;
 }
 
-static void warn_of_first(struct api_connection *connection, const struct spec_workload *workload,
-                          const struct spec_pod *pod)
+static void warn_of_first(struct api_connection *connection, const struct model_workload *workload,
+                          const struct model_pod *pod)
 {
     for (size_t i = 0; i < pod->volumes_count; i++) {
         const char *danger =
@@ -89,8 +89,8 @@ static void warn_of_first(struct api_connection *connection, const struct spec_w
         struct buf text = BUF_INIT;
         buf_printf(&text, "a rolling update of %s %s \"%s\"; set %s, or mount it read-only",
                    workload->name, danger, pod->volumes[i].name,
-                   workload->kind == SPEC_KIND_DEPLOYMENT ? "spec.strategy.type to Recreate"
-                                                          : "maxSurge to 0");
+                   workload->kind == MODEL_KIND_DEPLOYMENT ? "spec.strategy.type to Recreate"
+                                                           : "maxSurge to 0");
         respond_warning(connection, buf_text(&text));
         buf_fini(&text);
         return;
@@ -99,12 +99,12 @@ static void warn_of_first(struct api_connection *connection, const struct spec_w
 
 void writers_warn(struct api_connection *connection, struct bytes workload)
 {
-    struct spec_workload spec = {.memory = NULL};
-    struct spec_pod pod = {.volumes = NULL};
+    struct model_workload spec = {.memory = NULL};
+    struct model_pod pod = {.volumes = NULL};
     struct error ignored = ERROR_INIT;
-    if (spec_workload_decode(workload, &spec, &ignored) == 0 && surges(&spec) &&
-        spec_pod_decode(workload, &pod, &ignored) == 0)
+    if (model_workload_decode(workload, &spec, &ignored) == 0 && surges(&spec) &&
+        model_pod_decode(workload, &pod, &ignored) == 0)
         warn_of_first(connection, &spec, &pod);
-    spec_pod_fini(&pod);
-    spec_workload_fini(&spec);
+    model_pod_fini(&pod);
+    model_workload_fini(&spec);
 }

@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 
-#define CHAINS_MIN 64
+#define BUCKETS_MIN 64
 
 /* The key is stored after the block. */
 struct interned {
@@ -23,8 +23,8 @@ struct interned {
 /* Invariant: `buckets_count` is 0 or a power of two of at least `count` / 2, and every
  * `holders_count` is positive. */
 struct intern {
-    struct interned **chains;
-    size_t chains_count;
+    struct interned **buckets;
+    size_t buckets_count;
     size_t count;
 };
 
@@ -38,7 +38,7 @@ void intern_free(struct intern *intern)
     if (intern == NULL)
         return;
     ASSERT(intern->count == 0);
-    mem_free(intern->chains);
+    mem_free(intern->buckets);
     mem_free(intern);
 }
 
@@ -57,42 +57,42 @@ static bool is_key(const struct interned *interned, uint32_t hash, struct bytes 
             memcmp(interned->block + interned->block_bytes, key.data, key.size_bytes) == 0);
 }
 
-static struct interned **chain_of(const struct intern *intern, uint32_t hash)
+static struct interned **bucket_of(const struct intern *intern, uint32_t hash)
 {
-    return &intern->chains[hash & (intern->chains_count - 1)];
+    return &intern->buckets[hash & (intern->buckets_count - 1)];
 }
 
 static void grow(struct intern *intern)
 {
     struct intern wider = {.count = intern->count,
-                           .chains_count =
-                               intern->chains_count > 0 ? intern->chains_count * 2 : CHAINS_MIN};
-    wider.chains = MEM_NEW_ARRAY(struct interned *, wider.chains_count);
-    for (size_t i = 0; i < intern->chains_count; i++) {
-        for (struct interned *one = intern->chains[i]; one != NULL;) {
+                           .buckets_count =
+                               intern->buckets_count > 0 ? intern->buckets_count * 2 : BUCKETS_MIN};
+    wider.buckets = MEM_NEW_ARRAY(struct interned *, wider.buckets_count);
+    for (size_t i = 0; i < intern->buckets_count; i++) {
+        for (struct interned *one = intern->buckets[i]; one != NULL;) {
             struct interned *next = one->next;
-            struct interned **chain = chain_of(&wider, one->hash);
-            one->next = *chain;
-            *chain = one;
+            struct interned **bucket = bucket_of(&wider, one->hash);
+            one->next = *bucket;
+            *bucket = one;
             one = next;
         }
     }
-    mem_free(intern->chains);
+    mem_free(intern->buckets);
     *intern = wider;
 }
 
 static struct interned *find(const struct intern *intern, uint32_t hash, struct bytes key,
                              size_t block_bytes)
 {
-    if (intern->chains_count == 0)
+    if (intern->buckets_count == 0)
         return NULL;
-    struct interned *one = *chain_of(intern, hash);
+    struct interned *one = *bucket_of(intern, hash);
     while (one != NULL && !is_key(one, hash, key, block_bytes))
         one = one->next;
     return one;
 }
 
-static struct interned *make(uint32_t hash, struct bytes key, size_t block_bytes)
+static struct interned *interned_new(uint32_t hash, struct bytes key, size_t block_bytes)
 {
     ASSERT(key.size_bytes <= UINT32_MAX && block_bytes <= UINT32_MAX);
     struct interned *one = mem_alloc(1, sizeof(*one) + block_bytes + key.size_bytes);
@@ -109,7 +109,7 @@ void *intern_hold(struct intern *intern, struct bytes key, size_t block_bytes, b
 {
     *ret_is_new = true;
     if (intern == NULL)
-        return make(0, key, block_bytes)->block;
+        return interned_new(0, key, block_bytes)->block;
     uint32_t hash = (uint32_t)hash64(key.data, key.size_bytes, block_bytes);
     struct interned *one = find(intern, hash, key, block_bytes);
     if (one != NULL) {
@@ -118,12 +118,12 @@ void *intern_hold(struct intern *intern, struct bytes key, size_t block_bytes, b
         *ret_is_new = false;
         return one->block;
     }
-    if (intern->count >= intern->chains_count)
+    if (intern->count >= intern->buckets_count)
         grow(intern);
-    one = make(hash, key, block_bytes);
-    struct interned **chain = chain_of(intern, hash);
-    one->next = *chain;
-    *chain = one;
+    one = interned_new(hash, key, block_bytes);
+    struct interned **bucket = bucket_of(intern, hash);
+    one->next = *bucket;
+    *bucket = one;
     intern->count++;
     return one->block;
 }
@@ -151,7 +151,7 @@ void intern_release(struct intern *intern, const void *block)
     if (--one->holders_count > 0)
         return;
     if (intern != NULL) {
-        struct interned **link = chain_of(intern, one->hash);
+        struct interned **link = bucket_of(intern, one->hash);
         while (*link != one)
             link = &(*link)->next;
         *link = one->next;

@@ -22,101 +22,101 @@
 
 /* ---- Copying */
 
-static void send_stream(struct brain *brain, uint64_t node, const struct address *address,
+static void send_stream(struct core *core, uint64_t node, const struct address *address,
                         struct buf *payload)
 {
-    effects_stream(brain->effects, node, address,
+    effects_stream(core->effects, node, address,
                    (struct bytes){payload->data, payload->size_bytes});
     buf_fini(payload);
 }
 
-static void request_page(struct brain *brain, const struct address *address,
+static void request_page(struct core *core, const struct address *address,
                          const struct wire_archive_cursor *from)
 {
     struct buf query = BUF_INIT;
-    store_put_archive_query(brain->store, from, &query);
-    send_stream(brain, brain->archive.source, address, &query);
-    brain->archive.next_boot_ms = brain->now.boot_ms + PAGE_TIMEOUT_MS;
+    store_put_archive_query(core->store, from, &query);
+    send_stream(core, core->archive.source, address, &query);
+    core->archive.next_boot_ms = core->now.boot_ms + PAGE_TIMEOUT_MS;
 }
 
 /* Archives differ for a moment whenever the digests do, so they are normally compared only when the
  * digests are equal. A node that has just started does not wait for that, because continuous writes
  * could keep it from ever happening. */
-void archive_take_digest(struct brain *brain, uint64_t node, const struct address *address,
+void archive_take_digest(struct core *core, uint64_t node, const struct address *address,
                          const struct wire_digest *digest)
 {
-    struct archive *archive = &brain->archive;
-    uint64_t hash = store_archive_hash(brain->store);
+    struct archive *archive = &core->archive;
+    uint64_t hash = store_archive_hash(core->store);
     if (digest->archive == 0)
         return;
     if (digest->archive == hash) {
         archive->caught_up = true;
         return;
     }
-    if (brain->now.boot_ms < archive->next_boot_ms ||
-        (archive->caught_up && digest->root != store_digest(brain->store, NULL)))
+    if (core->now.boot_ms < archive->next_boot_ms ||
+        (archive->caught_up && digest->root != store_digest(core->store, NULL)))
         return;
     archive->source = node;
     archive->hash_before = hash;
-    request_page(brain, address, &(struct wire_archive_cursor){.serials = false});
+    request_page(core, address, &(struct wire_archive_cursor){.serials = false});
 }
 
-bool archive_is_caught_up(const struct brain *brain, const struct wire_digest *digest)
+bool archive_is_caught_up(const struct core *core, const struct wire_digest *digest)
 {
-    return brain->archive.caught_up || digest->archive == 0 ||
-           digest->archive == store_archive_hash(brain->store);
+    return core->archive.caught_up || digest->archive == 0 ||
+           digest->archive == store_archive_hash(core->store);
 }
 
-bool archive_is_busy(const struct brain *brain)
+bool archive_is_busy(const struct core *core)
 {
-    return (brain->archive.source != 0 && brain->now.boot_ms < brain->archive.next_boot_ms) ||
-           store_sweep_is_due(brain->store);
+    return (core->archive.source != 0 && core->now.boot_ms < core->archive.next_boot_ms) ||
+           store_sweep_is_due(core->store);
 }
 
-static void take_page(struct brain *brain, const struct address *address,
+static void take_page(struct core *core, const struct address *address,
                       const struct wire_archive_page *page)
 {
-    struct archive *archive = &brain->archive;
+    struct archive *archive = &core->archive;
     if (page->has_next) {
-        request_page(brain, address, &page->next);
+        request_page(core, address, &page->next);
         return;
     }
-    if (store_archive_hash(brain->store) != archive->hash_before || archive->pause_ms == 0)
+    if (store_archive_hash(core->store) != archive->hash_before || archive->pause_ms == 0)
         archive->pause_ms = PAUSE_MIN_MS;
     else if (archive->pause_ms * 2 <= PAUSE_MAX_MS)
         archive->pause_ms *= 2;
-    archive->next_boot_ms = brain->now.boot_ms + archive->pause_ms;
+    archive->next_boot_ms = core->now.boot_ms + archive->pause_ms;
     archive->caught_up = true;
-    if (brain->bootstrap.pending)
-        rounds_sync_with(brain, archive->source); /* The reply may complete the synchronization. */
+    if (core->bootstrap.pending)
+        rounds_sync_with(core, archive->source); /* The reply may complete the synchronization. */
     archive->source = 0;
 }
 
-void archive_take(struct brain *brain, uint64_t node, const struct address *address,
+void archive_take(struct core *core, uint64_t node, const struct address *address,
                   const struct wire_message *message)
 {
     if (message->type == WIRE_MESSAGE_ARCHIVE_QUERY) {
         struct buf page = BUF_INIT;
-        store_put_archive_page(brain->store, &message->as.archive_query, &page);
-        send_stream(brain, node, address, &page);
+        store_put_archive_page(core->store, &message->as.archive_query, &page);
+        send_stream(core, node, address, &page);
     } else if (message->type == WIRE_MESSAGE_DELETED_SERIALS) {
         struct store_change change;
-        store_take_deleted_serials(brain->store, &message->as.deleted_serials, &change);
-        record_changed(brain, &change);
-    } else if (node == brain->archive.source) {
-        take_page(brain, address, &message->as.archive_page);
+        store_take_deleted_serials(core->store, &message->as.deleted_serials, &change);
+        record_changed(core, &change);
+    } else if (node == core->archive.source) {
+        take_page(core, address, &message->as.archive_page);
     }
 }
 
 /* ---- Objects that were set aside */
 
-static void report(struct brain *brain)
+static void report(struct core *core)
 {
     char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1] = "";
-    size_t count = store_set_aside_count(brain->store);
-    if (count == brain->archive.reported_count)
+    size_t count = store_set_aside_count(core->store);
+    if (count == core->archive.reported_count)
         return;
-    brain->archive.reported_count = count;
+    core->archive.reported_count = count;
     if (count > 0)
         (void)snprintf(message, sizeof(message),
                        "%s%zu object%s deleted while this node was away and %s set aside; run "
@@ -124,76 +124,76 @@ static void report(struct brain *brain)
                        count == STORE_SET_ASIDE_MAX ? "at least " : "", count,
                        count == 1 ? " was" : "s were", count == 1 ? "is" : "are",
                        count == 1 ? "it" : "them");
-    problems_set(brain, "ObjectsSetAside", PROBLEM_WARNING, message);
+    problems_set(core, "ObjectsSetAside", PROBLEM_WARNING, message);
 }
 
-void archive_settle(struct brain *brain)
+void archive_settle(struct core *core)
 {
     struct store_change change;
     size_t budget = SWEEP_ENTRIES_MAX;
-    for (size_t i = 0; i < SWEEP_OBJECTS_MAX && store_sweep_deleted(brain->store, &budget, &change);
+    for (size_t i = 0; i < SWEEP_OBJECTS_MAX && store_sweep_deleted(core->store, &budget, &change);
          i++) {
-        effects_trace(brain->effects,
+        effects_trace(core->effects,
                       "%s was deleted while this node was away and has been set aside", change.key);
-        record_changed(brain, &change);
+        record_changed(core, &change);
     }
-    if (!store_sweep_is_due(brain->store))
-        report(brain);
+    if (!store_sweep_is_due(core->store))
+        report(core);
 }
 
-boot_ms_t archive_deadline(const struct brain *brain)
+boot_ms_t archive_deadline(const struct core *core)
 {
-    return store_sweep_is_due(brain->store) ? brain->now.boot_ms + 1 : BOOT_MS_NEVER;
+    return store_sweep_is_due(core->store) ? core->now.boot_ms + 1 : BOOT_MS_NEVER;
 }
 
-static void discard(struct brain *brain, const char *key)
+static void discard(struct core *core, const char *key)
 {
     struct store_change change;
-    store_set_aside_discard(brain->store, key, &change);
-    record_changed(brain, &change);
+    store_set_aside_discard(core->store, key, &change);
+    record_changed(core, &change);
 }
 
 /* Recreates a set-aside object. The copy is kept if the creation fails. */
-static void restore(struct brain *brain, const struct brain_request *request, struct bytes body)
+static void restore(struct core *core, const struct core_request *request, struct bytes body)
 {
-    struct brain_request creation = *request;
-    bool existed = store_raw_object(brain->store, request->key) != NULL;
-    creation.verb = BRAIN_CREATE;
+    struct core_request creation = *request;
+    bool existed = store_raw_object(core->store, request->key) != NULL;
+    creation.verb = CORE_CREATE;
     creation.body = body;
-    request_take(brain, &creation);
-    if (!existed && store_raw_object(brain->store, request->key) != NULL)
-        discard(brain, request->key);
+    request_take(core, &creation);
+    if (!existed && store_raw_object(core->store, request->key) != NULL)
+        discard(core, request->key);
 }
 
-bool archive_take_request(struct brain *brain, const struct brain_request *request)
+bool archive_take_request(struct core *core, const struct core_request *request)
 {
-    if (request->verb != BRAIN_SET_ASIDE_RESTORE && request->verb != BRAIN_SET_ASIDE_DISCARD)
+    if (request->verb != CORE_SET_ASIDE_RESTORE && request->verb != CORE_SET_ASIDE_DISCARD)
         return false;
-    const struct store_object *copy = store_set_aside_find(brain->store, request->key);
+    const struct store_object *copy = store_set_aside_find(core->store, request->key);
     const struct bytes nothing = {.data = NULL};
-    if (request->verb == BRAIN_SET_ASIDE_DISCARD && (copy != NULL || request->key[0] == '\0')) {
-        discard(brain, request->key);
-        effects_reply(brain->effects, request->id, ERROR_NONE, nothing, "%s", "");
+    if (request->verb == CORE_SET_ASIDE_DISCARD && (copy != NULL || request->key[0] == '\0')) {
+        discard(core, request->key);
+        effects_reply(core->effects, request->id, ERROR_NONE, nothing, "%s", "");
     } else if (copy != NULL) {
-        restore(brain, request, copy->body);
+        restore(core, request, copy->body);
     } else {
-        effects_reply(brain->effects, request->id, ERROR_NOT_FOUND, nothing,
+        effects_reply(core->effects, request->id, ERROR_NOT_FOUND, nothing,
                       "%s is not set aside on this node; see `shoal set-aside list`", request->key);
     }
     return true;
 }
 
-void brain_each_set_aside(const struct brain *brain, brain_object_visit visit, void *context)
+void core_each_set_aside(const struct core *core, core_object_visit visit, void *context)
 {
-    for (size_t i = 0; i < store_set_aside_count(brain->store); i++) {
-        struct brain_object view;
-        memcpy(&view, store_set_aside_at(brain->store, i), sizeof(view));
+    for (size_t i = 0; i < store_set_aside_count(core->store); i++) {
+        struct core_object view;
+        memcpy(&view, store_set_aside_at(core->store, i), sizeof(view));
         if (!visit(context, &view))
             return;
     }
 }
 
-uint64_t brain_archive_hash(const struct brain *brain)
+uint64_t core_archive_hash(const struct core *core)
 {
-    return store_archive_hash(brain->store);
+    return store_archive_hash(core->store);
 }

@@ -13,10 +13,10 @@ struct lookup {
     uint64_t id; /* The ID of the read. */
     struct register_request request;
     uint8_t body[REGISTER_BODY_BYTES_MAX]; /* The body of `request`. */
-    struct spec_binding_keys keys;
+    struct model_binding_keys keys;
     bool mixed; /* Reads the current key and would create the legacy one; if false, the reverse. */
 
-    bool answered;
+    bool responded;
     struct register_result result; /* Points into the two buffers below. */
     uint8_t found[REGISTER_BODY_BYTES_MAX];
     char text[400];
@@ -34,18 +34,18 @@ void bindings_fini(struct bindings *bindings)
     mem_free(bindings->lookups);
 }
 
-bool bindings_submit(struct brain *brain, const struct register_request *request,
+bool bindings_submit(struct core *core, const struct register_request *request,
                      struct register_output *output)
 {
-    struct bindings *bindings = &brain->bindings;
-    struct spec_binding_keys keys;
+    struct bindings *bindings = &core->bindings;
+    struct model_binding_keys keys;
     if (request->verb == REGISTER_LIST || request->body.size_bytes > REGISTER_BODY_BYTES_MAX ||
-        !spec_binding_keys(request->key, &keys))
+        !model_binding_keys(request->key, &keys))
         return false;
     struct lookup *lookup = MEM_NEW(struct lookup);
     lookup->id = BINDINGS_LOOKUP | ++bindings->numbers_count;
     lookup->keys = keys;
-    lookup->mixed = brain->capacity.mixed;
+    lookup->mixed = core->capacity.mixed;
     lookup->request = (struct register_request){.id = request->id,
                                                 .verb = request->verb,
                                                 .body = {lookup->body, request->body.size_bytes},
@@ -59,19 +59,19 @@ bool bindings_submit(struct brain *brain, const struct register_request *request
                                           .verb = REGISTER_READ,
                                           .key =
                                               bytes_of(lookup->mixed ? keys.current : keys.legacy)};
-    registers_submit(brain->registers, brain->now, &read, output);
-    bindings_continue(brain, output);
+    registers_submit(core->registers, core->now, &read, output);
+    bindings_continue(core, output);
     return true;
 }
 
-bool bindings_take_answer(struct brain *brain, const struct register_result *result)
+bool bindings_take_response(struct core *core, const struct register_result *result)
 {
-    for (size_t i = 0; i < brain->bindings.lookups_count; i++) {
-        struct lookup *lookup = brain->bindings.lookups[i];
+    for (size_t i = 0; i < core->bindings.lookups_count; i++) {
+        struct lookup *lookup = core->bindings.lookups[i];
         struct bytes body = result->value.body;
         if (lookup->id != result->id)
             continue;
-        lookup->answered = true;
+        lookup->responded = true;
         lookup->result =
             (struct register_result){.id = lookup->request.id,
                                      .outcome = result->outcome,
@@ -92,31 +92,31 @@ bool bindings_take_answer(struct brain *brain, const struct register_result *res
 
 /* Returns true if the legacy register belongs to another PVC or volume whose key has the same
  * hash. */
-static bool is_foreign(const struct brain *brain, const struct lookup *lookup)
+static bool is_foreign(const struct core *core, const struct lookup *lookup)
 {
-    struct spec_binding_holder holder;
+    struct model_binding_holder holder;
     if (lookup->mixed ||
-        !spec_binding_holder(bytes_of(lookup->keys.legacy), lookup->result.value.body, &holder))
+        !model_binding_holder(bytes_of(lookup->keys.legacy), lookup->result.value.body, &holder))
         return false;
     if (holder.in_claim_register != lookup->keys.is_claim)
         return true;
-    const char *key = store_key_of_uid(brain->store, holder.key_prefix, holder.uid);
+    const char *key = store_key_of_uid(core->store, holder.key_prefix, holder.uid);
     return lookup->keys.is_claim && key != NULL && strcmp(key, lookup->keys.subject) != 0;
 }
 
-static bool is_switching(const struct brain *brain, const struct lookup *lookup)
+static bool is_switching(const struct core *core, const struct lookup *lookup)
 {
-    boot_ms_t upgraded_boot_ms = brain->capacity.upgraded_boot_ms;
-    return lookup->mixed != brain->capacity.mixed ||
+    boot_ms_t upgraded_boot_ms = core->capacity.upgraded_boot_ms;
+    return lookup->mixed != core->capacity.mixed ||
            (!lookup->mixed && upgraded_boot_ms != 0 &&
-            brain->now.boot_ms < upgraded_boot_ms + SWITCH_MS);
+            core->now.boot_ms < upgraded_boot_ms + SWITCH_MS);
 }
 
-static void carry_out(struct brain *brain, struct lookup *lookup, struct register_output *output)
+static void execute(struct core *core, struct lookup *lookup, struct register_output *output)
 {
     struct register_request *request = &lookup->request;
     struct register_result *result = &lookup->result;
-    bool found = result->has_value && !is_foreign(brain, lookup);
+    bool found = result->has_value && !is_foreign(core, lookup);
     bool reads = request->verb == REGISTER_READ;
     if (result->outcome != REGISTER_DONE || (found && reads)) {
         output->reply(output->context, result);
@@ -125,7 +125,7 @@ static void carry_out(struct brain *brain, struct lookup *lookup, struct registe
         result->outcome = REGISTER_CONFLICT;
         result->text = "the value has changed";
         output->reply(output->context, result);
-    } else if (!found && !reads && is_switching(brain, lookup)) {
+    } else if (!found && !reads && is_switching(core, lookup)) {
         output->reply(output->context,
                       &(struct register_result){
                           .id = request->id,
@@ -134,32 +134,32 @@ static void carry_out(struct brain *brain, struct lookup *lookup, struct registe
     } else {
         request->key =
             bytes_of(found == lookup->mixed ? lookup->keys.current : lookup->keys.legacy);
-        registers_submit(brain->registers, brain->now, request, output);
+        registers_submit(core->registers, core->now, request, output);
     }
 }
 
-void bindings_continue(struct brain *brain, struct register_output *output)
+void bindings_continue(struct core *core, struct register_output *output)
 {
-    struct bindings *bindings = &brain->bindings;
+    struct bindings *bindings = &core->bindings;
     for (size_t i = 0; i < bindings->lookups_count;) {
         struct lookup *lookup = bindings->lookups[i];
-        if (!lookup->answered) {
+        if (!lookup->responded) {
             i++;
             continue;
         }
         bindings->lookups[i] = bindings->lookups[--bindings->lookups_count];
-        carry_out(brain, lookup, output);
+        execute(core, lookup, output);
         mem_free(lookup);
     }
 }
 
 /* A PVC that has taken the deleted one's name may be about to inherit its binding. */
-bool bindings_is_obsolete(const struct brain *brain, struct bytes key, struct bytes value)
+bool bindings_is_obsolete(const struct core *core, struct bytes key, struct bytes value)
 {
-    struct spec_binding_holder holder;
-    if (!spec_binding_holder(key, value, &holder))
+    struct model_binding_holder holder;
+    if (!model_binding_holder(key, value, &holder))
         return false;
-    const char *claim = store_key_of_uid(brain->store, holder.key_prefix, holder.uid);
-    return claim != NULL && store_is_deleted(brain->store, claim, holder.uid) &&
-           store_raw_object(brain->store, claim) == NULL;
+    const char *pvc = store_key_of_uid(core->store, holder.key_prefix, holder.uid);
+    return pvc != NULL && store_is_deleted(core->store, pvc, holder.uid) &&
+           store_raw_object(core->store, pvc) == NULL;
 }

@@ -10,7 +10,7 @@
  * set. */
 #define BINDINGS_LOOKUP (UINT64_C(1) << 61)
 
-struct brain;
+struct core;
 struct lookup;
 
 struct bindings {
@@ -22,15 +22,15 @@ struct bindings {
 void bindings_fini(struct bindings *bindings);
 /* Returns false if the request is not for a binding register. Otherwise the result is delivered
  * through `output`. */
-bool bindings_submit(struct brain *brain, const struct register_request *request,
+bool bindings_submit(struct core *core, const struct register_request *request,
                      struct register_output *output);
 /* Returns false if the result does not belong to a lookup. Otherwise `bindings_continue` must
  * follow. */
-bool bindings_take_answer(struct brain *brain, const struct register_result *result);
+bool bindings_take_response(struct core *core, const struct register_result *result);
 /* Submits the requests whose lookups have completed. */
-void bindings_continue(struct brain *brain, struct register_output *output);
+void bindings_continue(struct core *core, struct register_output *output);
 /* Returns true if this is a binding register and this node has the tombstone of the PVC that it
  * names. */
-bool bindings_is_obsolete(const struct brain *brain, struct bytes key, struct bytes value);
+bool bindings_is_obsolete(const struct core *core, struct bytes key, struct bytes value);
 
 #endif

@@ -17,36 +17,36 @@
 
 _Static_assert(STORE_BUCKETS_COUNT == 64, "one bit for each bucket");
 
-static void persist_pending(struct brain *brain)
+static void persist_pending(struct core *core)
 {
     static const uint8_t yes[] = {1};
-    effects_persist(brain->effects, ++brain->persist_sequence, EFFECT_TABLE_META,
+    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
                     (struct bytes){(const uint8_t *)PENDING_KEY, strlen(PENDING_KEY)},
-                    (struct bytes){yes, brain->bootstrap.pending ? sizeof(yes) : 0});
+                    (struct bytes){yes, core->bootstrap.pending ? sizeof(yes) : 0});
 }
 
-void bootstrap_restore(struct brain *brain, enum effect_table table, struct bytes key)
+void bootstrap_restore(struct core *core, enum effect_table table, struct bytes key)
 {
     if (table != EFFECT_TABLE_META && table != EFFECT_TABLE_KEYS)
-        brain->bootstrap.has_state = true;
+        core->bootstrap.has_state = true;
     if (table == EFFECT_TABLE_META && key.size_bytes == strlen(PENDING_KEY) &&
         memcmp(key.data, PENDING_KEY, key.size_bytes) == 0)
-        brain->bootstrap.pending = true;
+        core->bootstrap.pending = true;
 }
 
-void bootstrap_start(struct brain *brain)
+void bootstrap_start(struct core *core)
 {
-    bool joins = brain->config.joining || brain->config.seeds_count > 0;
-    if (brain->bootstrap.pending || brain->bootstrap.has_state || !joins)
+    bool joins = core->config.joining || core->config.seeds_count > 0;
+    if (core->bootstrap.pending || core->bootstrap.has_state || !joins)
         return;
-    brain->bootstrap.pending = true;
-    persist_pending(brain); /* Reaches the disk no later than the first record. */
+    core->bootstrap.pending = true;
+    persist_pending(core); /* Reaches the disk no later than the first record. */
 }
 
-static uint64_t equal_buckets(const struct brain *brain, const struct wire_digest *digest)
+static uint64_t equal_buckets(const struct core *core, const struct wire_digest *digest)
 {
     uint64_t buckets[STORE_BUCKETS_COUNT], equal = 0;
-    if (store_digest(brain->store, buckets) == digest->root)
+    if (store_digest(core->store, buckets) == digest->root)
         return ALL_BUCKETS;
     for (size_t i = 0; digest->buckets_count == STORE_BUCKETS_COUNT && i < STORE_BUCKETS_COUNT; i++)
         if (buckets[i] == digest->buckets[i])
@@ -55,36 +55,36 @@ static uint64_t equal_buckets(const struct brain *brain, const struct wire_diges
 }
 
 /* Under constant writes the roots may never match, so each bucket only has to match once. */
-bool bootstrap_take_digest(struct brain *brain, uint64_t node, const struct wire_digest *digest)
+bool bootstrap_take_digest(struct core *core, uint64_t node, const struct wire_digest *digest)
 {
-    struct bootstrap *bootstrap = &brain->bootstrap;
+    struct bootstrap *bootstrap = &core->bootstrap;
     if (!bootstrap->pending)
         return true;
     if (!digest->reply)
         return false; /* Only synchronized nodes reply, which is how they are recognized. */
     bootstrap->source = node;
-    bootstrap->equal_buckets |= equal_buckets(brain, digest);
-    if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(brain, digest)) {
+    bootstrap->equal_buckets |= equal_buckets(core, digest);
+    if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(core, digest)) {
         bootstrap->pending = false;
-        brain->synced = true;
-        persist_pending(brain);
-        problems_set(brain, "NotSynchronized", PROBLEM_ERROR, NULL);
+        core->synced = true;
+        persist_pending(core);
+        problems_set(core, "NotSynchronized", PROBLEM_ERROR, NULL);
     }
     return true;
 }
 
-uint64_t bootstrap_next_peer(struct brain *brain)
+uint64_t bootstrap_next_peer(struct core *core)
 {
-    uint64_t source = brain->bootstrap.source;
-    if (!brain->bootstrap.pending)
+    uint64_t source = core->bootstrap.source;
+    if (!core->bootstrap.pending)
         return 0;
-    if (brain->now.boot_ms >= brain->start_boot_ms + REPORT_AFTER_MS)
-        problems_set(brain, "NotSynchronized", PROBLEM_ERROR, BRAIN_UNSYNCHRONIZED_MESSAGE);
-    brain->bootstrap.source = 0;
+    if (core->now.boot_ms >= core->start_boot_ms + REPORT_AFTER_MS)
+        problems_set(core, "NotSynchronized", PROBLEM_ERROR, CORE_UNSYNCHRONIZED_MESSAGE);
+    core->bootstrap.source = 0;
     return source;
 }
 
-bool brain_has_synchronized(const struct brain *brain)
+bool core_has_synchronized(const struct core *core)
 {
-    return !brain->bootstrap.pending;
+    return !core->bootstrap.pending;
 }

@@ -13,13 +13,13 @@
  * proto/gossip.toml allow. */
 #define ARENA_BYTES_MAX ((size_t)32 << 20)
 
-static struct store *new_store(const struct brain_config *config)
+static struct store *new_store(const struct core_config *config)
 {
     const struct store_config store = {
         .node = config->self.node,
         .generation = config->self.generation,
         .objects_max = capacity_own_objects_max(config),
-        .claims_max = config->claims_max,
+        .assignments_max = config->assignments_max,
         .deletions_max = config->tombstones_max,
         .tombstones_max = config->tombstones_max,
         .seed = hash64_pair(config->seed, 5),
@@ -28,7 +28,7 @@ static struct store *new_store(const struct brain_config *config)
     return store_new(&store);
 }
 
-static struct control *new_control(const struct brain_config *config)
+static struct control *new_control(const struct core_config *config)
 {
     const struct control_config control = {
         .node = config->self.node,
@@ -36,172 +36,173 @@ static struct control *new_control(const struct brain_config *config)
         .seed = hash64_pair(config->seed, 3),
         .capacity = config->self.capacity,
         .forbidden = config->forbidden,
-        .no_own_users = config->no_own_users,
+        .userns_problem = config->userns_problem,
     };
     return control_new(&control);
 }
 
-struct brain *brain_new(const struct brain_config *config, struct instant now)
+struct core *core_new(const struct core_config *config, struct instant now)
 {
     ASSERT(config->self.node != 0 && config->self.generation != 0);
-    ASSERT(config->seeds_count <= BRAIN_SEEDS_MAX);
-    struct brain *brain = MEM_NEW(struct brain);
-    brain->config = *config;
-    brain->node = config->self.node;
-    brain->now = now;
-    brain->start_boot_ms = now.boot_ms;
-    brain->sync_boot_ms = BOOT_MS_NEVER;
-    brain->first_exchange_boot_ms = BOOT_MS_NEVER;
-    brain->claims_complete_boot_ms = BOOT_MS_NEVER;
-    brain->keys.look_boot_ms = BOOT_MS_NEVER;
-    brain->members_changed = true;
-    brain->candidates_stale = true;
-    brain->strangers_stale = true;
-    prng_seed(&brain->prng, config->seed);
-    wire_arena_init(&brain->arena, ARENA_BYTES_MAX);
-    brain->members = swim_new_table(config, now);
-    brain->gossip = gossip_new(&(struct gossip_config){.coalesce_ms = 0});
-    brain->heard = gossip_heard_new(hash64_pair(config->seed, 4));
-    brain->store = new_store(config);
-    brain->control = new_control(config);
-    brain->registers = strong_new(config);
-    brain->services = services_new();
-    member_output_init(&brain->member_output);
-    return brain;
+    ASSERT(config->seeds_count <= CORE_SEEDS_MAX);
+    struct core *core = MEM_NEW(struct core);
+    core->config = *config;
+    core->node = config->self.node;
+    core->now = now;
+    core->start_boot_ms = now.boot_ms;
+    core->sync_boot_ms = BOOT_MS_NEVER;
+    core->first_exchange_boot_ms = BOOT_MS_NEVER;
+    core->assignments_complete_boot_ms = BOOT_MS_NEVER;
+    core->keys.check_boot_ms = BOOT_MS_NEVER;
+    core->members_changed = true;
+    core->candidates_stale = true;
+    core->unknown_nodes_stale = true;
+    prng_seed(&core->prng, config->seed);
+    wire_arena_init(&core->arena, ARENA_BYTES_MAX);
+    core->members = swim_new_table(config, now);
+    core->gossip = gossip_new(&(struct gossip_config){.coalesce_ms = 0});
+    core->heard = gossip_heard_new(hash64_pair(config->seed, 4));
+    core->store = new_store(config);
+    core->control = new_control(config);
+    core->registers = strong_new(config);
+    core->services = services_new();
+    member_output_init(&core->member_output);
+    return core;
 }
 
-void brain_free(struct brain *brain)
+void core_free(struct core *core)
 {
-    if (brain == NULL)
+    if (core == NULL)
         return;
-    for (size_t i = 0; i < brain->replies_count; i++) {
+    for (size_t i = 0; i < core->replies_count; i++) {
         uint8_t *data = NULL;
-        memcpy(&data, &brain->replies[i].payload.data, sizeof(data));
+        memcpy(&data, &core->replies[i].payload.data, sizeof(data));
         mem_free(data);
     }
-    acks_fini(brain);
-    held_fini(brain);
-    for (size_t i = 0; i < brain->resumables_count; i++)
-        buf_fini(&brain->resumables[i].encoded);
-    mem_free(brain->replies);
-    mem_free(brain->withdrawals);
-    mem_free(brain->resumables);
-    mem_free(brain->candidates);
-    mem_free(brain->bans.nodes);
-    mem_free(brain->quarantines.items);
-    mem_free(brain->unrecorded.items);
-    mem_free(brain->digests);
-    mem_free(brain->problems.items);
-    control_free(brain->control);
-    registers_free(brain->registers);
-    bindings_fini(&brain->bindings);
-    services_free(brain->services);
-    mem_free(brain->voters_to_be);
-    store_free(brain->store);
-    gossip_free(brain->gossip);
-    gossip_heard_free(brain->heard);
-    member_table_free(brain->members);
-    member_output_fini(&brain->member_output);
-    wire_arena_fini(&brain->arena);
-    mem_free(brain);
+    acks_fini(core);
+    deferred_fini(core);
+    for (size_t i = 0; i < core->resumables_count; i++)
+        buf_fini(&core->resumables[i].encoded);
+    mem_free(core->replies);
+    mem_free(core->withdrawals);
+    mem_free(core->resumables);
+    mem_free(core->candidates);
+    mem_free(core->bans.nodes);
+    mem_free(core->quarantines.items);
+    mem_free(core->unrecorded.items);
+    mem_free(core->digests);
+    mem_free(core->problems.items);
+    control_free(core->control);
+    registers_free(core->registers);
+    bindings_fini(&core->bindings);
+    services_free(core->services);
+    mem_free(core->voter_candidates);
+    store_free(core->store);
+    gossip_free(core->gossip);
+    gossip_heard_free(core->heard);
+    member_table_free(core->members);
+    member_output_fini(&core->member_output);
+    wire_arena_fini(&core->arena);
+    mem_free(core);
 }
 
 /* ---- restoring */
 
-static int restore_object(struct brain *brain, struct bytes payload, struct error *error)
+static int restore_object(struct core *core, struct bytes payload, struct error *error)
 {
     struct wire_message message = {.type = WIRE_MESSAGE_OBJECT};
     struct store_change change;
-    enum wire_verdict verdict = wire_object_decode(payload, &brain->arena, &message.as.object);
+    enum wire_verdict verdict = wire_object_decode(payload, &core->arena, &message.as.object);
     if (verdict != WIRE_OK)
         return error_set(error, ERROR_CORRUPT, "cannot decode an object on disk: %s",
                          wire_verdict_name(verdict));
-    (void)store_apply(brain->store, brain->now, STORE_DISK, &message, &change);
+    (void)store_apply(core->store, core->now, STORE_DISK, &message, &change);
     return 0;
 }
 
-static int restore_claim(struct brain *brain, struct bytes payload, struct error *error)
+static int restore_assignment(struct core *core, struct bytes payload, struct error *error)
 {
-    struct wire_claim claim;
-    enum wire_verdict verdict = wire_claim_decode(payload, &brain->arena, &claim);
+    struct wire_assignment assignment;
+    enum wire_verdict verdict = wire_assignment_decode(payload, &core->arena, &assignment);
     if (verdict != WIRE_OK)
         return error_set(error, ERROR_CORRUPT, "cannot decode a pod assignment on disk: %s",
                          wire_verdict_name(verdict));
-    MEM_GROW(brain->resumables, brain->resumables_count, brain->resumables_capacity);
-    struct resumable *resumable = &brain->resumables[brain->resumables_count++];
+    MEM_GROW(core->resumables, core->resumables_count, core->resumables_capacity);
+    struct resumable *resumable = &core->resumables[core->resumables_count++];
     *resumable = (struct resumable){.adopted = false};
     buf_append(&resumable->encoded, payload.data, payload.size_bytes);
     return 0;
 }
 
-static int restore_member(struct brain *brain, struct bytes payload, struct error *error)
+static int restore_member(struct core *core, struct bytes payload, struct error *error)
 {
     struct wire_member member;
-    enum wire_verdict verdict = wire_member_decode(payload, &brain->arena, &member);
+    enum wire_verdict verdict = wire_member_decode(payload, &core->arena, &member);
     if (verdict != WIRE_OK)
         return error_set(error, ERROR_CORRUPT, "cannot decode a member record on disk: %s",
                          wire_verdict_name(verdict));
-    member_restore(brain->members, &member);
+    member_restore(core->members, &member);
     return 0;
 }
 
-int brain_restore(struct brain *brain, enum effect_table table, struct bytes key,
-                  struct bytes payload, struct error *error)
+int core_restore(struct core *core, enum effect_table table, struct bytes key, struct bytes payload,
+                 struct error *error)
 {
-    ASSERT(!brain->started);
-    wire_arena_reset(&brain->arena);
-    bootstrap_restore(brain, table, key);
+    ASSERT(!core->started);
+    wire_arena_reset(&core->arena);
+    bootstrap_restore(core, table, key);
     switch (table) {
     case EFFECT_TABLE_META:
-        return store_restore_meta(brain->store, key, payload)
+        return store_restore_meta(core->store, key, payload)
                    ? 0
                    : error_set(error, ERROR_CORRUPT, "cannot decode a deletion record on disk");
     case EFFECT_TABLE_OBJECT:
     case EFFECT_TABLE_HISTORY:
-        return restore_object(brain, payload, error);
-    case EFFECT_TABLE_CLAIM:
-        return restore_claim(brain, payload, error);
+        return restore_object(core, payload, error);
+    case EFFECT_TABLE_ASSIGNMENT:
+        return restore_assignment(core, payload, error);
     case EFFECT_TABLE_MEMBER:
-        return restore_member(brain, payload, error);
+        return restore_member(core, payload, error);
     case EFFECT_TABLE_REGISTER:
-        return strong_restore(brain, key, payload)
+        return strong_restore(core, key, payload)
                    ? 0
                    : error_set(error, ERROR_CORRUPT, "cannot decode a register on disk");
     case EFFECT_TABLE_KEYS:
-        return keys_restore(brain, payload, error);
+        return keys_restore(core, payload, error);
     }
     UNREACHABLE();
 }
 
 /* ---- pods at startup */
 
-static struct wire_claim claim_of_pod(const struct brain_pod *pod)
+static struct wire_assignment assignment_of_pod(const struct core_pod *pod)
 {
     static const uint8_t none[16];
-    struct wire_claim claim = {
+    struct wire_assignment assignment = {
         .state = pod->state,
         .ready = pod->ready,
-        .reason = utf8_prefix(pod->reason ? pod->reason : "", WIRE_CLAIM_REASON_BYTES_MAX),
-        .message = utf8_prefix(pod->message ? pod->message : "", WIRE_CLAIM_MESSAGE_BYTES_MAX),
+        .reason = utf8_prefix(pod->reason ? pod->reason : "", WIRE_ASSIGNMENT_REASON_BYTES_MAX),
+        .message = utf8_prefix(pod->message ? pod->message : "", WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX),
         .containers_count = pod->containers_count,
     };
-    memcpy(claim.pod_uid, pod->pod_uid, sizeof(claim.pod_uid));
+    memcpy(assignment.pod_uid, pod->pod_uid, sizeof(assignment.pod_uid));
     if (memcmp(pod->ip, none, sizeof(none)) != 0)
-        claim.ip = (struct bytes){pod->ip, sizeof(pod->ip)};
-    memcpy(&claim.containers, &pod->containers, sizeof(claim.containers)); /* Encoders only read. */
-    return claim;
+        assignment.ip = (struct bytes){pod->ip, sizeof(pod->ip)};
+    memcpy(&assignment.containers, &pod->containers,
+           sizeof(assignment.containers)); /* Encoders only read. */
+    return assignment;
 }
 
 /* Finds the pod's persisted assignment and marks it as adopted. Returns false if there is none. */
-static bool take_resumable(struct brain *brain, const uint8_t pod_uid[static 16],
-                           struct wire_claim *ret_claim)
+static bool take_resumable(struct core *core, const uint8_t pod_uid[static 16],
+                           struct wire_assignment *ret_assignment)
 {
-    for (size_t i = 0; i < brain->resumables_count; i++) {
-        struct resumable *resumable = &brain->resumables[i];
+    for (size_t i = 0; i < core->resumables_count; i++) {
+        struct resumable *resumable = &core->resumables[i];
         struct bytes encoded = {resumable->encoded.data, resumable->encoded.size_bytes};
-        if (wire_claim_decode(encoded, &brain->arena, ret_claim) == WIRE_OK &&
-            ret_claim->state != WIRE_CLAIM_STATE_RELEASED &&
-            memcmp(ret_claim->pod_uid, pod_uid, sizeof(ret_claim->pod_uid)) == 0) {
+        if (wire_assignment_decode(encoded, &core->arena, ret_assignment) == WIRE_OK &&
+            ret_assignment->state != WIRE_ASSIGNMENT_STATE_RELEASED &&
+            memcmp(ret_assignment->pod_uid, pod_uid, sizeof(ret_assignment->pod_uid)) == 0) {
             resumable->adopted = true;
             return true;
         }
@@ -209,75 +210,75 @@ static bool take_resumable(struct brain *brain, const uint8_t pod_uid[static 16]
     return false;
 }
 
-static void adopt(struct brain *brain, const struct event *event)
+static void adopt(struct core *core, const struct event *event)
 {
-    struct wire_claim claim, last;
-    wire_arena_reset(&brain->arena);
-    if (wire_claim_decode(event->payload, &brain->arena, &claim) != WIRE_OK) {
-        effects_pod_stop(brain->effects, event->pod.pod_uid, 0, "the pod has an unrecognized tag");
+    struct wire_assignment assignment, last;
+    wire_arena_reset(&core->arena);
+    if (wire_assignment_decode(event->payload, &core->arena, &assignment) != WIRE_OK) {
+        effects_pod_stop(core->effects, event->pod.pod_uid, 0, "the pod has an unrecognized tag");
         return;
     }
-    bool known = take_resumable(brain, claim.pod_uid, &last);
-    struct wire_claim status = claim_of_pod(&event->pod);
-    struct control_view view = control_view_of(brain);
-    struct control_output output = control_output_of(brain);
-    control_adopt(brain->control, &view, &claim, known ? &last : NULL, &status, &output);
+    bool known = take_resumable(core, assignment.pod_uid, &last);
+    struct wire_assignment status = assignment_of_pod(&event->pod);
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_adopt(core->control, &view, &assignment, known ? &last : NULL, &status, &output);
 }
 
-static void finish_adoption(struct brain *brain)
+static void finish_adoption(struct core *core)
 {
-    struct control_view view = control_view_of(brain);
-    struct control_output output = control_output_of(brain);
-    uint64_t wait_ms = brain->alone_at_start ? 0 : RESUME_WAIT_MS;
-    brain->adoption_done = true;
-    for (size_t i = 0; i < brain->resumables_count; i++) {
-        struct resumable *resumable = &brain->resumables[i];
-        struct wire_claim claim;
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    uint64_t wait_ms = core->alone_at_start ? 0 : RESUME_WAIT_MS;
+    core->adoption_done = true;
+    for (size_t i = 0; i < core->resumables_count; i++) {
+        struct resumable *resumable = &core->resumables[i];
+        struct wire_assignment assignment;
         struct bytes encoded = {resumable->encoded.data, resumable->encoded.size_bytes};
-        wire_arena_reset(&brain->arena);
-        bool known = wire_claim_decode(encoded, &brain->arena, &claim) == WIRE_OK;
-        if (known && claim.state == WIRE_CLAIM_STATE_RELEASED)
-            control_remember(brain->control, &view, &claim, &output);
+        wire_arena_reset(&core->arena);
+        bool known = wire_assignment_decode(encoded, &core->arena, &assignment) == WIRE_OK;
+        if (known && assignment.state == WIRE_ASSIGNMENT_STATE_RELEASED)
+            control_restore_history(core->control, &view, &assignment, &output);
         else if (known && !resumable->adopted)
-            control_resume(brain->control, &view, &claim, wait_ms, &output);
+            control_resume(core->control, &view, &assignment, wait_ms, &output);
         buf_fini(&resumable->encoded);
     }
-    brain->resumables_count = 0;
-    brain->claims_complete_boot_ms =
-        brain->now.boot_ms + (brain->alone_at_start ? 0 : CLAIMS_COMPLETE_DELAY_MS);
+    core->resumables_count = 0;
+    core->assignments_complete_boot_ms =
+        core->now.boot_ms + (core->alone_at_start ? 0 : ASSIGNMENTS_COMPLETE_DELAY_MS);
 }
 
-static void pod_status(struct brain *brain, const struct event *event)
+static void pod_status(struct core *core, const struct event *event)
 {
-    struct wire_claim status = claim_of_pod(&event->pod);
-    struct control_view view = control_view_of(brain);
-    struct control_output output = control_output_of(brain);
-    control_pod_status(brain->control, &view, &status, event->pod.refused, &output);
+    struct wire_assignment status = assignment_of_pod(&event->pod);
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_pod_status(core->control, &view, &status, event->pod.refused, &output);
 }
 
-static void metered(struct brain *brain, const struct event *event)
+static void metered(struct core *core, const struct event *event)
 {
-    struct control_view view = control_view_of(brain);
-    struct control_output output = control_output_of(brain);
-    control_metered(brain->control, &view, event->usage, &output);
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_report_usage(core->control, &view, event->usage, &output);
 }
 
-static void note(char text[static BRAIN_PRESSURE_BYTES_MAX + 1], struct bytes reason)
+static void note(char text[static CORE_PRESSURE_BYTES_MAX + 1], struct bytes reason)
 {
     size_t size_bytes =
-        reason.size_bytes < BRAIN_PRESSURE_BYTES_MAX ? reason.size_bytes : BRAIN_PRESSURE_BYTES_MAX;
+        reason.size_bytes < CORE_PRESSURE_BYTES_MAX ? reason.size_bytes : CORE_PRESSURE_BYTES_MAX;
     if (size_bytes > 0)
         memcpy(text, reason.data, size_bytes);
     text[size_bytes] = '\0';
 }
 
 /* Records resource pressure. When it ends, pending slots are retried on this node. */
-static void note_pressure(struct brain *brain, struct bytes reason)
+static void note_pressure(struct core *core, struct bytes reason)
 {
-    note(brain->pressure, reason);
+    note(core->pressure, reason);
     if (reason.size_bytes == 0)
-        control_room_made(brain->control, brain->now.boot_ms);
-    records_restate_status(brain);
+        control_capacity_freed(core->control, core->now.boot_ms);
+    records_publish_status(core);
 }
 
 /* ---- the step */
@@ -289,94 +290,95 @@ static bool mark_restored(void *context, const struct store_object *object)
 }
 
 /* No object body is read until the quarantined objects are known. */
-static void start(struct brain *brain)
+static void start(struct core *core)
 {
-    ASSERT(!brain->started);
-    brain->started = true;
-    bootstrap_start(brain);
-    swim_start(brain);
-    clocks_start(brain);
-    strong_start(brain);
-    quarantine_apply(brain);
-    store_each_object(brain->store, "", mark_restored, brain);
-    bans_apply(brain);
-    if (brain->config.safe_mode)
-        note_pressure(brain, (struct bytes){(const uint8_t *)BRAIN_SAFE_MODE_PRESSURE,
-                                            strlen(BRAIN_SAFE_MODE_PRESSURE)});
+    ASSERT(!core->started);
+    core->started = true;
+    bootstrap_start(core);
+    swim_start(core);
+    clocks_start(core);
+    strong_start(core);
+    quarantine_apply(core);
+    store_each_object(core->store, "", mark_restored, core);
+    bans_apply(core);
+    if (core->config.safe_mode)
+        note_pressure(core, (struct bytes){(const uint8_t *)CORE_SAFE_MODE_PRESSURE,
+                                           strlen(CORE_SAFE_MODE_PRESSURE)});
 }
 
-static void dispatch(struct brain *brain, const struct event *event)
+static void dispatch(struct core *core, const struct event *event)
 {
     switch (event->kind) {
     case EVENT_START:
-        start(brain);
+        start(core);
         return;
     case EVENT_TIMER:
         return;
     case EVENT_DATAGRAM:
     case EVENT_STREAM:
-        brain->stats.datagrams_received += event->kind == EVENT_DATAGRAM;
-        brain->stats.streams_received += event->kind == EVENT_STREAM;
-        receive_payload(brain, event);
+        core->stats.datagrams_received += event->kind == EVENT_DATAGRAM;
+        core->stats.streams_received += event->kind == EVENT_STREAM;
+        receive_payload(core, event);
         return;
     case EVENT_UNREACHABLE:
-        member_unreachable(brain->members, brain->now, &event->address, event->refused,
-                           &brain->member_output);
+        member_unreachable(core->members, core->now, &event->address, event->refused,
+                           &core->member_output);
         return;
     case EVENT_STREAM_FAILED:
-        member_stream_failed(brain->members, brain->now, event->node, &event->address,
-                             &brain->member_output);
+        member_stream_failed(core->members, core->now, event->node, &event->address,
+                             &core->member_output);
         return;
     case EVENT_WATCH_LOST:
-        member_watch_lost(brain->members, brain->now, event->node, &brain->member_output);
+        member_watch_lost(core->members, core->now, event->node, &core->member_output);
         return;
-    case EVENT_TWIN:
-        member_twin(brain->members, brain->now, &event->address, &brain->member_output);
+    case EVENT_DUPLICATE_IDENTITY:
+        member_duplicate_seen(core->members, core->now, &event->address, &core->member_output);
         return;
     case EVENT_SEEDS:
-        member_set_seeds(brain->members, brain->now, event->seeds, event->seeds_count);
+        member_set_seeds(core->members, core->now, event->seeds, event->seeds_count);
         return;
     case EVENT_MOVED:
-        swim_moved(brain, &event->address);
+        swim_moved(core, &event->address);
         return;
     case EVENT_POD_SUBNET:
-        swim_pod_subnet(brain, event->payload);
+        swim_pod_subnet(core, event->payload);
         return;
-    case EVENT_MARKED:
-        swim_marked(brain, event->payload);
+    case EVENT_NODE_METADATA:
+        swim_set_metadata(core, event->payload);
         return;
     case EVENT_REQUEST:
-        if (!archive_take_request(brain, &event->request))
-            request_take(brain, &event->request);
+        if (!archive_take_request(core, &event->request))
+            request_take(core, &event->request);
         return;
     case EVENT_POD_ADOPTED:
-        adopt(brain, event);
+        adopt(core, event);
         return;
     case EVENT_ADOPTION_DONE:
-        finish_adoption(brain);
+        finish_adoption(core);
         return;
     case EVENT_POD_STATUS:
-        pod_status(brain, event);
+        pod_status(core, event);
         return;
     case EVENT_PRESSURE:
-        note_pressure(brain, event->payload);
+        note_pressure(core, event->payload);
         return;
-    case EVENT_CUT_OFF:
+    case EVENT_NETWORK_PROBLEM:
     case EVENT_OVERLAP:
-        note(event->kind == EVENT_CUT_OFF ? brain->cut_off : brain->overlap, event->payload);
-        records_restate_status(brain);
+        note(event->kind == EVENT_NETWORK_PROBLEM ? core->network_problem : core->overlap,
+             event->payload);
+        records_publish_status(core);
         return;
     case EVENT_USAGE:
-        metered(brain, event);
+        metered(core, event);
         return;
     case EVENT_PERSISTED:
-        ASSERT(event->sequence <= brain->persist_sequence);
-        brain->persisted_sequence = event->sequence;
-        brain->disk_moved_boot_ms = brain->now.boot_ms;
-        keys_persisted(brain);
-        control_persisted(brain->control, event->sequence, brain->now.boot_ms);
-        replies_release(brain);
-        strong_persisted(brain);
+        ASSERT(event->sequence <= core->persist_sequence);
+        core->persisted_sequence = event->sequence;
+        core->disk_moved_boot_ms = core->now.boot_ms;
+        keys_persisted(core);
+        control_persisted(core->control, event->sequence, core->now.boot_ms);
+        replies_release(core);
+        strong_persisted(core);
         return;
     }
     UNREACHABLE();
@@ -385,82 +387,82 @@ static void dispatch(struct brain *brain, const struct event *event)
 /* Returns true if the controllers may run. Until all running pods are adopted, the allocator would
  * admit pods that do not fit. A node that is still receiving the initial state would reconcile each
  * workload again for every part that arrives. */
-static bool may_decide(const struct brain *brain)
+static bool may_decide(const struct core *core)
 {
-    bool blank = brain->bootstrap.pending || (brain->stranger && !brain->synced);
-    return brain->adoption_done && !brain->clock.unverified && !blank;
+    bool blank = core->bootstrap.pending || (core->is_joining && !core->synced);
+    return core->adoption_done && !core->clock.unverified && !blank;
 }
 
 /* Runs due timers and the work that the event left behind. */
-static void settle(struct brain *brain)
+static void settle(struct core *core)
 {
-    rounds_due(brain); /* First, so that the digest piggybacks on what membership sends now. */
-    member_timer(brain->members, brain->now, &brain->member_output);
-    swim_carry_out(brain);
-    clocks_tend(brain);
-    copies_tend(brain);
-    store_tick(brain->store, brain->now);
-    archive_settle(brain);
-    strong_timer(brain);
-    capacity_tend(brain);
-    if (brain->claims_complete_boot_ms <= brain->now.boot_ms)
-        records_say_complete(brain);
-    rounds_assume_synced(brain);
-    bool may_heal = swim_may_heal(brain);
-    if (may_heal != brain->could_heal || brain->members_changed)
-        control_members_changed(brain->control, brain->now.boot_ms);
-    brain->could_heal = may_heal;
-    if (brain->members_changed)
-        keys_members_changed(brain);
-    brain->candidates_stale = brain->candidates_stale || brain->members_changed;
-    brain->members_changed = false;
-    if (!brain->control_paused && may_decide(brain) &&
-        control_has_work(brain->control, brain->now.boot_ms)) {
-        struct control_view view = control_view_of(brain);
-        struct control_output output = control_output_of(brain);
-        control_run(brain->control, &view, &output);
-        store_tick(brain->store, brain->now); /* Expire retracted declines immediately. */
+    rounds_due(core); /* First, so that the digest piggybacks on what membership sends now. */
+    member_timer(core->members, core->now, &core->member_output);
+    swim_flush(core);
+    clocks_tick(core);
+    clones_tick(core);
+    store_tick(core->store, core->now);
+    archive_settle(core);
+    strong_timer(core);
+    capacity_tick(core);
+    if (core->assignments_complete_boot_ms <= core->now.boot_ms)
+        records_announce_complete(core);
+    rounds_assume_synced(core);
+    bool may_heal = swim_may_heal(core);
+    if (may_heal != core->could_heal || core->members_changed)
+        control_members_changed(core->control, core->now.boot_ms);
+    core->could_heal = may_heal;
+    if (core->members_changed)
+        keys_members_changed(core);
+    core->candidates_stale = core->candidates_stale || core->members_changed;
+    core->members_changed = false;
+    if (!core->control_paused && may_decide(core) &&
+        control_has_work(core->control, core->now.boot_ms)) {
+        struct control_view view = control_view_of(core);
+        struct control_output output = control_output_of(core);
+        control_run(core->control, &view, &output);
+        store_tick(core->store, core->now); /* Expire retracted declines immediately. */
     }
-    if (brain->leave.step != LEAVE_NOT)
-        leaving_tend(brain);
-    if (!brain->services_told && services_stale(brain->services)) {
-        brain->services_told = true;
-        effects_services(brain->effects);
+    if (core->leave.step != LEAVE_NONE)
+        leaving_tick(core);
+    if (!core->services_notified && services_stale(core->services)) {
+        core->services_notified = true;
+        effects_services(core->effects);
     }
-    if (!brain->clock.unverified)
-        quarantine_tend(brain);
-    held_settle(brain);
-    acks_settle(brain);
-    withdrawals_settle(brain);
-    keys_look(brain);
-    if (brain->problems.unpublished)
-        records_restate_status(brain);
-    rumours_flush(brain);
+    if (!core->clock.unverified)
+        quarantine_tick(core);
+    deferred_settle(core);
+    acks_settle(core);
+    withdrawals_settle(core);
+    keys_tick(core);
+    if (core->problems.unpublished)
+        records_publish_status(core);
+    broadcast_flush(core);
 }
 
-void brain_pause_control(struct brain *brain, bool paused)
+void core_pause_control(struct core *core, bool paused)
 {
-    brain->control_paused = paused;
+    core->control_paused = paused;
 }
 
-void brain_step(struct brain *brain, struct instant now, const struct event *event,
-                struct effects *effects)
+void core_step(struct core *core, struct instant now, const struct event *event,
+               struct effects *effects)
 {
-    ASSERT(now.boot_ms >= brain->now.boot_ms);
-    brain->now = now;
-    brain->effects = effects;
-    if (brain->persisted_sequence == brain->persist_sequence)
-        brain->disk_moved_boot_ms = now.boot_ms;
-    if (brain->watched)
-        protocol_came(brain, event);
+    ASSERT(now.boot_ms >= core->now.boot_ms);
+    core->now = now;
+    core->effects = effects;
+    if (core->persisted_sequence == core->persist_sequence)
+        core->disk_moved_boot_ms = now.boot_ms;
+    if (core->watched)
+        protocol_trace_event(core, event);
     size_t first = effects->count;
-    clocks_look(brain);
-    dispatch(brain, event);
-    if (brain->started)
-        settle(brain);
-    if (brain->watched)
-        protocol_goes(brain, first);
-    brain->effects = NULL;
+    clocks_observe(core);
+    dispatch(core, event);
+    if (core->started)
+        settle(core);
+    if (core->watched)
+        protocol_trace_effects(core, first);
+    core->effects = NULL;
 }
 
 static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)
@@ -468,26 +470,26 @@ static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)
     return a < b ? a : b;
 }
 
-boot_ms_t brain_deadline(const struct brain *brain)
+boot_ms_t core_deadline(const struct core *core)
 {
-    if (!brain->started)
+    if (!core->started)
         return BOOT_MS_NEVER;
-    if (brain->problems.unpublished)
-        return brain->now.boot_ms;
-    boot_ms_t deadline = member_deadline(brain->members);
-    deadline = earlier(deadline, gossip_deadline(brain->gossip));
-    deadline = earlier(deadline, store_deadline(brain->store));
-    if (may_decide(brain))
-        deadline = earlier(deadline, control_deadline(brain->control));
-    deadline = earlier(deadline, registers_deadline(brain->registers));
-    deadline = earlier(deadline, rounds_deadline(brain));
-    deadline = earlier(deadline, archive_deadline(brain));
-    deadline = earlier(deadline, clocks_deadline(brain));
-    deadline = earlier(deadline, brain->claims_complete_boot_ms);
-    deadline = earlier(deadline, acks_deadline(brain));
-    deadline = earlier(deadline, leaving_deadline(brain));
-    deadline = earlier(deadline, held_deadline(brain));
-    deadline = earlier(deadline, withdrawals_deadline(brain));
-    deadline = earlier(deadline, keys_deadline(brain));
-    return earlier(deadline, swim_hold_deadline(brain));
+    if (core->problems.unpublished)
+        return core->now.boot_ms;
+    boot_ms_t deadline = member_deadline(core->members);
+    deadline = earlier(deadline, gossip_deadline(core->gossip));
+    deadline = earlier(deadline, store_deadline(core->store));
+    if (may_decide(core))
+        deadline = earlier(deadline, control_deadline(core->control));
+    deadline = earlier(deadline, registers_deadline(core->registers));
+    deadline = earlier(deadline, rounds_deadline(core));
+    deadline = earlier(deadline, archive_deadline(core));
+    deadline = earlier(deadline, clocks_deadline(core));
+    deadline = earlier(deadline, core->assignments_complete_boot_ms);
+    deadline = earlier(deadline, acks_deadline(core));
+    deadline = earlier(deadline, leaving_deadline(core));
+    deadline = earlier(deadline, deferred_deadline(core));
+    deadline = earlier(deadline, withdrawals_deadline(core));
+    deadline = earlier(deadline, keys_deadline(core));
+    return earlier(deadline, swim_hold_deadline(core));
 }

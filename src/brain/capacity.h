@@ -16,10 +16,10 @@ struct capacity {
     boot_ms_t upgraded_boot_ms; /* When `mixed` last became false; 0 if never. */
 };
 
-size_t capacity_own_objects_max(const struct brain_config *config);
+size_t capacity_own_objects_max(const struct core_config *config);
 /* Runs after every step. O(1), or O(members) if membership has changed. */
-void capacity_tend(struct brain *brain);
+void capacity_tick(struct core *core);
 /* Returns true if the member still belongs to the cluster and its agent predates schema 10. */
-bool capacity_is_outdated(const struct brain *brain, const struct member_view *view);
+bool capacity_is_outdated(const struct core *core, const struct member_view *view);
 
 #endif

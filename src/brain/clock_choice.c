@@ -33,17 +33,17 @@ struct votes {
     size_t count;
 };
 
-static wall_ms_t system_wall_ms(const struct brain *brain)
+static wall_ms_t system_wall_ms(const struct core *core)
 {
-    return brain->now.boot_ms + (uint64_t)brain->clock.system_base_ms;
+    return core->now.boot_ms + (uint64_t)core->clock.system_base_ms;
 }
 
-static struct clock_sample own_sample(const struct brain *brain)
+static struct clock_sample own_sample(const struct core *core)
 {
-    return (struct clock_sample){.is_set = hlc_is_plausible(system_wall_ms(brain)),
-                                 .system_base_ms = brain->clock.system_base_ms,
-                                 .base_ms = brain->clock.base_ms,
-                                 .trust = brain->clock.trust};
+    return (struct clock_sample){.is_set = hlc_is_plausible(system_wall_ms(core)),
+                                 .system_base_ms = core->clock.system_base_ms,
+                                 .base_ms = core->clock.base_ms,
+                                 .trust = core->clock.trust};
 }
 
 static int compare_bases(const void *left, const void *right)
@@ -54,12 +54,12 @@ static int compare_bases(const void *left, const void *right)
 
 /* Returns the sorted times in use that have this trust level, or the system clocks for
  * CLOCK_TRUST_NONE. */
-static struct votes collect(const struct brain *brain, enum clock_trust trust)
+static struct votes collect(const struct core *core, enum clock_trust trust)
 {
-    const struct clock *clock = &brain->clock;
+    const struct clock *clock = &core->clock;
     struct votes votes = {.count = 0};
     for (size_t i = 0; i <= clock->samples_count; i++) {
-        struct clock_sample one = i < clock->samples_count ? clock->samples[i] : own_sample(brain);
+        struct clock_sample one = i < clock->samples_count ? clock->samples[i] : own_sample(core);
         if (trust == CLOCK_TRUST_NONE && one.is_set)
             votes.bases_ms[votes.count++] = one.system_base_ms;
         else if (trust != CLOCK_TRUST_NONE && one.trust == trust)
@@ -76,12 +76,12 @@ static int64_t median(const struct votes *votes)
     return votes->bases_ms[(votes->count - 1) / 2];
 }
 
-static bool is_majority(const struct brain *brain, const struct votes *votes)
+static bool is_majority(const struct core *core, const struct votes *votes)
 {
-    size_t live_count = member_live_count(brain->members), agree_count = 0;
+    size_t live_count = member_live_count(core->members), agree_count = 0;
     size_t voters_count = live_count <= CLOCK_PEERS_WANTED ? live_count : CLOCK_PEERS_WANTED + 1;
-    if (voters_count < brain->clock.samples_count + 1)
-        voters_count = brain->clock.samples_count + 1;
+    if (voters_count < core->clock.samples_count + 1)
+        voters_count = core->clock.samples_count + 1;
     for (size_t i = 0; i < votes->count; i++)
         agree_count += llabs(votes->bases_ms[i] - median(votes)) <= CLOCK_TOLERANCE_MS;
     return agree_count * 2 > voters_count;
@@ -94,13 +94,13 @@ static bool reschedule(void *context, const struct store_object *object)
 }
 
 /* Adopts this time, or the system clock if the two agree. */
-static void use(struct brain *brain, int64_t base_ms, enum clock_trust trust)
+static void use(struct core *core, int64_t base_ms, enum clock_trust trust)
 {
-    struct clock *clock = &brain->clock;
+    struct clock *clock = &core->clock;
     int64_t before_ms = clock->base_ms;
     bool overrides = llabs(clock->system_base_ms - base_ms) > CLOCK_TOLERANCE_MS;
     if (overrides && !clock->overridden)
-        clock->override_boot_ms = clock->poll_boot_ms = brain->now.boot_ms;
+        clock->override_boot_ms = clock->poll_boot_ms = core->now.boot_ms;
     if (!overrides)
         clock->base_ms = clock->system_base_ms;
     else if (!clock->overridden || llabs(before_ms - base_ms) > CLOCK_TOLERANCE_MS / 2)
@@ -108,70 +108,70 @@ static void use(struct brain *brain, int64_t base_ms, enum clock_trust trust)
     clock->overridden = overrides;
     clock->trust = trust;
     clock->unverified = false;
-    brain->now.wall_ms = brain->now.boot_ms + (uint64_t)clock->base_ms;
-    if (llabs(clock->base_ms - before_ms) > RESCHEDULE_MS && brain->adoption_done)
-        store_each_object(brain->store, "", reschedule, brain);
+    core->now.wall_ms = core->now.boot_ms + (uint64_t)clock->base_ms;
+    if (llabs(clock->base_ms - before_ms) > RESCHEDULE_MS && core->adoption_done)
+        store_each_object(core->store, "", reschedule, core);
 }
 
 /* A majority of system clocks decides. Without one, the most trusted time in use continues. Returns
  * false if no node has a plausible time. */
-static bool choose_with_peers(struct brain *brain)
+static bool choose_with_peers(struct core *core)
 {
-    struct clock *clock = &brain->clock;
+    struct clock *clock = &core->clock;
     enum clock_trust trust = CLOCK_TRUST_CONFIRMED;
-    struct votes systems = collect(brain, CLOCK_TRUST_NONE);
-    struct votes votes = is_majority(brain, &systems) ? systems : collect(brain, trust);
+    struct votes systems = collect(core, CLOCK_TRUST_NONE);
+    struct votes votes = is_majority(core, &systems) ? systems : collect(core, trust);
     if (votes.count == 0) {
         trust = CLOCK_TRUST_ASSUMED;
-        votes = collect(brain, trust);
+        votes = collect(core, trust);
     }
     if (votes.count == 0)
         votes = systems;
     if (votes.count == 0)
         return false;
-    use(brain, median(&votes), trust);
+    use(core, median(&votes), trust);
     clock->ahead_ms = clock->system_base_ms - median(&votes);
     clock->refuted = clock->overridden;
-    clock->doubt_boot_ms = brain->now.boot_ms;
+    clock->doubt_boot_ms = core->now.boot_ms;
     return true;
 }
 
 /* Returns the latest time known from the disk, which may be implausible. Either of its two sources
  * can be in the future, so the earlier one is used (proto/gossip.md 3.4). */
-static wall_ms_t disk_wall_ms(const struct brain *brain)
+static wall_ms_t disk_wall_ms(const struct core *core)
 {
-    wall_ms_t version_ms = hlc_wall_ms(store_hlc(brain->store));
-    uint64_t start_s = brain->config.self.generation;
+    wall_ms_t version_ms = hlc_wall_ms(store_hlc(core->store));
+    uint64_t start_s = core->config.self.generation;
     return start_s < version_ms / 1000 && hlc_is_plausible(start_s * 1000) ? start_s * 1000
                                                                            : version_ms;
 }
 
-static bool is_suspicious(const struct brain *brain)
+static bool is_suspicious(const struct core *core)
 {
-    wall_ms_t known_ms = hlc_wall_ms(store_hlc(brain->store));
-    if (brain->clock.trust != CLOCK_TRUST_NONE && brain->now.wall_ms > known_ms)
-        known_ms = brain->now.wall_ms;
-    return brain->clock.refuted ||
-           (hlc_is_plausible(known_ms) && system_wall_ms(brain) > known_ms + JUMP_MAX_MS);
+    wall_ms_t known_ms = hlc_wall_ms(store_hlc(core->store));
+    if (core->clock.trust != CLOCK_TRUST_NONE && core->now.wall_ms > known_ms)
+        known_ms = core->now.wall_ms;
+    return core->clock.refuted ||
+           (hlc_is_plausible(known_ms) && system_wall_ms(core) > known_ms + JUMP_MAX_MS);
 }
 
-static void choose_alone(struct brain *brain)
+static void choose_alone(struct core *core)
 {
-    struct clock *clock = &brain->clock;
-    int64_t waited_ms = (int64_t)(brain->now.boot_ms - clock->doubt_boot_ms);
-    int64_t probation_ms = member_count(brain->members) > 1 ? PROBATION_MS : PROBATION_ALONE_MS;
-    bool has_peers = member_live_count(brain->members) > 1;
+    struct clock *clock = &core->clock;
+    int64_t waited_ms = (int64_t)(core->now.boot_ms - clock->doubt_boot_ms);
+    int64_t probation_ms = member_count(core->members) > 1 ? PROBATION_MS : PROBATION_ALONE_MS;
+    bool has_peers = member_live_count(core->members) > 1;
     if ((!clock->overridden && clock->trust != CLOCK_TRUST_NONE) ||
         (has_peers && waited_ms < RESPONSE_WAIT_MS) ||
         (clock->unverified && waited_ms < CONTACT_WAIT_MS))
         return;
     clock->unverified = false;
-    if (hlc_is_plausible(system_wall_ms(brain)) &&
-        (!is_suspicious(brain) || waited_ms >= probation_ms)) {
-        use(brain, clock->system_base_ms, CLOCK_TRUST_ASSUMED);
+    if (hlc_is_plausible(system_wall_ms(core)) &&
+        (!is_suspicious(core) || waited_ms >= probation_ms)) {
+        use(core, clock->system_base_ms, CLOCK_TRUST_ASSUMED);
         clock->refuted = false;
-    } else if (!clock->overridden && hlc_is_plausible(disk_wall_ms(brain))) {
-        use(brain, (int64_t)(disk_wall_ms(brain) - brain->now.boot_ms), CLOCK_TRUST_NONE);
+    } else if (!clock->overridden && hlc_is_plausible(disk_wall_ms(core))) {
+        use(core, (int64_t)(disk_wall_ms(core) - core->now.boot_ms), CLOCK_TRUST_NONE);
     }
     clock->ahead_ms = clock->system_base_ms - clock->base_ms;
 }
@@ -198,38 +198,38 @@ static void describe_skew(int64_t ahead_ms, char *text, size_t size_bytes)
                    ahead_ms > 0 ? "ahead of" : "behind");
 }
 
-static void report_skew(struct brain *brain)
+static void report_skew(struct core *core)
 {
-    struct clock *clock = &brain->clock;
+    struct clock *clock = &core->clock;
     char text[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1] = "";
     bool is_wrong =
-        clock->overridden && brain->now.boot_ms >= clock->override_boot_ms + REPORT_AFTER_MS;
+        clock->overridden && core->now.boot_ms >= clock->override_boot_ms + REPORT_AFTER_MS;
     int64_t ahead_ms = is_wrong ? clock->system_base_ms - clock->base_ms : 0;
     if (llabs(ahead_ms - clock->reported_ms) <= llabs(ahead_ms) / 4)
         return; /* Each change of the message is gossiped. */
     clock->reported_ms = ahead_ms;
     if (is_wrong)
         describe_skew(ahead_ms, text, sizeof(text));
-    problems_set(brain, "ClockSkew", PROBLEM_WARNING, text);
-    effects_trace(brain->effects, "clock: %s",
+    problems_set(core, "ClockSkew", PROBLEM_WARNING, text);
+    effects_trace(core->effects, "clock: %s",
                   is_wrong ? text : "the system clock agrees with the cluster's time again");
 }
 
-void clock_choose(struct brain *brain)
+void clock_choose(struct core *core)
 {
-    const struct clock *clock = &brain->clock;
-    if (clock->samples_count == 0 || !choose_with_peers(brain))
-        choose_alone(brain);
-    store_set_clock(brain->store, (struct store_clock){.unverified = clock->unverified,
-                                                       .accepts_future = clock->accepts_future});
-    report_skew(brain);
-    problems_set(brain, "ClockNotSet", PROBLEM_ERROR,
-                 clock->unverified || hlc_is_plausible(brain->now.wall_ms)
+    const struct clock *clock = &core->clock;
+    if (clock->samples_count == 0 || !choose_with_peers(core))
+        choose_alone(core);
+    store_set_clock(core->store, (struct store_clock){.unverified = clock->unverified,
+                                                      .accepts_future = clock->accepts_future});
+    report_skew(core);
+    problems_set(core, "ClockNotSet", PROBLEM_ERROR,
+                 clock->unverified || hlc_is_plausible(core->now.wall_ms)
                      ? NULL
                      : "the system clock is not set, so timestamps, schedules and certificates are "
                        "wrong. Set the clock, or enable NTP");
-    problems_set(brain, "FutureVersions", PROBLEM_ERROR,
-                 clock->unverified || !store_is_too_far_ahead(brain->store, brain->now)
+    problems_set(core, "FutureVersions", PROBLEM_ERROR,
+                 clock->unverified || !store_is_too_far_ahead(core->store, core->now)
                      ? NULL
                      : "this node rejects writes: a wrong clock left versions from the future, "
                        "which nodes with an older release do not accept. Upgrade all nodes, and "

@@ -27,146 +27,145 @@ static bool is_in_doubt(const struct clock *clock)
 }
 
 /* Drops the samples that are older than `age_ms`, and those of nodes that are gone. */
-static void drop_samples(struct brain *brain, uint64_t age_ms)
+static void drop_samples(struct core *core, uint64_t age_ms)
 {
-    struct clock *clock = &brain->clock;
+    struct clock *clock = &core->clock;
     for (size_t i = clock->samples_count; i-- > 0;)
-        if (brain->now.boot_ms - clock->samples[i].taken_boot_ms > age_ms ||
-            !member_is_live(brain->members, clock->samples[i].node))
+        if (core->now.boot_ms - clock->samples[i].taken_boot_ms > age_ms ||
+            !member_is_live(core->members, clock->samples[i].node))
             clock->samples[i] = clock->samples[--clock->samples_count];
 }
 
-static void doubt(struct brain *brain)
+static void doubt(struct core *core)
 {
-    struct clock *clock = &brain->clock;
+    struct clock *clock = &core->clock;
     clock->samples_count = 0;
     clock->refuted = false;
-    clock->doubt_boot_ms = clock->query_boot_ms = clock->poll_boot_ms = brain->now.boot_ms;
+    clock->doubt_boot_ms = clock->query_boot_ms = clock->poll_boot_ms = core->now.boot_ms;
     clock->poll_ms = POLL_MIN_MS;
-    clock_choose(brain);
+    clock_choose(core);
 }
 
-void clocks_start(struct brain *brain)
+void clocks_start(struct core *core)
 {
-    int64_t newest_ms = (int64_t)hlc_wall_ms(store_hlc(brain->store));
-    bool fits_disk = llabs((int64_t)brain->now.wall_ms - newest_ms) <= PLAUSIBLE_GAP_MS;
-    if (fits_disk && hlc_is_plausible(brain->now.wall_ms))
-        brain->clock.trust = CLOCK_TRUST_ASSUMED;
+    int64_t newest_ms = (int64_t)hlc_wall_ms(store_hlc(core->store));
+    bool fits_disk = llabs((int64_t)core->now.wall_ms - newest_ms) <= PLAUSIBLE_GAP_MS;
+    if (fits_disk && hlc_is_plausible(core->now.wall_ms))
+        core->clock.trust = CLOCK_TRUST_ASSUMED;
     else
-        brain->clock.unverified = !brain->alone_at_start;
-    brain->clock.accepts_future = swim_all_support(brain, 10);
-    doubt(brain);
+        core->clock.unverified = !core->alone_at_start;
+    core->clock.accepts_future = swim_all_support(core, 10);
+    doubt(core);
 }
 
-void clocks_look(struct brain *brain)
+void clocks_observe(struct core *core)
 {
-    struct clock *clock = &brain->clock;
-    int64_t system_base_ms = (int64_t)(brain->now.wall_ms - brain->now.boot_ms);
+    struct clock *clock = &core->clock;
+    int64_t system_base_ms = (int64_t)(core->now.wall_ms - core->now.boot_ms);
     bool was_set =
-        brain->started && llabs(system_base_ms - clock->system_base_ms) > CLOCK_TOLERANCE_MS;
+        core->started && llabs(system_base_ms - clock->system_base_ms) > CLOCK_TOLERANCE_MS;
     clock->system_base_ms = system_base_ms;
     /* A trusted time stays in use until the new one is confirmed. */
     if (was_set && !clock->overridden && clock->trust != CLOCK_TRUST_NONE) {
         clock->overridden = true;
-        clock->override_boot_ms = brain->now.boot_ms;
+        clock->override_boot_ms = core->now.boot_ms;
     }
     if (llabs(system_base_ms - clock->base_ms) <= CLOCK_TOLERANCE_MS)
         clock->overridden = false;
     if (!clock->overridden)
         clock->base_ms = system_base_ms;
-    brain->now.wall_ms = brain->now.boot_ms + (uint64_t)clock->base_ms;
+    core->now.wall_ms = core->now.boot_ms + (uint64_t)clock->base_ms;
     if (was_set)
-        doubt(brain);
+        doubt(core);
 }
 
-static void poll_peers(struct brain *brain)
+static void poll_peers(struct core *core)
 {
     struct member_view peers[MEMBER_PICK_MAX];
     struct buf packet = BUF_INIT;
-    size_t count = member_pick(brain->members, CLOCK_PEERS_WANTED + 1, 0, NULL, NULL, peers);
-    wire_put_clock_query(&packet, &(struct wire_clock_query){.sent_boot_ms = brain->now.boot_ms});
+    size_t count = member_pick(core->members, CLOCK_PEERS_WANTED + 1, 0, NULL, NULL, peers);
+    wire_put_clock_query(&packet, &(struct wire_clock_query){.sent_boot_ms = core->now.boot_ms});
     for (size_t i = 0; i < count; i++)
-        tell(brain, peers[i].node, (struct bytes){packet.data, packet.size_bytes});
+        send_to_node(core, peers[i].node, (struct bytes){packet.data, packet.size_bytes});
     buf_fini(&packet);
 }
 
-void clocks_tend(struct brain *brain)
+void clocks_tick(struct core *core)
 {
-    struct clock *clock = &brain->clock;
-    bool is_due = is_in_doubt(clock) && (clock->poll_boot_ms <= brain->now.boot_ms ||
-                                         (clock->unverified && brain->members_changed));
-    if (brain->members_changed)
-        clock->accepts_future = swim_all_support(brain, 10);
-    if (!is_due && !brain->members_changed)
+    struct clock *clock = &core->clock;
+    bool is_due = is_in_doubt(clock) && (clock->poll_boot_ms <= core->now.boot_ms ||
+                                         (clock->unverified && core->members_changed));
+    if (core->members_changed)
+        clock->accepts_future = swim_all_support(core, 10);
+    if (!is_due && !core->members_changed)
         return;
-    drop_samples(brain, is_in_doubt(clock) ? SAMPLE_FRESH_MS : SAMPLE_MS);
-    clock_choose(brain);
+    drop_samples(core, is_in_doubt(clock) ? SAMPLE_FRESH_MS : SAMPLE_MS);
+    clock_choose(core);
     if (!is_due)
         return;
-    poll_peers(brain);
-    clock->poll_boot_ms = brain->now.boot_ms + clock->poll_ms;
+    poll_peers(core);
+    clock->poll_boot_ms = core->now.boot_ms + clock->poll_ms;
     clock->poll_ms = clock->poll_ms * 2 < QUERY_SOON_MS ? clock->poll_ms * 2 : QUERY_SOON_MS;
 }
 
-boot_ms_t clocks_deadline(const struct brain *brain)
+boot_ms_t clocks_deadline(const struct core *core)
 {
-    return is_in_doubt(&brain->clock) ? brain->clock.poll_boot_ms : BOOT_MS_NEVER;
+    return is_in_doubt(&core->clock) ? core->clock.poll_boot_ms : BOOT_MS_NEVER;
 }
 
-bool clocks_query_due(const struct brain *brain)
+bool clocks_query_due(const struct core *core)
 {
-    return brain->clock.query_boot_ms <= brain->now.boot_ms &&
-           member_live_count(brain->members) > 1;
+    return core->clock.query_boot_ms <= core->now.boot_ms && member_live_count(core->members) > 1;
 }
 
 bool clocks_unknown(void *context, const struct member_view *view)
 {
-    const struct brain *brain = context;
-    for (size_t i = 0; i < brain->clock.samples_count; i++)
-        if (brain->clock.samples[i].node == view->node)
+    const struct core *core = context;
+    for (size_t i = 0; i < core->clock.samples_count; i++)
+        if (core->clock.samples[i].node == view->node)
             return false;
     return true;
 }
 
-void clocks_put_query(struct brain *brain, struct buf *packet)
+void clocks_put_query(struct core *core, struct buf *packet)
 {
-    if (!clocks_query_due(brain))
+    if (!clocks_query_due(core))
         return;
-    size_t count = brain->clock.samples_count;
-    bool soon = count < CLOCK_PEERS_WANTED && count + 1 < member_live_count(brain->members);
-    brain->clock.query_boot_ms = brain->now.boot_ms + (soon ? QUERY_SOON_MS : QUERY_MS);
-    const struct wire_clock_query query = {.sent_boot_ms = brain->now.boot_ms};
+    size_t count = core->clock.samples_count;
+    bool soon = count < CLOCK_PEERS_WANTED && count + 1 < member_live_count(core->members);
+    core->clock.query_boot_ms = core->now.boot_ms + (soon ? QUERY_SOON_MS : QUERY_MS);
+    const struct wire_clock_query query = {.sent_boot_ms = core->now.boot_ms};
     wire_put_clock_query(packet, &query);
 }
 
-void clocks_answer(struct brain *brain, uint64_t node, const struct address *address,
-                   const struct wire_clock_query *query)
+void clocks_respond(struct core *core, uint64_t node, const struct address *address,
+                    const struct wire_clock_query *query)
 {
     struct buf packet = BUF_INIT;
     const struct wire_clock clock = {.sent_boot_ms = query->sent_boot_ms,
                                      .wall_ms =
-                                         brain->now.boot_ms + (uint64_t)brain->clock.system_base_ms,
-                                     .cluster_wall_ms = brain->now.wall_ms,
-                                     .trust = (uint8_t)brain->clock.trust};
+                                         core->now.boot_ms + (uint64_t)core->clock.system_base_ms,
+                                     .cluster_wall_ms = core->now.wall_ms,
+                                     .trust = (uint8_t)core->clock.trust};
     wire_put_clock(&packet, &clock);
-    effects_datagram(brain->effects, node, address, (struct bytes){packet.data, packet.size_bytes});
+    effects_datagram(core->effects, node, address, (struct bytes){packet.data, packet.size_bytes});
     buf_fini(&packet);
 }
 
 /* Returns the entry for a new sample: the same peer's, a free one, or the oldest. */
-static struct clock_sample *sample_place(struct brain *brain, uint64_t node)
+static struct clock_sample *sample_place(struct core *core, uint64_t node)
 {
-    struct clock_sample *oldest = &brain->clock.samples[0];
-    for (size_t i = 0; i < brain->clock.samples_count; i++) {
-        struct clock_sample *sample = &brain->clock.samples[i];
+    struct clock_sample *oldest = &core->clock.samples[0];
+    for (size_t i = 0; i < core->clock.samples_count; i++) {
+        struct clock_sample *sample = &core->clock.samples[i];
         if (sample->node == node)
             return sample;
         if (sample->taken_boot_ms < oldest->taken_boot_ms)
             oldest = sample;
     }
-    if (brain->clock.samples_count == CLOCK_SAMPLES_MAX)
+    if (core->clock.samples_count == CLOCK_SAMPLES_MAX)
         return oldest;
-    return &brain->clock.samples[brain->clock.samples_count++];
+    return &core->clock.samples[core->clock.samples_count++];
 }
 
 /* `then_boot_ms` is when the peer read its clocks. */
@@ -184,55 +183,55 @@ static struct clock_sample sample_of(const struct wire_clock *clock, boot_ms_t t
     return sample;
 }
 
-void clocks_take(struct brain *brain, uint64_t node, const struct wire_clock *clock)
+void clocks_take(struct core *core, uint64_t node, const struct wire_clock *clock)
 {
-    boot_ms_t now_boot_ms = brain->now.boot_ms;
+    boot_ms_t now_boot_ms = core->now.boot_ms;
     if (clock->sent_boot_ms > now_boot_ms ||
         now_boot_ms - clock->sent_boot_ms > ROUND_TRIP_MAX_MS ||
-        !member_is_live(brain->members, node))
+        !member_is_live(core->members, node))
         return;
     struct clock_sample sample =
         sample_of(clock, now_boot_ms - (now_boot_ms - clock->sent_boot_ms) / 2);
     sample.node = node;
     sample.taken_boot_ms = now_boot_ms;
-    bool agrees = llabs(sample.system_base_ms - brain->clock.base_ms) <= CLOCK_TOLERANCE_MS;
-    drop_samples(brain, agrees && !is_in_doubt(&brain->clock) ? SAMPLE_MS : SAMPLE_FRESH_MS);
-    *sample_place(brain, node) = sample;
-    clock_choose(brain);
+    bool agrees = llabs(sample.system_base_ms - core->clock.base_ms) <= CLOCK_TOLERANCE_MS;
+    drop_samples(core, agrees && !is_in_doubt(&core->clock) ? SAMPLE_MS : SAMPLE_FRESH_MS);
+    *sample_place(core, node) = sample;
+    clock_choose(core);
 }
 
-void clocks_note(struct brain *brain, const struct store_change *change,
+void clocks_note(struct core *core, const struct store_change *change,
                  const struct wire_message *message)
 {
     if (message->type != WIRE_MESSAGE_OBJECT ||
         (change->ahead_ms == 0 && change->verdict != STORE_AHEAD))
         return;
     const struct wire_version *version = &message->as.object.version;
-    bool refused = change->verdict == STORE_AHEAD;
+    bool rejected = change->verdict == STORE_AHEAD;
     wall_ms_t written_ms = hlc_wall_ms(version->hlc);
-    brain->clocks.versions_ahead += !refused;
-    brain->clocks.versions_refused += refused;
-    brain->clocks.last_writer = version->node;
-    brain->clocks.last_ahead_ms =
-        written_ms > brain->now.wall_ms ? written_ms - brain->now.wall_ms : 0;
+    core->clocks.versions_ahead += !rejected;
+    core->clocks.versions_rejected += rejected;
+    core->clocks.last_writer = version->node;
+    core->clocks.last_ahead_ms =
+        written_ms > core->now.wall_ms ? written_ms - core->now.wall_ms : 0;
     /* A fast writer is logged once, because its next write is barely ahead of this one. Only every
      * thousandth rejected version is logged. */
-    if (!refused || brain->clocks.versions_refused % 1000 == 1)
-        effects_trace(brain->effects, "clock: a version written by %016llx is %llu ms ahead%s",
+    if (!rejected || core->clocks.versions_rejected % 1000 == 1)
+        effects_trace(core->effects, "clock: a version written by %016llx is %llu ms ahead%s",
                       (unsigned long long)version->node,
-                      (unsigned long long)brain->clocks.last_ahead_ms,
-                      refused ? " and is rejected" : "");
+                      (unsigned long long)core->clocks.last_ahead_ms,
+                      rejected ? " and is rejected" : "");
 }
 
-void brain_clocks(const struct brain *brain, struct brain_clocks *ret_clocks)
+void core_clocks(const struct core *core, struct core_clocks *ret_clocks)
 {
-    const struct clock *clock = &brain->clock;
-    *ret_clocks = brain->clocks;
+    const struct clock *clock = &core->clock;
+    *ret_clocks = core->clocks;
     ret_clocks->ahead_ms = clock->ahead_ms;
     ret_clocks->base_ms = clock->base_ms;
     ret_clocks->is_checked = clock->trust != CLOCK_TRUST_NONE &&
-                             (clock->overridden || member_live_count(brain->members) > 1);
+                             (clock->overridden || member_live_count(core->members) > 1);
     ret_clocks->rejects_writes =
-        clock->unverified || store_is_too_far_ahead(brain->store, brain->now);
+        clock->unverified || store_is_too_far_ahead(core->store, core->now);
     ret_clocks->peers_count = (uint32_t)clock->samples_count;
 }

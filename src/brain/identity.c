@@ -7,9 +7,9 @@
 #include "brain_internal.h"
 
 /* Maximum addresses to query. TARGETS_MAX adds space for this node's own addresses. */
-#define PEERS_ASKED_MAX 16
-#define TARGETS_MAX     (PEERS_ASKED_MAX + 8)
-#define QUERY_MS        500
+#define PEERS_QUERIED_MAX 16
+#define TARGETS_MAX       (PEERS_QUERIED_MAX + 8)
+#define QUERY_MS          500
 /* One peer may have missed the last restart, so a second gets this long to respond. */
 #define SECOND_PEER_MS 100
 /* How long to wait for any peer when the address is unchanged. This delays a restart without
@@ -63,7 +63,8 @@ static void add(struct identity_check *check, const struct address *address, boo
     struct target *target = find(check, address);
     if (target != NULL)
         target->is_own = target->is_own || is_own;
-    else if (address->port != 0 && check->targets_count < (is_own ? TARGETS_MAX : PEERS_ASKED_MAX))
+    else if (address->port != 0 &&
+             check->targets_count < (is_own ? TARGETS_MAX : PEERS_QUERIED_MAX))
         check->targets[check->targets_count++] =
             (struct target){.address = *address, .is_own = is_own, .added_boot_ms = now_boot_ms};
 }
@@ -91,7 +92,7 @@ void identity_check_add_peer(struct identity_check *check, const struct address 
     add(check, address, false, check->start_boot_ms);
     if (address->port == 0 || find(check, address) != NULL)
         return;
-    struct target *target = &check->targets[check->replaced_count++ % PEERS_ASKED_MAX];
+    struct target *target = &check->targets[check->replaced_count++ % PEERS_QUERIED_MAX];
     if (!target->is_own && !target->responded)
         *target = (struct target){.address = *address};
 }

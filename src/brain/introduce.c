@@ -3,20 +3,20 @@
 #include "base/assert.h"
 #include "brain_internal.h"
 
-struct brain_introduction brain_introduction(const struct brain *brain)
+struct core_introduction core_introduction(const struct core *core)
 {
-    ASSERT(brain->started);
-    return (struct brain_introduction){.record = member_own_record(brain->members),
-                                       .status = store_own_status(brain->store)};
+    ASSERT(core->started);
+    return (struct core_introduction){.record = member_own_record(core->members),
+                                      .status = store_own_status(core->store)};
 }
 
-void brain_introduce(struct brain *brain, struct instant now,
-                     const struct brain_introduction *introduction)
+void core_introduce(struct core *core, struct instant now,
+                    const struct core_introduction *introduction)
 {
-    ASSERT(brain->started);
-    brain->now = now;
-    member_introduce(brain->members, now, introduction->record);
+    ASSERT(core->started);
+    core->now = now;
+    member_import_record(core->members, now, introduction->record);
     if (introduction->status != NULL)
-        store_introduce(brain->store, introduction->status);
-    brain->members_changed = brain->candidates_stale = brain->strangers_stale = true;
+        store_import_status(core->store, introduction->status);
+    core->members_changed = core->candidates_stale = core->unknown_nodes_stale = true;
 }

@@ -8,10 +8,10 @@
 
 /* Check intervals for members whose keys differ, and for unreachable members that may lack the
  * current key. */
-#define LOOK_MS      500
-#define LOOK_LOST_MS 5000
+#define CHECK_MS      500
+#define CHECK_LOST_MS 5000
 /* Rate limit for sending the ring to members that seal with an older key. */
-#define ANSWER_MS 100
+#define RESPONSE_MS 100
 
 static struct bytes ring_key_name(void)
 {
@@ -37,30 +37,30 @@ static size_t fingerprints(const struct ring *ring, uint64_t ret_keys[RING_LIVE_
 }
 
 /* The summary of a ring that a member record advertises. */
-struct look {
+struct summary {
     uint64_t keys[RING_LIVE_MAX];
     uint64_t keys_count;
     uint64_t other_keys;
 };
 
-static struct look look_of(const struct ring *ring)
+static struct summary summary_of(const struct ring *ring)
 {
-    struct look look = {.other_keys = ring_others_digest(ring)};
-    look.keys_count = fingerprints(ring, look.keys);
-    return look;
+    struct summary summary = {.other_keys = ring_others_digest(ring)};
+    summary.keys_count = fingerprints(ring, summary.keys);
+    return summary;
 }
 
-static void advertise(struct brain *brain)
+static void advertise(struct core *core)
 {
     struct member_view self;
     uint64_t keys[RING_LIVE_MAX];
-    if (!member_find(brain->members, brain->node, &self))
+    if (!member_find(core->members, core->node, &self))
         return;
     struct wire_member record = *self.record;
     record.keys = keys;
-    record.keys_count = fingerprints(&brain->keys.durable, keys);
-    record.other_keys = ring_others_digest(&brain->keys.durable);
-    member_update_self(brain->members, brain->now, &record, &brain->member_output);
+    record.keys_count = fingerprints(&core->keys.durable, keys);
+    record.other_keys = ring_others_digest(&core->keys.durable);
+    member_update_self(core->members, core->now, &record, &core->member_output);
 }
 
 static int decode(struct bytes encoded, struct ring *ret_ring, struct error *error)
@@ -78,10 +78,10 @@ static int decode(struct bytes encoded, struct ring *ret_ring, struct error *err
                      verdict != WIRE_OK ? wire_verdict_name(verdict) : "it holds no key");
 }
 
-_Static_assert(BRAIN_KEYS_MAX == RING_LIVE_MAX, "one limit");
+_Static_assert(CORE_KEYS_MAX == RING_LIVE_MAX, "one limit");
 
-int brain_keys_decode(struct bytes encoded, struct wire_ring_key ret_keys[BRAIN_KEYS_MAX],
-                      size_t *ret_count, struct error *error)
+int core_keys_decode(struct bytes encoded, struct wire_ring_key ret_keys[CORE_KEYS_MAX],
+                     size_t *ret_count, struct error *error)
 {
     struct ring ring;
     const struct wire_ring_key *live[RING_LIVE_MAX];
@@ -93,144 +93,144 @@ int brain_keys_decode(struct bytes encoded, struct wire_ring_key ret_keys[BRAIN_
     return 0;
 }
 
-size_t brain_keys_of_purpose(struct bytes encoded, enum wire_key_purpose purpose,
-                             struct wire_ring_key ret_keys[BRAIN_KEYS_MAX])
+size_t core_keys_of_purpose(struct bytes encoded, enum wire_key_purpose purpose,
+                            struct wire_ring_key ret_keys[CORE_KEYS_MAX])
 {
     struct ring ring;
     struct error error = ERROR_INIT;
-    const struct wire_ring_key *keys[BRAIN_KEYS_MAX];
+    const struct wire_ring_key *keys[CORE_KEYS_MAX];
     if (decode(encoded, &ring, &error) != 0)
         return 0;
-    size_t count = ring_of_purpose(&ring, purpose, keys, BRAIN_KEYS_MAX);
+    size_t count = ring_of_purpose(&ring, purpose, keys, CORE_KEYS_MAX);
     for (size_t i = 0; i < count; i++)
         ret_keys[i] = *keys[i];
     return count;
 }
 
-int keys_restore(struct brain *brain, struct bytes payload, struct error *error)
+int keys_restore(struct core *core, struct bytes payload, struct error *error)
 {
     struct ring ring;
     if (decode(payload, &ring, error) != 0)
         return -1;
-    brain->keys.ring = ring;
-    brain->keys.durable = ring;
-    brain->keys.present = true;
-    advertise(brain);
+    core->keys.ring = ring;
+    core->keys.durable = ring;
+    core->keys.present = true;
+    advertise(core);
     return 0;
 }
 
-void keys_persisted(struct brain *brain)
+void keys_persisted(struct core *core)
 {
-    struct keys *keys = &brain->keys;
-    if (keys->pending_sequence == 0 || keys->pending_sequence > brain->persisted_sequence)
+    struct keys *keys = &core->keys;
+    if (keys->pending_sequence == 0 || keys->pending_sequence > core->persisted_sequence)
         return;
     struct buf encoded = BUF_INIT;
     keys->pending_sequence = 0;
     keys->durable = keys->ring;
     encode(&keys->durable, &encoded);
-    effects_keys(brain->effects, (struct bytes){encoded.data, encoded.size_bytes});
+    effects_keys(core->effects, (struct bytes){encoded.data, encoded.size_bytes});
     buf_fini(&encoded);
-    advertise(brain);
-    swim_carry_out(brain);
+    advertise(core);
+    swim_flush(core);
 }
 
 /* ---- sending the ring */
 
-static void send_ring(struct brain *brain, uint64_t node, const struct address *address,
+static void send_ring(struct core *core, uint64_t node, const struct address *address,
                       uint8_t key_id)
 {
     struct buf payload = BUF_INIT;
-    struct wire_key_ring message = ring_message(&brain->keys.ring);
+    struct wire_key_ring message = ring_message(&core->keys.ring);
     wire_put_key_ring(&payload, &message);
-    effects_stream_under(brain->effects, node, address, key_id,
+    effects_stream_under(core->effects, node, address, key_id,
                          (struct bytes){payload.data, payload.size_bytes});
     buf_fini(&payload);
 }
 
-static void send_to_member(struct brain *brain, const struct member_view *view, uint8_t key_id)
+static void send_to_member(struct core *core, const struct member_view *view, uint8_t key_id)
 {
     struct address address = {.port = view->record->address.port};
     memcpy(address.ip, view->record->address.ip, sizeof(address.ip));
-    send_ring(brain, view->node, &address, key_id);
+    send_ring(core, view->node, &address, key_id);
 }
 
 /* Gossips the ring to a few peers, which pass it on. Missed members are found by their advertised
  * fingerprints. */
-static void spread(struct brain *brain)
+static void spread(struct core *core)
 {
     struct member_view targets[MEMBER_PICK_MAX];
-    size_t count = member_pick(brain->members, GOSSIP_FANOUT, 0, NULL, NULL, targets);
+    size_t count = member_pick(core->members, GOSSIP_FANOUT, 0, NULL, NULL, targets);
     for (size_t i = 0; i < count; i++)
-        send_to_member(brain, &targets[i], 0);
-    brain->keys.look_boot_ms = brain->now.boot_ms + LOOK_MS;
+        send_to_member(core, &targets[i], 0);
+    core->keys.check_boot_ms = core->now.boot_ms + CHECK_MS;
 }
 
-void keys_ring_changed(struct brain *brain)
+void keys_ring_changed(struct core *core)
 {
     struct buf encoded = BUF_INIT;
-    encode(&brain->keys.ring, &encoded);
-    brain->keys.pending_sequence = ++brain->persist_sequence;
-    effects_persist(brain->effects, brain->persist_sequence, EFFECT_TABLE_KEYS, ring_key_name(),
+    encode(&core->keys.ring, &encoded);
+    core->keys.pending_sequence = ++core->persist_sequence;
+    effects_persist(core->effects, core->persist_sequence, EFFECT_TABLE_KEYS, ring_key_name(),
                     (struct bytes){encoded.data, encoded.size_bytes});
     buf_fini(&encoded);
-    spread(brain);
+    spread(core);
 }
 
 /* ---- receiving rings */
 
-bool keys_take(struct brain *brain, uint64_t node, const struct wire_key_ring *theirs)
+bool keys_take(struct core *core, uint64_t node, const struct wire_key_ring *theirs)
 {
     struct member_view view;
-    struct keys *keys = &brain->keys;
-    if (!keys->present || !member_find(brain->members, node, &view))
+    struct keys *keys = &core->keys;
+    if (!keys->present || !member_find(core->members, node, &view))
         return false;
     enum ring_verdict verdict = ring_join_message(&keys->ring, theirs);
-    if (verdict == RING_REFUSED)
+    if (verdict == RING_REJECTED)
         return false;
     struct ring received = {.count = 0};
     (void)ring_join_message(&received, theirs);
-    struct look ours_now = look_of(&keys->ring), theirs_now = look_of(&received);
+    struct summary ours_now = summary_of(&keys->ring), theirs_now = summary_of(&received);
     if (memcmp(&ours_now, &theirs_now, sizeof(ours_now)) != 0)
-        send_to_member(brain, &view, 0); /* The peer lacks some key. */
+        send_to_member(core, &view, 0); /* The peer lacks some key. */
     if (verdict == RING_CHANGED)
-        keys_ring_changed(brain);
+        keys_ring_changed(core);
     return true;
 }
 
-bool keys_requested(struct brain *brain, uint64_t node, const struct address *address)
+bool keys_requested(struct core *core, uint64_t node, const struct address *address)
 {
-    if (!brain->keys.present)
+    if (!core->keys.present)
         return false;
-    send_ring(brain, node, address, 0);
+    send_ring(core, node, address, 0);
     return true;
 }
 
-void keys_heard(struct brain *brain, uint64_t node, uint8_t key_id)
+void keys_note_peer_key(struct core *core, uint64_t node, uint8_t key_id)
 {
     const struct wire_ring_key *live[RING_LIVE_MAX];
-    struct keys *keys = &brain->keys;
+    struct keys *keys = &core->keys;
     struct member_view view;
-    if (!keys->present || key_id == 0 || brain->now.boot_ms < keys->answer_boot_ms)
+    if (!keys->present || key_id == 0 || core->now.boot_ms < keys->response_boot_ms)
         return;
     size_t count = ring_live(&keys->durable, live);
-    if (count < 2 || live[0]->id == key_id || !member_find(brain->members, node, &view))
+    if (count < 2 || live[0]->id == key_id || !member_find(core->members, node, &view))
         return;
     if (view.record->keys_count > 0 && view.record->keys[0] == live[0]->fingerprint)
         return; /* The packet was sent before the peer knew the new key. */
-    keys->answer_boot_ms = brain->now.boot_ms + ANSWER_MS;
-    send_to_member(brain, &view, key_id);
+    keys->response_boot_ms = core->now.boot_ms + RESPONSE_MS;
+    send_to_member(core, &view, key_id);
 }
 
 /* ---- finding members whose keys differ */
 
 /* Older agents neither advertise nor keep keys of other purposes. */
-static bool differs(const struct look *look, const struct wire_member *record)
+static bool differs(const struct summary *summary, const struct wire_member *record)
 {
-    if (record->other_keys != 0 && record->other_keys != look->other_keys)
+    if (record->other_keys != 0 && record->other_keys != summary->other_keys)
         return true;
-    return record->keys_count > 0 &&
-           (record->keys_count != look->keys_count ||
-            memcmp(record->keys, look->keys, look->keys_count * sizeof(look->keys[0])) != 0);
+    return record->keys_count > 0 && (record->keys_count != summary->keys_count ||
+                                      memcmp(record->keys, summary->keys,
+                                             summary->keys_count * sizeof(summary->keys[0])) != 0);
 }
 
 static bool filter_differs(void *context, const struct member_view *view)
@@ -238,13 +238,13 @@ static bool filter_differs(void *context, const struct member_view *view)
     return differs(context, view->record);
 }
 
-static bool any_differs(struct brain *brain, const struct look *look)
+static bool any_differs(struct core *core, const struct summary *summary)
 {
-    for (size_t i = 0; i < member_count(brain->members); i++) {
+    for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
-        member_at(brain->members, i, &view);
+        member_at(core->members, i, &view);
         if (!view.self && (view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT) &&
-            differs(look, view.record))
+            differs(summary, view.record))
             return true;
     }
     return false;
@@ -252,83 +252,83 @@ static bool any_differs(struct brain *brain, const struct look *look)
 
 /* Sends the ring to a random unreachable member, sealed with an older key if there is one. If both
  * sides of a partition rotated the key, they could otherwise never communicate again. */
-static bool try_lost(struct brain *brain)
+static bool contact_unreachable(struct core *core)
 {
     const struct wire_ring_key *live[RING_LIVE_MAX];
-    size_t live_count = ring_live(&brain->keys.durable, live);
+    size_t live_count = ring_live(&core->keys.durable, live);
     size_t lost_count = 0;
     struct member_view chosen = {.node = 0};
-    for (size_t i = 0; live_count > 1 && i < member_count(brain->members); i++) {
+    for (size_t i = 0; live_count > 1 && i < member_count(core->members); i++) {
         struct member_view view;
-        member_at(brain->members, i, &view);
+        member_at(core->members, i, &view);
         if (view.self || (view.status != MEMBER_DEAD && view.status != MEMBER_UNKNOWN))
             continue;
-        if (prng_below(&brain->prng, ++lost_count) == 0)
+        if (prng_below(&core->prng, ++lost_count) == 0)
             chosen = view;
     }
     if (lost_count == 0)
         return false;
-    uint64_t older = 1 + prng_below(&brain->prng, live_count - 1);
-    send_to_member(brain, &chosen, live[older]->id);
+    uint64_t older = 1 + prng_below(&core->prng, live_count - 1);
+    send_to_member(core, &chosen, live[older]->id);
     return true;
 }
 
-void keys_members_changed(struct brain *brain)
+void keys_members_changed(struct core *core)
 {
-    if (brain->keys.present && brain->keys.look_boot_ms == BOOT_MS_NEVER)
-        brain->keys.look_boot_ms = brain->now.boot_ms + LOOK_MS;
+    if (core->keys.present && core->keys.check_boot_ms == BOOT_MS_NEVER)
+        core->keys.check_boot_ms = core->now.boot_ms + CHECK_MS;
 }
 
-void keys_look(struct brain *brain)
+void keys_tick(struct core *core)
 {
-    struct keys *keys = &brain->keys;
+    struct keys *keys = &core->keys;
     struct member_view target[MEMBER_PICK_MAX];
-    if (!keys->present || brain->now.boot_ms < keys->look_boot_ms)
+    if (!keys->present || core->now.boot_ms < keys->check_boot_ms)
         return;
-    struct look look = look_of(&keys->ring);
-    bool found = any_differs(brain, &look);
-    if (found && member_pick(brain->members, 1, 0, filter_differs, &look, target) == 1)
-        send_to_member(brain, &target[0], 0);
-    keys->look_boot_ms = found ? brain->now.boot_ms + LOOK_MS : BOOT_MS_NEVER;
-    if (brain->now.boot_ms < keys->lost_boot_ms) {
+    struct summary summary = summary_of(&keys->ring);
+    bool found = any_differs(core, &summary);
+    if (found && member_pick(core->members, 1, 0, filter_differs, &summary, target) == 1)
+        send_to_member(core, &target[0], 0);
+    keys->check_boot_ms = found ? core->now.boot_ms + CHECK_MS : BOOT_MS_NEVER;
+    if (core->now.boot_ms < keys->lost_boot_ms) {
         if (!found)
-            keys->look_boot_ms = keys->lost_boot_ms;
+            keys->check_boot_ms = keys->lost_boot_ms;
         return;
     }
-    if (try_lost(brain)) {
-        keys->lost_boot_ms = brain->now.boot_ms + LOOK_LOST_MS;
+    if (contact_unreachable(core)) {
+        keys->lost_boot_ms = core->now.boot_ms + CHECK_LOST_MS;
         if (!found)
-            keys->look_boot_ms = keys->lost_boot_ms;
+            keys->check_boot_ms = keys->lost_boot_ms;
     }
 }
 
-boot_ms_t keys_deadline(const struct brain *brain)
+boot_ms_t keys_deadline(const struct core *core)
 {
-    return brain->keys.present ? brain->keys.look_boot_ms : BOOT_MS_NEVER;
+    return core->keys.present ? core->keys.check_boot_ms : BOOT_MS_NEVER;
 }
 
-void brain_each_key(const struct brain *brain, brain_key_visit visit, void *context)
+void core_each_key(const struct core *core, core_key_visit visit, void *context)
 {
     const struct wire_ring_key *live[RING_LIVE_MAX];
-    size_t count = brain->keys.present ? ring_live(&brain->keys.ring, live) : 0;
+    size_t count = core->keys.present ? ring_live(&core->keys.ring, live) : 0;
     for (size_t i = 0; i < count; i++) {
-        const struct brain_key key = {.id = live[i]->id,
-                                      .fingerprint = live[i]->fingerprint,
-                                      .seals = i == 0,
-                                      .used = live[i]->phase == WIRE_KEY_PHASE_USED,
-                                      .created_wall_ms = live[i]->created_wall_ms};
+        const struct core_key key = {.id = live[i]->id,
+                                     .fingerprint = live[i]->fingerprint,
+                                     .seals = i == 0,
+                                     .used = live[i]->phase == WIRE_KEY_PHASE_USED,
+                                     .created_wall_ms = live[i]->created_wall_ms};
         if (!visit(context, &key))
             return;
     }
 }
 
-bool brain_key_was_removed(const struct brain *brain, uint8_t key_id)
+bool core_key_was_removed(const struct core *core, uint8_t key_id)
 {
-    if (!brain->keys.present || ring_find_live(&brain->keys.ring, key_id) != NULL)
+    if (!core->keys.present || ring_find_live(&core->keys.ring, key_id) != NULL)
         return false;
-    for (size_t i = 0; i < brain->keys.ring.count; i++)
-        if (brain->keys.ring.keys[i].purpose == WIRE_KEY_PURPOSE_CLUSTER &&
-            brain->keys.ring.keys[i].id == key_id)
+    for (size_t i = 0; i < core->keys.ring.count; i++)
+        if (core->keys.ring.keys[i].purpose == WIRE_KEY_PURPOSE_CLUSTER &&
+            core->keys.ring.keys[i].id == key_id)
             return true;
     return false;
 }

@@ -32,18 +32,18 @@ bool leaving_is_announced(const struct wire_member *record)
     return false;
 }
 
-bool brain_is_leaving(const struct brain_member *member)
+bool core_is_leaving(const struct core_member *member)
 {
     return leaving_is_announced(member->record);
 }
 
 /* Sets the effect of this node's leaving taint. NULL removes the taint. */
-static void set_taint(struct brain *brain, const char *effect)
+static void set_taint(struct core *core, const char *effect)
 {
     struct member_view self;
     struct wire_taint taints[WIRE_MEMBER_TAINTS_COUNT_MAX];
     size_t count = 0;
-    if (!member_find(brain->members, brain->node, &self))
+    if (!member_find(core->members, core->node, &self))
         return;
     struct wire_member record = *self.record;
     for (size_t i = 0; i < record.taints_count; i++)
@@ -57,20 +57,20 @@ static void set_taint(struct brain *brain, const char *effect)
     }
     record.taints = taints;
     record.taints_count = count;
-    record.unschedulable = record.unschedulable || brain->leave.step == LEAVE_MOVING;
-    member_update_self(brain->members, brain->now, &record, &brain->member_output);
-    swim_carry_out(brain);
-    brain->candidates_stale = true;
-    records_mark_holder(brain, brain->node);
+    record.unschedulable = record.unschedulable || core->leave.step == LEAVE_MOVING;
+    member_update_self(core->members, core->now, &record, &core->member_output);
+    swim_flush(core);
+    core->candidates_stale = true;
+    records_mark_node(core, core->node);
 }
 
-static void begin_moving(struct brain *brain)
+static void begin_moving(struct core *core)
 {
-    bool alone = member_live_count(brain->members) <= 1;
-    brain->leave.step = LEAVE_MOVING;
-    brain->leave.until_boot_ms = brain->now.boot_ms + (alone ? 0 : brain->leave.move_ms);
+    bool alone = member_live_count(core->members) <= 1;
+    core->leave.step = LEAVE_MOVING;
+    core->leave.until_boot_ms = core->now.boot_ms + (alone ? 0 : core->leave.move_ms);
     if (!alone)
-        set_taint(brain, "NoExecute");
+        set_taint(core, "NoExecute");
 }
 
 /* ---- handing the vote over (proto/registers.md 4.7) */
@@ -83,20 +83,20 @@ struct census {
     bool is_announced;       /* This node has the leaving taint. */
 };
 
-static struct census take_census(const struct brain *brain)
+static struct census take_census(const struct core *core)
 {
-    const struct register_roster *roster = registers_roster(brain->registers);
+    const struct register_roster *roster = registers_roster(core->registers);
     struct census census = {.staying_count = 0};
-    for (size_t i = 0; i < member_count(brain->members); i++) {
+    for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
-        member_at(brain->members, i, &view);
+        member_at(core->members, i, &view);
         bool up = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
         bool leaving = leaving_is_announced(view.record);
         census.voters_up_count += up && register_roster_is_voter(roster, view.node);
-        if (view.node == brain->node) {
+        if (view.node == core->node) {
             census.is_announced = leaving;
         } else if (view.status != MEMBER_LEFT && !(up && leaving) &&
-                   !brain_is_banned(brain, view.node)) {
+                   !core_is_banned(core, view.node)) {
             census.staying_count++;
             census.successors_count += up;
         }
@@ -105,124 +105,124 @@ static struct census take_census(const struct brain *brain)
 }
 
 /* Returns why the handover has failed, or NULL while it can still succeed. */
-static const char *find_obstacle(const struct brain *brain, const struct census *census)
+static const char *find_obstacle(const struct core *core, const struct census *census)
 {
-    const struct register_roster *roster = registers_roster(brain->registers);
-    bool votes = register_roster_has(roster, brain->node);
+    const struct register_roster *roster = registers_roster(core->registers);
+    bool votes = register_roster_has(roster, core->node);
     if (votes && census->successors_count == 0)
         return "all other nodes are down";
     if (votes && census->voters_up_count <= roster->voters_count / 2)
         return "most of the voters are down";
-    return brain->leave.until_boot_ms <= brain->now.boot_ms ? "the other voters did not respond"
-                                                            : NULL;
+    return core->leave.until_boot_ms <= core->now.boot_ms ? "the other voters did not respond"
+                                                          : NULL;
 }
 
-static void stay(struct brain *brain, const char *obstacle)
+static void stay(struct core *core, const char *obstacle)
 {
-    effects_reply(brain->effects, brain->leave.request, ERROR_UNAVAILABLE,
+    effects_reply(core->effects, core->leave.request, ERROR_UNAVAILABLE,
                   (struct bytes){.data = NULL},
                   "cannot leave: this node cannot hand over its vote: %s. Start the nodes that are "
                   "down (see `shoal lease list`), or leave with --force and then run `shoal lease "
                   "reset --voters-are-lost` on a remaining node",
                   obstacle);
-    brain->leave = (struct leave){.step = LEAVE_NOT};
-    set_taint(brain, NULL);
+    core->leave = (struct leave){.step = LEAVE_NONE};
+    set_taint(core, NULL);
 }
 
-void leaving_roster_confirmed(struct brain *brain, bool confirmed)
+void leaving_roster_confirmed(struct core *core, bool confirmed)
 {
-    struct leave *leave = &brain->leave;
-    leave->asking = false;
+    struct leave *leave = &core->leave;
+    leave->querying = false;
     /* A node without a vote queries only to learn the current roster. It needs no majority. */
     leave->confirmed = confirmed || !leave->voted;
     if (leave->confirmed)
-        leave->check_boot_ms = brain->now.boot_ms;
+        leave->check_boot_ms = core->now.boot_ms;
 }
 
-static void hand_over(struct brain *brain)
+static void hand_over(struct core *core)
 {
-    struct leave *leave = &brain->leave;
-    const struct census census = take_census(brain);
-    const char *obstacle = find_obstacle(brain, &census);
-    bool votes = register_roster_has(registers_roster(brain->registers), brain->node);
-    leave->check_boot_ms = brain->now.boot_ms + HANDOVER_CHECK_MS;
+    struct leave *leave = &core->leave;
+    const struct census census = take_census(core);
+    const char *obstacle = find_obstacle(core, &census);
+    bool votes = register_roster_has(registers_roster(core->registers), core->node);
+    leave->check_boot_ms = core->now.boot_ms + HANDOVER_CHECK_MS;
     leave->voted = leave->voted || votes;
     leave->confirmed = leave->confirmed && !votes;
     if (leave->confirmed || census.staying_count == 0 || (obstacle != NULL && leave->force)) {
-        begin_moving(brain);
+        begin_moving(core);
         return;
     }
     if (obstacle != NULL) {
-        stay(brain, obstacle);
+        stay(core, obstacle);
         return;
     }
     if (!census.is_announced)
-        set_taint(brain, "NoSchedule");
+        set_taint(core, "NoSchedule");
     if (votes) {
-        registers_review_roster(brain->registers, brain->now);
-    } else if (!leave->asking) {
-        leave->asking = true;
-        strong_confirm_roster(brain);
+        registers_review_roster(core->registers, core->now);
+    } else if (!leave->querying) {
+        leave->querying = true;
+        strong_confirm_roster(core);
     }
 }
 
-void leaving_begin(struct brain *brain, const struct brain_request *request)
+void leaving_begin(struct core *core, const struct core_request *request)
 {
-    if (brain->leave.step != LEAVE_NOT) {
-        effects_reply(brain->effects, request->id, ERROR_CONFLICT, (struct bytes){.data = NULL},
+    if (core->leave.step != LEAVE_NONE) {
+        effects_reply(core->effects, request->id, ERROR_CONFLICT, (struct bytes){.data = NULL},
                       "%s", "this node is already leaving");
         return;
     }
-    brain->leave = (struct leave){.step = LEAVE_HANDOVER,
-                                  .request = request->id,
-                                  .until_boot_ms = brain->now.boot_ms + HANDOVER_MS,
-                                  .move_ms = request->ack_timeout_ms,
-                                  .force = request->force};
-    hand_over(brain);
+    core->leave = (struct leave){.step = LEAVE_HANDOVER,
+                                 .request = request->id,
+                                 .until_boot_ms = core->now.boot_ms + HANDOVER_MS,
+                                 .move_ms = request->ack_timeout_ms,
+                                 .force = request->force};
+    hand_over(core);
 }
 
 /* ---- stopping */
 
-static void stop_rest(struct brain *brain)
+static void stop_rest(struct core *core)
 {
-    struct control_view view = control_view_of(brain);
-    struct control_output output = control_output_of(brain);
-    size_t count = control_running(brain->control);
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    size_t count = control_running(core->control);
     if (count > 0)
-        effects_trace(brain->effects, "leaving: stopping %zu pods that could not be moved", count);
-    brain->leaving = view.leaving = true;
-    control_stop_all(brain->control, &view, &output);
-    brain->leave.step = LEAVE_STOPPING;
-    brain->leave.until_boot_ms = brain->now.boot_ms + STOP_MS;
+        effects_trace(core->effects, "leaving: stopping %zu pods that could not be moved", count);
+    core->leaving = view.leaving = true;
+    control_stop_all(core->control, &view, &output);
+    core->leave.step = LEAVE_STOPPING;
+    core->leave.until_boot_ms = core->now.boot_ms + STOP_MS;
 }
 
-void leaving_tend(struct brain *brain)
+void leaving_tick(struct core *core)
 {
-    struct leave *leave = &brain->leave;
-    if (leave->step == LEAVE_HANDOVER && leave->check_boot_ms <= brain->now.boot_ms)
-        hand_over(brain);
-    bool late = leave->until_boot_ms <= brain->now.boot_ms;
-    if (leave->step == LEAVE_MOVING && (late || control_running(brain->control) == 0))
-        stop_rest(brain);
-    if (leave->step != LEAVE_STOPPING || (!late && control_pods_count(brain->control) > 0))
+    struct leave *leave = &core->leave;
+    if (leave->step == LEAVE_HANDOVER && leave->check_boot_ms <= core->now.boot_ms)
+        hand_over(core);
+    bool late = leave->until_boot_ms <= core->now.boot_ms;
+    if (leave->step == LEAVE_MOVING && (late || control_running(core->control) == 0))
+        stop_rest(core);
+    if (leave->step != LEAVE_STOPPING || (!late && control_pods_count(core->control) > 0))
         return;
-    leave->step = LEAVE_TELLING;
+    leave->step = LEAVE_ANNOUNCING;
     leave->until_boot_ms = BOOT_MS_NEVER;
-    member_leave(brain->members, brain->now, &brain->member_output);
-    swim_carry_out(brain);
+    member_leave(core->members, core->now, &core->member_output);
+    swim_flush(core);
 }
 
-void leaving_done(struct brain *brain)
+void leaving_done(struct core *core)
 {
-    if (brain->leave.request != 0)
-        effects_reply(brain->effects, brain->leave.request, ERROR_NONE,
-                      (struct bytes){.data = NULL}, "%s", "");
-    brain->leave.request = 0;
+    if (core->leave.request != 0)
+        effects_reply(core->effects, core->leave.request, ERROR_NONE, (struct bytes){.data = NULL},
+                      "%s", "");
+    core->leave.request = 0;
 }
 
-boot_ms_t leaving_deadline(const struct brain *brain)
+boot_ms_t leaving_deadline(const struct core *core)
 {
-    if (brain->leave.step == LEAVE_HANDOVER)
-        return brain->leave.check_boot_ms;
-    return brain->leave.step == LEAVE_NOT ? BOOT_MS_NEVER : brain->leave.until_boot_ms;
+    if (core->leave.step == LEAVE_HANDOVER)
+        return core->leave.check_boot_ms;
+    return core->leave.step == LEAVE_NONE ? BOOT_MS_NEVER : core->leave.until_boot_ms;
 }

@@ -3,11 +3,11 @@
 #include "brain_internal.h"
 #include "service/limits.h"
 
-void brain_measure_limits(const struct brain *brain, struct limits *limits)
+void core_measure_limits(const struct core *core, struct limits *limits)
 {
-    store_measure_limits(brain->store, limits);
-    services_measure_limits(brain->services, limits);
-    registers_measure_limits(brain->registers, limits);
-    limits->of[LIMIT_BANS] = (struct limit_usage){brain->bans.count, BANS_MAX};
-    limits->of[LIMIT_QUARANTINES] = (struct limit_usage){brain->quarantines.count, QUARANTINES_MAX};
+    store_measure_limits(core->store, limits);
+    services_measure_limits(core->services, limits);
+    registers_measure_limits(core->registers, limits);
+    limits->of[LIMIT_BANS] = (struct limit_usage){core->bans.count, BANS_MAX};
+    limits->of[LIMIT_QUARANTINES] = (struct limit_usage){core->quarantines.count, QUARANTINES_MAX};
 }

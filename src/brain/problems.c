@@ -38,10 +38,10 @@ static bool set(struct problems *problems, size_t at, const struct problem *prob
     return true;
 }
 
-bool brain_set_problem(struct brain *brain, const char *reason, enum problem_level level,
-                       const char *message)
+bool core_set_problem(struct core *core, const char *reason, enum problem_level level,
+                      const char *message)
 {
-    struct problems *problems = &brain->problems;
+    struct problems *problems = &core->problems;
     struct problem problem = {.reason = reason, .level = level};
     struct bytes text = utf8_prefix(message != NULL ? message : "", WIRE_PROBLEM_MESSAGE_BYTES_MAX);
     ASSERT(reason[0] != '\0' && strlen(reason) <= WIRE_PROBLEM_REASON_BYTES_MAX);
@@ -53,10 +53,10 @@ bool brain_set_problem(struct brain *brain, const char *reason, enum problem_lev
     return changed;
 }
 
-void problems_set(struct brain *brain, const char *reason, enum problem_level level,
+void problems_set(struct core *core, const char *reason, enum problem_level level,
                   const char *message)
 {
-    (void)brain_set_problem(brain, reason, level, message);
+    (void)core_set_problem(core, reason, level, message);
 }
 
 static size_t append_level(const struct problems *problems, enum problem_level level,
@@ -74,10 +74,10 @@ static size_t append_level(const struct problems *problems, enum problem_level l
     return count;
 }
 
-size_t problems_publish(struct brain *brain,
+size_t problems_publish(struct core *core,
                         struct wire_problem ret_list[static WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX])
 {
-    size_t errors_count = append_level(&brain->problems, PROBLEM_ERROR, ret_list, 0);
-    brain->problems.unpublished = false;
-    return append_level(&brain->problems, PROBLEM_WARNING, ret_list, errors_count);
+    size_t errors_count = append_level(&core->problems, PROBLEM_ERROR, ret_list, 0);
+    core->problems.unpublished = false;
+    return append_level(&core->problems, PROBLEM_WARNING, ret_list, errors_count);
 }

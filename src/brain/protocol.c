@@ -5,25 +5,25 @@
 #include "brain_internal.h"
 
 /* The number of gossip records of each kind in a packet. */
-struct rumours {
-    uint32_t members, objects, claims, others;
+struct updates {
+    uint32_t members, objects, assignments, others;
 };
 
-static bool count_rumour(enum wire_message_type type, struct rumours *rumours)
+static bool count_update(enum wire_message_type type, struct updates *updates)
 {
     switch (type) {
     case WIRE_MESSAGE_MEMBER:
-        rumours->members++;
+        updates->members++;
         return true;
     case WIRE_MESSAGE_OBJECT:
-        rumours->objects++;
+        updates->objects++;
         return true;
-    case WIRE_MESSAGE_CLAIM:
-        rumours->claims++;
+    case WIRE_MESSAGE_ASSIGNMENT:
+        updates->assignments++;
         return true;
     case WIRE_MESSAGE_DECLINE:
     case WIRE_MESSAGE_NODE_STATUS:
-        rumours->others++;
+        updates->others++;
         return true;
     default:
         return false;
@@ -59,76 +59,76 @@ static void put_message(const struct wire_message *message, struct buf *text)
         put_fields(message, text);
 }
 
-static void tell_message(struct brain *brain, enum effect_direction direction, uint64_t node,
-                         const struct wire_message *message)
+static void trace_message(struct core *core, enum effect_direction direction, uint64_t node,
+                          const struct wire_message *message)
 {
     struct buf text = BUF_INIT;
     put_message(message, &text);
-    effects_trace_message(brain->effects, direction, node, wire_message_type_name(message->type),
+    effects_trace_message(core->effects, direction, node, wire_message_type_name(message->type),
                           buf_text(&text));
     buf_fini(&text);
 }
 
-static void tell_rumours(struct brain *brain, enum effect_direction direction, uint64_t node,
-                         const struct rumours *rumours)
+static void trace_records(struct core *core, enum effect_direction direction, uint64_t node,
+                          const struct updates *updates)
 {
     struct buf text = BUF_INIT;
-    if (rumours->members + rumours->objects + rumours->claims + rumours->others == 0)
+    if (updates->members + updates->objects + updates->assignments + updates->others == 0)
         return;
-    buf_printf(&text, "members=%u objects=%u assignments=%u others=%u", rumours->members,
-               rumours->objects, rumours->claims, rumours->others);
-    effects_trace_message(brain->effects, direction, node, "records", buf_text(&text));
+    buf_printf(&text, "members=%u objects=%u assignments=%u others=%u", updates->members,
+               updates->objects, updates->assignments, updates->others);
+    effects_trace_message(core->effects, direction, node, "records", buf_text(&text));
     buf_fini(&text);
 }
 
-static void tell_payload(struct brain *brain, enum effect_direction direction, uint64_t node,
-                         struct bytes payload)
+static void trace_payload(struct core *core, enum effect_direction direction, uint64_t node,
+                          struct bytes payload)
 {
-    struct rumours rumours = {.members = 0};
-    wire_arena_reset(&brain->arena);
+    struct updates updates = {.members = 0};
+    wire_arena_reset(&core->arena);
     while (payload.size_bytes > 0) {
         struct wire_message message;
         size_t consumed_bytes = 0;
         enum wire_verdict verdict =
-            wire_message_decode(payload, &brain->arena, &message, &consumed_bytes);
+            wire_message_decode(payload, &core->arena, &message, &consumed_bytes);
         if (verdict != WIRE_OK)
-            effects_trace_message(brain->effects, direction, node, "undecoded",
+            effects_trace_message(core->effects, direction, node, "undecoded",
                                   wire_verdict_name(verdict));
         if (verdict != WIRE_OK && verdict != WIRE_UNKNOWN_TYPE)
             break;
-        if (verdict == WIRE_OK && !count_rumour(message.type, &rumours))
-            tell_message(brain, direction, node, &message);
+        if (verdict == WIRE_OK && !count_update(message.type, &updates))
+            trace_message(core, direction, node, &message);
         payload.data += consumed_bytes;
         payload.size_bytes -= consumed_bytes;
     }
-    tell_rumours(brain, direction, node, &rumours);
-    wire_arena_reset(&brain->arena);
+    trace_records(core, direction, node, &updates);
+    wire_arena_reset(&core->arena);
 }
 
-void protocol_came(struct brain *brain, const struct event *event)
+void protocol_trace_event(struct core *core, const struct event *event)
 {
     if (event->kind == EVENT_DATAGRAM || event->kind == EVENT_STREAM)
-        tell_payload(brain, EFFECT_IN, event->node, event->payload);
+        trace_payload(core, EFFECT_IN, event->node, event->payload);
     else if (event->kind == EVENT_UNREACHABLE)
-        effects_trace_message(brain->effects, EFFECT_HERE, 0,
+        effects_trace_message(core->effects, EFFECT_HERE, 0,
                               event->refused ? "refused" : "unsendable", "");
     else if (event->kind == EVENT_STREAM_FAILED)
-        effects_trace_message(brain->effects, EFFECT_HERE, event->node, "stream failed", "");
+        effects_trace_message(core->effects, EFFECT_HERE, event->node, "stream failed", "");
     else if (event->kind == EVENT_WATCH_LOST)
-        effects_trace_message(brain->effects, EFFECT_HERE, event->node, "watch lost", "");
+        effects_trace_message(core->effects, EFFECT_HERE, event->node, "watch lost", "");
 }
 
-void protocol_goes(struct brain *brain, size_t first)
+void protocol_trace_effects(struct core *core, size_t first)
 {
-    size_t end = brain->effects->count; /* Tracing appends further effects. */
+    size_t end = core->effects->count; /* Tracing appends further effects. */
     for (size_t i = first; i < end; i++) {
-        const struct effect effect = brain->effects->items[i];
+        const struct effect effect = core->effects->items[i];
         if (effect.kind == EFFECT_DATAGRAM || effect.kind == EFFECT_STREAM)
-            tell_payload(brain, EFFECT_OUT, effect.node, effect.payload);
+            trace_payload(core, EFFECT_OUT, effect.node, effect.payload);
     }
 }
 
-void brain_watch_protocol(struct brain *brain, bool on)
+void core_watch_protocol(struct core *core, bool on)
 {
-    brain->watched = on;
+    core->watched = on;
 }

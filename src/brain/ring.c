@@ -19,7 +19,7 @@ static bool is_own(const struct wire_ring_key *key)
     return key->purpose == WIRE_KEY_PURPOSE_CLUSTER;
 }
 
-static bool makes_sense(const struct wire_ring_key *key)
+static bool is_valid(const struct wire_ring_key *key)
 {
     return key->fingerprint != 0 && key->id != 0 && key->changed != 0 &&
            key->changed <= CLOCK_MAX && has_secret(key) == (key->phase != WIRE_KEY_PHASE_REMOVED);
@@ -205,7 +205,7 @@ static bool is_same(const struct ring *a, const struct ring *b)
 static bool join_keys(struct ring *ring, const struct wire_ring_key *theirs, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (!makes_sense(&theirs[i]) || !join_key(ring, &theirs[i]))
+        if (!is_valid(&theirs[i]) || !join_key(ring, &theirs[i]))
             return false;
     return true;
 }
@@ -215,7 +215,7 @@ static enum ring_verdict settle(struct ring *ring, struct ring *joined)
     drop_old_tombstones(joined, true, RING_REMOVED_MAX);
     drop_old_tombstones(joined, false, RING_OTHERS_REMOVED_MAX);
     if (!is_usable(joined))
-        return RING_REFUSED;
+        return RING_REJECTED;
     if (is_same(joined, ring))
         return RING_SAME;
     *ring = *joined;
@@ -225,7 +225,7 @@ static enum ring_verdict settle(struct ring *ring, struct ring *joined)
 enum ring_verdict ring_join(struct ring *ring, const struct wire_ring_key *theirs, size_t count)
 {
     struct ring joined = *ring;
-    return join_keys(&joined, theirs, count) ? settle(ring, &joined) : RING_REFUSED;
+    return join_keys(&joined, theirs, count) ? settle(ring, &joined) : RING_REJECTED;
 }
 
 enum ring_verdict ring_join_message(struct ring *ring, const struct wire_key_ring *theirs)
@@ -233,13 +233,13 @@ enum ring_verdict ring_join_message(struct ring *ring, const struct wire_key_rin
     struct ring joined = *ring;
     for (size_t i = 0; i < theirs->keys_count; i++)
         if (!is_own(&theirs->keys[i]))
-            return RING_REFUSED;
+            return RING_REJECTED;
     for (size_t i = 0; i < theirs->others_count; i++)
         if (is_own(&theirs->others[i]))
-            return RING_REFUSED;
+            return RING_REJECTED;
     if (!join_keys(&joined, theirs->keys, theirs->keys_count) ||
         !join_keys(&joined, theirs->others, theirs->others_count))
-        return RING_REFUSED;
+        return RING_REJECTED;
     return settle(ring, &joined);
 }
 
@@ -269,7 +269,7 @@ void ring_validate(const struct ring *ring)
     ASSERT(own_count >= 1 && own_count <= RING_KEYS_MAX);
     ASSERT(ring->count - own_count <= RING_OTHERS_MAX);
     for (size_t i = 0; i < ring->count; i++) {
-        ASSERT(makes_sense(&ring->keys[i]));
+        ASSERT(is_valid(&ring->keys[i]));
         ASSERT(i == 0 || compare(&ring->keys[i - 1], &ring->keys[i]) < 0);
     }
     ASSERT(is_usable(ring));

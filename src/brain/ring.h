@@ -40,9 +40,9 @@ size_t ring_of_purpose(const struct ring *ring, enum wire_key_purpose purpose,
 uint64_t ring_others_digest(const struct ring *ring);
 
 enum ring_verdict {
-    RING_SAME,    /* Nothing changed. */
-    RING_CHANGED, /* The ring changed. */
-    RING_REFUSED, /* The input is invalid or would leave no key. Nothing changed. */
+    RING_SAME,     /* Nothing changed. */
+    RING_CHANGED,  /* The ring changed. */
+    RING_REJECTED, /* The input is invalid or would leave no key. Nothing changed. */
 };
 /* Joins `theirs` into `ring`. O(n log n) in both. */
 enum ring_verdict ring_join(struct ring *ring, const struct wire_ring_key *theirs, size_t count);

@@ -43,12 +43,12 @@ static bool would_be_locked_out(const struct ring *ring, const struct wire_membe
     return true;
 }
 
-static int may_use(struct brain *brain, const struct wire_ring_key *key, struct error *error)
+static int may_use(struct core *core, const struct wire_ring_key *key, struct error *error)
 {
     struct obstacle obstacle = {.count = 0};
-    for (size_t i = 0; i < member_count(brain->members); i++) {
+    for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
-        member_at(brain->members, i, &view);
+        member_at(core->members, i, &view);
         if ((view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT) &&
             !holds(view.record, key->fingerprint))
             obstruct(&obstacle, view.record);
@@ -60,18 +60,18 @@ static int may_use(struct brain *brain, const struct wire_ring_key *key, struct 
                      key->id, obstacle.names, obstacle.count > 3 ? ", ..." : "");
 }
 
-static int may_remove(struct brain *brain, const struct wire_ring_key *key, bool force,
+static int may_remove(struct core *core, const struct wire_ring_key *key, bool force,
                       struct error *error)
 {
     struct obstacle sealing = {.count = 0}, away = {.count = 0};
-    for (size_t i = 0; i < member_count(brain->members); i++) {
+    for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
-        member_at(brain->members, i, &view);
-        bool lives = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
-        if (lives && view.record->keys_count > 0 && view.record->keys[0] == key->fingerprint)
+        member_at(core->members, i, &view);
+        bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+        if (is_live && view.record->keys_count > 0 && view.record->keys[0] == key->fingerprint)
             obstruct(&sealing, view.record);
-        else if (!lives && view.status != MEMBER_LEFT &&
-                 would_be_locked_out(&brain->keys.ring, view.record, key->fingerprint))
+        else if (!is_live && view.status != MEMBER_LEFT &&
+                 would_be_locked_out(&core->keys.ring, view.record, key->fingerprint))
             obstruct(&away, view.record);
     }
     if (sealing.count > 0)
@@ -86,10 +86,10 @@ static int may_remove(struct brain *brain, const struct wire_ring_key *key, bool
     return 0;
 }
 
-static int check_install(struct brain *brain, const struct wire_ring_key *key, struct error *error)
+static int check_install(struct core *core, const struct wire_ring_key *key, struct error *error)
 {
     const struct wire_ring_key *live[RING_LIVE_MAX];
-    size_t count = ring_live(&brain->keys.ring, live);
+    size_t count = ring_live(&core->keys.ring, live);
     for (size_t i = 0; i < count; i++)
         if (live[i]->phase == WIRE_KEY_PHASE_INSTALLED)
             return error_set(error, ERROR_CONFLICT,
@@ -100,29 +100,29 @@ static int check_install(struct brain *brain, const struct wire_ring_key *key, s
             error, ERROR_LIMIT,
             "the key ring already holds %d keys; remove one first with `shoal key revoke ID`",
             RING_LIVE_MAX);
-    if (ring_find_live(&brain->keys.ring, key->id) != NULL)
+    if (ring_find_live(&core->keys.ring, key->id) != NULL)
         return error_set(error, ERROR_EXISTS, "key ID %u is already in use", key->id);
     return 0;
 }
 
 /* ---- keys with a purpose other than sealing packets */
 
-static int step_of_other(struct brain *brain, const struct brain_request *request,
+static int step_of_other(struct core *core, const struct core_request *request,
                          struct wire_ring_key *ret_key, struct error *error)
 {
-    const struct wire_ring_key *used[BRAIN_KEYS_MAX];
+    const struct wire_ring_key *used[CORE_KEYS_MAX];
     size_t count =
-        ring_of_purpose(&brain->keys.ring, request->ring_key->purpose, used, BRAIN_KEYS_MAX);
+        ring_of_purpose(&core->keys.ring, request->ring_key->purpose, used, CORE_KEYS_MAX);
     *ret_key = *request->ring_key;
-    if (request->verb == BRAIN_KEY_INSTALL) {
+    if (request->verb == CORE_KEY_INSTALL) {
         ret_key->phase = WIRE_KEY_PHASE_USED;
         if (count > 0 && !request->force)
             return error_set(error, ERROR_EXISTS, "a key with that purpose already exists");
-        return count < BRAIN_KEYS_MAX
+        return count < CORE_KEYS_MAX
                    ? 0
                    : error_set(error, ERROR_LIMIT,
                                "the key ring already holds %d keys with that purpose",
-                               BRAIN_KEYS_MAX);
+                               CORE_KEYS_MAX);
     }
     for (size_t i = 1; i < count; i++)
         if (used[i]->fingerprint == ret_key->fingerprint) {
@@ -136,26 +136,26 @@ static int step_of_other(struct brain *brain, const struct brain_request *reques
     return error_set(error, ERROR_NOT_FOUND, "no such key");
 }
 
-static int step_of(struct brain *brain, const struct brain_request *request,
+static int step_of(struct core *core, const struct core_request *request,
                    struct wire_ring_key *ret_key, struct error *error)
 {
     const struct wire_ring_key *live[RING_LIVE_MAX];
-    struct ring *ring = &brain->keys.ring;
+    struct ring *ring = &core->keys.ring;
     if (request->ring_key != NULL && request->ring_key->purpose != WIRE_KEY_PURPOSE_CLUSTER)
-        return step_of_other(brain, request, ret_key, error);
-    if (request->verb == BRAIN_KEY_INSTALL) {
+        return step_of_other(core, request, ret_key, error);
+    if (request->verb == CORE_KEY_INSTALL) {
         *ret_key = *request->ring_key;
         ret_key->phase = WIRE_KEY_PHASE_INSTALLED;
-        return check_install(brain, ret_key, error);
+        return check_install(core, ret_key, error);
     }
     const struct wire_ring_key *key = ring_find_live(ring, request->key_id);
     if (key == NULL)
         return error_set(error, ERROR_NOT_FOUND, "key %u not found; see `shoal key list`",
                          request->key_id);
     *ret_key = *key;
-    if (request->verb == BRAIN_KEY_USE) {
+    if (request->verb == CORE_KEY_USE) {
         ret_key->phase = WIRE_KEY_PHASE_USED;
-        return may_use(brain, key, error);
+        return may_use(core, key, error);
     }
     (void)ring_live(ring, live);
     if (live[0] == key)
@@ -163,15 +163,15 @@ static int step_of(struct brain *brain, const struct brain_request *request,
                          "key %u is the active key; run `shoal key rotate` first", key->id);
     ret_key->phase = WIRE_KEY_PHASE_REMOVED;
     memset(ret_key->secret, 0, sizeof(ret_key->secret));
-    return may_remove(brain, key, request->force, error);
+    return may_remove(core, key, request->force, error);
 }
 
 /* Lists tombstones for the other keys with the purpose of `key`. Returns their number. */
 static size_t retire_others(const struct ring *ring, const struct wire_ring_key *key,
-                            struct wire_ring_key ret_keys[BRAIN_KEYS_MAX])
+                            struct wire_ring_key ret_keys[CORE_KEYS_MAX])
 {
-    const struct wire_ring_key *used[BRAIN_KEYS_MAX];
-    size_t count = ring_of_purpose(ring, key->purpose, used, BRAIN_KEYS_MAX);
+    const struct wire_ring_key *used[CORE_KEYS_MAX];
+    size_t count = ring_of_purpose(ring, key->purpose, used, CORE_KEYS_MAX);
     for (size_t i = 0; i < count; i++) {
         ret_keys[i] = *used[i];
         ret_keys[i].phase = WIRE_KEY_PHASE_REMOVED;
@@ -181,25 +181,25 @@ static size_t retire_others(const struct ring *ring, const struct wire_ring_key 
     return count;
 }
 
-int keys_change(struct brain *brain, const struct brain_request *request, struct error *error)
+int keys_change(struct core *core, const struct core_request *request, struct error *error)
 {
-    struct wire_ring_key changed[1 + BRAIN_KEYS_MAX], key;
+    struct wire_ring_key changed[1 + CORE_KEYS_MAX], key;
     size_t count = 1;
-    if (!brain->keys.present)
+    if (!core->keys.present)
         return error_set(error, ERROR_UNSUPPORTED, "this cluster has no key ring");
-    if (step_of(brain, request, &key, error) != 0)
+    if (step_of(core, request, &key, error) != 0)
         return -1;
-    key.changed = ring_next_clock(&brain->keys.ring, brain->now.wall_ms);
+    key.changed = ring_next_clock(&core->keys.ring, core->now.wall_ms);
     if (key.changed == 0)
         return error_set(error, ERROR_LIMIT,
                          "the key ring's clock is exhausted: a member has forged it");
     changed[0] = key;
-    if (request->verb == BRAIN_KEY_INSTALL && key.purpose == WIRE_KEY_PURPOSE_AUTHORITY)
-        count += retire_others(&brain->keys.ring, &key, changed + 1);
-    enum ring_verdict verdict = ring_join(&brain->keys.ring, changed, count);
-    if (verdict == RING_REFUSED)
+    if (request->verb == CORE_KEY_INSTALL && key.purpose == WIRE_KEY_PURPOSE_AUTHORITY)
+        count += retire_others(&core->keys.ring, &key, changed + 1);
+    enum ring_verdict verdict = ring_join(&core->keys.ring, changed, count);
+    if (verdict == RING_REJECTED)
         return error_set(error, ERROR_LIMIT, "the key ring is full");
     if (verdict == RING_CHANGED)
-        keys_ring_changed(brain);
+        keys_ring_changed(core);
     return 0;
 }

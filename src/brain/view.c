@@ -9,280 +9,280 @@
 #include "store/revision.h"
 
 /* Objects are copied as they are, so both structs must have the same layout. */
-_Static_assert(sizeof(struct brain_object) == sizeof(struct store_object),
+_Static_assert(sizeof(struct core_object) == sizeof(struct store_object),
                "one layout for both views");
-_Static_assert(offsetof(struct brain_object, body) == offsetof(struct store_object, body),
+_Static_assert(offsetof(struct core_object, body) == offsetof(struct store_object, body),
                "one layout for both views");
-_Static_assert(offsetof(struct brain_object, version) == offsetof(struct store_object, version),
+_Static_assert(offsetof(struct core_object, version) == offsetof(struct store_object, version),
                "one layout for both views");
 
 struct object_visit {
-    brain_object_visit visit;
+    core_object_visit visit;
     void *context;
 };
 
 static bool visit_object(void *context, const struct store_object *object)
 {
     const struct object_visit *visit = context;
-    struct brain_object view;
+    struct core_object view;
     memcpy(&view, object, sizeof(view));
     return visit->visit(visit->context, &view);
 }
 
-bool brain_object(const struct brain *brain, const char *key, struct brain_object *ret_object)
+bool core_object(const struct core *core, const char *key, struct core_object *ret_object)
 {
-    const struct store_object *object = store_object(brain->store, key);
+    const struct store_object *object = store_object(core->store, key);
     if (object != NULL)
         memcpy(ret_object, object, sizeof(*ret_object));
     return object != NULL;
 }
 
-bool brain_raw_object(const struct brain *brain, const char *key, struct brain_object *ret_object)
+bool core_raw_object(const struct core *core, const char *key, struct core_object *ret_object)
 {
-    const struct store_object *object = store_raw_object(brain->store, key);
+    const struct store_object *object = store_raw_object(core->store, key);
     if (object != NULL)
         memcpy(ret_object, object, sizeof(*ret_object));
     return object != NULL;
 }
 
-void brain_each_raw_object_after(const struct brain *brain, const char *prefix, const char *after,
-                                 brain_object_visit visit, void *context)
+void core_each_raw_object_after(const struct core *core, const char *prefix, const char *after,
+                                core_object_visit visit, void *context)
 {
     struct object_visit each = {.visit = visit, .context = context};
-    store_each_raw_object_after(brain->store, prefix, after, visit_object, &each);
+    store_each_raw_object_after(core->store, prefix, after, visit_object, &each);
 }
 
-bool brain_is_deleted(const struct brain *brain, const char *key, const uint8_t uid[static 16])
+bool core_is_deleted(const struct core *core, const char *key, const uint8_t uid[static 16])
 {
-    return store_is_deleted(brain->store, key, uid);
+    return store_is_deleted(core->store, key, uid);
 }
 
-uint64_t brain_deleted_version(const struct brain *brain, const char *key)
+uint64_t core_deleted_version(const struct core *core, const char *key)
 {
-    return store_deleted_version(brain->store, key);
+    return store_deleted_version(core->store, key);
 }
 
-void brain_each_object(const struct brain *brain, const char *prefix, brain_object_visit visit,
-                       void *context)
-{
-    struct object_visit each = {.visit = visit, .context = context};
-    store_each_object(brain->store, prefix, visit_object, &each);
-}
-
-void brain_each_object_after(const struct brain *brain, const char *prefix, const char *after,
-                             brain_object_visit visit, void *context)
+void core_each_object(const struct core *core, const char *prefix, core_object_visit visit,
+                      void *context)
 {
     struct object_visit each = {.visit = visit, .context = context};
-    store_each_object_after(brain->store, prefix, after, visit_object, &each);
+    store_each_object(core->store, prefix, visit_object, &each);
 }
 
-uint64_t brain_revision(const struct brain *brain, const struct brain_object *object)
+void core_each_object_after(const struct core *core, const char *prefix, const char *after,
+                            core_object_visit visit, void *context)
+{
+    struct object_visit each = {.visit = visit, .context = context};
+    store_each_object_after(core->store, prefix, after, visit_object, &each);
+}
+
+uint64_t core_revision(const struct core *core, const struct core_object *object)
 {
     struct store_object view;
     memcpy(&view, object, sizeof(view));
-    return store_revision(brain->store, &view);
+    return store_revision(core->store, &view);
 }
 
-uint64_t brain_revision_raise(uint64_t revision, uint64_t above)
+uint64_t core_revision_raise(uint64_t revision, uint64_t above)
 {
     return revision_raise(revision, above);
 }
 
 struct version_visit {
-    const struct brain *brain;
-    brain_version_visit visit;
+    const struct core *core;
+    core_version_visit visit;
     void *context;
 };
 
 static bool visit_version(void *context, const struct store_object *object)
 {
     const struct version_visit *visit = context;
-    struct brain_object view;
+    struct core_object view;
     memcpy(&view, object, sizeof(view));
-    return visit->visit(visit->context, &view, store_has_lost(visit->brain->store, object));
+    return visit->visit(visit->context, &view, store_has_lost(visit->core->store, object));
 }
 
-void brain_each_version(const struct brain *brain, const char *key, brain_version_visit visit,
-                        void *context)
+void core_each_version(const struct core *core, const char *key, core_version_visit visit,
+                       void *context)
 {
-    struct version_visit each = {.brain = brain, .visit = visit, .context = context};
-    store_each_version(brain->store, key, visit_version, &each);
+    struct version_visit each = {.core = core, .visit = visit, .context = context};
+    store_each_version(core->store, key, visit_version, &each);
 }
 
-bool brain_synced(const struct brain *brain)
+bool core_synced(const struct core *core)
 {
-    return brain->synced;
+    return core->synced;
 }
 
-uint64_t brain_hlc(const struct brain *brain)
+uint64_t core_hlc(const struct core *core)
 {
-    return store_hlc(brain->store);
+    return store_hlc(core->store);
 }
 
-void brain_each_claim(const struct brain *brain, brain_claim_visit visit, void *context)
+void core_each_assignment(const struct core *core, core_assignment_visit visit, void *context)
 {
-    store_each_claim(brain->store, visit, context);
+    store_each_assignment(core->store, visit, context);
 }
 
-void brain_each_claim_of(const struct brain *brain, const uint8_t workload_uid[static 16],
-                         brain_claim_visit visit, void *context)
+void core_each_assignment_of(const struct core *core, const uint8_t workload_uid[static 16],
+                             core_assignment_visit visit, void *context)
 {
-    store_each_claim_of(brain->store, workload_uid, visit, context);
+    store_each_assignment_of(core->store, workload_uid, visit, context);
 }
 
-_Static_assert(sizeof(struct brain_claim_place) == sizeof(struct store_claim_place) &&
-                   offsetof(struct brain_claim_place, node) ==
-                       offsetof(struct store_claim_place, node),
+_Static_assert(sizeof(struct core_assignment_cursor) == sizeof(struct store_assignment_cursor) &&
+                   offsetof(struct core_assignment_cursor, node) ==
+                       offsetof(struct store_assignment_cursor, node),
                "one layout for both views");
 
-void brain_each_claim_after(const struct brain *brain, const struct brain_claim_place *place,
-                            brain_claim_visit visit, void *context)
+void core_each_assignment_after(const struct core *core, const struct core_assignment_cursor *place,
+                                core_assignment_visit visit, void *context)
 {
-    struct store_claim_place after;
+    struct store_assignment_cursor after;
     memcpy(&after, place, sizeof(after));
-    store_each_claim_after(brain->store, &after, visit, context);
+    store_each_assignment_after(core->store, &after, visit, context);
 }
 
-void brain_each_claim_of_slot(const struct brain *brain, const struct wire_slot *slot,
-                              brain_claim_visit visit, void *context)
+void core_each_assignment_of_slot(const struct core *core, const struct wire_slot *slot,
+                                  core_assignment_visit visit, void *context)
 {
-    store_each_claim_of_slot(brain->store, slot, visit, context);
+    store_each_assignment_of_slot(core->store, slot, visit, context);
 }
 
-void brain_each_claim_like(const struct brain *brain, const char *namespace_name,
-                           const char *pod_name, brain_claim_visit visit, void *context)
+void core_each_assignment_by_name(const struct core *core, const char *namespace_name,
+                                  const char *pod_name, core_assignment_visit visit, void *context)
 {
-    store_each_claim_like(brain->store, namespace_name, pod_name, visit, context);
+    store_each_assignment_by_name(core->store, namespace_name, pod_name, visit, context);
 }
 
-const struct wire_claim *brain_claim_of_pod(const struct brain *brain,
-                                            const uint8_t pod_uid[static 16])
+const struct wire_assignment *core_assignment_of_pod(const struct core *core,
+                                                     const uint8_t pod_uid[static 16])
 {
-    return store_claim_of_pod(brain->store, pod_uid);
+    return store_assignment_of_pod(core->store, pod_uid);
 }
 
-struct bytes brain_claim_body(struct brain *brain, const struct wire_claim *claim)
+struct bytes core_assignment_body(struct core *core, const struct wire_assignment *assignment)
 {
-    if (brain->config.safe_mode)
+    if (core->config.safe_mode)
         return (struct bytes){.data = NULL};
-    struct control_view view = control_view_of(brain);
-    return control_claim_body(brain->control, &view, claim);
+    struct control_view view = control_view_of(core);
+    return control_assignment_body(core->control, &view, assignment);
 }
 
-const char *brain_why_pending(struct brain *brain, const uint8_t workload_uid[static 16],
-                              uint32_t ordinal, char *text, size_t text_bytes_max)
+const char *core_why_pending(struct core *core, const uint8_t workload_uid[static 16],
+                             uint32_t ordinal, char *text, size_t text_bytes_max)
 {
-    struct control_view view = control_view_of(brain);
-    return control_why(brain->control, &view, workload_uid, ordinal, text, text_bytes_max);
+    struct control_view view = control_view_of(core);
+    return control_why(core->control, &view, workload_uid, ordinal, text, text_bytes_max);
 }
 
-json_t *brain_explain(struct brain *brain, const uint8_t workload_uid[static 16],
-                      const struct wire_claim *pod)
+json_t *core_explain(struct core *core, const uint8_t workload_uid[static 16],
+                     const struct wire_assignment *pod)
 {
-    struct control_view view = control_view_of(brain);
-    return control_explain(brain->control, &view, workload_uid, pod);
+    struct control_view view = control_view_of(core);
+    return control_explain(core->control, &view, workload_uid, pod);
 }
 
-bool brain_claim_can_move(struct brain *brain, const char *claim_key, uint64_t node,
-                          void (*companion)(void *context, const char *claim_key), void *context,
-                          struct buf *why)
+bool core_pvc_can_move(struct core *core, const char *pvc_key, uint64_t node,
+                       void (*companion)(void *context, const char *pvc_key), void *context,
+                       struct buf *why)
 {
-    struct control_view view = control_view_of(brain);
-    const struct control_claim_move move = {
-        .claim_key = claim_key, .node = node, .companion = companion, .context = context};
-    return control_claim_can_move(brain->control, &view, &move, why);
+    struct control_view view = control_view_of(core);
+    const struct control_pvc_move move = {
+        .pvc_key = pvc_key, .node = node, .companion = companion, .context = context};
+    return control_pvc_can_move(core->control, &view, &move, why);
 }
 
-json_t *brain_plan(struct brain *brain, const char *key, struct bytes body)
+json_t *core_plan(struct core *core, const char *key, struct bytes body)
 {
-    struct control_view view = control_view_of(brain);
-    return control_plan(brain->control, &view, key, body);
+    struct control_view view = control_view_of(core);
+    return control_plan(core->control, &view, key, body);
 }
 
-json_t *brain_workload_status(struct brain *brain, const uint8_t workload_uid[static 16])
+json_t *core_workload_status(struct core *core, const uint8_t workload_uid[static 16])
 {
-    struct control_view view = control_view_of(brain);
-    return control_status(brain->control, &view, workload_uid);
+    struct control_view view = control_view_of(core);
+    return control_status(core->control, &view, workload_uid);
 }
 
-static struct bytes claim_body(void *context, const struct wire_claim *claim)
+static struct bytes assignment_body(void *context, const struct wire_assignment *assignment)
 {
-    return brain_claim_body(context, claim);
+    return core_assignment_body(context, assignment);
 }
 
-static struct services_source source_of(struct brain *brain)
+static struct services_source source_of(struct core *core)
 {
     return (struct services_source){
-        .store = brain->store,
-        .claim_body = claim_body,
-        .context = brain,
-        .agent_ports = brain->config.agent_ports,
-        .ingress_ports = {brain->config.ingress_ports[0], brain->config.ingress_ports[1]}};
+        .store = core->store,
+        .assignment_body = assignment_body,
+        .context = core,
+        .agent_ports = core->config.agent_ports,
+        .ingress_ports = {core->config.ingress_ports[0], core->config.ingress_ports[1]}};
 }
 
-bool brain_refresh_services(struct brain *brain, size_t steps_max)
+bool core_refresh_services(struct core *core, size_t steps_max)
 {
-    if (brain->config.safe_mode)
+    if (core->config.safe_mode)
         return true;
-    const struct services_source source = source_of(brain);
-    bool done = services_refresh(brain->services, &source, steps_max);
-    brain->services_told = brain->services_told && !done;
+    const struct services_source source = source_of(core);
+    bool done = services_refresh(core->services, &source, steps_max);
+    core->services_notified = core->services_notified && !done;
     return done;
 }
 
-const struct services *brain_services(struct brain *brain)
+const struct services *core_services(struct core *core)
 {
-    (void)brain_refresh_services(brain, SIZE_MAX);
-    return brain->services;
+    (void)core_refresh_services(core, SIZE_MAX);
+    return core->services;
 }
 
-struct policy_result brain_fences(struct brain *brain, struct arena *arena)
+struct policy_result core_network_policies(struct core *core, struct arena *arena)
 {
-    const struct services_source source = source_of(brain);
-    return services_fences(brain_services(brain), &source, brain->node, arena);
+    const struct services_source source = source_of(core);
+    return services_compile_policies(core_services(core), &source, core->node, arena);
 }
 
-const char *brain_route_request(struct brain *brain, const struct tenant_request *request,
-                                struct address *to)
+const char *core_route_request(struct core *core, const struct tenant_request *request,
+                               struct address *to)
 {
-    return services_route_request(brain_services(brain), brain->store, request, to);
+    return services_route_request(core_services(core), core->store, request, to);
 }
 
 /* ---- members */
 
-_Static_assert((int)BRAIN_MEMBER_UNKNOWN == (int)MEMBER_UNKNOWN &&
-                   (int)BRAIN_MEMBER_ALIVE == (int)MEMBER_ALIVE &&
-                   (int)BRAIN_MEMBER_SUSPECT == (int)MEMBER_SUSPECT &&
-                   (int)BRAIN_MEMBER_DEAD == (int)MEMBER_DEAD &&
-                   (int)BRAIN_MEMBER_LEFT == (int)MEMBER_LEFT,
+_Static_assert((int)CORE_MEMBER_UNKNOWN == (int)MEMBER_UNKNOWN &&
+                   (int)CORE_MEMBER_ALIVE == (int)MEMBER_ALIVE &&
+                   (int)CORE_MEMBER_SUSPECT == (int)MEMBER_SUSPECT &&
+                   (int)CORE_MEMBER_DEAD == (int)MEMBER_DEAD &&
+                   (int)CORE_MEMBER_LEFT == (int)MEMBER_LEFT,
                "the public names of the same states");
-_Static_assert(BRAIN_ACCUSERS_MAX == MEMBER_ACCUSERS_MAX, "one limit");
+_Static_assert(CORE_ACCUSERS_MAX == MEMBER_ACCUSERS_MAX, "one limit");
 
-const char *brain_member_status_name(enum brain_member_status status)
+const char *core_member_status_name(enum core_member_status status)
 {
     return member_status_name((enum member_status)status);
 }
 
-static struct brain_member member_of_view(const struct brain *brain, const struct member_view *view)
+static struct core_member member_of_view(const struct core *core, const struct member_view *view)
 {
-    const struct wire_node_status *status = store_node_status(brain->store, view->node);
-    struct brain_member member = {
+    const struct wire_node_status *status = store_node_status(core->store, view->node);
+    struct core_member member = {
         .node = view->node,
         .record = view->record,
-        .status = (enum brain_member_status)view->status,
+        .status = (enum core_member_status)view->status,
         .self = view->self,
         .evictable = view->evictable,
-        .banned = brain_is_banned(brain, view->node),
-        .claims_complete = status != NULL && status->claims_complete,
+        .banned = core_is_banned(core, view->node),
+        .assignments_complete = status != NULL && status->assignments_complete,
         .since_boot_ms = view->since_boot_ms,
         .last_heard_boot_ms = view->last_heard_boot_ms,
         .rtt_us = view->rtt_us,
-        .name_shared = member_name_is_shared(brain->members, view->node),
+        .name_shared = member_name_is_shared(core->members, view->node),
         .accusers_count = view->accusers_count,
         .allocated = status != NULL ? &status->allocated : NULL,
         .pressure = status != NULL ? status->pressure : (struct bytes){.data = NULL},
-        .cut_off = status != NULL ? status->cut_off : (struct bytes){.data = NULL},
-        .overlap = status != NULL ? status->overlap : (struct bytes){.data = NULL},
+        .network_problem = status != NULL ? status->network_problem : (struct bytes){.data = NULL},
+        .overlap = status != NULL ? status->route_overlap : (struct bytes){.data = NULL},
     };
     if (status != NULL) {
         member.problems = status->problems;
@@ -290,57 +290,57 @@ static struct brain_member member_of_view(const struct brain *brain, const struc
     }
     memcpy(member.accusers, view->accusers, sizeof(member.accusers));
     if (!view->self)
-        (void)member_latency_us(brain->members, brain->node, view->node, &member.distance_us);
+        (void)member_latency_us(core->members, core->node, view->node, &member.distance_us);
     member.records_seq = view->record == NULL
                              ? 0
-                             : store_node_seq(brain->store, view->node, view->record->generation);
-    digests_seen(brain, view->node, &member.digest_equal_boot_ms, &member.digest_differs_boot_ms);
+                             : store_node_seq(core->store, view->node, view->record->generation);
+    digests_seen(core, view->node, &member.digest_equal_boot_ms, &member.digest_differs_boot_ms);
     return member;
 }
 
-void brain_each_member(const struct brain *brain, brain_member_visit visit, void *context)
+void core_each_member(const struct core *core, core_member_visit visit, void *context)
 {
-    for (size_t i = 0; i < member_count(brain->members); i++) {
+    for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
-        member_at(brain->members, i, &view);
-        struct brain_member member = member_of_view(brain, &view);
+        member_at(core->members, i, &view);
+        struct core_member member = member_of_view(core, &view);
         if (!visit(context, &member))
             return;
     }
 }
 
-bool brain_all_support(const struct brain *brain, uint16_t schema)
+bool core_all_support(const struct core *core, uint16_t schema)
 {
-    return swim_all_support(brain, schema);
+    return swim_all_support(core, schema);
 }
 
-bool brain_member(const struct brain *brain, uint64_t node, struct brain_member *ret_member)
+bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member)
 {
     struct member_view view;
-    if (!member_find(brain->members, node, &view))
+    if (!member_find(core->members, node, &view))
         return false;
-    *ret_member = member_of_view(brain, &view);
+    *ret_member = member_of_view(core, &view);
     return true;
 }
 
-bool brain_latency_us(const struct brain *brain, uint64_t a, uint64_t b, uint32_t *ret_latency_us)
+bool core_latency_us(const struct core *core, uint64_t a, uint64_t b, uint32_t *ret_latency_us)
 {
-    return member_latency_us(brain->members, a, b, ret_latency_us);
+    return member_latency_us(core->members, a, b, ret_latency_us);
 }
 
-struct wire_coordinate brain_coordinate(const struct brain *brain)
+struct wire_coordinate core_coordinate(const struct core *core)
 {
-    return member_coordinate(brain->members);
+    return member_coordinate(core->members);
 }
 
 /* ---- statistics */
 
-static void copy_store_stats(const struct brain *brain, struct brain_stats *stats)
+static void copy_store_stats(const struct core *core, struct core_stats *stats)
 {
     struct store_stats store;
-    store_stats(brain->store, &store);
+    store_stats(core->store, &store);
     stats->objects = store.objects;
-    stats->claims = store.claims;
+    stats->assignments = store.assignments;
     stats->conflicts_lost = store.conflicts_lost;
     stats->declines = store.declines;
     stats->tombstones = store.tombstones_young + store.tombstones_old;
@@ -352,27 +352,27 @@ static void copy_store_stats(const struct brain *brain, struct brain_stats *stat
     stats->digest_root = store.digest_root;
 }
 
-void brain_stats(const struct brain *brain, struct brain_stats *ret_stats)
+void core_stats(const struct core *core, struct core_stats *ret_stats)
 {
-    *ret_stats = brain->stats;
-    ret_stats->versions_ahead = brain->clocks.versions_ahead;
-    ret_stats->versions_ahead_refused = brain->clocks.versions_refused;
-    copy_store_stats(brain, ret_stats);
-    swim_stats(brain, ret_stats);
-    ret_stats->workload_looks = control_looks(brain->control);
-    ret_stats->writes_unpersisted = brain->persist_sequence - brain->persisted_sequence;
-    ret_stats->replies_queued = brain->replies_count;
+    *ret_stats = core->stats;
+    ret_stats->versions_ahead = core->clocks.versions_ahead;
+    ret_stats->versions_ahead_rejected = core->clocks.versions_rejected;
+    copy_store_stats(core, ret_stats);
+    swim_stats(core, ret_stats);
+    ret_stats->workload_reconciles = control_reconciles_count(core->control);
+    ret_stats->writes_unpersisted = core->persist_sequence - core->persisted_sequence;
+    ret_stats->replies_queued = core->replies_count;
 }
 
-void brain_validate(struct brain *brain)
+void core_validate(struct core *core)
 {
-    struct control_view view = control_view_of(brain);
-    member_validate(brain->members);
-    gossip_validate(brain->gossip);
-    store_validate(brain->store);
-    control_validate(brain->control, &view);
-    registers_validate(brain->registers);
-    ASSERT(brain->persisted_sequence <= brain->persist_sequence);
-    ASSERT(brain->replies_count <= REPLIES_MAX);
-    acks_validate(brain);
+    struct control_view view = control_view_of(core);
+    member_validate(core->members);
+    gossip_validate(core->gossip);
+    store_validate(core->store);
+    control_validate(core->control, &view);
+    registers_validate(core->registers);
+    ASSERT(core->persisted_sequence <= core->persist_sequence);
+    ASSERT(core->replies_count <= REPLIES_MAX);
+    acks_validate(core);
 }

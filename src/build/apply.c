@@ -29,11 +29,11 @@ json_t *apply_command_of(struct applier *applier, const struct dockerfile_instru
     return argv;
 }
 
-char *apply_join_path(const char *folder, const char *path)
+char *apply_join_path(const char *directory, const char *path)
 {
     struct buf text = BUF_INIT;
     struct buf joined = BUF_INIT;
-    buf_printf(&joined, "%s/%s", path[0] == '/' ? "" : folder, path);
+    buf_printf(&joined, "%s/%s", path[0] == '/' ? "" : directory, path);
     for (const char *at = buf_text(&joined); *at != '\0';) {
         size_t length = strcspn(at, "/");
         if (length == 2 && memcmp(at, "..", 2) == 0) {
@@ -52,10 +52,10 @@ char *apply_join_path(const char *folder, const char *path)
     return result;
 }
 
-const char *apply_folder_of(struct applier *applier)
+const char *apply_directory_of(struct applier *applier)
 {
-    const char *folder = config_text(applier->scope.config, "WorkingDir");
-    return folder[0] != '\0' ? folder : "/";
+    const char *directory = config_text(applier->scope.config, "WorkingDir");
+    return directory[0] != '\0' ? directory : "/";
 }
 
 int apply_expand_text(struct applier *applier, const struct dockerfile_instruction *instruction,
@@ -108,13 +108,13 @@ static int apply_entrypoint(struct applier *applier,
 
 /* Expands all words first, so that values in one instruction cannot see each other. */
 static int expand_pairs(struct applier *applier, const struct dockerfile_instruction *instruction,
-                        struct image_texts *texts, struct error *error)
+                        struct image_strings *texts, struct error *error)
 {
     for (size_t i = 0; i < instruction->words_count; i++) {
         char *text = NULL;
         if (scope_expand(&applier->scope, instruction->words[i], &text, error) < 0)
             return -1;
-        image_texts_add(texts, text);
+        image_strings_add(texts, text);
         mem_free(text);
     }
     return 0;
@@ -123,7 +123,7 @@ static int expand_pairs(struct applier *applier, const struct dockerfile_instruc
 static int apply_env(struct applier *applier, const struct dockerfile_instruction *instruction,
                      struct step *step, struct error *error)
 {
-    struct image_texts texts = {.items = NULL};
+    struct image_strings texts = {.items = NULL};
     (void)step;
     int result = expand_pairs(applier, instruction, &texts, error);
     for (size_t i = 0; result == 0 && i < texts.count; i += 2) {
@@ -133,20 +133,20 @@ static int apply_env(struct applier *applier, const struct dockerfile_instructio
         else
             config_set_env(applier->scope.config, texts.items[i], texts.items[i + 1]);
     }
-    image_texts_fini(&texts);
+    image_strings_fini(&texts);
     return result;
 }
 
 static int apply_label(struct applier *applier, const struct dockerfile_instruction *instruction,
                        struct step *step, struct error *error)
 {
-    struct image_texts texts = {.items = NULL};
+    struct image_strings texts = {.items = NULL};
     (void)step;
     int result = expand_pairs(applier, instruction, &texts, error);
     for (size_t i = 0; result == 0 && i < texts.count; i += 2)
         config_add_member(applier->scope.config, "Labels", texts.items[i],
                           json_string(texts.items[i + 1]));
-    image_texts_fini(&texts);
+    image_strings_fini(&texts);
     return result;
 }
 
@@ -198,7 +198,7 @@ static int apply_volume(struct applier *applier, const struct dockerfile_instruc
         char *text = NULL;
         if (scope_expand(&applier->scope, instruction->words[i], &text, error) < 0)
             return -1;
-        char *path = apply_join_path(apply_folder_of(applier), text);
+        char *path = apply_join_path(apply_directory_of(applier), text);
         config_add_member(applier->scope.config, "Volumes", path, json_object());
         mem_free(path);
         mem_free(text);
@@ -211,7 +211,7 @@ static int add_duration(json_t *check, const char *key, const char *text, struct
     uint64_t duration_ms = 0;
     if (text == NULL)
         return 0;
-    if (when_parse_duration(text, &duration_ms, error) < 0)
+    if (duration_parse(text, &duration_ms, error) < 0)
         return -1;
     return json_object_set_new(check, key, json_integer((json_int_t)duration_ms * 1000000));
 }

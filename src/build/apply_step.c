@@ -11,9 +11,9 @@ int apply_workdir(struct applier *applier, const struct dockerfile_instruction *
     char *text = NULL;
     if (apply_expand_text(applier, instruction, &text, error) < 0)
         return -1;
-    step->kind = STEP_FOLDER;
-    step->folder = apply_join_path(apply_folder_of(applier), text);
-    config_set_text(applier->scope.config, "WorkingDir", step->folder);
+    step->kind = STEP_DIRECTORY;
+    step->directory = apply_join_path(apply_directory_of(applier), text);
+    config_set_text(applier->scope.config, "WorkingDir", step->directory);
     mem_free(text);
     return 0;
 }
@@ -26,12 +26,12 @@ int apply_run(struct applier *applier, const struct dockerfile_instruction *inst
         strcmp(network, "default") != 0)
         return error_set(error, ERROR_INVALID, "--network must be default, host or none");
     step->kind = STEP_RUN;
-    step->is_alone = network != NULL && strcmp(network, "none") == 0;
+    step->no_network = network != NULL && strcmp(network, "none") == 0;
     if (mounts_parse(applier, instruction, &step->mounts, error) < 0)
         return -1;
     step->argv = apply_command_of(applier, instruction);
     step->env = scope_env(&applier->scope);
-    step->folder = mem_strdup(apply_folder_of(applier));
+    step->directory = mem_strdup(apply_directory_of(applier));
     step->user = mem_strdup(config_text(applier->scope.config, "User"));
     return json_array_size(step->argv) > 0
                ? 0
@@ -77,17 +77,17 @@ static int choose_source(struct applier *applier, const char *from, struct step 
     return result;
 }
 
-static int expand_documents(struct applier *applier,
-                            const struct dockerfile_instruction *instruction, struct step *step,
-                            struct error *error)
+static int expand_heredocs(struct applier *applier,
+                           const struct dockerfile_instruction *instruction, struct step *step,
+                           struct error *error)
 {
-    step->documents = MEM_NEW_ARRAY(char *, instruction->documents_count + 1);
-    for (size_t i = 0; i < instruction->documents_count; i++) {
-        const struct dockerfile_document *document = &instruction->documents[i];
-        if (document->is_literal)
-            step->documents[i] = mem_strdup(document->text);
-        else if (scope_expand_document(&applier->scope, document->text, &step->documents[i],
-                                       error) < 0)
+    step->heredocs = MEM_NEW_ARRAY(char *, instruction->heredocs_count + 1);
+    for (size_t i = 0; i < instruction->heredocs_count; i++) {
+        const struct dockerfile_heredoc *heredoc = &instruction->heredocs[i];
+        if (heredoc->is_literal)
+            step->heredocs[i] = mem_strdup(heredoc->text);
+        else if (scope_expand_heredoc(&applier->scope, heredoc->text, &step->heredocs[i], error) <
+                 0)
             return -1;
     }
     return 0;
@@ -98,12 +98,12 @@ static int add_sources(struct applier *applier, const struct dockerfile_instruct
 {
     for (size_t i = 0; i + 1 < instruction->words_count; i++) {
         char *text = NULL;
-        if (strncmp(instruction->words[i], "<<", 2) == 0 && instruction->documents_count > 0)
+        if (strncmp(instruction->words[i], "<<", 2) == 0 && instruction->heredocs_count > 0)
             continue;
         if (scope_expand(&applier->scope, instruction->words[i], &text, error) < 0)
             return -1;
         bool remote = strstr(text, "://") != NULL || strncmp(text, "git@", 4) == 0;
-        image_texts_add(&step->sources, text);
+        image_strings_add(&step->sources, text);
         mem_free(text);
         if (remote)
             return error_set(error, ERROR_UNSUPPORTED,
@@ -122,9 +122,9 @@ static int set_target(struct applier *applier, const char *word, struct step *st
         return -1;
     const char *slash = strrchr(target, '/');
     const char *last = slash != NULL ? slash + 1 : target;
-    bool is_folder = last[0] == '\0' || strcmp(last, ".") == 0 || strcmp(last, "..") == 0;
-    char *path = apply_join_path(apply_folder_of(applier), target);
-    buf_printf(&text, "%s%s", path, is_folder && path[1] != '\0' ? "/" : "");
+    bool is_directory = last[0] == '\0' || strcmp(last, ".") == 0 || strcmp(last, "..") == 0;
+    char *path = apply_join_path(apply_directory_of(applier), target);
+    buf_printf(&text, "%s%s", path, is_directory && path[1] != '\0' ? "/" : "");
     step->target = mem_strdup(buf_text(&text));
     buf_fini(&text);
     mem_free(path);
@@ -139,7 +139,7 @@ int apply_copy(struct applier *applier, const struct dockerfile_instruction *ins
     step->from = FROM_CONTEXT;
     if (expand_flags(applier, instruction, step, error) < 0 ||
         choose_source(applier, dockerfile_flag(instruction, "from"), step, error) < 0 ||
-        expand_documents(applier, instruction, step, error) < 0 ||
+        expand_heredocs(applier, instruction, step, error) < 0 ||
         add_sources(applier, instruction, step, error) < 0)
         return -1;
     return set_target(applier, instruction->words[instruction->words_count - 1], step, error);

@@ -41,7 +41,7 @@ json_t *base_read_document(struct image_store *store, const char *digest, struct
 static int find(struct build *build, struct base *base, struct error *error)
 {
     struct image_store *store = NULL;
-    if (image_store_look(build->images_dir, &store, error) < 0)
+    if (image_store_open_readonly(build->images_dir, &store, error) < 0)
         return -1;
     int result = image_store_find(store, base->name, &base->image, error);
     if (result == 0 &&

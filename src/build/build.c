@@ -17,8 +17,8 @@
 #define IGNORE_BYTES_MAX ((size_t)1 << 20)
 #define ARENA_BYTES_MAX  (DOCKERFILE_ARENA_BYTES_MAX + ((size_t)16 << 20))
 
-int blame(const struct build *build, const struct dockerfile_instruction *instruction,
-          struct error *error)
+int prefix_location(const struct build *build, const struct dockerfile_instruction *instruction,
+                    struct error *error)
 {
     size_t length = strcspn(instruction->source, " \t");
     (void)error_prefix(error, "%s:%u: %.*s", build->file, instruction->line, (int)length,
@@ -63,7 +63,7 @@ static int take_lock(struct build *build, struct error *error)
 
 static int open_work(struct build *build, struct error *error)
 {
-    static const char *const folders[] = {"empty", "root", "from"};
+    static const char *const directories[] = {"empty", "root", "from"};
     if (mkdir(build->work_dir, 0700) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "%s", build->work_dir);
     build->work_fd = open(build->work_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -72,9 +72,9 @@ static int open_work(struct build *build, struct error *error)
     if (take_lock(build, error) < 0 || remove_leftovers(build, error) < 0)
         return -1;
     mounts_expire(build);
-    for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++)
-        if (mkdirat(build->work_fd, folders[i], 0755) < 0)
-            return error_set_errno(error, errno, "%s/%s", build->work_dir, folders[i]);
+    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++)
+        if (mkdirat(build->work_fd, directories[i], 0755) < 0)
+            return error_set_errno(error, errno, "%s/%s", build->work_dir, directories[i]);
     return faccessat(build->work_fd, "run", F_OK, 0) == 0 ? runner_new(build, &build->runner, error)
                                                           : 0;
 }
@@ -93,14 +93,14 @@ static int hide_mounts(struct error *error)
 /* ---- Inputs */
 
 /* Reads a file. If `optional` is set, a missing file yields an empty string. */
-static int read_text(const char *path, size_t size_bytes_max, bool may_miss, struct buf *text,
+static int read_text(const char *path, size_t size_bytes_max, bool optional, struct buf *text,
                      struct error *error)
 {
     char piece[4096];
     size_t size_bytes = 0;
     FILE *file = fopen(path, "re");
     if (file == NULL)
-        return errno == ENOENT && may_miss ? 0 : error_set_errno(error, errno, "%s", path);
+        return errno == ENOENT && optional ? 0 : error_set_errno(error, errno, "%s", path);
     while ((size_bytes = fread(piece, 1, sizeof(piece), file)) > 0 &&
            text->size_bytes <= size_bytes_max)
         buf_append(text, piece, size_bytes);
@@ -133,7 +133,7 @@ static int read_ignore(struct build *build, struct error *error)
     struct buf text = BUF_INIT;
     (void)snprintf(path, sizeof(path), "%s.dockerignore", build->file);
     if (access(path, F_OK) < 0)
-        (void)snprintf(path, sizeof(path), "%s/.dockerignore", build->options->folder);
+        (void)snprintf(path, sizeof(path), "%s/.dockerignore", build->options->directory);
     int result = read_text(path, IGNORE_BYTES_MAX, true, &text, error);
     if (result == 0 && dockerfile_ignore_parse(buf_text(&text), text.size_bytes, &build->arena,
                                                &build->ignore, error) < 0)
@@ -144,10 +144,10 @@ static int read_ignore(struct build *build, struct error *error)
 
 static int open_context(struct build *build, struct error *error)
 {
-    const char *folder = build->options->folder;
-    build->context.fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const char *directory = build->options->directory;
+    build->context.fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (build->context.fd < 0)
-        return error_set_errno(error, errno, "%s", folder);
+        return error_set_errno(error, errno, "%s", directory);
     build->context.ignore = &build->ignore;
     return 0;
 }
@@ -201,12 +201,12 @@ static int add_image(struct build *build, struct stage *stage, const char *name,
 }
 
 /* Adds intermediate and failed stages as unnamed images, so that they are cached. */
-static int keep_the_rest(struct build *build, size_t *ret_count, struct error *error)
+static int cache_other_stages(struct build *build, size_t *ret_count, struct error *error)
 {
     char id[IMAGE_DIGEST_BYTES_MAX];
     for (size_t i = build->dockerfile.stages_count; i-- > 0;) {
         struct stage *stage = &build->stages[i];
-        if (stage->is_kept || stage->tree.made_count == 0)
+        if (stage->is_kept || stage->tree.created_count == 0)
             continue;
         ++*ret_count;
         if (add_image(build, stage, NULL, id, error) < 0)
@@ -217,7 +217,7 @@ static int keep_the_rest(struct build *build, size_t *ret_count, struct error *e
 
 /* Sends the archive to the agent. Deletes the layer directories first, or the agent's disk sync
  * would write them out too. */
-static int hand_over(struct build *build, struct error *error)
+static int send_archive(struct build *build, struct error *error)
 {
     return remove_leftovers(build, error) < 0 || image_archive_finish(&build->archive, error) < 0
                ? -1
@@ -236,14 +236,14 @@ static int build_all(struct build *build, struct error *error)
     runner_free(build->runner); /* Signals terminate the process again from here on. */
     build->runner = NULL;
     if (result < 0) {
-        if (keep_the_rest(build, &kept_count, &ignored) == 0 && kept_count > 0)
-            (void)hand_over(build, &ignored);
+        if (cache_other_stages(build, &kept_count, &ignored) == 0 && kept_count > 0)
+            (void)send_archive(build, &ignored);
         return -1;
     }
     if (add_image(build, &build->stages[build->target], build->options->name, id, error) < 0 ||
-        keep_the_rest(build, &kept_count, error) < 0 || hand_over(build, error) < 0)
+        cache_other_stages(build, &kept_count, error) < 0 || send_archive(build, error) < 0)
         return -1;
-    say_built(build, id);
+    print_built(build, id);
     return 0;
 }
 
@@ -275,11 +275,12 @@ static void build_fini(struct build *build)
     arena_fini(&build->arena);
 }
 
-static char *join(const char *folder, const char *name)
+static char *join(const char *directory, const char *name)
 {
     struct buf path = BUF_INIT;
-    buf_printf(&path, "%s%s%s", strcmp(folder, ".") == 0 ? "" : folder,
-               strcmp(folder, ".") == 0 || folder[strlen(folder) - 1] == '/' ? "" : "/", name);
+    buf_printf(&path, "%s%s%s", strcmp(directory, ".") == 0 ? "" : directory,
+               strcmp(directory, ".") == 0 || directory[strlen(directory) - 1] == '/' ? "" : "/",
+               name);
     char *text = mem_strdup(buf_text(&path));
     buf_fini(&path);
     return text;
@@ -288,7 +289,7 @@ static char *join(const char *folder, const char *name)
 int build_image(const struct build_options *options, struct error *error)
 {
     char *file =
-        options->file != NULL ? mem_strdup(options->file) : join(options->folder, "Dockerfile");
+        options->file != NULL ? mem_strdup(options->file) : join(options->directory, "Dockerfile");
     struct build build = {
         .options = options,
         .file = file,

@@ -17,7 +17,7 @@
 #include "image/make.h"
 #include "image/store.h"
 
-#define FOLDERS_DEPTH_MAX 256 /* The maximum depth of a layer. */
+#define DIRECTORIES_DEPTH_MAX 256 /* The maximum depth of a layer. */
 
 /* ---- source.c: a directory that COPY reads from. Paths cannot escape it. */
 
@@ -38,7 +38,7 @@ struct source_entry {
 typedef int source_visit(void *context, const struct source_entry *entry, struct error *error);
 
 /* Appends the sorted paths that match `pattern`. No match is not an error. */
-int source_find(const struct source *source, const char *pattern, struct image_texts *paths,
+int source_find(const struct source *source, const char *pattern, struct image_strings *paths,
                 struct error *error);
 /* Visits a file, or a directory's contents in name order. */
 int source_walk(const struct source *source, const char *path, source_visit *visit, void *context,
@@ -61,7 +61,7 @@ enum step_kind {
     STEP_CONFIG, /* Changes only the image configuration. */
     STEP_RUN,
     STEP_COPY,
-    STEP_FOLDER, /* WORKDIR, which may create a directory. */
+    STEP_DIRECTORY, /* WORKDIR, which may create a directory. */
 };
 
 #define FROM_CONTEXT (-1L)
@@ -70,31 +70,31 @@ enum step_kind {
 struct step {
     const struct dockerfile_instruction *instruction;
     enum step_kind kind;
-    json_t *argv;               /* RUN */
-    json_t *env;                /* RUN: "NAME=VALUE" strings; the last duplicate wins. */
-    json_t *mounts;             /* RUN: one object of strings per --mount. */
-    char *folder;               /* The working directory. */
-    char *user;                 /* RUN */
-    bool is_alone;              /* RUN --network=none */
-    struct image_texts sources; /* COPY: source patterns. */
-    char *target;               /* COPY: absolute destination. */
-    long from;                  /* COPY: a stage index, FROM_CONTEXT or FROM_IMAGE. */
-    const struct base *base;    /* COPY: set for FROM_IMAGE. */
-    char *owner;                /* COPY --chown; may be NULL. */
-    long mode;                  /* COPY --chmod; -1 if absent. */
-    char **documents;           /* COPY: the expanded heredocs. */
+    json_t *argv;                 /* RUN */
+    json_t *env;                  /* RUN: "NAME=VALUE" strings; the last duplicate wins. */
+    json_t *mounts;               /* RUN: one object of strings per --mount. */
+    char *directory;              /* The working directory. */
+    char *user;                   /* RUN */
+    bool no_network;              /* RUN --network=none */
+    struct image_strings sources; /* COPY: source patterns. */
+    char *target;                 /* COPY: absolute destination. */
+    long from;                    /* COPY: a stage index, FROM_CONTEXT or FROM_IMAGE. */
+    const struct base *base;      /* COPY: set for FROM_IMAGE. */
+    char *owner;                  /* COPY --chown; may be NULL. */
+    long mode;                    /* COPY --chmod; -1 if absent. */
+    char **heredocs;              /* COPY: the expanded heredocs. */
 };
 
 /* ---- stage.c: the layers built so far. */
 
 struct tree {
-    struct image_texts folders; /* Layer directories, bottom first. */
-    json_t *layers;             /* Manifest descriptors. */
+    struct image_strings directories; /* Layer directories, bottom first. */
+    json_t *layers;                   /* Manifest descriptors. */
     json_t *diff_ids;
     json_t *history;
     char *created;                      /* RFC 3339 time of the last layer, or "". */
     char chain[IMAGE_DIGEST_BYTES_MAX]; /* A digest of all layers in order. */
-    size_t made_count;                  /* Layers that the agent does not have yet. */
+    size_t created_count;               /* Layers that the agent does not have yet. */
 };
 
 struct stage {
@@ -142,7 +142,7 @@ struct build {
     char *images_dir;
     char *work_dir;
     int work_fd, lock_fd;
-    unsigned int folders_count; /* Layer directories created in `work_dir`. */
+    unsigned int directories_count; /* Layer directories created in `work_dir`. */
     struct cache cache;
     struct image_archive archive;
     struct runner *runner; /* Created for the first RUN. */
@@ -177,8 +177,8 @@ struct scope {
 };
 /* The caller frees `ret_text` with mem_free(). */
 int scope_expand(const struct scope *scope, const char *word, char **ret_text, struct error *error);
-int scope_expand_document(const struct scope *scope, const char *text, char **ret_text,
-                          struct error *error);
+int scope_expand_heredoc(const struct scope *scope, const char *text, char **ret_text,
+                         struct error *error);
 /* Declares an ARG. Its value comes from --build-arg, else `preset`, else the global ARGs in
  * `outside`. */
 int scope_declare(const struct scope *scope, const char *name, const char *preset,
@@ -213,23 +213,23 @@ int plan_build(struct build *build, struct error *error);
 void stage_free_plan(struct stage *stage);
 
 /* mount.c: overlayfs mounts in the builder's mount namespace. */
-int mount_tree(const struct build *build, const struct image_texts *folders, const char *upper,
-               const char *work, const char *target, struct error *error);
+int mount_tree(const struct build *build, const struct image_strings *directories,
+               const char *upper, const char *work, const char *target, struct error *error);
 void unmount_tree(const char *target);
 
 /* copy.c: runs COPY and WORKDIR inside `root_fd`. */
-int copy_step(struct build *build, const struct step *step, const struct image_texts *folders,
+int copy_step(struct build *build, const struct step *step, const struct image_strings *directories,
               const struct source *source, int root_fd, struct error *error);
 /* Creates a directory and its parents in the image. `ret_created` is true if it was missing. */
-int copy_make_folder(int root_fd, const char *path, int *ret_fd, bool *ret_made,
-                     struct error *error);
+int copy_create_directory(int root_fd, const char *path, int *ret_fd, bool *ret_created,
+                          struct error *error);
 
 /* run.c */
 int runner_new(struct build *build, struct runner **ret_runner, struct error *error);
 void runner_free(struct runner *runner);
 /* Runs a step on top of the given layers and moves its changes to `upper`. */
-int runner_run(struct runner *runner, const struct step *step, const struct image_texts *folders,
-               const char *upper, struct error *error);
+int runner_run(struct runner *runner, const struct step *step,
+               const struct image_strings *directories, const char *upper, struct error *error);
 /* Returns true after SIGINT, SIGTERM or SIGHUP, which a runner catches. */
 bool runner_is_interrupted(struct runner *runner);
 
@@ -249,10 +249,10 @@ void stage_begin(const struct build *build, struct stage *stage);
 json_t *stage_document(const struct stage *stage);
 void tree_begin_from_image(struct tree *tree, const struct base *base);
 /* Takes ownership of `history`. */
-void tree_add_layer(struct tree *tree, const char *folder, json_t *layer, const char *diff_id,
+void tree_add_layer(struct tree *tree, const char *directory, json_t *layer, const char *diff_id,
                     json_t *history);
 /* Adds a history entry for a step that changed no files. */
-void tree_add_note(struct tree *tree, const struct step *step);
+void tree_add_empty_step(struct tree *tree, const struct step *step);
 void tree_fini(struct tree *tree);
 
 /* key.c */
@@ -260,13 +260,13 @@ int step_key(const struct stage *stage, const struct step *step, const struct so
              char key[static IMAGE_DIGEST_BYTES_MAX], struct error *error);
 
 /* say.c: progress output, one line per step. */
-void say_step(struct build *build, const struct step *step, const struct stage *stage);
-void say_output(struct build *build, const void *text, size_t size_bytes);
-void say_end(struct build *build, const char *what);
-void say_built(const struct build *build, const char *id);
+void print_step(struct build *build, const struct step *step, const struct stage *stage);
+void print_output(struct build *build, const void *text, size_t size_bytes);
+void print_step_result(struct build *build, const char *what);
+void print_built(const struct build *build, const char *id);
 
 /* Prefixes `error` with the instruction's location and verb. Returns -1. */
-int blame(const struct build *build, const struct dockerfile_instruction *instruction,
-          struct error *error);
+int prefix_location(const struct build *build, const struct dockerfile_instruction *instruction,
+                    struct error *error);
 
 #endif

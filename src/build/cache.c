@@ -50,7 +50,7 @@ int cache_open(struct cache *cache, const char *images_dir, struct error *error)
 {
     struct image_store *store = NULL;
     struct image_list list;
-    if (image_store_look(images_dir, &store, error) < 0)
+    if (image_store_open_readonly(images_dir, &store, error) < 0)
         return -1;
     image_store_list(store, &list);
     for (size_t i = 0; i < list.count; i++) {

@@ -19,10 +19,10 @@ struct copier {
     bool has_owners; /* Keep the source's owners unless `owner_is_set`. */
     bool owner_is_set;
     uint32_t uid, gid;
-    long mode;     /* -1 keeps the source's mode. */
-    int folder_fd; /* The most recent destination directory, or -1. */
-    char folder[PATH_MAX];
-    bool made[FOLDERS_DEPTH_MAX]; /* Whether the directory at each depth is new. */
+    long mode;        /* -1 keeps the source's mode. */
+    int directory_fd; /* The most recent destination directory, or -1. */
+    char directory[PATH_MAX];
+    bool created[DIRECTORIES_DEPTH_MAX]; /* Whether the directory at each depth is new. */
 };
 
 static void close_fd(int fd)
@@ -31,12 +31,12 @@ static void close_fd(int fd)
         (void)close(fd);
 }
 
-int copy_make_folder(int root_fd, const char *path, int *ret_fd, bool *ret_made,
-                     struct error *error)
+int copy_create_directory(int root_fd, const char *path, int *ret_fd, bool *ret_created,
+                          struct error *error)
 {
     struct stat status;
     int before = root_open(root_fd, path, false);
-    *ret_made = before < 0;
+    *ret_created = before < 0;
     if (before >= 0 && fstat(before, &status) == 0 && !S_ISDIR(status.st_mode)) {
         close_fd(before);
         return error_set(error, ERROR_EXISTS, "%s exists in the image and is not a directory",
@@ -54,17 +54,18 @@ int copy_make_folder(int root_fd, const char *path, int *ret_fd, bool *ret_made,
 static int open_parent(struct copier *copier, const char *path, const char **ret_name,
                        struct error *error)
 {
-    char folder[PATH_MAX];
-    bool made = false;
+    char directory[PATH_MAX];
+    bool created = false;
     const char *slash = strrchr(path, '/');
-    (void)snprintf(folder, sizeof(folder), "/%.*s", (int)(slash - path), path);
+    (void)snprintf(directory, sizeof(directory), "/%.*s", (int)(slash - path), path);
     *ret_name = slash + 1;
-    if (copier->folder_fd >= 0 && strcmp(folder, copier->folder) == 0)
+    if (copier->directory_fd >= 0 && strcmp(directory, copier->directory) == 0)
         return 0;
-    close_fd(copier->folder_fd);
-    copier->folder_fd = -1;
-    memcpy(copier->folder, folder, sizeof(folder));
-    return copy_make_folder(copier->root_fd, folder, &copier->folder_fd, &made, error);
+    close_fd(copier->directory_fd);
+    copier->directory_fd = -1;
+    memcpy(copier->directory, directory, sizeof(directory));
+    return copy_create_directory(copier->root_fd, directory, &copier->directory_fd, &created,
+                                 error);
 }
 
 /* ---- Owner, mode and attributes */
@@ -123,12 +124,12 @@ static int copy_contents(int from_fd, int to_fd, struct error *error)
 
 static int create(const struct copier *copier, const char *name, struct error *error)
 {
-    if (unlinkat(copier->folder_fd, name, 0) < 0 && errno != ENOENT)
+    if (unlinkat(copier->directory_fd, name, 0) < 0 && errno != ENOENT)
         return errno == EISDIR
                    ? error_set(error, ERROR_EXISTS, "cannot overwrite a directory with a file")
                    : error_set_errno(error, errno, "cannot replace the existing file");
-    int fd =
-        openat(copier->folder_fd, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+    int fd = openat(copier->directory_fd, name,
+                    O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
     return fd >= 0 ? fd : error_set_errno(error, errno, "create");
 }
 
@@ -161,35 +162,35 @@ static int copy_link(const struct copier *copier, const struct source_entry *ent
     if (size_bytes < 0)
         return error_set_errno(error, errno, "cannot read the symbolic link");
     target[size_bytes] = '\0';
-    if ((unlinkat(copier->folder_fd, name, 0) < 0 && errno != ENOENT) ||
-        symlinkat(target, copier->folder_fd, name) < 0 ||
-        fchownat(copier->folder_fd, name, uid_for(copier, &entry->status),
+    if ((unlinkat(copier->directory_fd, name, 0) < 0 && errno != ENOENT) ||
+        symlinkat(target, copier->directory_fd, name) < 0 ||
+        fchownat(copier->directory_fd, name, uid_for(copier, &entry->status),
                  gid_for(copier, &entry->status), AT_SYMLINK_NOFOLLOW) < 0 ||
-        utimensat(copier->folder_fd, name, times, AT_SYMLINK_NOFOLLOW) < 0)
+        utimensat(copier->directory_fd, name, times, AT_SYMLINK_NOFOLLOW) < 0)
         return error_set_errno(error, errno, "cannot create the symbolic link");
     return 0;
 }
 
 /* Existing directories keep their owner, mode and time. */
-static int copy_folder(struct copier *copier, const struct source_entry *entry, const char *path,
-                       struct error *error)
+static int copy_directory(struct copier *copier, const struct source_entry *entry, const char *path,
+                          struct error *error)
 {
     char text[FD_PATH_BYTES_MAX];
     const struct timespec times[2] = {entry->status.st_mtim, entry->status.st_mtim};
-    bool made = false;
+    bool created = false;
     int path_fd = -1;
-    if (entry->leaving && !copier->made[entry->depth])
+    if (entry->leaving && !copier->created[entry->depth])
         return 0;
-    if (copy_make_folder(copier->root_fd, path, &path_fd, &made, error) < 0)
+    if (copy_create_directory(copier->root_fd, path, &path_fd, &created, error) < 0)
         return -1;
     int fd = open(fd_path(path_fd, text), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = fd < 0 ? error_set_errno(error, errno, "open") : 0;
-    if (result == 0 && made)
+    if (result == 0 && created)
         result = set_meta(copier, entry, fd, error);
     if (result == 0 && entry->leaving && futimens(fd, times) < 0)
         result = error_set_errno(error, errno, "cannot set the modification time");
     if (!entry->leaving)
-        copier->made[entry->depth] = made;
+        copier->created[entry->depth] = created;
     close_fd(fd);
     close_fd(path_fd);
     return result;
@@ -206,7 +207,7 @@ static int copy_entry(void *context, const struct source_entry *entry, struct er
         return error_set(error, ERROR_LIMIT, "a path is longer than %d bytes", PATH_MAX);
     int result = 0;
     if (S_ISDIR(entry->status.st_mode))
-        result = copy_folder(copier, entry, path, error);
+        result = copy_directory(copier, entry, path, error);
     else if (!S_ISREG(entry->status.st_mode) && !S_ISLNK(entry->status.st_mode))
         return 0; /* Skip sockets, devices and FIFOs. */
     else if (open_parent(copier, path, &name, error) < 0)
@@ -225,13 +226,13 @@ struct copying {
     const struct step *step;
     const struct source *source;
     struct copier copier;
-    char folder[PATH_MAX]; /* The destination without a trailing '/'. */
-    bool is_folder;
+    char directory[PATH_MAX]; /* The destination without a trailing '/'. */
+    bool is_directory;
 };
 
 /* Resolves --chown. The group defaults to the user's primary group, or to the UID if that is
  * numeric (Dockerfile reference, "COPY --chown"). */
-static int resolve_owner(struct copying *copying, const struct image_texts *folders,
+static int resolve_owner(struct copying *copying, const struct image_strings *directories,
                          struct error *error)
 {
     struct image image = {.lowerdirs = {.items = NULL}};
@@ -239,10 +240,10 @@ static int resolve_owner(struct copying *copying, const struct image_texts *fold
     const char *text = copying->step->owner;
     if (text == NULL)
         return 0;
-    for (size_t i = folders->count; i > 0; i--)
-        image_texts_add(&image.lowerdirs, folders->items[i - 1]);
+    for (size_t i = directories->count; i > 0; i--)
+        image_strings_add(&image.lowerdirs, directories->items[i - 1]);
     int result = image_resolve_user(&image, text, &user, error);
-    image_texts_fini(&image.lowerdirs);
+    image_strings_fini(&image.lowerdirs);
     if (result < 0)
         return -1;
     bool is_number = text[strspn(text, "0123456789")] == '\0';
@@ -254,31 +255,31 @@ static int resolve_owner(struct copying *copying, const struct image_texts *fold
 }
 
 /* Creates the destination directory, owned as --chown specifies. */
-static int make_target(struct copying *copying, struct error *error)
+static int create_target(struct copying *copying, struct error *error)
 {
     struct copier *copier = &copying->copier;
-    bool made = false;
+    bool created = false;
     int fd = -1;
-    if (copy_make_folder(copier->root_fd, copying->folder, &fd, &made, error) < 0)
+    if (copy_create_directory(copier->root_fd, copying->directory, &fd, &created, error) < 0)
         return -1;
     char path[FD_PATH_BYTES_MAX];
     int result =
-        made && copier->owner_is_set && chown(fd_path(fd, path), copier->uid, copier->gid) < 0
-            ? error_set_errno(error, errno, "%s", copying->folder)
+        created && copier->owner_is_set && chown(fd_path(fd, path), copier->uid, copier->gid) < 0
+            ? error_set_errno(error, errno, "%s", copying->directory)
             : 0;
     close_fd(fd);
     return result;
 }
 
-static void aim(struct copying *copying, const char *name)
+static void set_destination(struct copying *copying, const char *name)
 {
-    const char *folder = strcmp(copying->folder, "/") == 0 ? "" : copying->folder;
+    const char *directory = strcmp(copying->directory, "/") == 0 ? "" : copying->directory;
     if (name == NULL)
-        (void)snprintf(copying->copier.target, PATH_MAX, "%s", folder);
-    else if (copying->is_folder)
-        (void)snprintf(copying->copier.target, PATH_MAX, "%s/%s", folder, name);
+        (void)snprintf(copying->copier.target, PATH_MAX, "%s", directory);
+    else if (copying->is_directory)
+        (void)snprintf(copying->copier.target, PATH_MAX, "%s/%s", directory, name);
     else
-        (void)snprintf(copying->copier.target, PATH_MAX, "%s", copying->folder);
+        (void)snprintf(copying->copier.target, PATH_MAX, "%s", copying->directory);
 }
 
 static bool is_empty(int dir_fd)
@@ -286,10 +287,10 @@ static bool is_empty(int dir_fd)
     struct stat status;
     struct error ignored = ERROR_INIT;
     const struct source source = {.fd = dir_fd};
-    struct image_texts names = {.items = NULL};
+    struct image_strings names = {.items = NULL};
     bool empty = fstat(dir_fd, &status) == 0 && source_find(&source, "*", &names, &ignored) == 0 &&
                  names.count == 0;
-    image_texts_fini(&names);
+    image_strings_fini(&names);
     return empty;
 }
 
@@ -298,21 +299,21 @@ static int merge_archive(struct copying *copying, int archive_fd, struct error *
 {
     struct copier *copier = &copying->copier;
     int work_fd = copying->build->work_fd;
-    int folder_fd = mkdirat(work_fd, "archive", 0700) < 0
-                        ? -1
-                        : openat(work_fd, "archive", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const struct source unpacked = {.fd = folder_fd, .has_owners = true};
-    int result = folder_fd < 0
+    int directory_fd = mkdirat(work_fd, "archive", 0700) < 0
+                           ? -1
+                           : openat(work_fd, "archive", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const struct source unpacked = {.fd = directory_fd, .has_owners = true};
+    int result = directory_fd < 0
                      ? error_set_errno(error, errno, "cannot create a directory for unpacking")
-                     : image_unpack_archive(archive_fd, folder_fd, error);
+                     : image_unpack_archive(archive_fd, directory_fd, error);
     if (result == 0) {
         bool before = copier->has_owners;
-        aim(copying, NULL);
+        set_destination(copying, NULL);
         copier->has_owners = true;
         result = source_walk(&unpacked, ".", copy_entry, copier, error);
         copier->has_owners = before;
     }
-    close_fd(folder_fd);
+    close_fd(directory_fd);
     (void)dirtree_remove(work_fd, "archive");
     return result;
 }
@@ -323,13 +324,13 @@ static int add_archive(struct copying *copying, int archive_fd, struct error *er
 {
     char path[FD_PATH_BYTES_MAX];
     const struct copier *copier = &copying->copier;
-    if (make_target(copying, error) < 0)
+    if (create_target(copying, error) < 0)
         return -1;
-    int path_fd = root_open(copier->root_fd, copying->folder, false);
+    int path_fd = root_open(copier->root_fd, copying->directory, false);
     int fd = path_fd < 0 ? -1 : open(fd_path(path_fd, path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = 0;
     if (fd < 0)
-        result = error_set_errno(error, errno, "%s", copying->folder);
+        result = error_set_errno(error, errno, "%s", copying->directory);
     else if (is_empty(fd) && !copier->owner_is_set && copier->mode < 0)
         result = image_unpack_archive(archive_fd, fd, error);
     else
@@ -362,18 +363,18 @@ static int copy_path(struct copying *copying, const char *path, struct error *er
     close_fd(path_fd);
     if (result != 0)
         return result < 0 ? error_prefix(error, "%s", path) : 0;
-    if (S_ISDIR(status.st_mode) && make_target(copying, error) < 0)
+    if (S_ISDIR(status.st_mode) && create_target(copying, error) < 0)
         return -1;
-    aim(copying, S_ISDIR(status.st_mode) ? NULL : slash != NULL ? slash + 1 : path);
+    set_destination(copying, S_ISDIR(status.st_mode) ? NULL : slash != NULL ? slash + 1 : path);
     return source_walk(copying->source, path, copy_entry, &copying->copier, error);
 }
 
-static int write_document(struct copying *copying, size_t index, struct error *error)
+static int write_heredoc(struct copying *copying, size_t index, struct error *error)
 {
     const char *name = NULL;
-    const char *text = copying->step->documents[index];
+    const char *text = copying->step->heredocs[index];
     struct copier *copier = &copying->copier;
-    aim(copying, copying->step->instruction->documents[index].name);
+    set_destination(copying, copying->step->instruction->heredocs[index].name);
     if (open_parent(copier, copier->target, &name, error) < 0)
         return -1;
     int fd = create(copier, name, error);
@@ -390,24 +391,24 @@ static int write_document(struct copying *copying, size_t index, struct error *e
 }
 
 /* The destination is a directory if it ends in '/', already is one, or has several sources. */
-static void look_at_target(struct copying *copying, size_t count)
+static void inspect_target(struct copying *copying, size_t count)
 {
     struct stat status;
     const char *target = copying->step->target;
     size_t length = strlen(target);
-    bool says_so = target[length - 1] == '/';
-    (void)snprintf(copying->folder, sizeof(copying->folder), "%.*s",
-                   (int)(length > 1 && says_so ? length - 1 : length), target);
-    int fd = root_open(copying->copier.root_fd, copying->folder, false);
-    copying->is_folder =
-        says_so || count > 1 || (fd >= 0 && fstat(fd, &status) == 0 && S_ISDIR(status.st_mode));
+    bool has_slash = target[length - 1] == '/';
+    (void)snprintf(copying->directory, sizeof(copying->directory), "%.*s",
+                   (int)(length > 1 && has_slash ? length - 1 : length), target);
+    int fd = root_open(copying->copier.root_fd, copying->directory, false);
+    copying->is_directory =
+        has_slash || count > 1 || (fd >= 0 && fstat(fd, &status) == 0 && S_ISDIR(status.st_mode));
     close_fd(fd);
 }
 
-int copy_step(struct build *build, const struct step *step, const struct image_texts *folders,
+int copy_step(struct build *build, const struct step *step, const struct image_strings *directories,
               const struct source *source, int root_fd, struct error *error)
 {
-    struct image_texts paths = {.items = NULL};
+    struct image_strings paths = {.items = NULL};
     struct copying copying = {
         .build = build,
         .step = step,
@@ -415,7 +416,7 @@ int copy_step(struct build *build, const struct step *step, const struct image_t
         .copier = {.root_fd = root_fd,
                    .has_owners = source->has_owners,
                    .mode = step->mode,
-                   .folder_fd = -1},
+                   .directory_fd = -1},
     };
     int result = 0;
     for (size_t i = 0; result == 0 && i < step->sources.count; i++) {
@@ -424,14 +425,14 @@ int copy_step(struct build *build, const struct step *step, const struct image_t
         if (result == 0 && paths.count == before)
             result = error_set(error, ERROR_NOT_FOUND, "\"%s\" not found", step->sources.items[i]);
     }
-    look_at_target(&copying, paths.count + step->instruction->documents_count);
+    inspect_target(&copying, paths.count + step->instruction->heredocs_count);
     if (result == 0)
-        result = resolve_owner(&copying, folders, error);
+        result = resolve_owner(&copying, directories, error);
     for (size_t i = 0; result == 0 && i < paths.count; i++)
         result = copy_path(&copying, paths.items[i], error);
-    for (size_t i = 0; result == 0 && i < step->instruction->documents_count; i++)
-        result = write_document(&copying, i, error);
-    close_fd(copying.copier.folder_fd);
-    image_texts_fini(&paths);
+    for (size_t i = 0; result == 0 && i < step->instruction->heredocs_count; i++)
+        result = write_heredoc(&copying, i, error);
+    close_fd(copying.copier.directory_fd);
+    image_strings_fini(&paths);
     return result;
 }

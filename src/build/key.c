@@ -19,7 +19,7 @@ static void add_json(struct digest *digest, const json_t *json)
 static int add_sources(struct digest *digest, const struct step *step, const struct source *source,
                        struct error *error)
 {
-    struct image_texts paths = {.items = NULL};
+    struct image_strings paths = {.items = NULL};
     int result = 0;
     for (size_t i = 0; result == 0 && i < step->sources.count; i++)
         result = source_find(source, step->sources.items[i], &paths, error);
@@ -28,7 +28,7 @@ static int add_sources(struct digest *digest, const struct step *step, const str
         add_text(digest, slash != NULL ? slash + 1 : paths.items[i]);
         result = source_hash(source, paths.items[i], digest, error);
     }
-    image_texts_fini(&paths);
+    image_strings_fini(&paths);
     return result;
 }
 
@@ -38,19 +38,19 @@ int step_key(const struct stage *stage, const struct step *step, const struct so
     char text[64];
     struct digest *digest = digest_new();
     (void)snprintf(text, sizeof(text), "1 %d %d %d %ld", step->kind, step->instruction->verb,
-                   step->is_alone, step->mode);
+                   step->no_network, step->mode);
     add_text(digest, text);
     add_text(digest, stage->tree.chain);
     add_json(digest, step->argv);
     add_json(digest, step->env);
     add_json(digest, step->mounts);
-    add_text(digest, step->folder);
+    add_text(digest, step->directory);
     add_text(digest, step->user);
     add_text(digest, step->target);
     add_text(digest, step->owner);
-    for (size_t i = 0; i < step->instruction->documents_count && step->documents != NULL; i++) {
-        add_text(digest, step->instruction->documents[i].name);
-        add_text(digest, step->documents[i]);
+    for (size_t i = 0; i < step->instruction->heredocs_count && step->heredocs != NULL; i++) {
+        add_text(digest, step->instruction->heredocs[i].name);
+        add_text(digest, step->heredocs[i]);
     }
     int result = step->kind == STEP_COPY ? add_sources(digest, step, source, error) : 0;
     digest_take(digest, key);

@@ -18,38 +18,38 @@ struct options {
     size_t fds_count;
 };
 
-static int add(struct options *options, const char *before, const char *folder,
+static int add(struct options *options, const char *before, const char *directory,
                struct error *error)
 {
     char path[FD_PATH_BYTES_MAX];
     if (options->fds_count == MOUNTED_MAX)
         return error_set(error, ERROR_LIMIT, "more than %d layers", MOUNTED_MAX);
-    int fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
-        return error_set_errno(error, errno, "%s", folder);
+        return error_set_errno(error, errno, "%s", directory);
     options->fds[options->fds_count++] = fd;
     buf_printf(&options->text, "%s%s", before, fd_path(fd, path));
     return 0;
 }
 
-int mount_tree(const struct build *build, const struct image_texts *folders,
+int mount_tree(const struct build *build, const struct image_strings *directories,
                const char *upper, const char *work, const char *target, struct error *error)
 {
     char empty[PATH_MAX];
     struct options options = {.fds_count = 0};
     int result = 0;
     (void)snprintf(empty, sizeof(empty), "%s/empty", build->work_dir);
-    for (size_t i = folders->count; result == 0 && i > 0; i--)
-        result = add(&options, i == folders->count ? "lowerdir=" : ":",
-                     folders->items[i - 1], error);
+    for (size_t i = directories->count; result == 0 && i > 0; i--)
+        result = add(&options, i == directories->count ? "lowerdir=" : ":",
+                     directories->items[i - 1], error);
     /* overlayfs needs two lower directories without an upperdir, and one with it. */
     if (result == 0)
-        result = add(&options, folders->count == 0 ? "lowerdir=" : ":", empty, error);
+        result = add(&options, directories->count == 0 ? "lowerdir=" : ":", empty, error);
     if (result == 0 && upper != NULL)
         result = add(&options, ",upperdir=", upper, error) < 0
                      ? -1
                      : add(&options, ",workdir=", work, error);
-    else if (result == 0 && folders->count == 0)
+    else if (result == 0 && directories->count == 0)
         result = error_set(error, ERROR_NOT_FOUND, "the stage is empty");
     /* These features store data in xattrs, which a layer would lose. */
     buf_append_text(&options.text, ",redirect_dir=off,metacopy=off");

@@ -57,7 +57,7 @@ static int check(struct applier *applier, json_t *mount, struct error *error)
             type != NULL ? type : "bind");
     if (target == NULL || target[0] == '\0')
         return error_set(error, ERROR_INVALID, "--mount requires target=PATH");
-    char *path = apply_join_path(apply_folder_of(applier), target);
+    char *path = apply_join_path(apply_directory_of(applier), target);
     (void)json_object_set_new(mount, "target", json_string(path));
     if (json_object_get(mount, "id") == NULL)
         (void)json_object_set_new(mount, "id", json_string(path));
@@ -120,7 +120,7 @@ static int open_cache(const struct build *build, const json_t *mount, char path[
 
 void mounts_expire(const struct build *build)
 {
-    struct image_texts names = {.items = NULL};
+    struct image_strings names = {.items = NULL};
     struct error ignored = ERROR_INIT;
     int fd = openat(build->work_fd, "cache", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const struct source source = {.fd = fd};
@@ -133,7 +133,7 @@ void mounts_expire(const struct build *build)
             status.st_mtime + CACHE_UNUSED_S_MAX < time(NULL))
             (void)dirtree_remove(fd, names.items[i]);
     }
-    image_texts_fini(&names);
+    image_strings_fini(&names);
     (void)close(fd);
 }
 
@@ -151,8 +151,8 @@ void mounts_fini(struct mounts *mounts)
     mem_free(mounts->mounts);
 }
 
-int mounts_make(const struct build *build, const json_t *wanted, struct mounts *mounts,
-                struct error *error)
+int mounts_create(const struct build *build, const json_t *wanted, struct mounts *mounts,
+                  struct error *error)
 {
     size_t count = json_array_size(wanted);
     *mounts = (struct mounts){.volumes = MEM_NEW_ARRAY(struct runtime_volume, count + 1),

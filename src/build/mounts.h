@@ -15,8 +15,8 @@ struct mounts {
 
 /* Builds the mounts from `wanted`, which must outlive them, and creates new cache directories. Call
  * mounts_fini() even after a failure. */
-int mounts_make(const struct build *build, const json_t *wanted, struct mounts *mounts,
-                struct error *error);
+int mounts_create(const struct build *build, const json_t *wanted, struct mounts *mounts,
+                  struct error *error);
 void mounts_fini(struct mounts *mounts);
 
 #endif

@@ -7,17 +7,17 @@
 
 static void step_fini(struct step *step)
 {
-    for (size_t i = 0; step->documents != NULL && i < step->instruction->documents_count; i++)
-        mem_free(step->documents[i]);
+    for (size_t i = 0; step->heredocs != NULL && i < step->instruction->heredocs_count; i++)
+        mem_free(step->heredocs[i]);
     json_decref(step->argv);
     json_decref(step->env);
     json_decref(step->mounts);
-    mem_free(step->documents);
-    mem_free(step->folder);
+    mem_free(step->heredocs);
+    mem_free(step->directory);
     mem_free(step->user);
     mem_free(step->target);
     mem_free(step->owner);
-    image_texts_fini(&step->sources);
+    image_strings_fini(&step->sources);
 }
 
 void stage_free_plan(struct stage *stage)
@@ -125,15 +125,15 @@ static int begin_stage(struct build *build, const struct scope *outside, size_t 
 static int check_sources(const struct build *build, const struct step *step, struct error *error)
 {
     for (size_t i = 0; step->from == FROM_CONTEXT && i < step->sources.count; i++) {
-        struct image_texts found = {.items = NULL};
+        struct image_strings found = {.items = NULL};
         int result = source_find(&build->context, step->sources.items[i], &found, error);
         size_t count = found.count;
-        image_texts_fini(&found);
+        image_strings_fini(&found);
         if (result < 0)
             return -1;
         if (count == 0)
             return error_set(error, ERROR_NOT_FOUND, "\"%s\" not found in %s%s",
-                             step->sources.items[i], build->options->folder,
+                             step->sources.items[i], build->options->directory,
                              build->ignore.count > 0 ? ", or excluded by .dockerignore" : "");
     }
     return 0;
@@ -144,7 +144,7 @@ static int plan_stage(struct build *build, const struct scope *outside, size_t i
 {
     struct stage *stage = &build->stages[index];
     if (begin_stage(build, outside, index, error) < 0)
-        return blame(build, stage->from->from, error);
+        return prefix_location(build, stage->from->from, error);
     struct applier applier = {
         .scope = {.build = build, .config = stage->config, .arguments = json_object()},
         .stage = index,
@@ -159,7 +159,7 @@ static int plan_stage(struct build *build, const struct scope *outside, size_t i
         if (result == 0)
             result = check_sources(build, step, error);
         if (result < 0)
-            (void)blame(build, instruction, error);
+            (void)prefix_location(build, instruction, error);
     }
     build->steps_count += stage->steps_count + 1;
     json_decref(applier.scope.arguments);
@@ -173,7 +173,7 @@ static int declare_outside(struct build *build, const struct scope *outside, str
         for (size_t j = 0; j < instruction->words_count; j += 2)
             if (scope_declare(outside, instruction->words[j], instruction->words[j + 1], NULL,
                               error) < 0)
-                return blame(build, instruction, error);
+                return prefix_location(build, instruction, error);
     }
     return 0;
 }

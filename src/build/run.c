@@ -33,28 +33,28 @@ struct runner {
     char id[RUNTIME_POD_ID_CHARS + 1];
     const char *upper; /* Read by the runtime's worker thread while the container runs. */
     int keep_errnum;
-    bool adopted, ended, gone, quit, interrupted;
+    bool adopted, exited, gone, quit, interrupted;
     struct runtime_termination last;
 };
 
 /* ---- Callbacks */
 
-static void give_up(struct runner *runner, const char *message)
+static void fail_step(struct runner *runner, const char *message)
 {
-    runner->ended = true;
+    runner->exited = true;
     runner->last = (struct runtime_termination){.exit_code = 128};
     (void)snprintf(runner->last.message, sizeof(runner->last.message), "%s", message);
 }
 
 /* Fails the step on setup errors, which the runtime would retry forever. */
-static void look_for_failures(struct runner *runner, const struct runtime_status *status)
+static void check_failures(struct runner *runner, const struct runtime_status *status)
 {
     const struct runtime_container_status *container = status->containers;
     if (strcmp(status->reason, "FailedCreatePodSandBox") == 0)
-        give_up(runner, status->message);
+        fail_step(runner, status->message);
     else if (status->containers_count > 0 && container->state == RUNTIME_CONTAINER_WAITING &&
              strcmp(container->reason, "CreateContainerError") == 0)
-        give_up(runner, container->message);
+        fail_step(runner, container->message);
 }
 
 static void on_status(void *user, const struct runtime_status *status)
@@ -64,13 +64,13 @@ static void on_status(void *user, const struct runtime_status *status)
         return;
     runner->gone = status->gone;
     if (status->containers_count > 0 && status->containers[0].has_terminated) {
-        runner->ended = true;
+        runner->exited = true;
         runner->last = status->containers[0].last;
     }
-    if (!runner->ended)
-        look_for_failures(runner, status);
-    if (status->gone && !runner->ended)
-        give_up(runner, status->message);
+    if (!runner->exited)
+        check_failures(runner, status);
+    if (status->gone && !runner->exited)
+        fail_step(runner, status->message);
 }
 
 /* Stops a pod left by a killed build. */
@@ -103,10 +103,10 @@ static void on_signal(uv_signal_t *signal, int number)
 }
 
 /* Runs on the runtime's worker thread, before the container's exit is reported. */
-static void keep_layer(void *user, const char *pod_id, const char *folder)
+static void keep_layer(void *user, const char *pod_id, const char *directory)
 {
     struct runner *runner = user;
-    if (strcmp(pod_id, runner->id) == 0 && rename(folder, runner->upper) < 0)
+    if (strcmp(pod_id, runner->id) == 0 && rename(directory, runner->upper) < 0)
         runner->keep_errnum = errno;
 }
 
@@ -176,14 +176,14 @@ void runner_free(struct runner *runner)
 
 /* ---- Running one step */
 
-struct texts {
+struct container_args {
     const char **argv, **layers;
     struct runtime_env *env;
     size_t env_count;
     json_t *names; /* Owns the names in `env`. */
 };
 
-static void add_env(struct texts *texts, const json_t *env)
+static void add_env(struct container_args *container_args, const json_t *env)
 {
     for (size_t i = 0; i < json_array_size(env); i++) {
         const char *text = json_string_value(json_array_get(env, i));
@@ -191,51 +191,51 @@ static void add_env(struct texts *texts, const json_t *env)
         if (equals == NULL)
             continue;
         json_t *name = json_stringn(text, (size_t)(equals - text));
-        (void)json_array_append_new(texts->names, name);
-        texts->env[texts->env_count++] =
+        (void)json_array_append_new(container_args->names, name);
+        container_args->env[container_args->env_count++] =
             (struct runtime_env){.name = json_text(name), .value = equals + 1};
     }
 }
 
-static void make_texts(const struct step *step, const struct image_texts *folders,
-                       const json_t *proxies, struct texts *texts)
+static void build_args(const struct step *step, const struct image_strings *directories,
+                       const json_t *proxies, struct container_args *container_args)
 {
     size_t argv_count = json_array_size(step->argv);
-    *texts = (struct texts){
+    *container_args = (struct container_args){
         .argv = MEM_NEW_ARRAY(const char *, argv_count + 1),
-        .layers = MEM_NEW_ARRAY(const char *, folders->count + 1),
+        .layers = MEM_NEW_ARRAY(const char *, directories->count + 1),
         .env = MEM_NEW_ARRAY(struct runtime_env,
                              json_array_size(step->env) + json_array_size(proxies) + 1),
         .names = json_array(),
     };
     for (size_t i = 0; i < argv_count; i++)
-        texts->argv[i] = json_text(json_array_get(step->argv, i));
-    for (size_t i = 0; i < folders->count; i++)
-        texts->layers[i] = folders->items[folders->count - 1 - i];
-    add_env(texts, proxies);
-    add_env(texts, step->env);
+        container_args->argv[i] = json_text(json_array_get(step->argv, i));
+    for (size_t i = 0; i < directories->count; i++)
+        container_args->layers[i] = directories->items[directories->count - 1 - i];
+    add_env(container_args, proxies);
+    add_env(container_args, step->env);
 }
 
-static int start(struct runner *runner, const struct step *step, const struct image_texts *folders,
-                 struct error *error)
+static int start(struct runner *runner, const struct step *step,
+                 const struct image_strings *directories, struct error *error)
 {
-    struct texts texts;
+    struct container_args container_args;
     struct mounts mounts;
-    if (mounts_make(runner->build, step->mounts, &mounts, error) < 0) {
+    if (mounts_create(runner->build, step->mounts, &mounts, error) < 0) {
         mounts_fini(&mounts);
         return -1;
     }
     json_t *proxies = scope_proxies(runner->build);
-    make_texts(step, folders, proxies, &texts);
+    build_args(step, directories, proxies, &container_args);
     const struct runtime_container container = {
         .name = CONTAINER,
-        .layers = texts.layers,
-        .layers_count = folders->count,
-        .argv = texts.argv,
+        .layers = container_args.layers,
+        .layers_count = directories->count,
+        .argv = container_args.argv,
         .argv_count = json_array_size(step->argv),
-        .env = texts.env,
-        .env_count = texts.env_count,
-        .cwd = step->folder,
+        .env = container_args.env,
+        .env_count = container_args.env_count,
+        .cwd = step->directory,
         .user = step->user,
         .run_as_uid = RUNTIME_ID_UNSET,
         .run_as_gid = RUNTIME_ID_UNSET,
@@ -248,7 +248,7 @@ static int start(struct runner *runner, const struct step *step, const struct im
         .name = "build",
         .namespace_name = "build",
         .uid = runner->id,
-        .host_network = !step->is_alone,
+        .host_network = !step->no_network,
         .restart_policy = RUNTIME_RESTART_NEVER,
         .containers = &container,
         .containers_count = 1,
@@ -257,10 +257,10 @@ static int start(struct runner *runner, const struct step *step, const struct im
     };
     int result = runtime_start_pod(runner->runtime, &pod, error);
     mounts_fini(&mounts);
-    mem_free(texts.argv);
-    mem_free(texts.layers);
-    mem_free(texts.env);
-    json_decref(texts.names);
+    mem_free(container_args.argv);
+    mem_free(container_args.layers);
+    mem_free(container_args.env);
+    json_decref(container_args.names);
     json_decref(proxies);
     return result;
 }
@@ -275,7 +275,7 @@ static bool show_log(struct runner *runner, struct runtime_log *log)
         if (runtime_log_read(log, &text, LOG_BYTES, &state, &ignored) < 0)
             state = RUNTIME_LOG_END;
         if (text.size_bytes > 0)
-            say_output(runner->build, text.data, text.size_bytes);
+            print_output(runner->build, text.data, text.size_bytes);
         buf_clear(&text);
     }
     buf_fini(&text);
@@ -288,7 +288,7 @@ static void follow(struct runner *runner)
         .container = CONTAINER, .follow = true, .tail_lines = -1};
     struct runtime_log *log = NULL;
     struct error ignored = ERROR_INIT;
-    while (!runner->ended) {
+    while (!runner->exited) {
         (void)uv_run(&runner->loop, UV_RUN_ONCE);
         if (log == NULL && runtime_log_open(runner->runtime, runner->id, &options, on_more, runner,
                                             &log, &ignored) < 0)
@@ -305,7 +305,7 @@ static bool disk_is_full(const struct build *build)
     return fstatvfs(build->work_fd, &disk) == 0 && disk.f_bavail * disk.f_frsize < FULL_BYTES;
 }
 
-static int judge(const struct runner *runner, struct error *error)
+static int step_result(const struct runner *runner, struct error *error)
 {
     const struct runtime_termination *last = &runner->last;
     if (runner->interrupted)
@@ -331,21 +331,21 @@ bool runner_is_interrupted(struct runner *runner)
     return runner->interrupted;
 }
 
-int runner_run(struct runner *runner, const struct step *step, const struct image_texts *folders,
-               const char *upper, struct error *error)
+int runner_run(struct runner *runner, const struct step *step,
+               const struct image_strings *directories, const char *upper, struct error *error)
 {
     struct error ignored = ERROR_INIT;
-    runner->ended = runner->gone = false;
+    runner->exited = runner->gone = false;
     runner->upper = upper;
     runner->keep_errnum = 0;
     (void)snprintf(runner->id, sizeof(runner->id), "%016llx%08x%08x",
                    (unsigned long long)uv_hrtime(), (unsigned int)getpid(), ++runner->number);
     if (runner->interrupted)
         return error_set(error, ERROR_DENIED, "interrupted");
-    if (start(runner, step, folders, error) < 0)
+    if (start(runner, step, directories, error) < 0)
         return -1;
     follow(runner);
-    int result = judge(runner, error);
+    int result = step_result(runner, error);
     if (!runner->gone && runtime_stop_pod(runner->runtime, runner->id, 0, "", &ignored) == 0)
         while (!runner->gone)
             (void)uv_run(&runner->loop, UV_RUN_ONCE);

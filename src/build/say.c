@@ -6,7 +6,7 @@
 
 #define SOURCE_BYTES_MAX 100
 
-void say_step(struct build *build, const struct step *step, const struct stage *stage)
+void print_step(struct build *build, const struct step *step, const struct stage *stage)
 {
     FILE *out = build->options->out;
     const char *source = step != NULL ? step->instruction->source : stage->from->from->source;
@@ -20,7 +20,7 @@ void say_step(struct build *build, const struct step *step, const struct stage *
     build->line_open = true;
 }
 
-void say_output(struct build *build, const void *text, size_t size_bytes)
+void print_output(struct build *build, const void *text, size_t size_bytes)
 {
     FILE *out = build->options->out;
     if (size_bytes == 0 || build->options->quiet)
@@ -33,7 +33,7 @@ void say_output(struct build *build, const void *text, size_t size_bytes)
     build->line_open = ((const char *)text)[size_bytes - 1] != '\n';
 }
 
-void say_built(const struct build *build, const char *id)
+void print_built(const struct build *build, const char *id)
 {
     const char *name = build->options->name;
     if (build->options->quiet)
@@ -43,7 +43,7 @@ void say_built(const struct build *build, const char *id)
                       name != NULL ? " " : "", id);
 }
 
-void say_end(struct build *build, const char *what)
+void print_step_result(struct build *build, const char *what)
 {
     FILE *out = build->options->out;
     if (build->options->quiet)

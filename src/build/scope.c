@@ -19,7 +19,7 @@ bool scope_is_proxy(const char *name)
     return false;
 }
 
-static const char *look_up(void *context, const char *name)
+static const char *lookup_variable(void *context, const char *name)
 {
     const struct scope *scope = context;
     const char *value = scope->config != NULL ? config_env(scope->config, name) : NULL;
@@ -33,7 +33,7 @@ static int expand_with(const struct scope *scope,
 {
     struct scope copy = *scope;
     const struct dockerfile_values values = {
-        .lookup = look_up, .context = &copy, .escape = scope->build->dockerfile.escape};
+        .lookup = lookup_variable, .context = &copy, .escape = scope->build->dockerfile.escape};
     struct buf text = BUF_INIT;
     int result = expand(word, &values, &text, error);
     json_t *checked = result == 0 ? json_string(buf_text(&text)) : NULL;
@@ -51,10 +51,10 @@ int scope_expand(const struct scope *scope, const char *word, char **ret_text, s
     return expand_with(scope, dockerfile_expand, word, ret_text, error);
 }
 
-int scope_expand_document(const struct scope *scope, const char *text, char **ret_text,
-                          struct error *error)
+int scope_expand_heredoc(const struct scope *scope, const char *text, char **ret_text,
+                         struct error *error)
 {
-    return expand_with(scope, dockerfile_expand_document, text, ret_text, error);
+    return expand_with(scope, dockerfile_expand_heredoc, text, ret_text, error);
 }
 
 int scope_declare(const struct scope *scope, const char *name, const char *preset,

@@ -17,7 +17,7 @@ static void close_fd(int fd)
 }
 
 /* Lists a directory's entries in sorted order. `fd` may be an O_PATH descriptor. */
-static int list_names(int fd, struct image_texts *names, struct error *error)
+static int list_names(int fd, struct image_strings *names, struct error *error)
 {
     int copy = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
@@ -29,9 +29,9 @@ static int list_names(int fd, struct image_texts *names, struct error *error)
     }
     while ((entry = readdir(dir)) != NULL)
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            image_texts_add(names, entry->d_name);
+            image_strings_add(names, entry->d_name);
     (void)closedir(dir);
-    image_texts_sort(names);
+    image_strings_sort(names);
     return 0;
 }
 
@@ -52,11 +52,11 @@ static bool is_ignored(const struct source *source, const char *path)
 
 struct finder {
     const struct source *source;
-    struct image_texts *paths;
+    struct image_strings *paths;
     char path[PATH_MAX]; /* The part matched so far. */
 };
 
-static bool is_folder(const struct source *source, const char *path)
+static bool is_directory(const struct source *source, const char *path)
 {
     struct stat status;
     int fd = root_open(source->fd, path, false);
@@ -72,8 +72,8 @@ static void take(struct finder *finder)
     const char *path = finder->path[0] != '\0' ? finder->path : ".";
     int fd = root_open(source->fd, path, false);
     if (fd >= 0 && (!is_ignored(source, finder->path) ||
-                    (source->ignore->has_exceptions && is_folder(source, path))))
-        image_texts_add(finder->paths, path);
+                    (source->ignore->has_exceptions && is_directory(source, path))))
+        image_strings_add(finder->paths, path);
     close_fd(fd);
 }
 
@@ -94,11 +94,11 @@ static int find_below(struct finder *finder, const char *rest, struct error *err
     component[length] = '\0';
     if (strcmp(component, ".") == 0 || strcmp(component, "..") == 0)
         return find_below(finder, rest + length, error); /* ".." cannot escape the source. */
-    struct image_texts names = {.items = NULL};
+    struct image_strings names = {.items = NULL};
     int result = 0;
     if (!dockerfile_is_pattern(component))
-        image_texts_add(&names, component);
-    else if (is_folder(finder->source, path_bytes > 0 ? finder->path : ".")) {
+        image_strings_add(&names, component);
+    else if (is_directory(finder->source, path_bytes > 0 ? finder->path : ".")) {
         int fd = root_open(finder->source->fd, path_bytes > 0 ? finder->path : ".", false);
         result = list_names(fd, &names, error);
         close_fd(fd);
@@ -112,18 +112,18 @@ static int find_below(struct finder *finder, const char *rest, struct error *err
             result = find_below(finder, rest + length, error);
         finder->path[path_bytes] = '\0';
     }
-    image_texts_fini(&names);
+    image_strings_fini(&names);
     return result;
 }
 
-int source_find(const struct source *source, const char *pattern, struct image_texts *paths,
+int source_find(const struct source *source, const char *pattern, struct image_strings *paths,
                 struct error *error)
 {
     struct finder finder = {.source = source, .paths = paths};
     size_t depth = 0;
     for (const char *c = pattern; *c != '\0'; c++)
         depth += *c == '/';
-    return strlen(pattern) < PATH_MAX && depth < FOLDERS_DEPTH_MAX
+    return strlen(pattern) < PATH_MAX && depth < DIRECTORIES_DEPTH_MAX
                ? find_below(&finder, pattern, error)
                : error_set(error, ERROR_LIMIT, "a path is too long");
 }
@@ -139,7 +139,7 @@ struct walk {
     unsigned int depth;
 };
 
-static int walk_folder(struct walk *walk, int dir_fd, struct error *error);
+static int walk_directory(struct walk *walk, int dir_fd, struct error *error);
 
 static int walk_one(struct walk *walk, int dir_fd, const char *name, struct error *error)
 {
@@ -155,7 +155,7 @@ static int walk_one(struct walk *walk, int dir_fd, const char *name, struct erro
     }
     int result = ignored ? 0 : walk->visit(walk->context, &entry, error);
     if (result == 0 && S_ISDIR(entry.status.st_mode)) {
-        result = walk_folder(walk, entry.fd, error);
+        result = walk_directory(walk, entry.fd, error);
         entry.leaving = true;
         if (result == 0 && !ignored)
             result = walk->visit(walk->context, &entry, error);
@@ -165,13 +165,13 @@ static int walk_one(struct walk *walk, int dir_fd, const char *name, struct erro
 }
 
 /* Recurses at most DIRECTORIES_DEPTH_MAX deep. */
-static int walk_folder(struct walk *walk, int dir_fd, struct error *error)
+static int walk_directory(struct walk *walk, int dir_fd, struct error *error)
 {
-    struct image_texts names = {.items = NULL};
+    struct image_strings names = {.items = NULL};
     size_t path_bytes = strlen(walk->path);
-    if (++walk->depth >= FOLDERS_DEPTH_MAX)
+    if (++walk->depth >= DIRECTORIES_DEPTH_MAX)
         return error_set(error, ERROR_LIMIT, "directories are nested more than %d levels deep",
-                         FOLDERS_DEPTH_MAX);
+                         DIRECTORIES_DEPTH_MAX);
     int result = list_names(dir_fd, &names, error);
     for (size_t i = 0; result == 0 && i < names.count; i++) {
         result = join(walk->path, path_bytes, names.items[i], error);
@@ -179,7 +179,7 @@ static int walk_folder(struct walk *walk, int dir_fd, struct error *error)
             result = walk_one(walk, dir_fd, names.items[i], error);
         walk->path[path_bytes] = '\0';
     }
-    image_texts_fini(&names);
+    image_strings_fini(&names);
     walk->depth--;
     return result;
 }
@@ -197,7 +197,7 @@ int source_walk(const struct source *source, const char *path, source_visit *vis
         result = join(walk.path, 0, path, error);
     walk.start_bytes = walk.path[0] != '\0' ? strlen(walk.path) + 1 : 0;
     if (result == 0)
-        result = S_ISDIR(entry.status.st_mode) ? walk_folder(&walk, entry.fd, error)
+        result = S_ISDIR(entry.status.st_mode) ? walk_directory(&walk, entry.fd, error)
                                                : visit(context, &entry, error);
     close_fd(entry.fd);
     return result;

@@ -30,9 +30,10 @@ static int open_source(struct build *build, const struct step *step, struct sour
     if (step->from == FROM_IMAGE)
         tree_begin_from_image(&tree, step->base);
     from_path(build, path);
-    int result = mount_tree(
-        build, step->from == FROM_IMAGE ? &tree.folders : &build->stages[step->from].tree.folders,
-        NULL, NULL, path, error);
+    int result = mount_tree(build,
+                            step->from == FROM_IMAGE ? &tree.directories
+                                                     : &build->stages[step->from].tree.directories,
+                            NULL, NULL, path, error);
     tree_fini(&tree);
     if (result < 0)
         return -1;
@@ -55,15 +56,15 @@ static void close_source(const struct build *build, const struct step *step,
 /* ---- Running steps */
 
 /* Creates an overlayfs upper directory with the owner and mode of the layer below. */
-static int make_upper(struct build *build, const struct tree *tree, char upper[static PATH_MAX],
-                      char work[static PATH_MAX], struct error *error)
+static int create_upper(struct build *build, const struct tree *tree, char upper[static PATH_MAX],
+                        char work[static PATH_MAX], struct error *error)
 {
     struct stat status = {.st_mode = 0755};
-    unsigned int number = build->folders_count++;
+    unsigned int number = build->directories_count++;
     (void)snprintf(work, PATH_MAX, "%s/%u.work", build->work_dir, number);
     (void)snprintf(upper, PATH_MAX, "%s/%u", build->work_dir, number);
-    if (tree->folders.count > 0)
-        (void)stat(tree->folders.items[tree->folders.count - 1], &status);
+    if (tree->directories.count > 0)
+        (void)stat(tree->directories.items[tree->directories.count - 1], &status);
     if (mkdir(work, 0700) < 0 || mkdir(upper, 0700) < 0 ||
         chown(upper, status.st_uid, status.st_gid) < 0 || chmod(upper, status.st_mode & 07777) < 0)
         return error_set_errno(error, errno, "%s", upper);
@@ -76,18 +77,18 @@ static int change_files(struct build *build, const struct stage *stage, const st
                         struct error *error)
 {
     char root[PATH_MAX];
-    const struct image_texts *folders = &stage->tree.folders;
+    const struct image_strings *directories = &stage->tree.directories;
     (void)snprintf(root, sizeof(root), "%s/root", build->work_dir);
-    if (mount_tree(build, folders, upper, work, root, error) < 0)
+    if (mount_tree(build, directories, upper, work, root, error) < 0)
         return -1;
     int root_fd = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int result = 0;
     if (step->kind == STEP_COPY) {
-        result = copy_step(build, step, folders, source, root_fd, error);
+        result = copy_step(build, step, directories, source, root_fd, error);
     } else {
-        bool made = false;
+        bool created = false;
         int fd = -1;
-        result = copy_make_folder(root_fd, step->folder, &fd, &made, error);
+        result = copy_create_directory(root_fd, step->directory, &fd, &created, error);
         if (result == 0)
             (void)close(fd);
     }
@@ -102,16 +103,16 @@ static const char *const stubs[] = {"etc/hostname", "etc/hosts", "etc/resolv.con
                                     "proc",         "sys"};
 #define STUBS_COUNT (sizeof(stubs) / sizeof(stubs[0]))
 
-static int find_stubs(const struct build *build, const struct image_texts *folders,
+static int find_stubs(const struct build *build, const struct image_strings *directories,
                       bool missing[static STUBS_COUNT], struct error *error)
 {
     char root[PATH_MAX];
     (void)snprintf(root, sizeof(root), "%s/root", build->work_dir);
     for (size_t i = 0; i < STUBS_COUNT; i++)
         missing[i] = true;
-    if (folders->count == 0)
+    if (directories->count == 0)
         return 0;
-    if (mount_tree(build, folders, NULL, NULL, root, error) < 0)
+    if (mount_tree(build, directories, NULL, NULL, root, error) < 0)
         return -1;
     int root_fd = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
     for (size_t i = 0; i < STUBS_COUNT; i++) {
@@ -138,30 +139,30 @@ static int run(struct build *build, const struct stage *stage, const struct step
                const char *upper, struct error *error)
 {
     bool missing[STUBS_COUNT];
-    struct image_texts folders = {.items = NULL};
+    struct image_strings directories = {.items = NULL};
     char empty[PATH_MAX];
     (void)snprintf(empty, sizeof(empty), "%s/empty", build->work_dir);
     if (build->runner == NULL && runner_new(build, &build->runner, error) < 0)
         return -1;
-    if (find_stubs(build, &stage->tree.folders, missing, error) < 0)
+    if (find_stubs(build, &stage->tree.directories, missing, error) < 0)
         return -1;
-    if (stage->tree.folders.count == 0)
-        image_texts_add(&folders, empty);
-    for (size_t i = 0; i < stage->tree.folders.count; i++)
-        image_texts_add(&folders, stage->tree.folders.items[i]);
+    if (stage->tree.directories.count == 0)
+        image_strings_add(&directories, empty);
+    for (size_t i = 0; i < stage->tree.directories.count; i++)
+        image_strings_add(&directories, stage->tree.directories.items[i]);
     int result = rmdir(upper) < 0 ? error_set_errno(error, errno, "%s", upper)
-                                  : runner_run(build->runner, step, &folders, upper, error);
-    image_texts_fini(&folders);
+                                  : runner_run(build->runner, step, &directories, upper, error);
+    image_strings_fini(&directories);
     if (result == 0)
         drop_stubs(upper, missing);
     return result;
 }
 
 /* Detects that the agent has deleted a base image that only this build was using. */
-static int check_folders(const struct tree *tree, struct error *error)
+static int check_directories(const struct tree *tree, struct error *error)
 {
-    for (size_t i = 0; i < tree->folders.count; i++)
-        if (access(tree->folders.items[i], F_OK) < 0)
+    for (size_t i = 0; i < tree->directories.count; i++)
+        if (access(tree->directories.items[i], F_OK) < 0)
             return error_set(error, ERROR_CONFLICT,
                              "the base image was deleted during the build; try again");
     return 0;
@@ -184,50 +185,50 @@ static int do_step(struct build *build, struct stage *stage, const struct step *
 {
     char upper[PATH_MAX];
     char work[PATH_MAX];
-    struct image_made_layer made;
-    if (make_upper(build, &stage->tree, upper, work, error) < 0)
+    struct image_created_layer created;
+    if (create_upper(build, &stage->tree, upper, work, error) < 0)
         return -1;
     int result = step->kind == STEP_RUN
                      ? run(build, stage, step, upper, error)
                      : change_files(build, stage, step, source, upper, work, error);
-    if (result < 0 || check_folders(&stage->tree, error) < 0 ||
-        image_archive_add_layer(&build->archive, upper, &made, error) < 0)
+    if (result < 0 || check_directories(&stage->tree, error) < 0 ||
+        image_archive_add_layer(&build->archive, upper, &created, error) < 0)
         return -1;
-    json_t *layer = json_pack("{s:s, s:s, s:I}", "mediaType", IMAGE_MADE_LAYER_TYPE, "digest",
-                              made.digest, "size", (json_int_t)made.size_bytes);
-    tree_add_layer(&stage->tree, upper, layer, made.diff_id, history_entry(step, key));
+    json_t *layer = json_pack("{s:s, s:s, s:I}", "mediaType", IMAGE_CREATED_LAYER_TYPE, "digest",
+                              created.digest, "size", (json_int_t)created.size_bytes);
+    tree_add_layer(&stage->tree, upper, layer, created.diff_id, history_entry(step, key));
     json_decref(layer);
-    stage->tree.made_count++;
+    stage->tree.created_count++;
     return 0;
 }
 
 /* Reuses a cached layer if the agent's store still has it. */
 static bool take_cached(const struct build *build, struct stage *stage, const char *key)
 {
-    char folder[PATH_MAX];
+    char directory[PATH_MAX];
     const struct cached *cached =
         build->options->without_cache ? NULL : cache_find(&build->cache, key);
     if (cached == NULL)
         return false;
-    (void)snprintf(folder, sizeof(folder), "%s/layers/%s/fs", build->images_dir,
+    (void)snprintf(directory, sizeof(directory), "%s/layers/%s/fs", build->images_dir,
                    cached->diff_id + strlen("sha256:"));
-    if (access(folder, F_OK) < 0)
+    if (access(directory, F_OK) < 0)
         return false;
-    tree_add_layer(&stage->tree, folder, cached->layer, cached->diff_id,
+    tree_add_layer(&stage->tree, directory, cached->layer, cached->diff_id,
                    json_incref(cached->history));
     return true;
 }
 
 /* WORKDIR adds a layer only if the directory is missing. */
-static bool has_folder(const struct build *build, const struct stage *stage, const char *path)
+static bool has_directory(const struct build *build, const struct stage *stage, const char *path)
 {
     char root[PATH_MAX];
     struct error ignored = ERROR_INIT;
     (void)snprintf(root, sizeof(root), "%s/root", build->work_dir);
     if (strcmp(path, "/") == 0)
         return true;
-    if (stage->tree.folders.count == 0 ||
-        mount_tree(build, &stage->tree.folders, NULL, NULL, root, &ignored) < 0)
+    if (stage->tree.directories.count == 0 ||
+        mount_tree(build, &stage->tree.directories, NULL, NULL, root, &ignored) < 0)
         return false;
     int root_fd = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int fd = root_open(root_fd, path, false);
@@ -249,7 +250,7 @@ static int finish_step(struct build *build, struct stage *stage, const struct st
     if (step_key(stage, step, source, key, error) < 0)
         return -1;
     if (take_cached(build, stage, key)) {
-        say_end(build, "cached");
+        print_step_result(build, "cached");
         return 0;
     }
     (void)clock_gettime(CLOCK_MONOTONIC, &before);
@@ -259,7 +260,7 @@ static int finish_step(struct build *build, struct stage *stage, const struct st
     (void)snprintf(took, sizeof(took), "%.1f s",
                    (double)(after.tv_sec - before.tv_sec) +
                        (double)(after.tv_nsec - before.tv_nsec) / 1e9);
-    say_end(build, took);
+    print_step_result(build, took);
     return 0;
 }
 
@@ -267,11 +268,11 @@ static int run_step(struct build *build, struct stage *stage, const struct step 
                     struct error *error)
 {
     struct source source = {.fd = -1};
-    say_step(build, step, stage);
+    print_step(build, step, stage);
     if (step->kind == STEP_CONFIG ||
-        (step->kind == STEP_FOLDER && has_folder(build, stage, step->folder))) {
-        tree_add_note(&stage->tree, step);
-        say_end(build, "");
+        (step->kind == STEP_DIRECTORY && has_directory(build, stage, step->directory))) {
+        tree_add_empty_step(&stage->tree, step);
+        print_step_result(build, "");
         return 0;
     }
     if (step->kind == STEP_COPY && open_source(build, step, &source, error) < 0)
@@ -285,14 +286,14 @@ static int run_step(struct build *build, struct stage *stage, const struct step 
 int stage_run(struct build *build, struct stage *stage, struct error *error)
 {
     stage_begin(build, stage);
-    say_step(build, NULL, stage);
-    say_end(build, "");
+    print_step(build, NULL, stage);
+    print_step_result(build, "");
     for (size_t i = 0; i < stage->steps_count; i++) {
         if (build->runner != NULL && runner_is_interrupted(build->runner))
             return error_set(error, ERROR_DENIED, "interrupted");
         if (run_step(build, stage, &stage->steps[i], error) < 0) {
-            say_end(build, "");
-            return blame(build, stage->steps[i].instruction, error);
+            print_step_result(build, "");
+            return prefix_location(build, stage->steps[i].instruction, error);
         }
     }
     return 0;

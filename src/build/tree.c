@@ -8,7 +8,7 @@
 
 void tree_fini(struct tree *tree)
 {
-    image_texts_fini(&tree->folders);
+    image_strings_fini(&tree->directories);
     json_decref(tree->layers);
     json_decref(tree->diff_ids);
     json_decref(tree->history);
@@ -49,10 +49,10 @@ static json_t *history_of(const json_t *config, size_t layers_count)
 
 void tree_begin_from_image(struct tree *tree, const struct base *base)
 {
-    const struct image_texts *lowerdirs = &base->image->lowerdirs;
+    const struct image_strings *lowerdirs = &base->image->lowerdirs;
     const json_t *diff_ids = json_object_get(json_object_get(base->config, "rootfs"), "diff_ids");
     for (size_t i = lowerdirs->count; i > 0; i--)
-        image_texts_add(&tree->folders, lowerdirs->items[i - 1]);
+        image_strings_add(&tree->directories, lowerdirs->items[i - 1]);
     tree->layers = json_copy(json_object_get(base->manifest, "layers"));
     tree->diff_ids = json_copy((json_t *)(uintptr_t)diff_ids);
     tree->history = history_of(base->config, json_array_size(diff_ids));
@@ -63,13 +63,13 @@ void tree_begin_from_image(struct tree *tree, const struct base *base)
 
 static void begin_from_stage(struct tree *tree, const struct tree *parent)
 {
-    for (size_t i = 0; i < parent->folders.count; i++)
-        image_texts_add(&tree->folders, parent->folders.items[i]);
+    for (size_t i = 0; i < parent->directories.count; i++)
+        image_strings_add(&tree->directories, parent->directories.items[i]);
     tree->layers = json_copy(parent->layers);
     tree->diff_ids = json_copy(parent->diff_ids);
     tree->history = json_copy(parent->history);
     tree->created = parent->created != NULL ? mem_strdup(parent->created) : NULL;
-    tree->made_count = parent->made_count;
+    tree->created_count = parent->created_count;
     memcpy(tree->chain, parent->chain, sizeof(tree->chain));
 }
 
@@ -86,10 +86,10 @@ void stage_begin(const struct build *build, struct stage *stage)
     }
 }
 
-void tree_add_layer(struct tree *tree, const char *folder, json_t *layer, const char *diff_id,
+void tree_add_layer(struct tree *tree, const char *directory, json_t *layer, const char *diff_id,
                     json_t *history)
 {
-    image_texts_add(&tree->folders, folder);
+    image_strings_add(&tree->directories, directory);
     (void)json_array_append(tree->layers, layer);
     (void)json_array_append_new(tree->diff_ids, json_string(diff_id));
     (void)json_array_append_new(tree->history, history);
@@ -97,7 +97,7 @@ void tree_add_layer(struct tree *tree, const char *folder, json_t *layer, const 
     extend_chain(tree, diff_id);
 }
 
-void tree_add_note(struct tree *tree, const struct step *step)
+void tree_add_empty_step(struct tree *tree, const struct step *step)
 {
     json_t *entry =
         json_pack("{s:s, s:b}", "created_by", step->instruction->source, "empty_layer", 1);

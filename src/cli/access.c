@@ -9,8 +9,8 @@
 #include "spec/when.h"
 #include "table.h"
 
-int access_ask(struct client *client, const char *method, const char *path, json_t *body,
-               json_t **ret_answer, struct error *error)
+int access_request(struct client *client, const char *method, const char *path, json_t *body,
+                   json_t **ret_response, struct error *error)
 {
     struct client_response response = {.status = 0};
     char *text = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
@@ -22,8 +22,8 @@ int access_ask(struct client *client, const char *method, const char *path, json
     if (result == 0)
         result = client_response_check(&response, error);
     if (result == 0)
-        *ret_answer = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
-    if (result == 0 && *ret_answer == NULL)
+        *ret_response = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+    if (result == 0 && *ret_response == NULL)
         result = error_set(error, ERROR_CORRUPT, "the agent's response is not valid JSON");
     client_response_fini(&response);
     json_decref(body);
@@ -45,14 +45,14 @@ static const struct cli_option create_options[] = {
     {.name = NULL},
 };
 
-static int create(struct cli *cli, const struct cli_arguments *arguments, json_t **ret_answer,
+static int create(struct cli *cli, const struct cli_arguments *arguments, json_t **ret_response,
                   struct error *error)
 {
     struct client *client = NULL;
     uint64_t ttl_ms = 0;
     const char *namespace_name = cli_value(arguments, "namespace");
     const char *ttl = cli_value(arguments, "ttl");
-    if (ttl != NULL && when_parse_duration(ttl, &ttl_ms, error) < 0)
+    if (ttl != NULL && duration_parse(ttl, &ttl_ms, error) < 0)
         return error_prefix(error, "--ttl");
     json_t *body = json_pack("{s:s, s:s, s:s}", "name", cli_operand(arguments, 0), "role",
                              cli_value(arguments, "role"), "namespace",
@@ -63,26 +63,27 @@ static int create(struct cli *cli, const struct cli_arguments *arguments, json_t
         json_decref(body);
         return -1;
     }
-    return access_ask(client, "POST", ACCESS_PATH, body, ret_answer, error);
+    return access_request(client, "POST", ACCESS_PATH, body, ret_response, error);
 }
 
 static int run_create(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    json_t *answer = NULL;
+    json_t *reply = NULL;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify one credential name, such as `alice` or `ci`");
+        return cli_usage_error(cli, arguments,
+                               "specify one credential name, such as `alice` or `ci`");
     if (cli_value(arguments, "role") == NULL)
-        return cli_misused(cli, arguments, "--role is required: admin, edit, view or none");
-    if (create(cli, arguments, &answer, &error) < 0)
+        return cli_usage_error(cli, arguments, "--role is required: admin, edit, view or none");
+    if (create(cli, arguments, &reply, &error) < 0)
         return cli_fail(cli, &error);
-    cli_print(cli, field_text(answer, "token"));
+    cli_print(cli, field_text(reply, "token"));
     (void)fflush(cli->io.out);
     (void)fprintf(
         cli->io.err,
         "This token is shown only once. To create a kubeconfig: shoal kubeconfig --access %s\n",
         cli_operand(arguments, 0));
-    json_decref(answer);
+    json_decref(reply);
     return CLI_OK;
 }
 
@@ -181,17 +182,17 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct client *client = NULL;
-    json_t *answer = NULL;
+    json_t *reply = NULL;
     struct buf path = BUF_INIT;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify one credential; see `shoal access list`");
+        return cli_usage_error(cli, arguments, "specify one credential; see `shoal access list`");
     buf_append_text(&path, ACCESS_PATH "/");
     resource_escape(&path, cli_operand(arguments, 0));
     int result = cli_connect(cli, arguments, &client, &error);
     if (result == 0)
-        result = access_ask(client, "DELETE", buf_text(&path), NULL, &answer, &error);
+        result = access_request(client, "DELETE", buf_text(&path), NULL, &reply, &error);
     buf_fini(&path);
-    json_decref(answer);
+    json_decref(reply);
     if (result < 0)
         return cli_fail(cli, &error);
     cli_print(cli, "revoked; all nodes will reject it within a few seconds");

@@ -7,7 +7,7 @@
 
 /* Sends a JSON request. Takes ownership of `body`, which may be NULL. `ret_response` receives a new
  * reference. */
-int access_ask(struct client *client, const char *method, const char *path, json_t *body,
-               json_t **ret_answer, struct error *error);
+int access_request(struct client *client, const char *method, const char *path, json_t *body,
+                   json_t **ret_response, struct error *error);
 
 #endif

@@ -15,8 +15,8 @@ static int run_api_resources(struct cli *cli, const struct cli_arguments *argume
     table_init(&table);
     for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
         table_column(&table, headers[i]);
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         table_cell(&table, TONE_NONE, "%s", kind->plural);
         table_cell(&table, TONE_NONE, "%s", kind->short_name != NULL ? kind->short_name : "");
         table_cell(&table, TONE_NONE, "%s", kind->api_version);

@@ -12,15 +12,15 @@
 #include "rollout.h"
 #include "spec/when.h"
 
-#define LAST_APPLIED   "kubectl.kubernetes.io/last-applied-configuration"
-#define LEFT_SHOWN_MAX 20 /* Maximum number of unapplied objects listed after an error. */
+#define LAST_APPLIED        "kubectl.kubernetes.io/last-applied-configuration"
+#define UNAPPLIED_SHOWN_MAX 20 /* Maximum number of unapplied objects listed after an error. */
 
 static const struct cli_option options[] = {
     {.name = "filename",
      .letter = 'f',
      .value = "FILE",
      .help = "File, directory (*.yaml, *.yml and *.json), or - for stdin",
-     .many = true},
+     .repeatable = true},
     {.name = "namespace",
      .letter = 'n',
      .value = "NAME",
@@ -48,27 +48,27 @@ struct apply {
 };
 
 /* In a dry run, a namespace that the same command would create does not exist yet. */
-static bool waits_for_namespace(const struct apply *apply, const struct spec_key *key)
+static bool waits_for_namespace(const struct apply *apply, const struct model_key *key)
 {
     for (size_t i = 0; i < apply->manifests->count; i++) {
-        const struct spec_key *other = &apply->manifests->items[i].object.key;
-        if (other->kind == SPEC_KIND_NAMESPACE && strcmp(other->name, key->namespace_name) == 0)
+        const struct model_key *other = &apply->manifests->items[i].object.key;
+        if (other->kind == MODEL_KIND_NAMESPACE && strcmp(other->name, key->namespace_name) == 0)
             return apply->dry_run;
     }
     return false;
 }
 
-static void say_warnings(const struct apply *apply, const struct client_response *response)
+static void print_warnings(const struct apply *apply, const struct client_response *response)
 {
     for (size_t i = 0; i < response->warnings_count; i++)
-        if (!manifests_said(apply->manifests, response->warnings[i]))
+        if (!manifests_has_warning(apply->manifests, response->warnings[i]))
             output_warning(apply->cli, response->warnings[i]);
 }
 
-static void say_result(const struct apply *apply, const struct spec_key *key, const char *result)
+static void print_result(const struct apply *apply, const struct model_key *key, const char *result)
 {
     struct buf title = BUF_INIT;
-    resource_title(spec_kind_info(key->kind), key->name, &title);
+    resource_title(model_kind_info(key->kind), key->name, &title);
     (void)fprintf(apply->cli->io.out, "%s %s%s\n", buf_text(&title), result,
                   apply->dry_run ? " (dry run)" : "");
     buf_fini(&title);
@@ -77,11 +77,11 @@ static void say_result(const struct apply *apply, const struct spec_key *key, co
 int apply_request(struct client *client, const struct manifest_object *item, const char *query,
                   struct client_response *ret_response, struct error *error)
 {
-    const struct spec_key *key = &item->object.key;
+    const struct model_key *key = &item->object.key;
     struct buf path = BUF_INIT;
     /* Send the object without defaults, so that omitted fields keep their current managers. */
     char *text = json_dumps(item->object.source, JSON_COMPACT);
-    resource_path(spec_kind_info(key->kind), key->namespace_name, key->name, &path);
+    resource_path(model_kind_info(key->kind), key->namespace_name, key->name, &path);
     buf_append_text(&path, query);
     const struct client_request request = {
         .method = "PATCH",
@@ -109,7 +109,7 @@ void apply_strip(json_t *object)
         (void)json_object_del(metadata, "annotations");
 }
 
-int apply_foresee(struct client *client, const struct manifest_object *item, json_t **ret_object,
+int apply_dry_run(struct client *client, const struct manifest_object *item, json_t **ret_object,
                   struct error *error)
 {
     struct client_response response;
@@ -131,15 +131,15 @@ static int apply_one(const struct apply *apply, const struct manifest_object *it
                      struct error *error)
 {
     struct client_response response;
-    const struct spec_key *key = &item->object.key;
+    const struct model_key *key = &item->object.key;
     if (apply_request(apply->client, item, buf_text(&apply->query), &response, error) < 0)
         return -1;
-    say_warnings(apply, &response);
+    print_warnings(apply, &response);
     int result = client_response_check(&response, error);
     if (result == 0)
-        say_result(apply, key, response.result[0] != '\0' ? response.result : "configured");
+        print_result(apply, key, response.result[0] != '\0' ? response.result : "configured");
     else if (error->code == ERROR_NOT_FOUND && waits_for_namespace(apply, key)) {
-        say_result(apply, key, "created");
+        print_result(apply, key, "created");
         result = 0;
     }
     client_response_fini(&response);
@@ -148,25 +148,25 @@ static int apply_one(const struct apply *apply, const struct manifest_object *it
 
 /* Reports that the agent rejected object `index`, and lists the remaining objects as not
  * applied. */
-static void say_refusal(const struct apply *apply, size_t index, struct error *error)
+static void report_rejection(const struct apply *apply, size_t index, struct error *error)
 {
     const struct manifests *manifests = apply->manifests;
     const struct manifest_object *item = &manifests->items[index];
     FILE *err = apply->cli->io.err;
     struct buf title = BUF_INIT;
-    resource_title(spec_kind_info(item->object.key.kind), item->object.key.name, &title);
+    resource_title(model_kind_info(item->object.key.kind), item->object.key.name, &title);
     (void)error_prefix(error, "%s:%u:%u: %s", item->file, item->object.position.line,
                        item->object.position.column, buf_text(&title));
     (void)cli_fail(apply->cli, error);
-    for (size_t i = index + 1; i < manifests->count && i <= index + LEFT_SHOWN_MAX; i++) {
-        const struct spec_key *key = &manifests->items[i].object.key;
+    for (size_t i = index + 1; i < manifests->count && i <= index + UNAPPLIED_SHOWN_MAX; i++) {
+        const struct model_key *key = &manifests->items[i].object.key;
         buf_clear(&title);
-        resource_title(spec_kind_info(key->kind), key->name, &title);
+        resource_title(model_kind_info(key->kind), key->name, &title);
         (void)fprintf(err, "not applied: %s\n", buf_text(&title));
     }
-    if (manifests->count > index + 1 + LEFT_SHOWN_MAX)
+    if (manifests->count > index + 1 + UNAPPLIED_SHOWN_MAX)
         (void)fprintf(err, "not applied: %zu more\n",
-                      manifests->count - index - 1 - LEFT_SHOWN_MAX);
+                      manifests->count - index - 1 - UNAPPLIED_SHOWN_MAX);
     buf_fini(&title);
 }
 
@@ -175,7 +175,7 @@ static int apply_all(const struct apply *apply)
     for (size_t i = 0; i < apply->manifests->count; i++) {
         struct error error = ERROR_INIT;
         if (apply_one(apply, &apply->manifests->items[i], &error) < 0) {
-            say_refusal(apply, i, &error);
+            report_rejection(apply, i, &error);
             return CLI_FAILURE;
         }
     }
@@ -200,9 +200,9 @@ static int await_workloads(const struct apply *apply, uint64_t timeout_ms)
     int code = CLI_OK;
     for (size_t i = 0; i < apply->manifests->count && !apply->dry_run; i++) {
         struct error error = ERROR_INIT;
-        const struct spec_key *key = &apply->manifests->items[i].object.key;
-        const struct resource resource = {.kind = spec_kind_info(key->kind), .name = key->name};
-        if (resource.kind->rolled_out &&
+        const struct model_key *key = &apply->manifests->items[i].object.key;
+        const struct resource resource = {.kind = model_kind_info(key->kind), .name = key->name};
+        if (resource.kind->has_rollouts &&
             rollout_follow(apply->cli, apply->client, &resource, key->namespace_name, timeout_ms,
                            true, &error) < 0)
             code = cli_fail(apply->cli, &error);
@@ -223,18 +223,20 @@ static int run_apply(struct cli *cli, const struct cli_arguments *arguments)
         .query = BUF_INIT,
     };
     if (cli_values_count(arguments, "filename") == 0)
-        return cli_misused(cli, arguments, "specify what to apply with -f FILE, a directory, or -");
+        return cli_usage_error(cli, arguments,
+                               "specify what to apply with -f FILE, a directory, or -");
     const char *selector = cli_value(arguments, "selector");
     if (cli_flag(arguments, "prune", false) != (selector != NULL))
-        return cli_misused(cli, arguments, "--prune and --selector LABELS must be used together");
+        return cli_usage_error(cli, arguments,
+                               "--prune and --selector LABELS must be used together");
     if (selector != NULL && selector[strspn(selector, " ")] == '\0')
-        return cli_misused(cli, arguments, "--selector is empty and would prune everything");
-    if (when_parse_duration(timeout != NULL ? timeout : "10m", &timeout_ms, &error) < 0)
-        return cli_misused(cli, arguments, "--timeout: %s", error.message);
+        return cli_usage_error(cli, arguments, "--selector is empty and would prune everything");
+    if (duration_parse(timeout != NULL ? timeout : "10m", &timeout_ms, &error) < 0)
+        return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
     buf_printf(&apply.query, "?fieldManager=shoal&force=true%s",
                apply.dry_run ? "&dryRun=All" : "");
     if (ack_put_query(arguments, '&', &apply.query, &error) < 0)
-        return cli_misused(cli, arguments, "%s", error.message);
+        return cli_usage_error(cli, arguments, "%s", error.message);
     int code = manifests_load(cli, arguments, &manifests);
     if (code == CLI_OK && cli_connect(cli, arguments, &apply.client, &error) < 0)
         code = cli_fail(cli, &error);

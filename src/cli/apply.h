@@ -11,7 +11,7 @@ int apply_request(struct client *client, const struct manifest_object *item, con
                   struct client_response *ret_response, struct error *error);
 /* Gets a new reference to the object as it would be after apply. If its namespace does not exist
  * yet (the same files may create it), the result is the object from the file. */
-int apply_foresee(struct client *client, const struct manifest_object *item, json_t **ret_object,
+int apply_dry_run(struct client *client, const struct manifest_object *item, json_t **ret_object,
                   struct error *error);
 /* Removes the status and the server-managed metadata, which change with every write. */
 void apply_strip(json_t *object);

@@ -17,7 +17,7 @@ void arguments_init(struct cli_arguments *arguments, const struct cli_command *c
     *arguments = (struct cli_arguments){.command = command};
 }
 
-void arguments_know(struct cli_arguments *arguments, const struct cli_option *options)
+void arguments_register(struct cli_arguments *arguments, const struct cli_option *options)
 {
     for (; options != NULL && options->name != NULL; options++) {
         ASSERT(arguments->options_count < ARGUMENTS_OPTIONS_MAX);
@@ -62,20 +62,20 @@ static const struct cli_option *find_letter(const struct cli_arguments *argument
     return NULL;
 }
 
-static int refuse_unknown(const struct cli_arguments *arguments, const char *word,
+static int reject_unknown(const struct cli_arguments *arguments, const char *word,
                           struct error *error)
 {
-    char typed[SPEC_WORD_CHARS_MAX + 1];
-    struct spec_nearest nearest;
+    char typed[MODEL_WORD_CHARS_MAX + 1];
+    struct model_nearest nearest;
     if (optopt > 0 && optopt < LONG_FIRST)
         return error_set(error, ERROR_INVALID, "unknown option -%c", optopt);
     if (optopt >= LONG_FIRST) /* getopt_long() reports an unexpected value this way. */
         return error_set(error, ERROR_INVALID, "%s does not take a value", word);
     size_t length = strcspn(word, "=");
     (void)snprintf(typed, sizeof(typed), "%.*s", (int)length, word);
-    spec_nearest_init(&nearest, typed + strspn(typed, "-"));
+    model_nearest_init(&nearest, typed + strspn(typed, "-"));
     for (size_t i = 0; i < arguments->options_count; i++)
-        spec_nearest_offer(&nearest, arguments->options[i]->name);
+        model_nearest_offer(&nearest, arguments->options[i]->name);
     if (nearest.best != NULL)
         return error_set(error, ERROR_INVALID, "unknown option %s; did you mean --%s?", typed,
                          nearest.best);
@@ -126,7 +126,7 @@ static int take(struct cli_arguments *arguments, const struct cli_option *option
     if (option->value != NULL && !is_choice(option, value))
         return error_set(error, ERROR_INVALID, "--%s must be %s%s, not '%.100s'", option->name,
                          strchr(option->value, '|') != NULL ? "one of " : "", option->value, value);
-    for (size_t i = 0; i < arguments->given_count && !option->many; i++)
+    for (size_t i = 0; i < arguments->given_count && !option->repeatable; i++)
         if (arguments->given[i].option == option && option->value != NULL)
             return error_set(error, ERROR_INVALID, "--%s is given twice", option->name);
     if (arguments->given_count == ARGUMENTS_GIVEN_MAX)
@@ -152,7 +152,7 @@ static int parse(struct cli_arguments *arguments, int argc, char **argv,
         if (found == ':')
             return error_set(error, ERROR_INVALID, "%s requires a value", argv[optind - 1]);
         if (option == NULL)
-            return refuse_unknown(arguments, argv[optind - 1], error);
+            return reject_unknown(arguments, argv[optind - 1], error);
         if (take(arguments, option, optarg, error) < 0)
             return -1;
     }

@@ -25,7 +25,7 @@ struct cli_arguments {
 
 void arguments_init(struct cli_arguments *arguments, const struct cli_command *command);
 /* Registers options, up to the first entry without a name. */
-void arguments_know(struct cli_arguments *arguments, const struct cli_option *options);
+void arguments_register(struct cli_arguments *arguments, const struct cli_option *options);
 /* Parses from argv[1] and permutes argv so that options come first. See `struct cli_command` for
  * `own_operands`. Fails with ERROR_INVALID, suggesting the closest valid option. */
 int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, unsigned own_operands,

@@ -22,27 +22,29 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-struct wish {
-    long least, most, percent;
+struct settings {
+    long min, max, percent;
 };
 
-static json_t *autoscaler(const struct resource *target, const char *name, const struct wish *wish)
+static json_t *autoscaler(const struct resource *target, const char *name,
+                          const struct settings *settings)
 {
     return json_pack("{s:s, s:s, s:{s:s}, s:{s:{s:s, s:s, s:s}, s:I, s:I, s:[{s:s, s:{s:s, s:{s:s, "
                      "s:I}}}]}}",
-                     "apiVersion", spec_kind_horizontalpodautoscaler.api_version, "kind",
-                     spec_kind_horizontalpodautoscaler.name, "metadata", "name", name, "spec",
+                     "apiVersion", model_kind_horizontalpodautoscaler.api_version, "kind",
+                     model_kind_horizontalpodautoscaler.name, "metadata", "name", name, "spec",
                      "scaleTargetRef", "apiVersion", target->kind->api_version, "kind",
                      target->kind->name, "name", target->name, "minReplicas",
-                     (json_int_t)wish->least, "maxReplicas", (json_int_t)wish->most, "metrics",
+                     (json_int_t)settings->min, "maxReplicas", (json_int_t)settings->max, "metrics",
                      "type", "Resource", "resource", "name", "cpu", "target", "type", "Utilization",
-                     "averageUtilization", (json_int_t)wish->percent);
+                     "averageUtilization", (json_int_t)settings->percent);
 }
 
 static int create(struct cli *cli, const struct cli_arguments *arguments,
-                  const struct resource *target, const struct wish *wish, struct error *error)
+                  const struct resource *target, const struct settings *settings,
+                  struct error *error)
 {
-    const struct spec_kind_info *kind = &spec_kind_horizontalpodautoscaler;
+    const struct model_kind_info *kind = &model_kind_horizontalpodautoscaler;
     const char *given = cli_value(arguments, "name");
     const char *name = given != NULL ? given : target->name;
     struct client *client = NULL;
@@ -50,7 +52,7 @@ static int create(struct cli *cli, const struct cli_arguments *arguments,
     struct buf path = BUF_INIT, title = BUF_INIT;
     if (cli_connect(cli, arguments, &client, error) < 0)
         return -1;
-    json_t *json = autoscaler(target, name, wish);
+    json_t *json = autoscaler(target, name, settings);
     char *body = json_dumps(json, JSON_COMPACT);
     json_decref(json);
     resource_path(kind, resource_namespace(arguments), NULL, &path);
@@ -78,19 +80,19 @@ static int run_autoscale(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct resources resources;
-    struct wish wish = {.least = 1, .most = 0, .percent = 80};
+    struct settings settings = {.min = 1, .max = 0, .percent = 80};
     int code = CLI_OK;
     if (resources_parse(arguments, &resources, &error) < 0 ||
-        arguments_number(arguments, "min", 1, 100000, &wish.least, &error) < 0 ||
-        arguments_number(arguments, "max", 1, 100000, &wish.most, &error) < 0 ||
-        arguments_number(arguments, "cpu-percent", 1, 1000000, &wish.percent, &error) < 0)
-        code = cli_misused(cli, arguments, "%s", error.message);
+        arguments_number(arguments, "min", 1, 100000, &settings.min, &error) < 0 ||
+        arguments_number(arguments, "max", 1, 100000, &settings.max, &error) < 0 ||
+        arguments_number(arguments, "cpu-percent", 1, 1000000, &settings.percent, &error) < 0)
+        code = cli_usage_error(cli, arguments, "%s", error.message);
     else if (resources.count != 1 || resources.items[0].name == NULL ||
              !resources.items[0].kind->scalable)
-        code = cli_misused(cli, arguments, "specify one workload, such as deployment NAME");
-    else if (wish.most == 0)
-        code = cli_misused(cli, arguments, "--max COUNT is required");
-    else if (create(cli, arguments, &resources.items[0], &wish, &error) < 0)
+        code = cli_usage_error(cli, arguments, "specify one workload, such as deployment NAME");
+    else if (settings.max == 0)
+        code = cli_usage_error(cli, arguments, "--max COUNT is required");
+    else if (create(cli, arguments, &resources.items[0], &settings, &error) < 0)
         code = cli_fail(cli, &error);
     resources_fini(&resources);
     return code;

@@ -85,13 +85,13 @@ static int run_backup(struct cli *cli, const struct cli_arguments *arguments)
     const char *data_dir = cli_value(arguments, "data-dir");
     bool with_keys = cli_flag(arguments, "with-keys", false);
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify the output file: shoal backup FILE");
+        return cli_usage_error(cli, arguments, "specify the output file: shoal backup FILE");
     const char *file = cli_operand(arguments, 0);
     int result = 0;
     if (access(file, F_OK) == 0)
         result = error_set(&error, ERROR_EXISTS, "%s already exists; specify a new file", file);
     else if (data_dir != NULL)
-        result = cli->program->backup_of_stopped(data_dir, file, with_keys, &error);
+        result = cli->program->backup_offline(data_dir, file, with_keys, &error);
     else if ((result = cli_connect(cli, arguments, &client, &error)) == 0)
         result = download_to(client, file, with_keys, &error);
     if (result < 0)

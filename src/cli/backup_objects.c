@@ -17,14 +17,14 @@ struct selection {
     struct backup_objects *objects;
 };
 
-static bool is_in_scope(const struct selection *selection, const struct spec_key *key)
+static bool is_in_scope(const struct selection *selection, const struct model_key *key)
 {
     if (selection->namespace_name == NULL)
         return true;
-    if (spec_kind_info(key->kind)->namespaced)
+    if (model_kind_info(key->kind)->namespaced)
         return strcmp(key->namespace_name, selection->namespace_name) == 0;
     return selection->resources.count > 0 ||
-           (key->kind == SPEC_KIND_NAMESPACE && strcmp(key->name, selection->namespace_name) == 0);
+           (key->kind == MODEL_KIND_NAMESPACE && strcmp(key->name, selection->namespace_name) == 0);
 }
 
 static bool matches(struct selection *selection, struct backup_object *object)
@@ -51,11 +51,11 @@ static void visit(void *context, const char *key, const uint8_t uid[static 16],
     struct backup_object object = {.json = json,
                                    .written_wall_ms = written_wall_ms,
                                    .is_sealed = is_sealed,
-                                   .is_generated = spec_uid_is_made(uid)};
-    if (!spec_key_parse(key, &object.key) || !spec_kind_info(object.key.kind)->writable)
+                                   .is_generated = model_uid_is_generated(uid)};
+    if (!model_key_parse(key, &object.key) || !model_kind_info(object.key.kind)->writable)
         return;
     object.is_implied = !matches(selection, &object);
-    if (object.is_implied && object.key.kind != SPEC_KIND_NAMESPACE)
+    if (object.is_implied && object.key.kind != MODEL_KIND_NAMESPACE)
         return;
     json_incref(json);
     MEM_GROW(objects->items, objects->count, objects->capacity);
@@ -149,14 +149,14 @@ static void print_table(struct cli *cli, const struct backup_objects *objects)
         table_column(&table, headers[i]);
     for (size_t i = 0; i < objects->count; i++) {
         const struct backup_object *object = &objects->items[i];
-        char written[WHEN_TEXT_BYTES_MAX];
+        char written[TIMESTAMP_TEXT_BYTES_MAX];
         if (object->is_implied)
             continue;
         buf_clear(&title);
-        resource_title(spec_kind_info(object->key.kind), object->key.name, &title);
+        resource_title(model_kind_info(object->key.kind), object->key.name, &title);
         table_cell(&table, TONE_NONE, "%s", object->key.namespace_name);
         table_cell(&table, TONE_BOLD, "%s", buf_text(&title));
-        table_cell(&table, TONE_NONE, "%s", when_format(object->written_wall_ms, written));
+        table_cell(&table, TONE_NONE, "%s", timestamp_format(object->written_wall_ms, written));
         table_cell(&table, TONE_DIM, "%s",
                    object->is_sealed      ? "cannot be decrypted"
                    : object->is_generated ? "generated"

@@ -6,7 +6,7 @@
 #include "spec/kind.h"
 
 struct backup_object {
-    struct spec_key key;
+    struct model_key key;
     json_t *json; /* As stored, without uid, resourceVersion and status. */
     wall_ms_t written_wall_ms;
     bool is_sealed;    /* A Secret that no key on this node or in the backup decrypts. */

@@ -19,8 +19,8 @@ struct restore {
 
 static enum stage stage_of(const struct backup_object *object)
 {
-    const struct spec_kind_info *kind = spec_kind_info(object->key.kind);
-    if (kind == &spec_kind_namespace)
+    const struct model_kind_info *kind = model_kind_info(object->key.kind);
+    if (kind == &model_kind_namespace)
         return STAGE_NAMESPACES;
     if (field_at(object->json, "metadata.ownerReferences") != NULL)
         return STAGE_DEPENDENTS;
@@ -32,7 +32,7 @@ static bool claim_exists(const struct restore *restore, const char *namespace_na
 {
     struct error error = ERROR_INIT;
     json_t *claim = NULL;
-    bool exists = resource_get(restore->client, &spec_kind_persistentvolumeclaim, namespace_name,
+    bool exists = resource_get(restore->client, &model_kind_persistentvolumeclaim, namespace_name,
                                name, &claim, &error) == 0;
     json_decref(claim);
     return exists;
@@ -61,16 +61,16 @@ static bool lacks_claim(const struct restore *restore, const struct backup_objec
 /* Returns the reason a missing object is restored only when named explicitly, or NULL. */
 static const char *needs_name(const struct restore *restore, const struct backup_object *object)
 {
-    enum spec_kind kind = object->key.kind;
-    if (kind == SPEC_KIND_STATEFULSET && lacks_claim(restore, object))
+    enum model_kind kind = object->key.kind;
+    if (kind == MODEL_KIND_STATEFULSET && lacks_claim(restore, object))
         return "it would create its PVCs empty; adopt their volumes and run this again, or name "
                "it to start empty";
-    if (kind == SPEC_KIND_PERSISTENTVOLUMECLAIM &&
+    if (kind == MODEL_KIND_PERSISTENTVOLUMECLAIM &&
         field_text(object->json, "spec.volumeName")[0] == '\0')
         return "a backup has no volume data; if `shoal volume list` still shows it, run `shoal "
                "volume adopt`, or name the PVC to restore it empty";
-    if (kind == SPEC_KIND_JOB || kind == SPEC_KIND_PIPELINERUN ||
-        (kind == SPEC_KIND_POD &&
+    if (kind == MODEL_KIND_JOB || kind == MODEL_KIND_PIPELINERUN ||
+        (kind == MODEL_KIND_POD &&
          strcmp(field_text(object->json, "spec.restartPolicy"), "Always") != 0))
         return "it would run again; name it to restore it";
     if (field_at(object->json, "metadata.deletionTimestamp") != NULL)
@@ -78,11 +78,11 @@ static const char *needs_name(const struct restore *restore, const struct backup
     return NULL;
 }
 
-static void say(const struct restore *restore, const struct backup_object *object,
-                const char *outcome, const char *reason)
+static void print(const struct restore *restore, const struct backup_object *object,
+                  const char *outcome, const char *reason)
 {
     struct buf line = BUF_INIT;
-    resource_title(spec_kind_info(object->key.kind), object->key.name, &line);
+    resource_title(model_kind_info(object->key.kind), object->key.name, &line);
     if (object->key.namespace_name[0] != '\0')
         buf_printf(&line, " in %s", object->key.namespace_name);
     buf_printf(&line, " %s%s%s%s", outcome, restore->dry_run ? " (dry run)" : "",
@@ -102,8 +102,8 @@ static int rebind_owners(const struct restore *restore, const char *namespace_na
     for (size_t i = json_array_size(owners); i-- > 0;) {
         json_t *reference = json_array_get(owners, i), *owner = NULL;
         struct error failure = ERROR_INIT;
-        const struct spec_kind_info *kind =
-            spec_kind_find_api(field_text(reference, "apiVersion"), field_text(reference, "kind"));
+        const struct model_kind_info *kind =
+            model_kind_find_api(field_text(reference, "apiVersion"), field_text(reference, "kind"));
         if (kind == NULL)
             continue;
         if (resource_get(restore->client, kind, namespace_name, field_text(reference, "name"),
@@ -129,7 +129,7 @@ static int prepare(const struct restore *restore, const struct backup_object *ob
 }
 
 /* POSTs the object, or PUTs it over `current`. `*ret_changed` is false if nothing changed. */
-static int write_object(const struct restore *restore, const struct spec_key *key, json_t *json,
+static int write_object(const struct restore *restore, const struct model_key *key, json_t *json,
                         const json_t *current, bool dry_run, bool *ret_changed, struct error *error)
 {
     struct client_response response;
@@ -138,7 +138,7 @@ static int write_object(const struct restore *restore, const struct spec_key *ke
         (void)json_object_set_new(json_object_get(json, "metadata"), "uid",
                                   json_string(field_text(current, "metadata.uid")));
     char *text = json_dumps(json, JSON_COMPACT);
-    resource_path(spec_kind_info(key->kind), key->namespace_name,
+    resource_path(model_kind_info(key->kind), key->namespace_name,
                   current != NULL ? key->name : NULL, &path);
     buf_printf(&path, "?fieldManager=shoal%s", dry_run ? "&dryRun=All" : "");
     const struct client_request request = {
@@ -166,14 +166,14 @@ static int create(const struct restore *restore, const struct backup_object *obj
     bool changed = false;
     const char *reason = object->is_named ? NULL : needs_name(restore, object);
     if (reason != NULL) {
-        say(restore, object, "skipped", reason);
+        print(restore, object, "skipped", reason);
         return 0;
     }
     /* A dry run has not created the namespace. */
     if (write_object(restore, &object->key, json, NULL, restore->dry_run, &changed, error) < 0 &&
         !(restore->dry_run && error->code == ERROR_NOT_FOUND))
         return -1;
-    say(restore, object, "restored", NULL);
+    print(restore, object, "restored", NULL);
     return 0;
 }
 
@@ -191,24 +191,24 @@ static int replace(const struct restore *restore, const struct backup_object *ob
         restore->overwrite)
         return -1;
     if (!changed)
-        say(restore, object, "unchanged", NULL);
+        print(restore, object, "unchanged", NULL);
     else if (restore->overwrite)
-        say(restore, object, "replaced", NULL);
+        print(restore, object, "replaced", NULL);
     else
-        say(restore, object, "skipped", "it exists and differs; --overwrite replaces it");
+        print(restore, object, "skipped", "it exists and differs; --overwrite replaces it");
     return 0;
 }
 
 static int restore_one(const struct restore *restore, const struct backup_object *object,
                        struct error *error)
 {
-    const struct spec_key *key = &object->key;
+    const struct model_key *key = &object->key;
     json_t *json = NULL, *current = NULL;
     if (object->is_sealed)
         return error_set(error, ERROR_UNAVAILABLE,
                          "no key on this node or in the backup decrypts it; use a backup created "
                          "with --with-keys");
-    if (resource_get(restore->client, spec_kind_info(key->kind), key->namespace_name, key->name,
+    if (resource_get(restore->client, model_kind_info(key->kind), key->namespace_name, key->name,
                      &current, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
         return -1;
@@ -228,7 +228,7 @@ static int restore_one(const struct restore *restore, const struct backup_object
 static bool is_left_to_controller(const struct backup_object *object)
 {
     return object->is_generated && !object->is_named &&
-           object->key.kind != SPEC_KIND_PERSISTENTVOLUMECLAIM;
+           object->key.kind != MODEL_KIND_PERSISTENTVOLUMECLAIM;
 }
 
 static int restore_stage(const struct restore *restore, const struct backup_objects *objects,
@@ -241,7 +241,7 @@ static int restore_stage(const struct restore *restore, const struct backup_obje
         if (stage_of(object) != stage || is_left_to_controller(object) ||
             restore_one(restore, object, &error) == 0)
             continue;
-        (void)error_prefix(&error, "%s %s%s%s", spec_kind_info(object->key.kind)->singular,
+        (void)error_prefix(&error, "%s %s%s%s", model_kind_info(object->key.kind)->singular,
                            object->key.namespace_name,
                            object->key.namespace_name[0] != '\0' ? "/" : "", object->key.name);
         code = cli_fail(restore->cli, &error);

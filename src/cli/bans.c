@@ -44,11 +44,11 @@ static void show_bans(struct cli *cli, const json_t *list)
         table_column(&table, headers[i]);
     json_array_foreach(field_at(list, "items"), index, ban)
     {
-        char age[WHEN_TEXT_BYTES_MAX];
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
         table_cell(&table, TONE_BOLD, "%s", field_text(ban, "name"));
         table_cell(&table, TONE_NONE, "%s", field_text(ban, "node"));
         table_cell(&table, TONE_NONE, "%s",
-                   when_format_age(field_text(ban, "since"), cli->io.now_wall_ms(), age));
+                   timestamp_format_age(field_text(ban, "since"), cli->io.now_wall_ms(), age));
         table_cell(&table, TONE_NONE, "%s", field_text(ban, "by"));
         table_cell(&table, TONE_NONE, "%s", field_text(ban, "reason"));
     }
@@ -77,7 +77,7 @@ static int run_ban(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     json_t *list = NULL;
     if (cli_operands_count(arguments) > 1)
-        return cli_misused(cli, arguments, "specify one node");
+        return cli_usage_error(cli, arguments, "specify one node");
     if (cli_operands_count(arguments) == 1) {
         const char *reason = cli_value(arguments, "reason");
         if (change(cli, arguments, "PUT", reason != NULL ? reason : "", &error) < 0)
@@ -100,7 +100,7 @@ static int run_unban(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify one node");
+        return cli_usage_error(cli, arguments, "specify one node");
     if (change(cli, arguments, "DELETE", NULL, &error) < 0)
         return cli_fail(cli, &error);
     cli_print(cli, "unbanned; if the key was rotated in the meantime, the node needs a new token");

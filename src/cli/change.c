@@ -13,9 +13,10 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-static int refuse(struct cli *cli, const struct cli_arguments *arguments, const struct error *error)
+static int report_error(struct cli *cli, const struct cli_arguments *arguments,
+                        const struct error *error)
 {
-    return error->code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error->message)
+    return error->code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error->message)
                                         : cli_fail(cli, error);
 }
 
@@ -39,9 +40,9 @@ static int run_scale(struct cli *cli, const struct cli_arguments *arguments)
     int code = CLI_OK;
     if (patch_parse(arguments, &resources, &changes, &error) < 0 ||
         arguments_number(arguments, "replicas", 0, 100000, &replicas, &error) < 0)
-        code = refuse(cli, arguments, &error);
+        code = report_error(cli, arguments, &error);
     else if (replicas < 0 || changes.count > 0)
-        code = cli_misused(cli, arguments, "--replicas COUNT is required");
+        code = cli_usage_error(cli, arguments, "--replicas COUNT is required");
     else
         code =
             patch_all(cli, arguments, &resources, "scale", PATCH_MERGE,
@@ -90,11 +91,11 @@ static int run_patch(struct cli *cli, const struct cli_arguments *arguments)
         content_type = strcmp(type, "merge") == 0 ? PATCH_MERGE : PATCH_JSON;
     int code = CLI_OK;
     if (patch_parse(arguments, &resources, &changes, &error) < 0)
-        code = refuse(cli, arguments, &error);
+        code = report_error(cli, arguments, &error);
     else if (text == NULL || changes.count > 0)
-        code = cli_misused(cli, arguments, "specify a patch: -p '{\"spec\": {...}}'");
+        code = cli_usage_error(cli, arguments, "specify a patch: -p '{\"spec\": {...}}'");
     else if (patch == NULL)
-        code = cli_misused(cli, arguments, "--patch is not valid JSON: %s", where.text);
+        code = cli_usage_error(cli, arguments, "--patch is not valid JSON: %s", where.text);
     else
         code = patch_all(cli, arguments, &resources, NULL, content_type, json_incref(patch),
                          "patched");
@@ -142,9 +143,10 @@ static int change_metadata(struct cli *cli, const struct cli_arguments *argument
     struct patch_changes changes;
     int code = CLI_OK;
     if (patch_parse(arguments, &resources, &changes, &error) < 0)
-        code = refuse(cli, arguments, &error);
+        code = report_error(cli, arguments, &error);
     else if (changes.count == 0)
-        code = cli_misused(cli, arguments, "specify KEY=VALUE to set a key, or KEY- to remove it");
+        code =
+            cli_usage_error(cli, arguments, "specify KEY=VALUE to set a key, or KEY- to remove it");
     else
         code = patch_all(cli, arguments, &resources, NULL, PATCH_MERGE,
                          metadata_patch(&changes, field), done);
@@ -231,7 +233,7 @@ static int change_image(const json_t *pod_spec, const char *change, json_t *patc
 }
 
 /* Returns the strategic merge patch for `object`, or NULL on error. */
-static json_t *images_patch(const struct patch_changes *changes, const struct spec_kind_info *kind,
+static json_t *images_patch(const struct patch_changes *changes, const struct model_kind_info *kind,
                             const json_t *object, struct error *error)
 {
     json_t *spec_patch = json_object();
@@ -277,12 +279,12 @@ static int run_set_image(struct cli *cli, const struct cli_arguments *arguments)
     struct patch_changes changes;
     int code = CLI_OK;
     if (patch_parse(arguments, &resources, &changes, &error) < 0)
-        code = refuse(cli, arguments, &error);
+        code = report_error(cli, arguments, &error);
     else if (changes.count == 0)
-        code = cli_misused(cli, arguments, "specify CONTAINER=IMAGE");
+        code = cli_usage_error(cli, arguments, "specify CONTAINER=IMAGE");
     else if (resources.items[0].kind->pod_keys == NULL || resources.many_kinds)
-        code =
-            cli_misused(cli, arguments, "%s have no containers", resources.items[0].kind->plural);
+        code = cli_usage_error(cli, arguments, "%s have no containers",
+                               resources.items[0].kind->plural);
     for (size_t i = 0; code == CLI_OK && i < resources.count; i++)
         code = set_images(cli, arguments, &resources.items[i], &changes);
     resources_fini(&resources);

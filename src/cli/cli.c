@@ -141,7 +141,7 @@ void cli_each_command(const struct cli *cli, cli_command_visit visit, void *cont
 
 /* ---- errors */
 
-static void complain(struct cli *cli, const char *text)
+static void print_error(struct cli *cli, const char *text)
 {
     struct buf plain = BUF_INIT;
     output_plain(&plain, text);
@@ -157,11 +157,11 @@ void cli_print(struct cli *cli, const char *line)
 
 int cli_fail(struct cli *cli, const struct error *error)
 {
-    complain(cli, error->message);
+    print_error(cli, error->message);
     return CLI_FAILURE;
 }
 
-int cli_misused(struct cli *cli, const struct cli_arguments *arguments, const char *format, ...)
+int cli_usage_error(struct cli *cli, const struct cli_arguments *arguments, const char *format, ...)
 {
     struct buf text = BUF_INIT;
     va_list list;
@@ -170,7 +170,7 @@ int cli_misused(struct cli *cli, const struct cli_arguments *arguments, const ch
     buf_vprintf(&text, format, list);
     buf_printf(&text, " (see 'shoal help %s')", arguments->command->name);
     va_end(list);
-    complain(cli, buf_text(&text));
+    print_error(cli, buf_text(&text));
     buf_fini(&text);
     return CLI_USAGE;
 }
@@ -178,25 +178,25 @@ int cli_misused(struct cli *cli, const struct cli_arguments *arguments, const ch
 static bool offer_name(void *context, const char *heading, const struct cli_command *command)
 {
     (void)heading;
-    spec_nearest_offer(context, command->name);
+    model_nearest_offer(context, command->name);
     return true;
 }
 
 int cli_unknown_command(struct cli *cli, const char *name)
 {
     struct buf text = BUF_INIT;
-    struct spec_nearest nearest;
-    spec_nearest_init(&nearest, name);
+    struct model_nearest nearest;
+    model_nearest_init(&nearest, name);
     cli_each_command(cli, offer_name, &nearest);
     buf_printf(&text, "unknown command '%.100s'", name);
-    const char *habit = cli_habit(name);
-    if (habit != NULL)
-        buf_printf(&text, ": %s", habit);
+    const char *hint = cli_command_hint(name);
+    if (hint != NULL)
+        buf_printf(&text, ": %s", hint);
     else if (nearest.best != NULL)
         buf_printf(&text, "; did you mean '%s'?", nearest.best);
     else
         buf_append_text(&text, " (see 'shoal help')");
-    complain(cli, buf_text(&text));
+    print_error(cli, buf_text(&text));
     buf_fini(&text);
     return CLI_USAGE;
 }
@@ -207,8 +207,8 @@ struct command_search {
     char *const *words;
     size_t words_count;
     const struct cli_command *best;
-    size_t best_words;  /* Number of words in the name of `best`. */
-    struct buf members; /* Subcommands of the group named by the first word. */
+    size_t best_words;      /* Number of words in the name of `best`. */
+    struct buf subcommands; /* Subcommands of the group named by the first word. */
 };
 
 static size_t count_matching(const struct command_search *search, const char *name)
@@ -230,8 +230,8 @@ static bool match_command(void *context, const char *heading, const struct cli_c
     (void)heading;
     struct command_search *search = context;
     size_t words = count_matching(search, command->name);
-    if (words == 0 && command->also != NULL)
-        words = count_matching(search, command->also);
+    if (words == 0 && command->alias != NULL)
+        words = count_matching(search, command->alias);
     size_t first = strcspn(command->name, " ");
     if (words > search->best_words) {
         search->best = command;
@@ -239,7 +239,7 @@ static bool match_command(void *context, const char *heading, const struct cli_c
     }
     if (command->name[first] == ' ' && strlen(search->words[0]) == first &&
         strncmp(command->name, search->words[0], first) == 0)
-        buf_printf(&search->members, "%s%s", search->members.size_bytes > 0 ? ", " : "",
+        buf_printf(&search->subcommands, "%s%s", search->subcommands.size_bytes > 0 ? ", " : "",
                    command->name + first + 1);
     return true;
 }
@@ -252,20 +252,20 @@ static const struct cli_command *find_command(struct cli *cli, const struct cli_
                                     .words_count = before->operands_count};
     cli_each_command(cli, match_command, &search);
     *ret_words = search.best_words;
-    if (search.best == NULL && search.members.size_bytes > 0 && search.words_count < 2) {
+    if (search.best == NULL && search.subcommands.size_bytes > 0 && search.words_count < 2) {
         struct error error = ERROR_INIT;
         (void)error_set(&error, ERROR_INVALID, "specify a subcommand: shoal %s %s", search.words[0],
-                        buf_text(&search.members));
+                        buf_text(&search.subcommands));
         (void)cli_fail(cli, &error);
     } else if (search.best == NULL) {
         struct buf name = BUF_INIT;
         buf_append_text(&name, search.words[0]);
-        if (search.members.size_bytes > 0)
+        if (search.subcommands.size_bytes > 0)
             buf_printf(&name, " %s", search.words[1]);
         (void)cli_unknown_command(cli, buf_text(&name));
         buf_fini(&name);
     }
-    buf_fini(&search.members);
+    buf_fini(&search.subcommands);
     return search.best;
 }
 
@@ -297,7 +297,7 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
     if (server.token_file == NULL)
         server.token_file = environment(cli, "SHOAL_TOKEN_FILE");
     if (cli->client == NULL)
-        cli->client = client_new(cli->program->transport_make, &server, error);
+        cli->client = client_new(cli->program->transport_factory, &server, error);
     if (cli->client != NULL)
         client_on_wait(cli->client, report_wait, cli);
     *ret_client = cli->client;
@@ -309,7 +309,8 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
 static int check_operands(struct cli *cli, const struct cli_arguments *arguments)
 {
     if (arguments->command->operands == CLI_OPERANDS_NONE && arguments->operands_count > 0)
-        return cli_misused(cli, arguments, "unexpected argument '%.100s'", arguments->operands[0]);
+        return cli_usage_error(cli, arguments, "unexpected argument '%.100s'",
+                               arguments->operands[0]);
     return CLI_OK;
 }
 
@@ -336,15 +337,15 @@ static int run_command(struct cli *cli, const struct cli_command *command,
     if (command->main != NULL && before->given_count == 0)
         return command->main(argc, argv);
     arguments_init(&arguments, command);
-    arguments_know(&arguments, command->options);
+    arguments_register(&arguments, command->options);
     if (command->remote)
-        arguments_know(&arguments, cli_options_remote);
-    arguments_know(&arguments, cli_options_help);
+        arguments_register(&arguments, cli_options_remote);
+    arguments_register(&arguments, cli_options_help);
     if (!inherited_are_known(&arguments, before, &name))
-        return cli_misused(cli, &arguments, "unknown option --%s", name);
+        return cli_usage_error(cli, &arguments, "unknown option --%s", name);
     arguments_inherit(&arguments, before);
     if (arguments_parse(&arguments, argc, argv, command->own_operands, &error) < 0)
-        return cli_misused(cli, &arguments, "%s", error.message);
+        return cli_usage_error(cli, &arguments, "%s", error.message);
     if (cli_flag(&arguments, "help", false)) {
         help_command(cli, command, cli->io.out);
         return CLI_OK;
@@ -364,11 +365,11 @@ static int run(struct cli *cli, int argc, char **argv)
     struct error error = ERROR_INIT;
     size_t words = 0;
     arguments_init(&before, &command_help);
-    arguments_know(&before, cli_options_remote);
-    arguments_know(&before, cli_options_help);
-    arguments_know(&before, others);
+    arguments_register(&before, cli_options_remote);
+    arguments_register(&before, cli_options_help);
+    arguments_register(&before, others);
     if (arguments_parse(&before, argc, argv, 1, &error) < 0) {
-        complain(cli, error.message);
+        print_error(cli, error.message);
         return CLI_USAGE;
     }
     if (cli_flag(&before, "version", false)) {
@@ -376,9 +377,9 @@ static int run(struct cli *cli, int argc, char **argv)
         return CLI_OK;
     }
     if (before.operands_count == 0) {
-        bool asked = cli_flag(&before, "help", false);
-        help_overview(cli, asked ? cli->io.out : cli->io.err);
-        return asked ? CLI_OK : CLI_USAGE;
+        bool requested = cli_flag(&before, "help", false);
+        help_overview(cli, requested ? cli->io.out : cli->io.err);
+        return requested ? CLI_OK : CLI_USAGE;
     }
     const struct cli_command *command = find_command(cli, &before, &words);
     if (command == NULL)
@@ -413,7 +414,7 @@ static wall_ms_t real_now(void)
 
 void cli_io_standard(struct cli_io *ret_io)
 {
-    const char *no_colour = getenv("NO_COLOR"); /* https://no-color.org */
+    const char *no_color = getenv("NO_COLOR"); /* https://no-color.org */
     const char *terminal = getenv("TERM");
     bool dumb = terminal == NULL || strcmp(terminal, "dumb") == 0;
     *ret_io = (struct cli_io){
@@ -425,5 +426,5 @@ void cli_io_standard(struct cli_io *ret_io)
         .environment = real_environment,
         .now_wall_ms = real_now,
     };
-    ret_io->colour = ret_io->out_terminal && !dumb && (no_colour == NULL || no_colour[0] == '\0');
+    ret_io->color = ret_io->out_terminal && !dumb && (no_color == NULL || no_color[0] == '\0');
 }

@@ -30,7 +30,7 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
 int cli_unknown_command(struct cli *cli, const char *name);
 
 /* Returns a hint about the Shoal equivalent of another tool's command, or NULL if there is none. */
-const char *cli_habit(const char *word);
+const char *cli_command_hint(const char *word);
 
 /* ---- help.c */
 void help_overview(const struct cli *cli, FILE *out);

@@ -24,7 +24,7 @@ struct client {
     void (*on_wait)(void *context, const char *reason);
     void *on_wait_context;
     uv_loop_t loop;
-    uv_timer_t silence;
+    uv_timer_t idle_timeout;
     uv_timer_t pause;
     uv_signal_t signals[2];
     bool interrupted;
@@ -36,7 +36,7 @@ struct client {
     const struct client_request *request;
     struct buf body;
     bool uploading;
-    bool heard; /* Part of the response has arrived. */
+    bool received; /* Part of the response has arrived. */
     bool done;
     bool failed;
     bool hung_up; /* `on_body` returned false. */
@@ -56,7 +56,7 @@ static void finish(struct client *client)
 {
     client->done = true;
     client->uploading = false;
-    (void)uv_timer_stop(&client->silence);
+    (void)uv_timer_stop(&client->idle_timeout);
 }
 
 static void fail(struct client *client, const struct error *error)
@@ -66,31 +66,31 @@ static void fail(struct client *client, const struct error *error)
     finish(client);
 }
 
-static void on_silence(uv_timer_t *timer)
+static void on_idle_timeout(uv_timer_t *timer)
 {
     struct client *client = timer->data;
     struct error error = ERROR_INIT;
-    (void)error_set(
-        &error, ERROR_TIMEOUT,
-        "the agent at %s has not responded for %u s; try another one with --server",
-        client->address,
-        (client->request->silence_ms_max ? client->request->silence_ms_max : CLIENT_SILENCE_MS) /
-            1000);
+    (void)error_set(&error, ERROR_TIMEOUT,
+                    "the agent at %s has not responded for %u s; try another one with --server",
+                    client->address,
+                    (client->request->idle_timeout_ms ? client->request->idle_timeout_ms
+                                                      : CLIENT_IDLE_TIMEOUT_MS) /
+                        1000);
     drop_stream(client);
     fail(client, &error);
 }
 
-static void restart_silence(struct client *client)
+static void restart_idle_timeout(struct client *client)
 {
-    uint32_t limit_ms = client->request->silence_ms_max;
-    if (limit_ms != CLIENT_SILENCE_NEVER)
-        (void)uv_timer_start(&client->silence, on_silence,
-                             limit_ms != 0 ? limit_ms : CLIENT_SILENCE_MS, 0);
+    uint32_t limit_ms = client->request->idle_timeout_ms;
+    if (limit_ms != CLIENT_IDLE_TIMEOUT_NEVER)
+        (void)uv_timer_start(&client->idle_timeout, on_idle_timeout,
+                             limit_ms != 0 ? limit_ms : CLIENT_IDLE_TIMEOUT_MS, 0);
 }
 
 /* ---- receiving */
 
-static bool is_good(int status)
+static bool is_success(int status)
 {
     return (status >= 200 && status < 300) || status == 101;
 }
@@ -99,7 +99,7 @@ static void on_body(void *context, struct bytes data)
 {
     struct client *client = context;
     const struct client_request *request = client->request;
-    if (request->on_body == NULL || !is_good(client->http.status))
+    if (request->on_body == NULL || !is_success(client->http.status))
         buf_append(&client->body, data.data, data.size_bytes);
     else if (!client->hung_up && !request->on_body(request->context, data))
         client->hung_up = true;
@@ -114,8 +114,8 @@ static void on_data(void *context, struct bytes data)
         return;
     }
     bool was_upgraded = client->http.upgraded;
-    client->heard = true;
-    restart_silence(client);
+    client->received = true;
+    restart_idle_timeout(client);
     int result = http_response_feed(&client->http, data, &error);
     if (result == 0 && client->body.overflowed)
         result = error_set(&error, ERROR_LIMIT, "the response exceeds %zu MiB",
@@ -219,7 +219,7 @@ static void pump(struct client *client)
         }
         client->uploading = piece.size_bytes > 0;
         write_piece(client, &piece);
-        restart_silence(client);
+        restart_idle_timeout(client);
     }
     buf_fini(&piece);
 }
@@ -275,13 +275,13 @@ static int exchange(struct client *client, const struct client_request *request,
     http_response_clear(&client->http);
     buf_clear(&client->body);
     client->body.overflowed = false;
-    client->heard = client->done = client->failed = client->hung_up = false;
+    client->received = client->done = client->failed = client->hung_up = false;
     if (open_stream(client, error) < 0)
         return -1;
     client->request = request;
     client->http.may_upgrade = request->websocket_protocol != NULL;
     client->uploading = request->body_next != NULL;
-    restart_silence(client);
+    restart_idle_timeout(client);
     write_head(client, request);
     pump(client);
     while (!client->done)
@@ -329,7 +329,7 @@ static int request_once(struct client *client, const struct client_request *requ
 {
     bool again = client->stream != NULL && strcmp(request->method, "GET") == 0;
     if (exchange(client, request, error) < 0) {
-        if (!again || client->heard || error->code == ERROR_TIMEOUT)
+        if (!again || client->received || error->code == ERROR_TIMEOUT)
             return -1;
         if (exchange(client, request, error) < 0)
             return -1;
@@ -340,7 +340,7 @@ static int request_once(struct client *client, const struct client_request *requ
 
 /* A 503 with Retry-After means the agent did not act on the request. A streamed body cannot be sent
  * twice. */
-static bool is_to_be_repeated(const struct client *client, const struct client_request *request)
+static bool should_retry(const struct client *client, const struct client_request *request)
 {
     return client->http.status == 503 && request->body_next == NULL &&
            http_response_header(&client->http, "Retry-After", 0) != NULL;
@@ -354,7 +354,7 @@ int client_request(struct client *client, const struct client_request *request,
         struct error reason = ERROR_INIT;
         if (request_once(client, request, ret_response, error) < 0)
             return -1;
-        if (!is_to_be_repeated(client, request) || client->interrupted ||
+        if (!should_retry(client, request) || client->interrupted ||
             client_now_ms(client) >= until_ms)
             return 0;
         if (first && client->on_wait != NULL && client_response_check(ret_response, &reason) < 0)
@@ -402,7 +402,7 @@ static enum error_code code_of(int status, const char *reason)
 
 int client_response_check(const struct client_response *response, struct error *error)
 {
-    if (is_good(response->status))
+    if (is_success(response->status))
         return 0;
     json_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
     const char *message = json_string_value(json_object_get(json, "message"));
@@ -467,7 +467,7 @@ static void on_signal(uv_signal_t *signal, int number)
     fail(client, &error);
 }
 
-void client_take_signals(struct client *client)
+void client_catch_signals(struct client *client)
 {
     (void)uv_signal_start(&client->signals[0], on_signal, SIGINT);
     (void)uv_signal_start(&client->signals[1], on_signal, SIGTERM);
@@ -484,25 +484,25 @@ uint64_t client_now_ms(struct client *client)
     return uv_now(&client->loop);
 }
 
-struct client *client_new(cli_transport_make make, const struct cli_server *server,
+struct client *client_new(cli_transport_factory factory, const struct cli_server *server,
                           struct error *error)
 {
     struct client *client = MEM_NEW(struct client);
     ASSERT(uv_loop_init(&client->loop) == 0);
-    ASSERT(uv_timer_init(&client->loop, &client->silence) == 0);
+    ASSERT(uv_timer_init(&client->loop, &client->idle_timeout) == 0);
     ASSERT(uv_timer_init(&client->loop, &client->pause) == 0);
     for (size_t i = 0; i < 2; i++) {
         ASSERT(uv_signal_init(&client->loop, &client->signals[i]) == 0);
         client->signals[i].data = client;
         uv_unref((uv_handle_t *)&client->signals[i]);
     }
-    client->silence.data = client;
+    client->idle_timeout.data = client;
     client->address = mem_strdup(server->address);
     http_response_init(&client->http);
     client->http.on_body = on_body;
     client->http.context = client;
     buf_init(&client->body, RESPONSE_BODY_BYTES_MAX);
-    if (make(&client->loop, server, &client->transport, error) < 0) {
+    if (factory(&client->loop, server, &client->transport, error) < 0) {
         client->transport.fini = NULL;
         client_free(client);
         return NULL;
@@ -517,7 +517,7 @@ void client_free(struct client *client)
     drop_stream(client);
     if (client->transport.fini != NULL)
         client->transport.fini(client->transport.context);
-    uv_close((uv_handle_t *)&client->silence, NULL);
+    uv_close((uv_handle_t *)&client->idle_timeout, NULL);
     uv_close((uv_handle_t *)&client->pause, NULL);
     for (size_t i = 0; i < 2; i++)
         uv_close((uv_handle_t *)&client->signals[i], NULL);

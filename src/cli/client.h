@@ -13,9 +13,9 @@
 #include "cli/transport.h"
 
 /* Idle timeout. It must exceed the agent's own 30 s limit for a write. */
-#define CLIENT_SILENCE_MS    40000
-#define CLIENT_SILENCE_NEVER UINT32_MAX
-#define CLIENT_BODY_UNKNOWN  UINT64_MAX
+#define CLIENT_IDLE_TIMEOUT_MS    40000
+#define CLIENT_IDLE_TIMEOUT_NEVER UINT32_MAX
+#define CLIENT_BODY_UNKNOWN       UINT64_MAX
 
 struct client;
 
@@ -36,7 +36,7 @@ struct client_request {
     /* Called when the WebSocket is established and whenever client_can_send() becomes true. */
     void (*on_writable)(void *context);
     void *context;
-    uint32_t silence_ms_max; /* 0 selects CLIENT_IDLE_TIMEOUT_MS. */
+    uint32_t idle_timeout_ms; /* 0 selects CLIENT_IDLE_TIMEOUT_MS. */
 };
 
 struct client_response {
@@ -48,7 +48,7 @@ struct client_response {
 };
 
 /* Returns NULL if the transport cannot be created. The first request opens the connection. */
-struct client *client_new(cli_transport_make make, const struct cli_server *server,
+struct client *client_new(cli_transport_factory create, const struct cli_server *server,
                           struct error *error);
 void client_free(struct client *client);
 
@@ -82,7 +82,7 @@ void client_format_upgrade(const char *protocol, struct buf *head);
 void client_sleep(struct client *client, uint32_t duration_ms);
 /* Makes SIGINT and SIGTERM interrupt the current request (ERROR_DENIED) or sleep instead of
  * terminating the process. */
-void client_take_signals(struct client *client);
+void client_catch_signals(struct client *client);
 bool client_is_interrupted(const struct client *client);
 /* Returns monotonic time, for deadlines that span several requests. */
 uint64_t client_now_ms(struct client *client);

@@ -54,7 +54,7 @@ static void add_labels(const struct columns *columns, const json_t *object, stru
 
 void columns_begin(const struct columns *columns, struct table *table)
 {
-    const struct spec_kind_info *kind = columns->kind;
+    const struct model_kind_info *kind = columns->kind;
     if (columns->namespaces && kind->namespaced)
         table_column(table, "NAMESPACE");
     if (!kind->unnamed)
@@ -67,9 +67,9 @@ void columns_begin(const struct columns *columns, struct table *table)
 
 void columns_row(const struct columns *columns, const json_t *object, struct table *table)
 {
-    const struct spec_kind_info *kind = columns->kind;
+    const struct model_kind_info *kind = columns->kind;
     struct buf name = BUF_INIT;
-    struct spec_cell cell = {.text = BUF_INIT};
+    struct model_cell cell = {.text = BUF_INIT};
     if (columns->namespaces && kind->namespaced)
         table_cell(table, TONE_NONE, "%s", field_text(object, "metadata.namespace"));
     if (columns->kinds)
@@ -82,7 +82,7 @@ void columns_row(const struct columns *columns, const json_t *object, struct tab
     for (size_t i = 0; i < kind->columns_count; i++) {
         if (!columns->wide && kind->columns[i].wide)
             continue;
-        spec_column_fill(&kind->columns[i], object, columns->now_wall_ms, &cell);
+        model_column_fill(&kind->columns[i], object, columns->now_wall_ms, &cell);
         table_cell(table, cell.tone, "%s", buf_text(&cell.text));
     }
     buf_fini(&cell.text);

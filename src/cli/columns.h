@@ -9,7 +9,7 @@
 #include "table.h"
 
 struct columns {
-    const struct spec_kind_info *kind;
+    const struct model_kind_info *kind;
     bool namespaces; /* Add a NAMESPACE column (-A). */
     bool wide;
     bool labels;               /* Add a final LABELS column. */

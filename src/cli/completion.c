@@ -23,8 +23,8 @@ static void words_of_option(FILE *out, const struct cli_option *options)
 
 static void words_of_kinds(FILE *out)
 {
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++)
-        (void)fprintf(out, "%s ", spec_kind_info((enum spec_kind)kind)->plural);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++)
+        (void)fprintf(out, "%s ", model_kind_info((enum model_kind)kind)->plural);
 }
 
 static bool first_word(void *context, const char *heading, const struct cli_command *command)
@@ -290,7 +290,7 @@ static int run_completion(struct cli *cli, const struct cli_arguments *arguments
     else if (strcmp(shell, "fish") == 0)
         write_fish(cli, out);
     else
-        return cli_misused(cli, arguments, "specify a shell: bash, zsh or fish");
+        return cli_usage_error(cli, arguments, "specify a shell: bash, zsh or fish");
     return CLI_OK;
 }
 

@@ -13,8 +13,8 @@
 #include "output.h"
 #include "spec/yaml_out.h"
 
-#define FILES_IN_FOLDER_MAX 50
-#define NAME_CHARS          "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+#define FILES_IN_DIRECTORY_MAX 50
+#define NAME_CHARS             "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 static const char *const usual_names[] = {"compose.yaml", "compose.yml", "docker-compose.yaml",
                                           "docker-compose.yml"};
@@ -27,7 +27,7 @@ static const struct cli_option options[] = {
     {.name = "profile",
      .value = "NAME",
      .help = "Also convert the services in this profile",
-     .many = true},
+     .repeatable = true},
     {.name = "project-name",
      .letter = 'p',
      .value = "NAME",
@@ -35,10 +35,10 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-struct converting {
+struct conversion {
     struct cli *cli;
     const char *name;  /* File name, for messages. */
-    char *folder;      /* Absolute path of the file's directory. */
+    char *directory;   /* Absolute path of the file's directory. */
     json_t *variables; /* From the .env file in that directory. */
 };
 
@@ -53,14 +53,14 @@ static int read_small(const char *path, struct buf *text, struct error *error)
     if (file == NULL)
         return error_set_errno(error, errno, "cannot read %s", path);
     while ((size_bytes = fread(piece, 1, sizeof(piece), file)) > 0 &&
-           text->size_bytes <= COMPOSEFILE_CARRIED_BYTES_MAX)
+           text->size_bytes <= COMPOSEFILE_EMBEDDED_BYTES_MAX)
         buf_append(text, piece, size_bytes);
     int result = 0;
     if (ferror(file) != 0)
         result = error_set_errno(error, errno, "cannot read %s", path);
-    else if (text->size_bytes > COMPOSEFILE_CARRIED_BYTES_MAX)
+    else if (text->size_bytes > COMPOSEFILE_EMBEDDED_BYTES_MAX)
         result = error_set(error, ERROR_LIMIT, "%s is larger than %zu bytes", path,
-                           COMPOSEFILE_CARRIED_BYTES_MAX);
+                           COMPOSEFILE_EMBEDDED_BYTES_MAX);
     (void)fclose(file);
     return result;
 }
@@ -89,22 +89,23 @@ static int choose(const struct dirent *entry)
 }
 
 /* Embeds a directory, which may contain only a few small regular files. */
-static int add_folder(const char *folder, json_t *files, struct error *error)
+static int add_directory(const char *directory, json_t *files, struct error *error)
 {
     struct dirent **entries = NULL;
-    struct stat about;
+    struct stat info;
     size_t sum_bytes = 0;
-    int count = scandir(folder, &entries, choose, alphasort);
-    int result = count < 0 ? error_set_errno(error, errno, "cannot read %s", folder) : 0;
-    if (result == 0 && (count == 0 || count > FILES_IN_FOLDER_MAX))
-        result = error_set(error, ERROR_LIMIT, "%s has %d files", folder, count);
+    int count = scandir(directory, &entries, choose, alphasort);
+    int result = count < 0 ? error_set_errno(error, errno, "cannot read %s", directory) : 0;
+    if (result == 0 && (count == 0 || count > FILES_IN_DIRECTORY_MAX))
+        result = error_set(error, ERROR_LIMIT, "%s has %d files", directory, count);
     for (int i = 0; i < count; i++) {
         struct buf path = BUF_INIT;
-        buf_printf(&path, "%s/%s", folder, entries[i]->d_name);
-        if (result == 0 && (stat(buf_text(&path), &about) < 0 || !S_ISREG(about.st_mode) ||
-                            (sum_bytes += (size_t)about.st_size) > COMPOSEFILE_CARRIED_BYTES_MAX))
-            result = error_set(error, ERROR_LIMIT,
-                               "%s: directory is too large or contains non-regular files", folder);
+        buf_printf(&path, "%s/%s", directory, entries[i]->d_name);
+        if (result == 0 && (stat(buf_text(&path), &info) < 0 || !S_ISREG(info.st_mode) ||
+                            (sum_bytes += (size_t)info.st_size) > COMPOSEFILE_EMBEDDED_BYTES_MAX))
+            result =
+                error_set(error, ERROR_LIMIT,
+                          "%s: directory is too large or contains non-regular files", directory);
         if (result == 0)
             result = add_file(buf_text(&path), files, error);
         buf_fini(&path);
@@ -116,8 +117,8 @@ static int add_folder(const char *folder, json_t *files, struct error *error)
 
 static void resolve(void *context, const char *path, struct buf *ret_path)
 {
-    const struct converting *converting = context;
-    const char *home = converting->cli->io.environment("HOME");
+    const struct conversion *conversion = context;
+    const char *home = conversion->cli->io.environment("HOME");
     while (strncmp(path, "./", 2) == 0)
         path += 2;
     if (path[0] == '~' && home != NULL)
@@ -125,32 +126,32 @@ static void resolve(void *context, const char *path, struct buf *ret_path)
     else if (path[0] == '/')
         buf_append_text(ret_path, path);
     else if (strcmp(path, ".") == 0)
-        buf_append_text(ret_path, converting->folder);
+        buf_append_text(ret_path, conversion->directory);
     else
-        buf_printf(ret_path, "%s/%s", converting->folder, path);
+        buf_printf(ret_path, "%s/%s", conversion->directory, path);
     while (ret_path->size_bytes > 1 && ret_path->data[ret_path->size_bytes - 1] == '/') {
         ret_path->size_bytes--;
         ret_path->data[ret_path->size_bytes] = '\0';
     }
 }
 
-static int read_files(void *context, const char *path, bool *ret_folder, json_t **ret_files,
+static int read_files(void *context, const char *path, bool *ret_directory, json_t **ret_files,
                       struct error *error)
 {
     struct buf full = BUF_INIT;
-    struct stat about;
+    struct stat info;
     json_t *files = json_object();
     int result = 0;
     resolve(context, path, &full);
-    if (stat(buf_text(&full), &about) < 0)
+    if (stat(buf_text(&full), &info) < 0)
         result = error_set_errno(error, errno, "cannot read %s", buf_text(&full));
-    else if (S_ISDIR(about.st_mode))
-        result = add_folder(buf_text(&full), files, error);
-    else if (S_ISREG(about.st_mode))
+    else if (S_ISDIR(info.st_mode))
+        result = add_directory(buf_text(&full), files, error);
+    else if (S_ISREG(info.st_mode))
         result = add_file(buf_text(&full), files, error);
     else
         result = error_set(error, ERROR_LIMIT, "%s is not a regular file", buf_text(&full));
-    *ret_folder = result == 0 ? S_ISDIR(about.st_mode) : false;
+    *ret_directory = result == 0 ? S_ISDIR(info.st_mode) : false;
     buf_fini(&full);
     if (result == 0)
         *ret_files = files;
@@ -163,16 +164,16 @@ static int read_files(void *context, const char *path, bool *ret_folder, json_t 
 
 static const char *variable(void *context, const char *name)
 {
-    const struct converting *converting = context;
-    const char *value = converting->cli->io.environment(name);
-    return value != NULL ? value : json_string_value(json_object_get(converting->variables, name));
+    const struct conversion *conversion = context;
+    const char *value = conversion->cli->io.environment(name);
+    return value != NULL ? value : json_string_value(json_object_get(conversion->variables, name));
 }
 
-static json_t *read_variables(const char *folder)
+static json_t *read_variables(const char *directory)
 {
     struct buf path = BUF_INIT, text = BUF_INIT;
     struct error ignored = ERROR_INIT; /* Most projects have no .env file. */
-    buf_printf(&path, "%s/.env", folder);
+    buf_printf(&path, "%s/.env", directory);
     int result = read_small(buf_text(&path), &text, &ignored);
     json_t *variables = composefile_variables(result == 0 ? buf_text(&text) : "");
     buf_fini(&path);
@@ -182,16 +183,16 @@ static json_t *read_variables(const char *folder)
 
 /* ---- the command */
 
-static void say(void *context, bool note, struct spec_position position, const char *path,
-                const char *message)
+static void report_issue(void *context, bool note, struct model_position position, const char *path,
+                         const char *message)
 {
-    const struct converting *converting = context;
+    const struct conversion *conversion = context;
     struct buf plain = BUF_INIT;
     output_plain(&plain, message);
-    (void)fprintf(converting->cli->io.err, "%s:", converting->name);
+    (void)fprintf(conversion->cli->io.err, "%s:", conversion->name);
     if (position.line > 0)
-        (void)fprintf(converting->cli->io.err, "%u:%u:", position.line, position.column);
-    (void)fprintf(converting->cli->io.err, " %s%s%s%s\n", note ? "note: " : "", path,
+        (void)fprintf(conversion->cli->io.err, "%u:%u:", position.line, position.column);
+    (void)fprintf(conversion->cli->io.err, " %s%s%s%s\n", note ? "note: " : "", path,
                   path[0] != '\0' ? ": " : "", buf_text(&plain));
     buf_fini(&plain);
 }
@@ -212,22 +213,22 @@ static int read_text(struct cli *cli, const char *name, struct buf *text, struct
     if (strcmp(name, "-") != 0)
         return read_small(name, text, error);
     while ((size_bytes = fread(piece, 1, sizeof(piece), cli->io.in)) > 0 &&
-           text->size_bytes <= COMPOSEFILE_CARRIED_BYTES_MAX)
+           text->size_bytes <= COMPOSEFILE_EMBEDDED_BYTES_MAX)
         buf_append(text, piece, size_bytes);
     return 0;
 }
 
 /* Returns the directory that contains the file. Its name is the default project name. */
-static char *find_folder(const char *name)
+static char *find_directory(const char *name)
 {
-    struct buf folder = BUF_INIT;
+    struct buf directory = BUF_INIT;
     const char *slash = strrchr(name, '/');
     if (slash != NULL)
-        buf_append(&folder, name, (size_t)(slash - name) + 1);
-    char *real = realpath(slash != NULL ? buf_text(&folder) : ".", NULL);
+        buf_append(&directory, name, (size_t)(slash - name) + 1);
+    char *real = realpath(slash != NULL ? buf_text(&directory) : ".", NULL);
     char *copy = mem_strdup(real != NULL ? real : "/");
     free(real);
-    buf_fini(&folder);
+    buf_fini(&directory);
     return copy;
 }
 
@@ -236,7 +237,7 @@ static int print(struct cli *cli, const json_t *objects, struct error *error)
     struct buf text = BUF_INIT;
     int result = 0;
     for (size_t i = 0; i < json_array_size(objects) && result == 0; i++)
-        result = spec_yaml_write(json_array_get(objects, i), &text, error);
+        result = model_yaml_write(json_array_get(objects, i), &text, error);
     if (result == 0)
         (void)fwrite(text.data, 1, text.size_bytes, cli->io.out);
     buf_fini(&text);
@@ -263,37 +264,37 @@ static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
     json_t *objects = NULL;
     const char *name = find_file(arguments);
     if (name == NULL)
-        return cli_misused(cli, arguments, "specify a Compose file with -f FILE");
-    struct converting converting = {.cli = cli, .name = name, .folder = find_folder(name)};
-    converting.variables = read_variables(converting.folder);
-    const char *folder = strrchr(converting.folder, '/');
+        return cli_usage_error(cli, arguments, "specify a Compose file with -f FILE");
+    struct conversion conversion = {.cli = cli, .name = name, .directory = find_directory(name)};
+    conversion.variables = read_variables(conversion.directory);
+    const char *directory = strrchr(conversion.directory, '/');
     const char *given = cli_value(arguments, "project-name");
-    char *project = mem_strdup(given != NULL ? given : folder + strspn(folder, "/._-"));
+    char *project = mem_strdup(given != NULL ? given : directory + strspn(directory, "/._-"));
     clean_project(project);
     size_t profiles_count = cli_values_count(arguments, "profile");
     const char **profiles = mem_alloc(profiles_count + 1, sizeof(*profiles));
     for (size_t i = 0; i < profiles_count; i++)
         profiles[i] = cli_value_at(arguments, "profile", i);
-    const struct composefile_world world = {.context = &converting,
-                                            .variable = variable,
-                                            .resolve = resolve,
-                                            .read = read_files,
-                                            .say = say};
+    const struct composefile_io env = {.context = &conversion,
+                                       .variable = variable,
+                                       .resolve = resolve,
+                                       .read = read_files,
+                                       .report = report_issue};
     const struct composefile_options wanted = {.project = project[0] != '\0' ? project : "project",
                                                .profiles = profiles,
                                                .profiles_count = profiles_count};
     int result = read_text(cli, name, &text, &error);
     int code = result < 0 ? cli_fail(cli, &error) : CLI_OK;
     if (code == CLI_OK &&
-        composefile_convert(text.data, text.size_bytes, &wanted, &world, &objects) < 0)
+        composefile_convert(text.data, text.size_bytes, &wanted, &env, &objects) < 0)
         code = CLI_FAILURE;
     if (code == CLI_OK && print(cli, objects, &error) < 0)
         code = cli_fail(cli, &error);
     json_decref(objects);
-    json_decref(converting.variables);
+    json_decref(conversion.variables);
     mem_free(profiles);
     mem_free(project);
-    mem_free(converting.folder);
+    mem_free(conversion.directory);
     buf_fini(&text);
     return code;
 }

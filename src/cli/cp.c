@@ -26,7 +26,7 @@ static const struct cli_option options[] = {
 };
 
 /* A source or destination: "[NAMESPACE/]POD:PATH", "pod/POD:PATH" or "PATH". */
-struct spot {
+struct location {
     char *namespace_name, *pod; /* `pod` is NULL for a local path. */
     const char *path;
 };
@@ -42,32 +42,32 @@ struct files {
 };
 
 /* A path that starts with '/' or '.' is local even if it contains a colon. */
-static struct spot parse_spot(const char *text, const char *namespace_name)
+static struct location parse_location(const char *text, const char *namespace_name)
 {
     const char *colon = text[0] != '/' && text[0] != '.' ? strchr(text, ':') : NULL;
     const char *slash = strchr(text, '/');
     if (colon == NULL)
-        return (struct spot){.path = text};
+        return (struct location){.path = text};
     if (strncmp(text, "pod/", 4) == 0) { /* The form that `get -o name` prints. */
         text += 4;
         slash = NULL;
     }
     if (slash == NULL || slash > colon)
-        return (struct spot){mem_strdup(namespace_name), mem_strndup(text, (size_t)(colon - text)),
-                             colon + 1};
-    return (struct spot){mem_strndup(text, (size_t)(slash - text)),
-                         mem_strndup(slash + 1, (size_t)(colon - slash - 1)), colon + 1};
+        return (struct location){mem_strdup(namespace_name),
+                                 mem_strndup(text, (size_t)(colon - text)), colon + 1};
+    return (struct location){mem_strndup(text, (size_t)(slash - text)),
+                             mem_strndup(slash + 1, (size_t)(colon - slash - 1)), colon + 1};
 }
 
-static void spot_fini(struct spot *spot)
+static void location_fini(struct location *location)
 {
-    mem_free(spot->namespace_name);
-    mem_free(spot->pod);
+    mem_free(location->namespace_name);
+    mem_free(location->pod);
 }
 
 /* ---- local files */
 
-static void say(void *user, const char *text)
+static void print(void *user, const char *text)
 {
     const struct cli *cli = user;
     (void)fprintf(cli->io.err, "shoal: %s\n", text);
@@ -76,7 +76,7 @@ static void say(void *user, const char *text)
 static void work(void *user)
 {
     struct files *files = user;
-    const struct tarball_notes notes = {files->cli, say};
+    const struct tarball_notes notes = {files->cli, print};
     const struct tarball_target target = {.path = files->path, .name = files->name};
     files->result = files->packs ? tarball_pack(files->fd, files->path, &notes, &files->error)
                                  : tarball_unpack(files->fd, &target, &notes, &files->error);
@@ -84,7 +84,7 @@ static void work(void *user)
 }
 
 /* Returns the last component of the container path, which names the local copy. */
-static char *last_name(const char *path)
+static char *base_name(const char *path)
 {
     size_t end = strlen(path);
     while (end > 0 && path[end - 1] == '/')
@@ -97,14 +97,14 @@ static char *last_name(const char *path)
 }
 
 static int copy(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
-                const struct spot *there, const struct spot *here, bool out, int *ret_code,
-                struct error *error)
+                const struct location *remote, const struct location *local, bool out,
+                int *ret_code, struct error *error)
 {
     int fds[2];
     uv_thread_t thread;
     struct buf path = BUF_INIT;
-    char *name = last_name(there->path);
-    struct files files = {.cli = cli, .path = here->path, .name = name, .packs = !out};
+    char *name = base_name(remote->path);
+    struct files files = {.cli = cli, .path = local->path, .name = name, .packs = !out};
     if (pipe2(fds, O_CLOEXEC) < 0)
         return error_set_errno(error, errno, "pipe");
     (void)signal(SIGPIPE, SIG_IGN); /* Either side may stop first and report its own error. */
@@ -113,17 +113,17 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     int result = uv_thread_create(&thread, work, &files);
     if (stream == NULL || result < 0)
         abort(); /* Out of memory. */
-    session_path(there->namespace_name, there->pod, "exec", !out, false,
+    session_path(remote->namespace_name, remote->pod, "exec", !out, false,
                  cli_value(arguments, "container"), &path);
     buf_printf(&path, "&copy=%s&path=", out ? "out" : "in");
-    resource_escape(&path, there->path);
+    resource_escape(&path, remote->path);
     result = session_copy(cli, client, buf_text(&path), out ? NULL : stream, out ? stream : NULL,
                           ret_code, error);
-    bool ended_here = ferror(stream) != 0;
+    bool failed_locally = ferror(stream) != 0;
     (void)fclose(stream);
     (void)uv_thread_join(&thread);
     /* A remote failure was already printed and is the cause of any local one. */
-    if (result == 0 && files.result < 0 && (*ret_code == 0 || ended_here)) {
+    if (result == 0 && files.result < 0 && (*ret_code == 0 || failed_locally)) {
         *error = files.error;
         result = -1;
     }
@@ -138,23 +138,23 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     int code = CLI_OK;
     if (cli_operands_count(arguments) != 2)
-        return cli_misused(cli, arguments, "specify a source and a destination");
-    struct spot from = parse_spot(cli_operand(arguments, 0), resource_namespace(arguments));
-    struct spot to = parse_spot(cli_operand(arguments, 1), resource_namespace(arguments));
+        return cli_usage_error(cli, arguments, "specify a source and a destination");
+    struct location from = parse_location(cli_operand(arguments, 0), resource_namespace(arguments));
+    struct location to = parse_location(cli_operand(arguments, 1), resource_namespace(arguments));
     bool out = from.pod != NULL;
     if (out == (to.pod != NULL))
-        code =
-            cli_misused(cli, arguments, "one argument must be POD:PATH and the other a local path");
+        code = cli_usage_error(cli, arguments,
+                               "one argument must be POD:PATH and the other a local path");
     else if (from.path[0] == '\0' || to.path[0] == '\0')
-        code = cli_misused(cli, arguments, "a path is missing");
+        code = cli_usage_error(cli, arguments, "a path is missing");
     else if (!out && access(from.path, R_OK) < 0)
         code = (error_set_errno(&error, errno, "%s", from.path), cli_fail(cli, &error));
     else if (cli_connect(cli, arguments, &client, &error) < 0 ||
              copy(cli, client, arguments, out ? &from : &to, out ? &to : &from, out, &code,
                   &error) < 0)
         code = cli_fail(cli, &error);
-    spot_fini(&from);
-    spot_fini(&to);
+    location_fini(&from);
+    location_fini(&to);
     return code;
 }
 

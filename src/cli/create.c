@@ -24,11 +24,11 @@ static const struct cli_option create_options[] = {
     {.name = "from-literal",
      .value = "KEY=TEXT",
      .help = "Key and literal value to add to a configmap or secret",
-     .many = true},
+     .repeatable = true},
     {.name = "from-file",
      .value = "[KEY=]FILE",
      .help = "File to add to a configmap or secret",
-     .many = true},
+     .repeatable = true},
     {.name = "cert", .value = "FILE", .help = "PEM certificate of a tls secret"},
     {.name = "key", .value = "FILE", .help = "PEM private key of a tls secret"},
     {.name = "docker-server",
@@ -64,7 +64,7 @@ static const struct cli_option expose_options[] = {
 
 /* Creates the object, or prints it if --output is given. Takes ownership of `object`. */
 static int finish(struct cli *cli, const struct cli_arguments *arguments, struct client *client,
-                  const struct spec_kind_info *kind, json_t *object)
+                  const struct model_kind_info *kind, json_t *object)
 {
     struct error error = ERROR_INIT;
     struct client_response response;
@@ -102,7 +102,7 @@ static int finish(struct cli *cli, const struct cli_arguments *arguments, struct
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
-static json_t *object_of(const struct spec_kind_info *kind, const char *name)
+static json_t *object_of(const struct model_kind_info *kind, const char *name)
 {
     return json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", kind->api_version, "kind", kind->name,
                      "metadata", "name", name);
@@ -184,8 +184,8 @@ static void put_copy(json_t *object, const json_t *cronjob)
         (void)json_object_set(metadata, "labels", labels);
     (void)json_object_set_new(
         metadata, "ownerReferences",
-        json_pack("[{s:s, s:s, s:s, s:s, s:b}]", "apiVersion", spec_kind_cronjob.api_version,
-                  "kind", spec_kind_cronjob.name, "name", field_text(cronjob, "metadata.name"),
+        json_pack("[{s:s, s:s, s:s, s:s, s:b}]", "apiVersion", model_kind_cronjob.api_version,
+                  "kind", model_kind_cronjob.name, "name", field_text(cronjob, "metadata.name"),
                   "uid", field_text(cronjob, "metadata.uid"), "controller", 1));
     (void)json_object_set(object, "spec", json_object_get(template, "spec"));
 }
@@ -201,12 +201,12 @@ static int put_job(struct cli *cli, const struct cli_arguments *arguments, json_
         return spec != NULL ? json_object_set_new(object, "spec", spec) : -1;
     }
     char *kind = mem_strndup(from, slash != NULL ? (size_t)(slash - from) : 0);
-    bool known = spec_kind_find(kind) == &spec_kind_cronjob;
+    bool known = model_kind_find(kind) == &model_kind_cronjob;
     mem_free(kind);
     if (!known)
         return error_set(error, ERROR_INVALID, "--from must be cronjob/NAME, not '%.100s'", from);
     if (cli_connect(cli, arguments, client, error) < 0 ||
-        resource_get(*client, &spec_kind_cronjob, resource_namespace(arguments), slash + 1,
+        resource_get(*client, &model_kind_cronjob, resource_namespace(arguments), slash + 1,
                      &cronjob, error) < 0)
         return -1;
     put_copy(object, cronjob);
@@ -219,31 +219,32 @@ static int put_job(struct cli *cli, const struct cli_arguments *arguments, json_
 static int run_create(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    const struct spec_kind_info *kind = NULL;
+    const struct model_kind_info *kind = NULL;
     struct client *client = NULL;
     if (cli_operands_count(arguments) < 2)
-        return cli_misused(cli, arguments, "specify what to create: KIND NAME");
+        return cli_usage_error(cli, arguments, "specify what to create: KIND NAME");
     if (resource_find_kind(cli_operand(arguments, 0), &kind, &error) < 0)
         return cli_fail(cli, &error);
-    bool runs = kind == &spec_kind_job || kind == &spec_kind_cronjob;
+    bool runs = kind == &model_kind_job || kind == &model_kind_cronjob;
     /* "secret tls NAME" or "secret NAME" */
-    size_t name_at = kind == &spec_kind_secret && cli_operands_count(arguments) > 2 ? 2 : 1;
+    size_t name_at = kind == &model_kind_secret && cli_operands_count(arguments) > 2 ? 2 : 1;
     if (cli_operands_count(arguments) > name_at + 1 && !runs)
-        return cli_misused(cli, arguments, "only jobs and cronjobs take a command after the name");
+        return cli_usage_error(cli, arguments,
+                               "only jobs and cronjobs take a command after the name");
     json_t *object = object_of(kind, cli_operand(arguments, name_at));
     int result = 0;
-    if (kind == &spec_kind_deployment)
+    if (kind == &model_kind_deployment)
         result = put_deployment(arguments, object, &error);
-    else if (kind == &spec_kind_job)
+    else if (kind == &model_kind_job)
         result = put_job(cli, arguments, object, &client, &error);
-    else if (kind == &spec_kind_cronjob)
+    else if (kind == &model_kind_cronjob)
         result = put_cronjob(arguments, object, &error);
-    else if (kind == &spec_kind_configmap)
+    else if (kind == &model_kind_configmap)
         result = create_configmap_entries(arguments, object, &error);
-    else if (kind == &spec_kind_secret)
+    else if (kind == &model_kind_secret)
         result = create_secret_entries(arguments, name_at == 2 ? cli_operand(arguments, 1) : NULL,
                                        object, &error);
-    else if (kind != &spec_kind_namespace && kind != &spec_kind_serviceaccount)
+    else if (kind != &model_kind_namespace && kind != &model_kind_serviceaccount)
         result =
             error_set(&error, ERROR_INVALID,
                       "%s require a manifest; see `shoal explain %s` and `shoal apply -f FILE`",
@@ -252,7 +253,7 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
         return finish(cli, arguments, client, kind, object);
     json_decref(object);
     return client != NULL ? cli_fail(cli, &error)
-                          : cli_misused(cli, arguments, "%s", error.message);
+                          : cli_usage_error(cli, arguments, "%s", error.message);
 }
 
 /* Creates a Service for the pods that match the workload's selector. */
@@ -267,9 +268,10 @@ static int run_expose(struct cli *cli, const struct cli_arguments *arguments)
     if (resources_parse(arguments, &resources, &error) < 0 ||
         arguments_number(arguments, "port", 1, 65535, &port, &error) < 0 ||
         arguments_number(arguments, "target-port", 1, 65535, &target_port, &error) < 0)
-        code = cli_misused(cli, arguments, "%s", error.message);
+        code = cli_usage_error(cli, arguments, "%s", error.message);
     else if (resources.items[0].name == NULL || resources.count != 1 || port == 0)
-        code = cli_misused(cli, arguments, "specify a workload and a port: KIND/NAME --port PORT");
+        code =
+            cli_usage_error(cli, arguments, "specify a workload and a port: KIND/NAME --port PORT");
     else if (cli_connect(cli, arguments, &client, &error) < 0 ||
              resource_get(client, resources.items[0].kind, resource_namespace(arguments),
                           resources.items[0].name, &workload, &error) < 0)
@@ -278,18 +280,18 @@ static int run_expose(struct cli *cli, const struct cli_arguments *arguments)
     if (selector == NULL) /* A pod has no selector, so use its labels. */
         selector = field_at(workload, "metadata.labels");
     if (code == CLI_OK && json_object_size(selector) == 0)
-        code = cli_misused(cli, arguments, "%s has no selector or labels to match its pods",
-                           resources.items[0].name);
+        code = cli_usage_error(cli, arguments, "%s has no selector or labels to match its pods",
+                               resources.items[0].name);
     if (code == CLI_OK) {
         const char *name = cli_value(arguments, "name"), *type = cli_value(arguments, "type");
         json_t *service =
-            object_of(&spec_kind_service, name != NULL ? name : resources.items[0].name);
+            object_of(&model_kind_service, name != NULL ? name : resources.items[0].name);
         (void)json_object_set_new(service, "spec",
                                   json_pack("{s:s, s:O, s:[{s:I, s:I}]}", "type",
                                             type != NULL ? type : "ClusterIP", "selector", selector,
                                             "ports", "port", (json_int_t)port, "targetPort",
                                             (json_int_t)(target_port != 0 ? target_port : port)));
-        code = finish(cli, arguments, client, &spec_kind_service, service);
+        code = finish(cli, arguments, client, &model_kind_service, service);
     }
     json_decref(workload);
     resources_fini(&resources);

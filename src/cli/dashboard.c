@@ -23,7 +23,7 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-static void make_secret(char secret[static DASHBOARD_SECRET_CHARS + 1])
+static void create_secret(char secret[static DASHBOARD_SECRET_CHARS + 1])
 {
     uint8_t bytes[DASHBOARD_SECRET_CHARS / 2];
     ASSERT(getrandom(bytes, sizeof(bytes), 0) == sizeof(bytes));
@@ -34,7 +34,7 @@ static void make_secret(char secret[static DASHBOARD_SECRET_CHARS + 1])
 static void on_connection(uv_stream_t *listener, int status)
 {
     if (status == 0)
-        visitor_accept(listener->data, listener);
+        browser_accept(listener->data, listener);
 }
 
 static int listen_here(struct dashboard *dashboard, uint16_t port, struct error *error)
@@ -78,9 +78,9 @@ static void serve(struct dashboard *dashboard)
         (void)uv_signal_start(&dashboard->signals[i], on_signal, numbers[i]);
     }
     (void)uv_run(loop, UV_RUN_DEFAULT);
-    struct visitor *visitor = NULL;
-    LIST_FOREACH (visitor, &dashboard->visitors, link)
-        visitor_end(visitor);
+    struct browser *browser = NULL;
+    LIST_FOREACH (browser, &dashboard->browsers, link)
+        browser_close(browser);
     for (size_t i = 0; i < 2; i++)
         uv_close((uv_handle_t *)&dashboard->signals[i], NULL);
 }
@@ -98,13 +98,13 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     uint16_t port = 0;
     if (!parse_port(cli_value(arguments, "port"), &port))
-        return cli_misused(cli, arguments, "--port must be a number from 0 to 65535");
+        return cli_usage_error(cli, arguments, "--port must be a number from 0 to 65535");
     struct dashboard *dashboard = MEM_NEW(struct dashboard);
     dashboard->cli = cli;
     dashboard->server = cli_value(arguments, "server");
     dashboard->token_file = cli_value(arguments, "token-file");
-    make_secret(dashboard->key);
-    make_secret(dashboard->cookie);
+    create_secret(dashboard->key);
+    create_secret(dashboard->cookie);
     int result = cli_connect(cli, arguments, &dashboard->client, &error);
     json_t *version = NULL;
     if (result == 0) /* Fail here instead of in the browser. */
@@ -117,7 +117,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
         uv_close((uv_handle_t *)&dashboard->listener, NULL);
         do
             (void)uv_run(client_loop(dashboard->client), UV_RUN_NOWAIT);
-        while (!LIST_EMPTY(&dashboard->visitors));
+        while (!LIST_EMPTY(&dashboard->browsers));
     }
     mem_free(dashboard);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;

@@ -17,7 +17,7 @@
 #define DASHBOARD_SECRET_CHARS   32
 #define DASHBOARD_BODY_BYTES_MAX ((size_t)8 << 20) /* Limit for a command's input. */
 
-LIST_HEAD(visitors, visitor);
+LIST_HEAD(browsers, browser);
 
 struct dashboard {
     struct cli *cli;
@@ -28,57 +28,57 @@ struct dashboard {
     char cookie[DASHBOARD_SECRET_CHARS + 1];
     uv_tcp_t listener;
     uv_signal_t signals[2];
-    struct visitors visitors;
+    struct browsers browsers;
 };
 
 /* One browser connection, which carries one request. */
-struct visitor {
-    LIST_ENTRY(visitor) link;
+struct browser {
+    LIST_ENTRY(browser) link;
     struct dashboard *dashboard;
     uv_tcp_t tcp;
-    struct buf input; /* Received but not yet consumed. */
-    bool headed;      /* The request head was read; `on_input` handles the rest. */
-    bool ending;      /* Flushing queued output; new writes are dropped. */
+    struct buf input;   /* Received but not yet consumed. */
+    bool head_received; /* The request head was read; `on_input` handles the rest. */
+    bool ending;        /* Flushing queued output; new writes are dropped. */
     /* Request handler callbacks. Both may be NULL. */
-    void (*on_input)(struct visitor *visitor);
-    void (*on_end)(struct visitor *visitor); /* Frees `state`. */
+    void (*on_input)(struct browser *browser);
+    void (*on_end)(struct browser *browser); /* Frees `state`. */
     void *state;
     char bytes[(size_t)16 << 10];
 };
 
 /* ---- dashboard_visitor.c */
-void visitor_accept(struct dashboard *dashboard, uv_stream_t *listener);
+void browser_accept(struct dashboard *dashboard, uv_stream_t *listener);
 /* Copies `data`. */
-void visitor_write(struct visitor *visitor, struct bytes data);
+void browser_write(struct browser *browser, struct bytes data);
 /* Returns the number of bytes not yet sent. */
-size_t visitor_queued_bytes(const struct visitor *visitor);
-void visitor_pause(struct visitor *visitor, bool pause); /* Pauses or resumes reading. */
+size_t browser_queued_bytes(const struct browser *browser);
+void browser_pause(struct browser *browser, bool pause); /* Pauses or resumes reading. */
 /* Closes the connection after flushing queued output. */
-void visitor_finish(struct visitor *visitor);
+void browser_finish(struct browser *browser);
 /* Closes the connection immediately. */
-void visitor_end(struct visitor *visitor);
+void browser_close(struct browser *browser);
 /* Sends a complete response. `more_headers` holds CRLF-terminated lines, or "". */
-void visitor_answer(struct visitor *visitor, unsigned status, const char *type,
-                    const char *more_headers, struct bytes body);
+void browser_respond(struct browser *browser, unsigned status, const char *type,
+                     const char *more_headers, struct bytes body);
 
 /* ---- dashboard_gate.c: authentication, without I/O */
-enum gate_verdict {
-    GATE_OPEN,
-    GATE_ENTER,   /* The one-time link: set the cookie and serve the page. */
-    GATE_STRANGE, /* Wrong Host or Origin, or no valid cookie. */
+enum auth_verdict {
+    AUTH_ACCEPTED,
+    AUTH_LOGIN,    /* The one-time link: set the cookie and serve the page. */
+    AUTH_REJECTED, /* Wrong Host or Origin, or no valid cookie. */
 };
 /* Authenticates a request by its Host and Origin headers and its link key or cookie. */
-enum gate_verdict gate_judge(const struct http_head *head, const char *key, const char *cookie,
-                             uint16_t port);
+enum auth_verdict dashboard_authenticate(const struct http1_head *head, const char *key,
+                                         const char *cookie, uint16_t port);
 
 /* ---- request handlers; each takes over a connection whose request head is in `head` */
 /* Forwards the request to the agent. */
-void relay_begin(struct visitor *visitor, const struct http_head *head);
+void relay_begin(struct browser *browser, const struct http1_head *head);
 /* Serves "/watch/pods,nodes": streams all objects of these kinds and their changes as lines of
  * "INDEX {event}", where INDEX is the kind's position in the list. */
-void feed_begin(struct visitor *visitor, const struct http_head *head);
+void feed_begin(struct browser *browser, const struct http1_head *head);
 /* Serves "/run": runs the shoal command in {"command": ["scale", ...], "input": "..."} and responds
  * with {"code": 0, "output": "..."}. */
-void runner_begin(struct visitor *visitor, const struct http_head *head);
+void runner_begin(struct browser *browser, const struct http1_head *head);
 
 #endif

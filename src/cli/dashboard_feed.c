@@ -7,29 +7,29 @@
 #include "http/response.h"
 #include "resource.h"
 
-#define KINDS_MAX       24
-#define AHEAD_BYTES_MAX ((size_t)64 << 20)
+#define KINDS_MAX        24
+#define QUEUED_BYTES_MAX ((size_t)64 << 20)
 
 struct feed;
 
 struct watched {
     struct feed *feed;
-    size_t place;
+    size_t position;
     void *stream; /* NULL once closed. */
     struct http_response http;
     struct buf line; /* The incomplete last line. */
 };
 
 struct feed {
-    struct visitor *visitor;
+    struct browser *browser;
     const struct cli_transport *transport;
     struct watched kinds[KINDS_MAX];
     size_t count;
 };
 
-static void on_end(struct visitor *visitor)
+static void on_end(struct browser *browser)
 {
-    struct feed *feed = visitor->state;
+    struct feed *feed = browser->state;
     for (size_t i = 0; i < feed->count; i++) {
         if (feed->kinds[i].stream != NULL)
             feed->transport->close(feed->kinds[i].stream);
@@ -41,11 +41,11 @@ static void on_end(struct visitor *visitor)
 
 static void send_line(struct watched *watched)
 {
-    struct visitor *visitor = watched->feed->visitor;
-    char place[16];
-    int chars = snprintf(place, sizeof(place), "%zu ", watched->place);
-    visitor_write(visitor, (struct bytes){(const uint8_t *)place, (size_t)chars});
-    visitor_write(visitor, (struct bytes){watched->line.data, watched->line.size_bytes});
+    struct browser *browser = watched->feed->browser;
+    char position[16];
+    int chars = snprintf(position, sizeof(position), "%zu ", watched->position);
+    browser_write(browser, (struct bytes){(const uint8_t *)position, (size_t)chars});
+    browser_write(browser, (struct bytes){watched->line.data, watched->line.size_bytes});
     buf_clear(&watched->line);
 }
 
@@ -66,7 +66,7 @@ static void on_body(void *context, struct bytes data)
 /* Closes the response, which makes the page restart all watches. */
 static void give_up(struct watched *watched)
 {
-    visitor_finish(watched->feed->visitor);
+    browser_finish(watched->feed->browser);
 }
 
 static void on_data(void *context, struct bytes data)
@@ -81,7 +81,7 @@ static void on_data(void *context, struct bytes data)
         return;
     }
     if (result < 0 || watched->http.complete ||
-        visitor_queued_bytes(watched->feed->visitor) > AHEAD_BYTES_MAX)
+        browser_queued_bytes(watched->feed->browser) > QUEUED_BYTES_MAX)
         give_up(watched);
 }
 
@@ -94,7 +94,7 @@ static void on_closed(void *context, const struct error *error)
         give_up(watched);
 }
 
-static bool watch(struct feed *feed, const struct spec_kind_info *kind, struct error *error)
+static bool watch(struct feed *feed, const struct model_kind_info *kind, struct error *error)
 {
     struct watched *watched = &feed->kinds[feed->count];
     const struct cli_stream_callbacks callbacks = {
@@ -103,7 +103,7 @@ static bool watch(struct feed *feed, const struct spec_kind_info *kind, struct e
     if (feed->transport->open(feed->transport->context, &callbacks, &watched->stream, error) < 0)
         return false;
     watched->feed = feed;
-    watched->place = feed->count++;
+    watched->position = feed->count++;
     http_response_init(&watched->http);
     watched->http.on_body = on_body;
     watched->http.context = watched;
@@ -117,23 +117,23 @@ static bool watch(struct feed *feed, const struct spec_kind_info *kind, struct e
     return true;
 }
 
-void feed_begin(struct visitor *visitor, const struct http_head *head)
+void feed_begin(struct browser *browser, const struct http1_head *head)
 {
-    static const char answer[] = "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n"
-                                 "Cache-Control: no-store\r\nConnection: close\r\n\r\n";
+    static const char response[] = "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n"
+                                   "Cache-Control: no-store\r\nConnection: close\r\n\r\n";
     const char *const first = "/watch/";
     struct feed *feed = MEM_NEW(struct feed);
     struct error error = ERROR_INIT;
     char *names = mem_strndup((const char *)head->target.data + strlen(first),
                               head->target.size_bytes - strlen(first));
     char *rest = NULL;
-    feed->visitor = visitor;
-    feed->transport = client_transport(visitor->dashboard->client);
-    visitor->state = feed;
-    visitor->on_end = on_end;
+    feed->browser = browser;
+    feed->transport = client_transport(browser->dashboard->client);
+    browser->state = feed;
+    browser->on_end = on_end;
     for (char *name = strtok_r(names, ",", &rest); name != NULL && error.code == ERROR_NONE;
          name = strtok_r(NULL, ",", &rest)) {
-        const struct spec_kind_info *kind = NULL;
+        const struct model_kind_info *kind = NULL;
         if (feed->count == KINDS_MAX)
             (void)error_set(&error, ERROR_LIMIT, "at most %d kinds can be watched", KINDS_MAX);
         else if (resource_find_kind(name, &kind, &error) == 0)
@@ -141,8 +141,8 @@ void feed_begin(struct visitor *visitor, const struct http_head *head)
     }
     mem_free(names);
     if (error.code != ERROR_NONE)
-        visitor_answer(visitor, 400, "text/plain; charset=utf-8", "",
-                       (struct bytes){(const uint8_t *)error.message, strlen(error.message)});
+        browser_respond(browser, 400, "text/plain; charset=utf-8", "",
+                        (struct bytes){(const uint8_t *)error.message, strlen(error.message)});
     else
-        visitor_write(visitor, (struct bytes){(const uint8_t *)answer, sizeof(answer) - 1});
+        browser_write(browser, (struct bytes){(const uint8_t *)response, sizeof(response) - 1});
 }

@@ -5,10 +5,10 @@
 
 #include "dashboard.h"
 
-static struct bytes field(const struct http_head *head, const char *name)
+static struct bytes field(const struct http1_head *head, const char *name)
 {
     for (size_t i = 0; i < head->fields_count; i++)
-        if (http_text_is(head->fields[i].name, name))
+        if (http1_equals_nocase(head->fields[i].name, name))
             return head->fields[i].value;
     return (struct bytes){.data = NULL};
 }
@@ -26,7 +26,7 @@ static bool is_secret(struct bytes text, const char *secret)
 }
 
 /* Returns true if Host and Origin name this server's loopback address. */
-static bool is_own(const struct http_head *head, uint16_t port)
+static bool is_own(const struct http1_head *head, uint16_t port)
 {
     static const char *const names[] = {"localhost", "127.0.0.1"};
     struct bytes origin = field(head, "origin");
@@ -41,7 +41,7 @@ static bool is_own(const struct http_head *head, uint16_t port)
 }
 
 /* Looks for the session cookie in a header such as "a=1; shoal-8600=SECRET" (RFC 6265 4.2.1). */
-static bool has_cookie(const struct http_head *head, const char *cookie, uint16_t port)
+static bool has_cookie(const struct http1_head *head, const char *cookie, uint16_t port)
 {
     struct bytes rest = field(head, "cookie");
     char name[24];
@@ -61,17 +61,17 @@ static bool has_cookie(const struct http_head *head, const char *cookie, uint16_
     return false;
 }
 
-enum gate_verdict gate_judge(const struct http_head *head, const char *key, const char *cookie,
-                             uint16_t port)
+enum auth_verdict dashboard_authenticate(const struct http1_head *head, const char *key,
+                                         const char *cookie, uint16_t port)
 {
     static const char link[] = "/?key=";
     const size_t link_chars = sizeof(link) - 1;
     if (!is_own(head, port))
-        return GATE_STRANGE;
+        return AUTH_REJECTED;
     if (head->target.size_bytes > link_chars && memcmp(head->target.data, link, link_chars) == 0 &&
         is_secret(
             (struct bytes){head->target.data + link_chars, head->target.size_bytes - link_chars},
             key))
-        return GATE_ENTER;
-    return has_cookie(head, cookie, port) ? GATE_OPEN : GATE_STRANGE;
+        return AUTH_LOGIN;
+    return has_cookie(head, cookie, port) ? AUTH_ACCEPTED : AUTH_REJECTED;
 }

@@ -7,47 +7,47 @@
 #include "output.h"
 
 /* The connection is closed if the browser falls this far behind. */
-#define AHEAD_BYTES_MAX ((size_t)64 << 20)
+#define QUEUED_BYTES_MAX ((size_t)64 << 20)
 
 struct relay {
-    struct visitor *visitor;
+    struct browser *browser;
     const struct cli_transport *transport;
     void *stream; /* NULL once closed. */
 };
 
-static void on_end(struct visitor *visitor)
+static void on_end(struct browser *browser)
 {
-    struct relay *relay = visitor->state;
+    struct relay *relay = browser->state;
     if (relay->stream != NULL)
         relay->transport->close(relay->stream);
     mem_free(relay);
 }
 
-static void on_input(struct visitor *visitor)
+static void on_input(struct browser *browser)
 {
-    struct relay *relay = visitor->state;
-    if (relay->stream == NULL || visitor->input.size_bytes == 0)
+    struct relay *relay = browser->state;
+    if (relay->stream == NULL || browser->input.size_bytes == 0)
         return;
     relay->transport->write(relay->stream,
-                            (struct bytes){visitor->input.data, visitor->input.size_bytes});
-    buf_clear(&visitor->input);
+                            (struct bytes){browser->input.data, browser->input.size_bytes});
+    buf_clear(&browser->input);
     if (!relay->transport->is_writable(relay->stream))
-        visitor_pause(visitor, true);
+        browser_pause(browser, true);
 }
 
 static void on_writable(void *context)
 {
     struct relay *relay = context;
-    visitor_pause(relay->visitor, false);
+    browser_pause(relay->browser, false);
 }
 
 static void on_data(void *context, struct bytes data)
 {
     struct relay *relay = context;
-    if (visitor_queued_bytes(relay->visitor) > AHEAD_BYTES_MAX)
-        visitor_end(relay->visitor);
+    if (browser_queued_bytes(relay->browser) > QUEUED_BYTES_MAX)
+        browser_close(relay->browser);
     else
-        visitor_write(relay->visitor, data);
+        browser_write(relay->browser, data);
 }
 
 static void on_closed(void *context, const struct error *error)
@@ -55,19 +55,19 @@ static void on_closed(void *context, const struct error *error)
     struct relay *relay = context;
     relay->stream = NULL;
     if (error != NULL)
-        (void)fprintf(relay->visitor->dashboard->cli->io.err, "shoal: %s\n", error->message);
-    visitor_finish(relay->visitor);
+        (void)fprintf(relay->browser->dashboard->cli->io.err, "shoal: %s\n", error->message);
+    browser_finish(relay->browser);
 }
 
 /* Returns true for headers that are forwarded. Cookies and other browser headers are not. */
-static bool is_passed_on(struct bytes name)
+static bool is_forwarded(struct bytes name)
 {
     static const char *const passed[] = {
         "accept",  "content-type",      "content-length",        "transfer-encoding",
         "upgrade", "sec-websocket-key", "sec-websocket-version", "sec-websocket-protocol",
     };
     for (size_t i = 0; i < sizeof(passed) / sizeof(passed[0]); i++)
-        if (http_text_is(name, passed[i]))
+        if (http1_equals_nocase(name, passed[i]))
             return true;
     return false;
 }
@@ -77,14 +77,14 @@ static void put(struct buf *text, struct bytes bytes)
     buf_append(text, bytes.data, bytes.size_bytes);
 }
 
-static void write_head(const struct http_head *head, struct buf *text)
+static void write_head(const struct http1_head *head, struct buf *text)
 {
     put(text, head->method);
     buf_append_byte(text, ' ');
     put(text, head->target);
     buf_append_text(text, " HTTP/1.1\r\nHost: shoal\r\n");
     for (size_t i = 0; i < head->fields_count; i++) {
-        if (!is_passed_on(head->fields[i].name))
+        if (!is_forwarded(head->fields[i].name))
             continue;
         put(text, head->fields[i].name);
         buf_append_text(text, ": ");
@@ -94,24 +94,24 @@ static void write_head(const struct http_head *head, struct buf *text)
     buf_printf(text, "Connection: %s\r\n\r\n", head->upgrades ? "Upgrade" : "close");
 }
 
-void relay_begin(struct visitor *visitor, const struct http_head *head)
+void relay_begin(struct browser *browser, const struct http1_head *head)
 {
     struct relay *relay = MEM_NEW(struct relay);
     const struct cli_stream_callbacks callbacks = {
         .context = relay, .on_data = on_data, .on_writable = on_writable, .on_closed = on_closed};
     struct error error = ERROR_INIT;
     struct buf text = BUF_INIT;
-    relay->visitor = visitor;
-    relay->transport = client_transport(visitor->dashboard->client);
+    relay->browser = browser;
+    relay->transport = client_transport(browser->dashboard->client);
     if (relay->transport->open(relay->transport->context, &callbacks, &relay->stream, &error) < 0) {
         mem_free(relay);
-        visitor_answer(visitor, 502, "text/plain; charset=utf-8", "",
-                       (struct bytes){(const uint8_t *)error.message, strlen(error.message)});
+        browser_respond(browser, 502, "text/plain; charset=utf-8", "",
+                        (struct bytes){(const uint8_t *)error.message, strlen(error.message)});
         return;
     }
-    visitor->state = relay;
-    visitor->on_input = on_input;
-    visitor->on_end = on_end;
+    browser->state = relay;
+    browser->on_input = on_input;
+    browser->on_end = on_end;
     write_head(head, &text);
     relay->transport->write(relay->stream, (struct bytes){text.data, text.size_bytes});
     buf_fini(&text);

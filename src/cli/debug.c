@@ -8,7 +8,7 @@
 #include "session.h"
 #include "spec/field.h"
 
-#define LOOK_MS 100
+#define POLL_MS 100
 
 static const struct cli_option options[] = {
     {.name = "namespace",
@@ -38,7 +38,7 @@ struct debugging {
 
 static int get_pod(const struct debugging *debugging, json_t **ret_pod, struct error *error)
 {
-    return resource_get(debugging->client, spec_kind_info(SPEC_KIND_POD),
+    return resource_get(debugging->client, model_kind_info(MODEL_KIND_POD),
                         resource_namespace(debugging->arguments), buf_text(&debugging->pod),
                         ret_pod, error);
 }
@@ -60,7 +60,7 @@ static int choose_name(struct debugging *debugging, struct error *error)
     return 0;
 }
 
-static json_t *make_patch(const struct debugging *debugging)
+static json_t *create_patch(const struct debugging *debugging)
 {
     const struct cli_arguments *arguments = debugging->arguments;
     const char *target = cli_value(arguments, "target");
@@ -84,11 +84,11 @@ static int add(const struct debugging *debugging, struct error *error)
 {
     struct client_response response;
     struct buf path = BUF_INIT;
-    json_t *patch = make_patch(debugging);
+    json_t *patch = create_patch(debugging);
     char *text = patch != NULL ? json_dumps(patch, JSON_COMPACT) : NULL;
     if (text == NULL)
         return error_set(error, ERROR_INVALID, "the command line is not valid UTF-8");
-    resource_path(spec_kind_info(SPEC_KIND_POD), resource_namespace(debugging->arguments),
+    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(debugging->arguments),
                   buf_text(&debugging->pod), &path);
     buf_append_text(&path, "/ephemeralcontainers");
     const struct client_request request = {
@@ -96,7 +96,7 @@ static int add(const struct debugging *debugging, struct error *error)
         .path = buf_text(&path),
         .content_type = "application/strategic-merge-patch+json",
         .body = {(const uint8_t *)text, strlen(text)},
-        .silence_ms_max = CLIENT_SILENCE_NEVER, /* The image pull may be slow. */
+        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER, /* The image pull may be slow. */
     };
     int result = client_request(debugging->client, &request, &response, error);
     if (result == 0) {
@@ -128,7 +128,7 @@ static int await_start(const struct debugging *debugging, int *ret_code, struct 
         json_decref(pod);
         if (runs || ended != NULL)
             return result;
-        client_sleep(debugging->client, LOOK_MS);
+        client_sleep(debugging->client, POLL_MS);
     }
 }
 
@@ -144,7 +144,7 @@ static int follow_log(const struct debugging *debugging, struct error *error)
 {
     struct client_response response;
     struct buf path = BUF_INIT;
-    resource_path(spec_kind_info(SPEC_KIND_POD), resource_namespace(debugging->arguments),
+    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(debugging->arguments),
                   buf_text(&debugging->pod), &path);
     buf_append_text(&path, "/log?follow=true&container=");
     resource_escape(&path, buf_text(&debugging->name));
@@ -153,7 +153,7 @@ static int follow_log(const struct debugging *debugging, struct error *error)
         .path = buf_text(&path),
         .on_body = on_text,
         .context = debugging->cli,
-        .silence_ms_max = CLIENT_SILENCE_NEVER,
+        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };
     int result = client_request(debugging->client, &request, &response, error);
     if (result == 0) {
@@ -177,17 +177,17 @@ static int attach(const struct debugging *debugging, struct error *error)
     return result < 0 && error->code == ERROR_CONFLICT ? follow_log(debugging, error) : result;
 }
 
-static int talk(const struct debugging *debugging, int *ret_code, struct error *error)
+static int interact(const struct debugging *debugging, int *ret_code, struct error *error)
 {
     int state = await_start(debugging, ret_code, error);
     if (state < 0)
         return -1;
-    bool talks = state > 0 && (debugging->input || debugging->terminal);
-    int result = talks ? attach(debugging, error) : follow_log(debugging, error);
+    bool interactive = state > 0 && (debugging->input || debugging->terminal);
+    int result = interactive ? attach(debugging, error) : follow_log(debugging, error);
     while (result == 0 && state > 0) { /* The exit status may arrive slightly later. */
         state = await_start(debugging, ret_code, error);
         if (state > 0)
-            client_sleep(debugging->client, LOOK_MS);
+            client_sleep(debugging->client, POLL_MS);
         result = state < 0 ? -1 : 0;
     }
     return result;
@@ -202,13 +202,13 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
                                   .terminal = cli_flag(arguments, "tty", false)};
     int code = CLI_OK;
     if (cli_operands_count(arguments) == 0 || cli_value(arguments, "image") == NULL)
-        return cli_misused(cli, arguments,
-                           "specify a pod and an image: shoal debug -it POD --image busybox");
+        return cli_usage_error(cli, arguments,
+                               "specify a pod and an image: shoal debug -it POD --image busybox");
     if (cli_connect(cli, arguments, &debugging.client, &error) < 0 ||
-        pod_choose(cli, debugging.client, resource_namespace(arguments), cli_operand(arguments, 0),
+        pod_select(cli, debugging.client, resource_namespace(arguments), cli_operand(arguments, 0),
                    &debugging.pod, &error) < 0 ||
         choose_name(&debugging, &error) < 0 || add(&debugging, &error) < 0 ||
-        talk(&debugging, &code, &error) < 0)
+        interact(&debugging, &code, &error) < 0)
         code = cli_fail(cli, &error);
     buf_fini(&debugging.pod);
     buf_fini(&debugging.name);

@@ -20,7 +20,7 @@ static const struct cli_option options[] = {
      .letter = 'f',
      .value = "FILE",
      .help = "File, directory or - (stdin) with the resources to delete",
-     .many = true},
+     .repeatable = true},
     {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
     {.name = "selector",
      .letter = 'l',
@@ -43,8 +43,8 @@ static const struct cli_option options[] = {
 };
 
 /* A deleted object whose pods may still be running. */
-struct gone {
-    enum spec_kind kind;
+struct deleted {
+    enum model_kind kind;
     char *namespace_name; /* The namespace of its pods. */
     char *uid;
 };
@@ -54,27 +54,28 @@ struct deletion {
     struct client *client;
     bool ignore_not_found;
     struct buf query; /* Appended to every request; may be empty. */
-    struct gone *gone;
-    size_t gone_count, gone_capacity;
+    struct deleted *deleted;
+    size_t deleted_count, deleted_capacity;
     int code;
 };
 
-static void note_gone(struct deletion *deletion, enum spec_kind kind, const char *namespace_name,
-                      const char *uid)
+static void note_deleted(struct deletion *deletion, enum model_kind kind,
+                         const char *namespace_name, const char *uid)
 {
-    MEM_GROW(deletion->gone, deletion->gone_count, deletion->gone_capacity);
-    deletion->gone[deletion->gone_count++] = (struct gone){
+    MEM_GROW(deletion->deleted, deletion->deleted_count, deletion->deleted_capacity);
+    deletion->deleted[deletion->deleted_count++] = (struct deleted){
         .kind = kind, .namespace_name = mem_strdup(namespace_name), .uid = mem_strdup(uid)};
 }
 
-static void note_answer(struct deletion *deletion, enum spec_kind kind, const char *namespace_name,
-                        const char *name, const struct client_response *response)
+static void note_response(struct deletion *deletion, enum model_kind kind,
+                          const char *namespace_name, const char *name,
+                          const struct client_response *response)
 {
     json_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
-    if (kind == SPEC_KIND_NAMESPACE)
-        note_gone(deletion, kind, name, "");
-    else if (spec_kind_info(kind)->rolled_out)
-        note_gone(deletion, kind, namespace_name, field_text(json, "metadata.uid"));
+    if (kind == MODEL_KIND_NAMESPACE)
+        note_deleted(deletion, kind, name, "");
+    else if (model_kind_info(kind)->has_rollouts)
+        note_deleted(deletion, kind, namespace_name, field_text(json, "metadata.uid"));
     json_decref(json);
 }
 
@@ -83,18 +84,18 @@ static json_t *get_pod(struct deletion *deletion, const char *namespace_name, co
 {
     struct error error = ERROR_INIT;
     json_t *pod = NULL;
-    int result = resource_get(deletion->client, spec_kind_info(SPEC_KIND_POD), namespace_name, name,
-                              &pod, &error);
+    int result = resource_get(deletion->client, model_kind_info(MODEL_KIND_POD), namespace_name,
+                              name, &pod, &error);
     return result == 0 ? pod : NULL;
 }
 
-static void delete_one(struct deletion *deletion, const struct spec_kind_info *kind,
+static void delete_one(struct deletion *deletion, const struct model_kind_info *kind,
                        const char *namespace_name, const char *name)
 {
     struct error error = ERROR_INIT;
     struct client_response response;
     struct buf path = BUF_INIT;
-    json_t *pod = kind->kind == SPEC_KIND_POD ? get_pod(deletion, namespace_name, name) : NULL;
+    json_t *pod = kind->kind == MODEL_KIND_POD ? get_pod(deletion, namespace_name, name) : NULL;
     resource_path(kind, namespace_name, name, &path);
     buf_append_text(&path, buf_text(&deletion->query));
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
@@ -103,11 +104,11 @@ static void delete_one(struct deletion *deletion, const struct spec_kind_info *k
     if (result == 0) {
         result = client_response_check(&response, &error);
         if (result == 0)
-            note_answer(deletion, kind->kind, namespace_name, name, &response);
+            note_response(deletion, kind->kind, namespace_name, name, &response);
         client_response_fini(&response);
     }
     if (result == 0 && pod != NULL)
-        note_gone(deletion, SPEC_KIND_POD, namespace_name, field_text(pod, "metadata.uid"));
+        note_deleted(deletion, MODEL_KIND_POD, namespace_name, field_text(pod, "metadata.uid"));
     json_decref(pod);
     if (result == 0)
         (void)fprintf(deletion->cli->io.out, "%s%s%s \"%s\" deleted\n", kind->singular,
@@ -118,15 +119,15 @@ static void delete_one(struct deletion *deletion, const struct spec_kind_info *k
 
 /* ---- waiting for the pods */
 
-static bool belongs(const struct gone *gone, const json_t *pod)
+static bool belongs(const struct deleted *deleted, const json_t *pod)
 {
-    if (strcmp(field_text(pod, "metadata.namespace"), gone->namespace_name) != 0)
+    if (strcmp(field_text(pod, "metadata.namespace"), deleted->namespace_name) != 0)
         return false;
-    if (gone->kind == SPEC_KIND_NAMESPACE)
+    if (deleted->kind == MODEL_KIND_NAMESPACE)
         return true;
-    if (gone->kind == SPEC_KIND_POD)
-        return strcmp(field_text(pod, "metadata.uid"), gone->uid) == 0;
-    return field_find(field_at(pod, "metadata.ownerReferences"), "uid", gone->uid) != NULL;
+    if (deleted->kind == MODEL_KIND_POD)
+        return strcmp(field_text(pod, "metadata.uid"), deleted->uid) == 0;
+    return field_find(field_at(pod, "metadata.ownerReferences"), "uid", deleted->uid) != NULL;
 }
 
 /* Returns the number of remaining pods and appends their names. */
@@ -136,8 +137,8 @@ static size_t count_left(const struct deletion *deletion, const json_t *pods, st
     for (size_t i = 0; i < json_array_size(pods); i++) {
         const json_t *pod = json_array_get(pods, i);
         bool left = false;
-        for (size_t j = 0; j < deletion->gone_count && !left; j++)
-            left = belongs(&deletion->gone[j], pod);
+        for (size_t j = 0; j < deletion->deleted_count && !left; j++)
+            left = belongs(&deletion->deleted[j], pod);
         if (left && count < WAITING_SHOWN_MAX) {
             buf_append_byte(names, ' ');
             output_plain(names, field_text(pod, "metadata.name"));
@@ -149,10 +150,11 @@ static size_t count_left(const struct deletion *deletion, const json_t *pods, st
     return count;
 }
 
-static int look(struct deletion *deletion, size_t *ret_left, struct buf *names, struct error *error)
+static int poll_pods(struct deletion *deletion, size_t *ret_left, struct buf *names,
+                     struct error *error)
 {
     json_t *pods = NULL;
-    if (resource_list(deletion->client, spec_kind_info(SPEC_KIND_POD), NULL, &pods, error) < 0)
+    if (resource_list(deletion->client, model_kind_info(MODEL_KIND_POD), NULL, &pods, error) < 0)
         return -1;
     buf_clear(names);
     *ret_left = count_left(deletion, pods, names);
@@ -160,7 +162,7 @@ static int look(struct deletion *deletion, size_t *ret_left, struct buf *names, 
     return 0;
 }
 
-static int await_end(struct deletion *deletion, uint64_t timeout_ms, const char *timeout)
+static int await_termination(struct deletion *deletion, uint64_t timeout_ms, const char *timeout)
 {
     struct error error = ERROR_INIT;
     struct buf names = BUF_INIT;
@@ -169,7 +171,7 @@ static int await_end(struct deletion *deletion, uint64_t timeout_ms, const char 
     int result = 0;
     (void)fflush(deletion->cli->io.out);
     while (result == 0 && left > 0) {
-        result = look(deletion, &left, &names, &error);
+        result = poll_pods(deletion, &left, &names, &error);
         if (result < 0 || left == 0)
             break;
         output_progress(deletion->cli, "waiting for %zu pod%s to terminate:%s", left,
@@ -194,14 +196,14 @@ static int delete_files(struct deletion *deletion, const struct cli_arguments *a
     struct manifests manifests;
     int code = manifests_load(deletion->cli, arguments, &manifests);
     for (size_t i = manifests.count; code == CLI_OK && i-- > 0;) {
-        const struct spec_key *key = &manifests.items[i].object.key;
-        delete_one(deletion, spec_kind_info(key->kind), key->namespace_name, key->name);
+        const struct model_key *key = &manifests.items[i].object.key;
+        delete_one(deletion, model_kind_info(key->kind), key->namespace_name, key->name);
     }
     manifests_fini(&manifests);
     return code;
 }
 
-static void delete_selected(struct deletion *deletion, const struct spec_kind_info *kind,
+static void delete_selected(struct deletion *deletion, const struct model_kind_info *kind,
                             const char *namespace_name, const char *selector)
 {
     struct error error = ERROR_INIT;
@@ -233,14 +235,14 @@ static int delete_named(struct deletion *deletion, const struct cli_arguments *a
     int code = CLI_OK;
     if (resources_parse(arguments, &resources, &error) < 0)
         code = error.code == ERROR_INVALID
-                   ? cli_misused(deletion->cli, arguments, "%s", error.message)
+                   ? cli_usage_error(deletion->cli, arguments, "%s", error.message)
                    : cli_fail(deletion->cli, &error);
     else if (many && resources.items[0].name != NULL)
-        code = cli_misused(deletion->cli, arguments,
-                           "specify only one of names, --selector and --all");
+        code = cli_usage_error(deletion->cli, arguments,
+                               "specify only one of names, --selector and --all");
     else if (!many && resources.items[0].name == NULL)
-        code = cli_misused(deletion->cli, arguments,
-                           "specify what to delete: KIND NAME, KIND -l LABELS, or -f FILE");
+        code = cli_usage_error(deletion->cli, arguments,
+                               "specify what to delete: KIND NAME, KIND -l LABELS, or -f FILE");
     for (size_t i = 0; code == CLI_OK && many && i < resources.count; i++)
         delete_selected(deletion, resources.items[i].kind, resource_namespace(arguments), selector);
     for (size_t i = 0; code == CLI_OK && !many && i < resources.count; i++)
@@ -259,24 +261,24 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
     bool files = cli_values_count(arguments, "filename") > 0;
     if (timeout == NULL)
         timeout = TIMEOUT_TEXT;
-    if (when_parse_duration(timeout, &timeout_ms, &error) < 0)
-        return cli_misused(deletion->cli, arguments, "--timeout: %s", error.message);
+    if (duration_parse(timeout, &timeout_ms, &error) < 0)
+        return cli_usage_error(deletion->cli, arguments, "--timeout: %s", error.message);
     if (files == (cli_operands_count(arguments) > 0))
-        return cli_misused(deletion->cli, arguments,
-                           "specify what to delete: KIND NAME, or -f FILE");
+        return cli_usage_error(deletion->cli, arguments,
+                               "specify what to delete: KIND NAME, or -f FILE");
     if (selector != NULL && files)
-        return cli_misused(deletion->cli, arguments,
-                           "-f FILE and --selector cannot be used together");
+        return cli_usage_error(deletion->cli, arguments,
+                               "-f FILE and --selector cannot be used together");
     if (selector != NULL && selector[strspn(selector, " ")] == '\0')
-        return cli_misused(deletion->cli, arguments,
-                           "--selector is empty; use --all to delete everything");
+        return cli_usage_error(deletion->cli, arguments,
+                               "--selector is empty; use --all to delete everything");
     if (cli_connect(deletion->cli, arguments, &deletion->client, &error) < 0)
         return cli_fail(deletion->cli, &error);
     int code = files ? delete_files(deletion, arguments) : delete_named(deletion, arguments);
     if (code != CLI_OK)
         return code;
-    if (deletion->gone_count > 0 && cli_flag(arguments, "wait", true))
-        code = await_end(deletion, timeout_ms, timeout);
+    if (deletion->deleted_count > 0 && cli_flag(arguments, "wait", true))
+        code = await_termination(deletion, timeout_ms, timeout);
     return deletion->code != CLI_OK ? deletion->code : code;
 }
 
@@ -303,7 +305,7 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
     const char *policy = cascade != NULL ? policy_of(cascade) : "";
     if (arguments_number(arguments, "grace-period", 0, 86400, &grace_s, &error) < 0 ||
         ack_put_query(arguments, '?', &deletion.query, &error) < 0)
-        return cli_misused(cli, arguments, "%s", error.message);
+        return cli_usage_error(cli, arguments, "%s", error.message);
     if (grace_s >= 0)
         buf_printf(&deletion.query, "%cgracePeriodSeconds=%ld",
                    deletion.query.size_bytes > 0 ? '&' : '?', grace_s);
@@ -312,11 +314,11 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
                    deletion.query.size_bytes > 0 ? '&' : '?', policy);
     int code = run(&deletion, arguments);
     buf_fini(&deletion.query);
-    for (size_t i = 0; i < deletion.gone_count; i++) {
-        mem_free(deletion.gone[i].namespace_name);
-        mem_free(deletion.gone[i].uid);
+    for (size_t i = 0; i < deletion.deleted_count; i++) {
+        mem_free(deletion.deleted[i].namespace_name);
+        mem_free(deletion.deleted[i].uid);
     }
-    mem_free(deletion.gone);
+    mem_free(deletion.deleted);
     return code;
 }
 

@@ -74,10 +74,10 @@ void describe_pairs(const struct describe *describe, const char *name, json_t *p
 
 void describe_time(const struct describe *describe, const char *name, const char *time)
 {
-    char age[WHEN_TEXT_BYTES_MAX];
+    char age[TIMESTAMP_TEXT_BYTES_MAX];
     if (time[0] != '\0')
         describe_format(describe, name, "%s (%s ago)", time,
-                        when_format_age(time, describe->cli->io.now_wall_ms(), age));
+                        timestamp_format_age(time, describe->cli->io.now_wall_ms(), age));
 }
 
 /* ---- containers */
@@ -196,7 +196,7 @@ static void add_pod(const struct describe *describe, const json_t *pod, bool nam
                     struct table *table)
 {
     struct pod_state state;
-    char age[WHEN_TEXT_BYTES_MAX];
+    char age[TIMESTAMP_TEXT_BYTES_MAX];
     wall_ms_t now_wall_ms = describe->cli->io.now_wall_ms();
     const char *node = field_text(pod, "spec.nodeName");
     pod_state_of(pod, now_wall_ms, &state);
@@ -207,9 +207,10 @@ static void add_pod(const struct describe *describe, const json_t *pod, bool nam
     table_cell(table, TONE_NONE, "%zu/%zu", state.ready_count, state.containers_count);
     table_cell(table, state.tone, "%s", state.status);
     table_cell(table, TONE_NONE, "%lld", (long long)state.restarts);
-    table_cell(table, TONE_NONE, "%s",
-               when_format_age(field_text(pod, "metadata.creationTimestamp"), now_wall_ms, age));
-    table_cell(table, TONE_NONE, "%s", state.well ? "" : pod_state_message(pod));
+    table_cell(
+        table, TONE_NONE, "%s",
+        timestamp_format_age(field_text(pod, "metadata.creationTimestamp"), now_wall_ms, age));
+    table_cell(table, TONE_NONE, "%s", state.healthy ? "" : pod_state_message(pod));
 }
 
 int describe_pods(const struct describe *describe, const char *namespace_name, const char *node,
@@ -219,7 +220,7 @@ int describe_pods(const struct describe *describe, const char *namespace_name, c
                                           "RESTARTS", "AGE",  "MESSAGE"};
     struct table table;
     json_t *pods = NULL;
-    if (resource_list(describe->client, spec_kind_info(SPEC_KIND_POD), namespace_name, &pods,
+    if (resource_list(describe->client, model_kind_info(MODEL_KIND_POD), namespace_name, &pods,
                       error) < 0)
         return -1;
     table_init(&table);
@@ -245,24 +246,24 @@ int describe_pods(const struct describe *describe, const char *namespace_name, c
 /* ---- the command */
 
 /* Kinds with a specialized description. The others use describe_plain(). */
-static int (*const describers[SPEC_KINDS_COUNT])(const struct describe *describe,
-                                                 const json_t *object, struct error *error) = {
-    [SPEC_KIND_POD] = describe_pod,
-    [SPEC_KIND_DEPLOYMENT] = describe_workload,
-    [SPEC_KIND_STATEFULSET] = describe_workload,
-    [SPEC_KIND_DAEMONSET] = describe_workload,
-    [SPEC_KIND_JOB] = describe_workload,
-    [SPEC_KIND_PIPELINERUN] = describe_pipelinerun,
-    [SPEC_KIND_REPLICASET] = describe_workload,
-    [SPEC_KIND_REPLICATIONCONTROLLER] = describe_workload,
-    [SPEC_KIND_NODE] = describe_node,
-    [SPEC_KIND_NAMESPACE] = describe_namespace,
-    [SPEC_KIND_SECRET] = describe_secret,
-    [SPEC_KIND_SERVICE] = describe_service,
-    [SPEC_KIND_INGRESS] = describe_ingress,
+static int (*const describers[MODEL_KINDS_COUNT])(const struct describe *describe,
+                                                  const json_t *object, struct error *error) = {
+    [MODEL_KIND_POD] = describe_pod,
+    [MODEL_KIND_DEPLOYMENT] = describe_workload,
+    [MODEL_KIND_STATEFULSET] = describe_workload,
+    [MODEL_KIND_DAEMONSET] = describe_workload,
+    [MODEL_KIND_JOB] = describe_workload,
+    [MODEL_KIND_PIPELINERUN] = describe_pipelinerun,
+    [MODEL_KIND_REPLICASET] = describe_workload,
+    [MODEL_KIND_REPLICATIONCONTROLLER] = describe_workload,
+    [MODEL_KIND_NODE] = describe_node,
+    [MODEL_KIND_NAMESPACE] = describe_namespace,
+    [MODEL_KIND_SECRET] = describe_secret,
+    [MODEL_KIND_SERVICE] = describe_service,
+    [MODEL_KIND_INGRESS] = describe_ingress,
 };
 
-static int describe_one(const struct describe *describe, const struct spec_kind_info *kind,
+static int describe_one(const struct describe *describe, const struct model_kind_info *kind,
                         const json_t *object, struct error *error)
 {
     int result = describers[kind->kind] != NULL ? describers[kind->kind](describe, object, error)
@@ -280,7 +281,7 @@ static int describe_resource(const struct describe *describe, const struct resou
         result = resource_list(describe->client, resource->kind, namespace_name, &objects, error);
     } else {
         result = resource_get(describe->client, resource->kind,
-                              namespace_name != NULL ? namespace_name : SPEC_NAMESPACE_DEFAULT,
+                              namespace_name != NULL ? namespace_name : MODEL_NAMESPACE_DEFAULT,
                               resource->name, &object, error);
         objects = json_array();
         if (result == 0)
@@ -305,7 +306,7 @@ static int run_describe(struct cli *cli, const struct cli_arguments *arguments)
     const char *namespace_name =
         cli_flag(arguments, "all-namespaces", false) ? NULL : resource_namespace(arguments);
     if (resources_parse(arguments, &resources, &error) < 0)
-        code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
+        code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (cli_connect(cli, arguments, &describe.client, &error) < 0)
         code = cli_fail(cli, &error);

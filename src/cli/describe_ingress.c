@@ -88,17 +88,17 @@ static void problems(const struct describe *describe, const json_t *ingress)
 
 /* ---- an Ingress and its canaries */
 
-static bool decode(const json_t *ingress, struct spec_ingress *ret_ingress)
+static bool decode(const json_t *ingress, struct model_ingress *ret_ingress)
 {
     struct error ignored = ERROR_INIT;
     char *text = json_dumps(ingress, JSON_COMPACT);
-    bool good = text != NULL && spec_ingress_decode((struct bytes){(uint8_t *)text, strlen(text)},
-                                                    ret_ingress, &ignored) == 0;
+    bool good = text != NULL && model_ingress_decode((struct bytes){(uint8_t *)text, strlen(text)},
+                                                     ret_ingress, &ignored) == 0;
     free(text);
     return good;
 }
 
-static bool share_a_route(const struct spec_ingress *a, const struct spec_ingress *b)
+static bool share_a_route(const struct model_ingress *a, const struct model_ingress *b)
 {
     for (size_t i = 0; i < a->routes_count; i++)
         for (size_t j = 0; j < b->routes_count; j++)
@@ -110,7 +110,7 @@ static bool share_a_route(const struct spec_ingress *a, const struct spec_ingres
 }
 
 static void add_share(struct table *table, const json_t *object,
-                      const struct spec_ingress_canary *canary)
+                      const struct model_ingress_canary *canary)
 {
     long long step = field_number(object, "status.shoal.canary.step", 0);
     struct buf text = BUF_INIT;
@@ -124,7 +124,7 @@ static void add_share(struct table *table, const json_t *object,
 }
 
 static void add_version(struct table *table, const json_t *object,
-                        const struct spec_ingress *ingress)
+                        const struct model_ingress *ingress)
 {
     long long failed_count = field_number(object, "status.shoal.requestsHere.serverErrors", 0);
     table_cell(table, TONE_NONE, "%s", ingress->name);
@@ -139,11 +139,11 @@ static void add_version(struct table *table, const json_t *object,
 
 /* Adds the Ingresses that share a route with `own` (its canaries or its primary) and returns their
  * number. */
-static size_t add_others(struct table *table, const json_t *list, const struct spec_ingress *own)
+static size_t add_others(struct table *table, const json_t *list, const struct model_ingress *own)
 {
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(list); i++) {
-        struct spec_ingress other;
+        struct model_ingress other;
         if (!decode(json_array_get(list, i), &other))
             continue;
         if ((other.canary.weight_total > 0) != (own->canary.weight_total > 0) &&
@@ -151,16 +151,16 @@ static size_t add_others(struct table *table, const json_t *list, const struct s
             add_version(table, json_array_get(list, i), &other);
             count++;
         }
-        spec_ingress_fini(&other);
+        model_ingress_fini(&other);
     }
     return count;
 }
 
-static void tell_rivals(const struct describe *describe, const json_t *list,
-                        const struct spec_ingress *own)
+static void print_route_conflicts(const struct describe *describe, const json_t *list,
+                                  const struct model_ingress *own)
 {
     for (size_t i = 0; i < json_array_size(list) && own->canary.weight_total == 0; i++) {
-        struct spec_ingress other;
+        struct model_ingress other;
         if (!decode(json_array_get(list, i), &other))
             continue;
         if (other.canary.weight_total == 0 && strcmp(other.name, own->name) != 0 &&
@@ -169,20 +169,20 @@ static void tell_rivals(const struct describe *describe, const json_t *list,
                             "the Ingress %s has one of the same routes; the older Ingress receives "
                             "the requests",
                             other.name);
-        spec_ingress_fini(&other);
+        model_ingress_fini(&other);
     }
 }
 
 static int versions(const struct describe *describe, const json_t *object, struct error *error)
 {
-    struct spec_ingress own;
+    struct model_ingress own;
     struct table table;
     json_t *list = NULL;
     if (!decode(object, &own))
         return 0;
-    int result = resource_list(describe->client, spec_kind_info(SPEC_KIND_INGRESS),
+    int result = resource_list(describe->client, model_kind_info(MODEL_KIND_INGRESS),
                                own.namespace_name, &list, error);
-    tell_rivals(describe, list, &own);
+    print_route_conflicts(describe, list, &own);
     table_init(&table);
     table.indent = "  ";
     table_column(&table, "INGRESS");
@@ -200,7 +200,7 @@ static int versions(const struct describe *describe, const json_t *object, struc
     }
     table_fini(&table);
     json_decref(list);
-    spec_ingress_fini(&own);
+    model_ingress_fini(&own);
     return result;
 }
 

@@ -59,7 +59,7 @@ static void strategy(const struct describe *describe, const json_t *deployment)
 }
 
 /* Prints a StatefulSet's update strategy. */
-static void member_strategy(const struct describe *describe, const json_t *statefulset)
+static void statefulset_strategy(const struct describe *describe, const json_t *statefulset)
 {
     struct buf text = BUF_INIT;
     long long partition =
@@ -186,7 +186,7 @@ int describe_workload(const struct describe *describe, const json_t *workload, s
     } else {
         replicas(describe, workload);
         if (field_at(workload, "spec.podManagementPolicy") != NULL)
-            member_strategy(describe, workload);
+            statefulset_strategy(describe, workload);
         else if (field_at(workload, "spec.strategy") != NULL)
             strategy(describe, workload);
     }
@@ -212,12 +212,12 @@ static void capacity(const struct describe *describe, json_t *allocatable, const
     table_column(&table, "");
     json_object_foreach(allocatable, name, value)
     {
-        char text[2 * SPEC_AMOUNT_TEXT_BYTES_MAX];
+        char text[2 * MODEL_AMOUNT_TEXT_BYTES_MAX];
         uint64_t percent = 0;
         const char *whole = json_string_value(value);
         const char *taken = json_string_value(json_object_get(allocated, name));
-        (void)spec_amount_used(name, taken != NULL ? taken : "", whole != NULL ? whole : "", text,
-                               &percent);
+        (void)model_amount_used(name, taken != NULL ? taken : "", whole != NULL ? whole : "", text,
+                                &percent);
         table_cell(&table, TONE_NONE, "%s", name);
         table_cell(&table, TONE_NONE, "%s", text);
         table_cell(&table, TONE_NONE, "%llu%%", (unsigned long long)percent);
@@ -300,15 +300,15 @@ int describe_secret(const struct describe *describe, const json_t *object, struc
 
 int describe_plain(const struct describe *describe, const json_t *object, struct error *error)
 {
-    static const char *const told[] = {"apiVersion", "kind", "metadata"};
+    static const char *const reported[] = {"apiVersion", "kind", "metadata"};
     json_t *rest = json_deep_copy(object);
     describe_line(describe, "Name", field_text(object, "metadata.name"));
     describe_line(describe, "Namespace", field_text(object, "metadata.namespace"));
     describe_time(describe, "Created", field_text(object, "metadata.creationTimestamp"));
     describe_pairs(describe, "Labels", field_at(object, "metadata.labels"), NULL);
     describe_pairs(describe, "Annotations", field_at(object, "metadata.annotations"), "kubectl.");
-    for (size_t i = 0; i < sizeof(told) / sizeof(told[0]); i++)
-        (void)json_object_del(rest, told[i]);
+    for (size_t i = 0; i < sizeof(reported) / sizeof(reported[0]); i++)
+        (void)json_object_del(rest, reported[i]);
     (void)fputc('\n', describe->cli->io.out);
     int result = json_object_size(rest) > 0 ? output_document(describe->cli, rest, true, error) : 0;
     json_decref(rest);

@@ -19,11 +19,11 @@ static enum tone tone_of(const char *phase)
 static void add_duration(const json_t *step, wall_ms_t now_wall_ms, struct table *table)
 {
     wall_ms_t start_ms = 0, end_ms = now_wall_ms;
-    char text[WHEN_TEXT_BYTES_MAX] = "";
+    char text[TIMESTAMP_TEXT_BYTES_MAX] = "";
     const char *end = field_text(step, "completionTime");
-    if (when_parse(field_text(step, "startTime"), &start_ms) &&
-        (end[0] == '\0' || when_parse(end, &end_ms)))
-        (void)when_format_duration(end_ms > start_ms ? end_ms - start_ms : 0, text);
+    if (timestamp_parse(field_text(step, "startTime"), &start_ms) &&
+        (end[0] == '\0' || timestamp_parse(end, &end_ms)))
+        (void)duration_format(end_ms > start_ms ? end_ms - start_ms : 0, text);
     table_cell(table, TONE_NONE, "%s", text);
 }
 

@@ -89,15 +89,15 @@ static void conditions(const struct describe *describe, const json_t *pod)
     deeper.depth++;
     if (json_array_size(list) > 0)
         describe_heading(describe, "Conditions");
-    const char *said = "";
+    const char *previous = "";
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *item = json_array_get(list, i);
         const char *reason = field_text(item, "reason");
         const char *message = field_text(item, "message");
-        if (strcmp(message, said) == 0) /* ContainersReady and Ready share a message. */
+        if (strcmp(message, previous) == 0) /* ContainersReady and Ready share a message. */
             message = "";
         else
-            said = message;
+            previous = message;
         describe_format(&deeper, field_text(item, "type"), "%s%s%s%s%s", field_text(item, "status"),
                         reason[0] != '\0' ? " " : "", reason, message[0] != '\0' ? ": " : "",
                         message);

@@ -9,15 +9,14 @@
 
 static void addresses(const struct describe *describe, const json_t *service)
 {
-    struct buf machines = BUF_INIT;
+    struct buf ips = BUF_INIT;
     const json_t *ingress = field_at(service, "status.loadBalancer.ingress");
     for (size_t i = 0; i < json_array_size(ingress); i++)
-        buf_printf(&machines, "%s%s", i > 0 ? ", " : "",
-                   field_text(json_array_get(ingress, i), "ip"));
+        buf_printf(&ips, "%s%s", i > 0 ? ", " : "", field_text(json_array_get(ingress, i), "ip"));
     describe_line(describe, "Address", field_text(service, "spec.clusterIP"));
-    describe_line(describe, "Nodes", buf_text(&machines));
+    describe_line(describe, "Nodes", buf_text(&ips));
     describe_line(describe, "External name", field_text(service, "spec.externalName"));
-    buf_fini(&machines);
+    buf_fini(&ips);
 }
 
 /* Prints one line per port, with its target port and node port. */
@@ -64,7 +63,7 @@ static int endpoints(const struct describe *describe, const json_t *service, str
     json_t *slices = NULL;
     buf_printf(&selector, "labelSelector=kubernetes.io/service-name%%3D%s&",
                field_text(service, "metadata.name"));
-    int result = resource_select(describe->client, spec_kind_info(SPEC_KIND_ENDPOINTSLICE),
+    int result = resource_select(describe->client, model_kind_info(MODEL_KIND_ENDPOINTSLICE),
                                  field_text(service, "metadata.namespace"), buf_text(&selector),
                                  &slices, error);
     buf_fini(&selector);

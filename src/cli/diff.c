@@ -16,7 +16,7 @@ static const struct cli_option options[] = {
      .letter = 'f',
      .value = "FILE",
      .help = "File, directory (*.yaml, *.yml and *.json), or - for stdin",
-     .many = true},
+     .repeatable = true},
     {.name = "namespace",
      .letter = 'n',
      .value = "NAME",
@@ -32,7 +32,7 @@ static int as_yaml(json_t *object, struct buf *text, struct error *error)
     char *sorted = json_dumps(object, JSON_SORT_KEYS);
     json_t *json = sorted != NULL ? json_loads(sorted, 0, NULL) : NULL;
     if (json != NULL)
-        result = spec_yaml_write(json, text, error);
+        result = model_yaml_write(json, text, error);
     free(sorted);
     json_decref(json);
     json_decref(object);
@@ -43,15 +43,15 @@ static int as_yaml(json_t *object, struct buf *text, struct error *error)
 static int diff_one(const struct cli *cli, struct client *client,
                     const struct manifest_object *item, struct error *error)
 {
-    const struct spec_key *key = &item->object.key;
-    const struct spec_kind_info *kind = spec_kind_info(key->kind);
+    const struct model_key *key = &item->object.key;
+    const struct model_kind_info *kind = model_kind_info(key->kind);
     json_t *live = NULL, *wanted = NULL;
     struct buf before = BUF_INIT, after = BUF_INIT, title = BUF_INIT, file = BUF_INIT;
     int result = resource_get(client, kind, key->namespace_name, key->name, &live, error);
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         result = 0;
     if (result == 0)
-        result = apply_foresee(client, item, &wanted, error);
+        result = apply_dry_run(client, item, &wanted, error);
     if (result == 0 && live != NULL)
         result = as_yaml(live, &before, error);
     if (result == 0)
@@ -76,8 +76,8 @@ static int run_diff(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     int code = CLI_OK;
     if (cli_values_count(arguments, "filename") == 0)
-        return cli_misused(cli, arguments,
-                           "specify what to compare with -f FILE, a directory, or -");
+        return cli_usage_error(cli, arguments,
+                               "specify what to compare with -f FILE, a directory, or -");
     if (manifests_load(cli, arguments, &manifests) != CLI_OK)
         code = FAILED;
     else if (cli_connect(cli, arguments, &client, &error) < 0) {

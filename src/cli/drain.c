@@ -40,16 +40,16 @@ static bool take_nodes(const struct cli_arguments *arguments, struct resources *
         if (strncmp(name, "node/", 5) == 0)
             name += 5;
         ret_nodes->items[ret_nodes->count++] =
-            (struct resource){.kind = &spec_kind_node, .name = name};
+            (struct resource){.kind = &model_kind_node, .name = name};
     }
     return ret_nodes->count > 0 && ret_nodes->count == cli_operands_count(arguments);
 }
 
-static int mark(struct cli *cli, const struct cli_arguments *arguments, bool cordon)
+static int set_unschedulable(struct cli *cli, const struct cli_arguments *arguments, bool cordon)
 {
     struct resources nodes;
     if (!take_nodes(arguments, &nodes))
-        return cli_misused(cli, arguments, "specify one or more nodes");
+        return cli_usage_error(cli, arguments, "specify one or more nodes");
     return patch_all(cli, arguments, &nodes, NULL, PATCH_MERGE,
                      json_pack("{s:{s:b}}", "spec", "unschedulable", (int)cordon),
                      cordon ? "cordoned" : "uncordoned");
@@ -57,18 +57,18 @@ static int mark(struct cli *cli, const struct cli_arguments *arguments, bool cor
 
 static int run_cordon(struct cli *cli, const struct cli_arguments *arguments)
 {
-    return mark(cli, arguments, true);
+    return set_unschedulable(cli, arguments, true);
 }
 
 static int run_uncordon(struct cli *cli, const struct cli_arguments *arguments)
 {
-    return mark(cli, arguments, false);
+    return set_unschedulable(cli, arguments, false);
 }
 
 /* ---- drain */
 
 /* DaemonSet pods and finished pods are not evicted. */
-static bool is_to_go(const json_t *pod)
+static bool is_evictable(const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
     return field_find(field_at(pod, "metadata.ownerReferences"), "kind", "DaemonSet") == NULL &&
@@ -76,7 +76,7 @@ static bool is_to_go(const json_t *pod)
 }
 
 /* Returns true if the pod has no controller to recreate it. */
-static bool is_alone(const json_t *pod)
+static bool is_unmanaged(const json_t *pod)
 {
     return json_array_size(field_at(pod, "metadata.ownerReferences")) == 0;
 }
@@ -86,42 +86,42 @@ static bool is_selected(const json_t *budgets, const json_t *pod)
     bool selected = false;
     for (size_t i = 0; i < json_array_size(budgets) && !selected; i++) {
         const json_t *item = json_array_get(budgets, i);
-        struct spec_budget budget;
+        struct model_budget budget;
         if (strcmp(field_text(item, "metadata.namespace"), field_text(pod, "metadata.namespace")) !=
                 0 ||
-            !spec_budget_decode(item, &budget))
+            !model_budget_decode(item, &budget))
             continue;
-        selected = spec_budget_selects(&budget, pod);
-        spec_budget_fini(&budget);
+        selected = model_budget_selects(&budget, pod);
+        model_budget_fini(&budget);
     }
     return selected;
 }
 
 static bool drains(const struct drain *drain, const json_t *pod)
 {
-    return is_to_go(pod) &&
-           (drain->budgets == NULL || (!is_alone(pod) && is_selected(drain->budgets, pod)));
+    return is_evictable(pod) &&
+           (drain->budgets == NULL || (!is_unmanaged(pod) && is_selected(drain->budgets, pod)));
 }
 
 /* A drain in progress. */
 struct draining {
     const struct drain *drain;
     const char *node;
-    json_t *told;    /* Maps a pod's UID to the last message printed for it. */
-    struct buf wait; /* Why the last blocked pod was not evicted; empty if none was blocked. */
+    json_t *reported; /* Maps a pod's UID to the last message printed for it. */
+    struct buf wait;  /* Why the last blocked pod was not evicted; empty if none was blocked. */
 };
 
 /* Prints a pod's progress, unless the message repeats the previous one. */
-static void tell(struct draining *draining, const json_t *pod, const char *what)
+static void print_progress(struct draining *draining, const json_t *pod, const char *what)
 {
     FILE *out = draining->drain->cli->io.out;
     const char *uid = field_text(pod, "metadata.uid");
-    const char *before = json_string_value(json_object_get(draining->told, uid));
+    const char *before = json_string_value(json_object_get(draining->reported, uid));
     if (before != NULL && strcmp(before, what) == 0)
         return;
     (void)fprintf(out, "%s\n", what);
     (void)fflush(out);
-    (void)json_object_set_new(draining->told, uid, json_string(what));
+    (void)json_object_set_new(draining->reported, uid, json_string(what));
 }
 
 /* Warns if the pod cannot start elsewhere because one of its volumes is on this node. */
@@ -134,7 +134,7 @@ static void warn_of_volumes(const struct draining *draining, const json_t *pod)
         struct error ignored = ERROR_INIT; /* The user may not be allowed to read PVCs. */
         json_t *claim = NULL;
         if (name[0] != '\0' &&
-            resource_get(draining->drain->client, &spec_kind_persistentvolumeclaim,
+            resource_get(draining->drain->client, &model_kind_persistentvolumeclaim,
                          field_text(pod, "metadata.namespace"), name, &claim, &ignored) == 0 &&
             strcmp(field_text(claim, "status.shoal.node"), draining->node) == 0)
             (void)fprintf(draining->drain->cli->io.out,
@@ -146,15 +146,15 @@ static void warn_of_volumes(const struct draining *draining, const json_t *pod)
 }
 
 /* Reports a blocked eviction, preferring the budget's explanation to the generic message. */
-static void put_off(struct draining *draining, const json_t *pod,
-                    const struct client_response *response, const struct error *error)
+static void report_blocked(struct draining *draining, const json_t *pod,
+                           const struct client_response *response, const struct error *error)
 {
     json_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
     const char *cause = field_text(json_array_get(field_at(json, "details.causes"), 0), "message");
     buf_clear(&draining->wait);
     buf_printf(&draining->wait, "pod/%s is waiting: %s", field_text(pod, "metadata.name"),
                cause[0] != '\0' ? cause : error->message);
-    tell(draining, pod, buf_text(&draining->wait));
+    print_progress(draining, pod, buf_text(&draining->wait));
     json_decref(json);
 }
 
@@ -175,13 +175,13 @@ static char *eviction_of(const json_t *pod, long grace_s)
 static int evict(struct draining *draining, const json_t *pod, struct error *error)
 {
     struct client_response response;
-    struct error refusal = ERROR_INIT;
+    struct error rejection = ERROR_INIT;
     struct buf text = BUF_INIT;
     const char *name = field_text(pod, "metadata.name");
     char *body = eviction_of(pod, draining->drain->grace_s);
-    if (json_object_get(draining->told, field_text(pod, "metadata.uid")) == NULL)
+    if (json_object_get(draining->reported, field_text(pod, "metadata.uid")) == NULL)
         warn_of_volumes(draining, pod);
-    resource_path(&spec_kind_pod, field_text(pod, "metadata.namespace"), name, &text);
+    resource_path(&model_kind_pod, field_text(pod, "metadata.namespace"), name, &text);
     buf_append_text(&text, "/eviction");
     const struct client_request request = {.method = "POST",
                                            .path = buf_text(&text),
@@ -191,14 +191,14 @@ static int evict(struct draining *draining, const json_t *pod, struct error *err
     free(body);
     buf_clear(&text);
     if (result == 0) {
-        if (client_response_check(&response, &refusal) == 0) {
+        if (client_response_check(&response, &rejection) == 0) {
             buf_printf(&text, "evicting pod/%s", name);
-            tell(draining, pod, buf_text(&text));
-        } else if (refusal.code == ERROR_LIMIT) {
-            put_off(draining, pod, &response, &refusal);
+            print_progress(draining, pod, buf_text(&text));
+        } else if (rejection.code == ERROR_LIMIT) {
+            report_blocked(draining, pod, &response, &rejection);
             /* ERROR_NOT_FOUND means the pod is already gone. */
-        } else if (refusal.code != ERROR_NOT_FOUND) {
-            *error = refusal;
+        } else if (rejection.code != ERROR_NOT_FOUND) {
+            *error = rejection;
             result = -1;
         }
         client_response_fini(&response);
@@ -213,7 +213,7 @@ static int evict_all(struct draining *draining, const char *query, size_t *ret_l
 {
     const struct drain *drain = draining->drain;
     json_t *pods = NULL;
-    int result = resource_select(drain->client, &spec_kind_pod, NULL, query, &pods, error);
+    int result = resource_select(drain->client, &model_kind_pod, NULL, query, &pods, error);
     *ret_left_count = 0;
     buf_clear(&draining->wait);
     for (size_t i = 0; i < json_array_size(pods) && result == 0; i++) {
@@ -221,7 +221,7 @@ static int evict_all(struct draining *draining, const char *query, size_t *ret_l
         if (!drains(drain, pod))
             continue;
         ++*ret_left_count;
-        if (is_alone(pod) && !drain->force)
+        if (is_unmanaged(pod) && !drain->force)
             result = error_set(error, ERROR_INVALID,
                                "pod/%s has no controller and would not be recreated; use --force",
                                field_text(pod, "metadata.name"));
@@ -235,7 +235,7 @@ static int evict_all(struct draining *draining, const char *query, size_t *ret_l
 int drain_node(const struct drain *drain, const char *node, struct error *error)
 {
     struct draining draining = {
-        .drain = drain, .node = node, .told = json_object(), .wait = BUF_INIT};
+        .drain = drain, .node = node, .reported = json_object(), .wait = BUF_INIT};
     struct buf query = BUF_INIT;
     size_t left_count = 1;
     int result = 0;
@@ -255,7 +255,7 @@ int drain_node(const struct drain *drain, const char *node, struct error *error)
         (void)fprintf(drain->cli->io.out, "node/%s drained\n", node);
     buf_fini(&query);
     buf_fini(&draining.wait);
-    json_decref(draining.told);
+    json_decref(draining.reported);
     return result;
 }
 
@@ -266,10 +266,10 @@ static int run_drain(struct cli *cli, const struct cli_arguments *arguments)
     struct drain drain = {.cli = cli, .grace_s = -1, .force = cli_flag(arguments, "force", false)};
     const char *timeout = cli_value(arguments, "timeout");
     uint64_t timeout_ms = 0;
-    if (when_parse_duration(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, &error) < 0 ||
+    if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, &error) < 0 ||
         arguments_number(arguments, "grace-period", 0, 86400, &drain.grace_s, &error) < 0)
-        return cli_misused(cli, arguments, "%s", error.message);
-    int code = mark(cli, arguments, true);
+        return cli_usage_error(cli, arguments, "%s", error.message);
+    int code = set_unschedulable(cli, arguments, true);
     if (code != CLI_OK || !take_nodes(arguments, &nodes))
         return code;
     if (cli_connect(cli, arguments, &drain.client, &error) < 0)

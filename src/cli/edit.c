@@ -29,7 +29,7 @@ struct edit {
 
 /* ---- the file */
 
-static int write_file(const struct edit *edit, const char *complaint, const char *text,
+static int write_file(const struct edit *edit, const char *last_error, const char *text,
                       struct error *error)
 {
     FILE *file = fopen(edit->file, "w");
@@ -37,9 +37,9 @@ static int write_file(const struct edit *edit, const char *complaint, const char
         return error_set_errno(error, errno, "cannot write %s", edit->file);
     (void)fprintf(
         file, "# Edit the object below, then save and exit. An unchanged file cancels the edit.\n");
-    if (complaint != NULL)
-        (void)fprintf(file, "# The edit was rejected: %.*s\n", (int)strcspn(complaint, "\n"),
-                      complaint);
+    if (last_error != NULL)
+        (void)fprintf(file, "# The edit was rejected: %.*s\n", (int)strcspn(last_error, "\n"),
+                      last_error);
     (void)fprintf(file, "#\n%s", text);
     return fclose(file) == 0 ? 0 : error_set_errno(error, errno, "cannot write %s", edit->file);
 }
@@ -99,7 +99,7 @@ static int read_object(const struct edit *edit, struct buf *text, struct error *
         return -1;
     (void)json_object_del(object, "status");
     (void)json_object_del(json_object_get(object, "metadata"), "managedFields");
-    int result = spec_yaml_write(object, text, error);
+    int result = model_yaml_write(object, text, error);
     json_decref(object);
     return result;
 }
@@ -128,15 +128,15 @@ static int replace(const struct edit *edit, const struct buf *text, struct error
 }
 
 /* Reopens the editor with the error until the agent accepts the change or the file is unchanged. */
-static int edit_until_taken(struct edit *edit, struct buf *text, struct error *error)
+static int edit_until_accepted(struct edit *edit, struct buf *text, struct error *error)
 {
     struct buf edited = BUF_INIT, title = BUF_INIT;
-    char complaint[sizeof(error->message)] = "";
+    char last_error[sizeof(error->message)] = "";
     int result = 0;
-    bool goes_on = true;
+    bool again = true;
     resource_title(edit->resource->kind, edit->resource->name, &title);
-    while (result == 0 && goes_on) {
-        result = write_file(edit, complaint[0] != '\0' ? complaint : NULL, buf_text(text), error);
+    while (result == 0 && again) {
+        result = write_file(edit, last_error[0] != '\0' ? last_error : NULL, buf_text(text), error);
         if (result == 0 && run_editor(edit, error) == 0)
             result = read_file(edit, &edited, error);
         else
@@ -144,17 +144,17 @@ static int edit_until_taken(struct edit *edit, struct buf *text, struct error *e
         if (result < 0)
             break;
         if (strcmp(buf_text(&edited), buf_text(text)) == 0 || edited.size_bytes == 0) {
-            goes_on = false;
-            if (complaint[0] != '\0')
+            again = false;
+            if (last_error[0] != '\0')
                 result = error_set(error, ERROR_INVALID, "%s: not changed: %s", buf_text(&title),
-                                   complaint);
+                                   last_error);
             else
                 (void)fprintf(edit->cli->io.err, "Edit canceled, no changes made.\n");
         } else if (replace(edit, &edited, error) == 0) {
-            goes_on = false;
+            again = false;
             (void)fprintf(edit->cli->io.out, "%s edited\n", buf_text(&title));
         } else {
-            (void)snprintf(complaint, sizeof(complaint), "%s", error->message);
+            (void)snprintf(last_error, sizeof(last_error), "%s", error->message);
         }
         buf_clear(text);
         buf_append(text, edited.data, edited.size_bytes);
@@ -168,9 +168,10 @@ static int edit_until_taken(struct edit *edit, struct buf *text, struct error *e
 static int edit_one(struct edit *edit, struct error *error)
 {
     struct buf text = BUF_INIT;
-    const char *folder = edit->cli->io.environment("TMPDIR");
+    const char *directory = edit->cli->io.environment("TMPDIR");
     (void)snprintf(edit->file, sizeof(edit->file), "%.40s/shoal-XXXXXX.yaml",
-                   folder != NULL && folder[0] == '/' && strlen(folder) <= 40 ? folder : "/tmp");
+                   directory != NULL && directory[0] == '/' && strlen(directory) <= 40 ? directory
+                                                                                       : "/tmp");
     if (read_object(edit, &text, error) < 0) {
         buf_fini(&text);
         return -1;
@@ -182,7 +183,7 @@ static int edit_one(struct edit *edit, struct error *error)
         return error_set_errno(error, errno, "cannot create %s", edit->file);
     }
     (void)close(fd);
-    int result = edit_until_taken(edit, &text, error);
+    int result = edit_until_accepted(edit, &text, error);
     (void)unlink(edit->file);
     buf_fini(&text);
     return result;
@@ -195,10 +196,10 @@ static int run_edit(struct cli *cli, const struct cli_arguments *arguments)
     struct edit edit = {.cli = cli, .namespace_name = resource_namespace(arguments)};
     int code = CLI_OK;
     if (resources_parse(arguments, &resources, &error) < 0)
-        code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
+        code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (resources.items[0].name == NULL)
-        code = cli_misused(cli, arguments, "specify what to edit: KIND NAME, or KIND/NAME");
+        code = cli_usage_error(cli, arguments, "specify what to edit: KIND NAME, or KIND/NAME");
     else if (cli_connect(cli, arguments, &edit.client, &error) < 0)
         code = cli_fail(cli, &error);
     for (size_t i = 0; code == CLI_OK && i < resources.count; i++) {

@@ -23,7 +23,7 @@ struct events {
     struct cli *cli;
     struct client *client;
     const char *namespace_name; /* NULL for all namespaces. */
-    const struct spec_kind_info *kind;
+    const struct model_kind_info *kind;
     const char *name; /* NULL for all objects. */
     const char *types;
     struct table table;
@@ -31,7 +31,7 @@ struct events {
     struct buf line;
 };
 
-static bool is_about(const json_t *reference, const struct spec_kind_info *kind, const char *name)
+static bool is_about(const json_t *reference, const struct model_kind_info *kind, const char *name)
 {
     return strcmp(field_text(reference, "kind"), kind->name) == 0 &&
            strcmp(field_text(reference, "name"), name) == 0;
@@ -39,17 +39,17 @@ static bool is_about(const json_t *reference, const struct spec_kind_info *kind,
 
 static bool is_wanted(const struct events *events, const json_t *event)
 {
-    bool about = events->name == NULL ||
-                 is_about(json_object_get(event, "involvedObject"), events->kind, events->name) ||
-                 is_about(json_object_get(event, "related"), events->kind, events->name);
-    return about &&
+    bool info = events->name == NULL ||
+                is_about(json_object_get(event, "involvedObject"), events->kind, events->name) ||
+                is_about(json_object_get(event, "related"), events->kind, events->name);
+    return info &&
            (events->types == NULL || strcasestr(events->types, field_text(event, "type")) != NULL);
 }
 
 static struct columns columns_of(const struct events *events)
 {
     return (struct columns){
-        .kind = &spec_kind_event,
+        .kind = &model_kind_event,
         .namespaces = events->namespace_name == NULL,
         .now_wall_ms = events->cli->io.now_wall_ms(),
     };
@@ -80,7 +80,7 @@ static size_t show(struct events *events, const json_t *items, size_t count_max)
 static int list(const struct events *events, json_t **ret_list, struct error *error)
 {
     struct buf path = BUF_INIT;
-    resource_path(&spec_kind_event, events->namespace_name, NULL, &path);
+    resource_path(&model_kind_event, events->namespace_name, NULL, &path);
     int result = client_get(events->client, buf_text(&path), ret_list, error);
     buf_fini(&path);
     return result;
@@ -88,7 +88,7 @@ static int list(const struct events *events, json_t **ret_list, struct error *er
 
 /* ---- for describe */
 
-int events_describe(const struct describe *describe, const struct spec_kind_info *kind,
+int events_describe(const struct describe *describe, const struct model_kind_info *kind,
                     const json_t *object, struct error *error)
 {
     json_t *found = NULL;
@@ -97,7 +97,7 @@ int events_describe(const struct describe *describe, const struct spec_kind_info
         .client = describe->client,
         /* Events of cluster-scoped objects are in the default namespace. */
         .namespace_name =
-            kind->namespaced ? field_text(object, "metadata.namespace") : SPEC_NAMESPACE_DEFAULT,
+            kind->namespaced ? field_text(object, "metadata.namespace") : MODEL_NAMESPACE_DEFAULT,
         .kind = kind,
         .name = field_text(object, "metadata.name"),
         .headers = true,
@@ -147,14 +147,14 @@ static int watch(struct events *events, const char *version, struct error *error
     struct client_response response;
     struct buf path = BUF_INIT;
     (void)fflush(events->cli->io.out);
-    resource_path(&spec_kind_event, events->namespace_name, NULL, &path);
+    resource_path(&model_kind_event, events->namespace_name, NULL, &path);
     buf_printf(&path, "?watch=true&resourceVersion=%s", version);
     const struct client_request request = {
         .method = "GET",
         .path = buf_text(&path),
         .on_body = on_watch,
         .context = events,
-        .silence_ms_max = CLIENT_SILENCE_NEVER,
+        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };
     int result = client_request(events->client, &request, &response, error);
     if (result == 0) {
@@ -209,7 +209,7 @@ static int take_subject(const struct cli_arguments *arguments, struct events *ev
     events->kind = subject->items[0].kind;
     events->name = subject->items[0].name;
     if (!events->kind->namespaced && events->namespace_name != NULL)
-        events->namespace_name = SPEC_NAMESPACE_DEFAULT;
+        events->namespace_name = MODEL_NAMESPACE_DEFAULT;
     return 0;
 }
 
@@ -226,7 +226,7 @@ static int run_events(struct cli *cli, const struct cli_arguments *arguments)
         cli_flag(arguments, "all-namespaces", false) ? NULL : resource_namespace(arguments);
     table_init(&events.table);
     int code = take_subject(arguments, &events, &subject, &error) < 0
-                   ? cli_misused(cli, arguments, "%s", error.message)
+                   ? cli_usage_error(cli, arguments, "%s", error.message)
                    : run(&events, arguments);
     resources_fini(&subject);
     buf_fini(&events.line);

@@ -6,7 +6,7 @@
 #include "spec/kind.h"
 
 /* Prints a table of the object's newest events, or "<none>". */
-int events_describe(const struct describe *describe, const struct spec_kind_info *kind,
+int events_describe(const struct describe *describe, const struct model_kind_info *kind,
                     const json_t *object, struct error *error);
 
 #endif

@@ -27,10 +27,11 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     bool terminal = cli_flag(arguments, "tty", false);
     int code = SESSION_NOT_RUN;
     if (cli_operands_count(arguments) < 2)
-        return cli_misused(cli, arguments, "specify a pod and a command: shoal exec -it POD sh");
+        return cli_usage_error(cli, arguments,
+                               "specify a pod and a command: shoal exec -it POD sh");
     int result = cli_connect(cli, arguments, &client, &error);
     if (result == 0)
-        result = pod_choose(cli, client, resource_namespace(arguments), cli_operand(arguments, 0),
+        result = pod_select(cli, client, resource_namespace(arguments), cli_operand(arguments, 0),
                             &pod, &error);
     if (result == 0) {
         session_path(resource_namespace(arguments), buf_text(&pod), "exec", input, terminal,

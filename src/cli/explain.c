@@ -15,14 +15,14 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-static void print_fields(const struct cli *cli, const struct spec_schema_object *object,
+static void print_fields(const struct cli *cli, const struct model_schema_object *object,
                          bool recursive, int depth)
 {
     for (size_t i = 0; i < object->fields_count; i++) {
-        const struct spec_schema_field *field = &object->fields[i];
+        const struct model_schema_field *field = &object->fields[i];
         struct buf type = BUF_INIT, text = BUF_INIT;
-        spec_explain_type(field, &type);
-        spec_explain_field(field, &text);
+        model_explain_type(field, &type);
+        model_explain_field(field, &text);
         (void)fprintf(cli->io.out, "%*s%s%s%s  <%s>%s\n", 2 * depth, "",
                       output_tone(cli, TONE_BOLD), field->name, output_tone(cli, TONE_NONE),
                       buf_text(&type), field->required ? "  required" : "");
@@ -36,15 +36,15 @@ static void print_fields(const struct cli *cli, const struct spec_schema_object 
 }
 
 /* Resolves a path such as "spec.template.spec". `*ret_field` is NULL if `path` is empty. */
-static int find_field(const struct spec_kind_info *kind, char *path,
-                      const struct spec_schema_field **ret_field, struct error *error)
+static int find_field(const struct model_kind_info *kind, char *path,
+                      const struct model_schema_field **ret_field, struct error *error)
 {
-    const struct spec_schema_object *object = kind->schema;
+    const struct model_schema_object *object = kind->schema;
     char *rest = NULL;
     *ret_field = NULL;
     for (char *name = strtok_r(path, ".", &rest); name != NULL; name = strtok_r(NULL, ".", &rest)) {
-        const struct spec_schema_field *field =
-            object != NULL ? spec_schema_find(object, name) : NULL;
+        const struct model_schema_field *field =
+            object != NULL ? model_schema_find(object, name) : NULL;
         if (field == NULL)
             return error_set(error, ERROR_NOT_FOUND, "%s has no field '%.100s'",
                              object != NULL ? object->name : (*ret_field)->name, name);
@@ -54,15 +54,15 @@ static int find_field(const struct spec_kind_info *kind, char *path,
     return 0;
 }
 
-static void explain(const struct cli *cli, const struct spec_kind_info *kind,
-                    const struct spec_schema_field *field, bool recursive)
+static void explain(const struct cli *cli, const struct model_kind_info *kind,
+                    const struct model_schema_field *field, bool recursive)
 {
-    const struct spec_schema_object *object = field != NULL ? field->object : kind->schema;
+    const struct model_schema_object *object = field != NULL ? field->object : kind->schema;
     struct buf type = BUF_INIT, text = BUF_INIT;
     (void)fprintf(cli->io.out, "KIND:     %s\nVERSION:  %s\n", kind->name, kind->api_version);
     if (field != NULL) {
-        spec_explain_type(field, &type);
-        spec_explain_field(field, &text);
+        model_explain_type(field, &type);
+        model_explain_field(field, &text);
         (void)fprintf(cli->io.out, "FIELD:    %s  <%s>\n", field->name, buf_text(&type));
     }
     if (text.size_bytes > 0)
@@ -78,15 +78,15 @@ static void explain(const struct cli *cli, const struct spec_kind_info *kind,
 static int run_explain(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    const struct spec_schema_field *field = NULL;
+    const struct model_schema_field *field = NULL;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments,
-                           "specify a kind or a field, such as pod.spec.containers");
+        return cli_usage_error(cli, arguments,
+                               "specify a kind or a field, such as pod.spec.containers");
     char *typed = mem_strdup(cli_operand(arguments, 0));
     char *dot = strchr(typed, '.');
     if (dot != NULL)
         *dot++ = '\0';
-    const struct spec_kind_info *kind = NULL;
+    const struct model_kind_info *kind = NULL;
     int result = resource_find_kind(typed, &kind, &error);
     if (result == 0 && kind->schema == NULL)
         result = error_set(&error, ERROR_NOT_FOUND,

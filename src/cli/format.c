@@ -90,7 +90,7 @@ static void print_template(const struct format *format, const struct cli *cli, j
     struct buf text = BUF_INIT;
     jsonpath_print(format->template, json, &text);
     for (size_t i = 0; i < text.size_bytes; i++)
-        if (cli->io.colour && text.data[i] < 0x20 && strchr("\n\t", text.data[i]) == NULL)
+        if (cli->io.color && text.data[i] < 0x20 && strchr("\n\t", text.data[i]) == NULL)
             text.data[i] = '?';
     (void)fwrite(text.data != NULL ? text.data : (const uint8_t *)"", 1, text.size_bytes,
                  cli->io.out);
@@ -137,7 +137,7 @@ void format_print(const struct format *format, const struct cli *cli, json_t *js
 
 struct sorted {
     json_t *object, *key; /* `key` is NULL if the field is missing. */
-    size_t place;         /* Original position, which keeps the sort stable. */
+    size_t position;      /* Original position, which keeps the sort stable. */
 };
 
 static int compare(const void *left, const void *right)
@@ -150,7 +150,7 @@ static int compare(const void *left, const void *right)
     else if (order == 0)
         order = (json_number_value(a->key) > json_number_value(b->key)) -
                 (json_number_value(a->key) < json_number_value(b->key));
-    return order != 0 ? order : (a->place > b->place) - (a->place < b->place);
+    return order != 0 ? order : (a->position > b->position) - (a->position < b->position);
 }
 
 void format_sort(const struct format *format, json_t *objects)
@@ -164,7 +164,7 @@ void format_sort(const struct format *format, json_t *objects)
         json_t *found = jsonpath_find(format->sort, object);
         order[i] = (struct sorted){.object = json_incref(object),
                                    .key = json_incref(json_array_get(found, 0)),
-                                   .place = i};
+                                   .position = i};
         json_decref(found);
     }
     qsort(order, count, sizeof(*order), compare);

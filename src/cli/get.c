@@ -57,7 +57,7 @@ static bool is_output(const struct get *get, const char *name)
     return strcmp(get->output, name) == 0;
 }
 
-static struct columns columns_of(const struct get *get, const struct spec_kind_info *kind)
+static struct columns columns_of(const struct get *get, const struct model_kind_info *kind)
 {
     return (struct columns){
         .kind = kind,
@@ -72,7 +72,7 @@ static struct columns columns_of(const struct get *get, const struct spec_kind_i
 
 /* ---- fetching */
 
-static void complain(struct get *get, const struct error *error)
+static void print_error(struct get *get, const struct error *error)
 {
     get->code = cli_fail(get->cli, error);
 }
@@ -84,15 +84,15 @@ static void collect(struct get *get, const struct resource *resource, json_t *ob
     json_t *json = NULL;
     if (resource->name != NULL) {
         const char *namespace_name =
-            get->namespace_name != NULL ? get->namespace_name : SPEC_NAMESPACE_DEFAULT;
+            get->namespace_name != NULL ? get->namespace_name : MODEL_NAMESPACE_DEFAULT;
         if (resource_get(get->client, resource->kind, namespace_name, resource->name, &json,
                          &error) < 0)
-            complain(get, &error);
+            print_error(get, &error);
         else
             (void)json_array_append_new(objects, json);
     } else if (resource_select(get->client, resource->kind, get->namespace_name,
                                buf_text(&get->selectors), &json, &error) < 0) {
-        complain(get, &error);
+        print_error(get, &error);
     } else {
         (void)json_array_extend(objects, json);
         json_decref(json);
@@ -101,7 +101,7 @@ static void collect(struct get *get, const struct resource *resource, json_t *ob
 
 /* ---- printing */
 
-static void show_table(struct get *get, const struct spec_kind_info *kind, const json_t *objects)
+static void show_table(struct get *get, const struct model_kind_info *kind, const json_t *objects)
 {
     struct columns columns = columns_of(get, kind);
     if (json_array_size(objects) == 0)
@@ -116,7 +116,7 @@ static void show_table(struct get *get, const struct spec_kind_info *kind, const
     get->gap = get->headers;
 }
 
-static void show_names(struct get *get, const struct spec_kind_info *kind, const json_t *objects)
+static void show_names(struct get *get, const struct model_kind_info *kind, const json_t *objects)
 {
     for (size_t i = 0; i < json_array_size(objects); i++) {
         struct buf title = BUF_INIT;
@@ -126,7 +126,7 @@ static void show_names(struct get *get, const struct spec_kind_info *kind, const
     }
 }
 
-static void show(struct get *get, const struct spec_kind_info *kind, json_t *objects)
+static void show(struct get *get, const struct model_kind_info *kind, json_t *objects)
 {
     get->shown_count += json_array_size(objects);
     if (is_output(get, "name"))
@@ -257,7 +257,7 @@ static int watch(struct get *get, const struct resource *resource, const json_t 
         .path = buf_text(&path),
         .on_body = on_watch,
         .context = &watching,
-        .silence_ms_max = CLIENT_SILENCE_NEVER,
+        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };
     int result = client_request(get->client, &request, &response, &error);
     if (result == 0) {
@@ -274,7 +274,7 @@ static int watch(struct get *get, const struct resource *resource, const json_t 
 static void get_all(struct get *get, const struct resources *resources)
 {
     for (size_t i = 0; i < resources->count;) {
-        const struct spec_kind_info *kind = resources->items[i].kind;
+        const struct model_kind_info *kind = resources->items[i].kind;
         json_t *objects = json_array();
         for (; i < resources->count && resources->items[i].kind == kind; i++)
             collect(get, &resources->items[i], objects);
@@ -336,12 +336,12 @@ static int run(struct get *get, const struct cli_arguments *arguments,
     struct error error = ERROR_INIT;
     bool watching = cli_flag(arguments, "watch", false);
     if (watching && resources->count != 1)
-        return cli_misused(get->cli, arguments, "--watch requires a single kind or object");
+        return cli_usage_error(get->cli, arguments, "--watch requires a single kind or object");
     if (count_keys(get->label_columns) > LABEL_COLUMNS_MAX)
-        return cli_misused(get->cli, arguments, "--label-columns takes at most %d keys",
-                           LABEL_COLUMNS_MAX);
+        return cli_usage_error(get->cli, arguments, "--label-columns takes at most %d keys",
+                               LABEL_COLUMNS_MAX);
     if (get->all_namespaces && resources->items[0].name != NULL)
-        return cli_misused(get->cli, arguments, "a name cannot be used with --all-namespaces");
+        return cli_usage_error(get->cli, arguments, "a name cannot be used with --all-namespaces");
     if (cli_connect(get->cli, arguments, &get->client, &error) < 0)
         return cli_fail(get->cli, &error);
     if (is_output(get, "json") || is_output(get, "yaml") || format_is_custom(&get->format))
@@ -384,7 +384,7 @@ static int run_get(struct cli *cli, const struct cli_arguments *arguments)
     int code = CLI_OK;
     if (resources_parse(arguments, &resources, &error) < 0 ||
         format_parse(output, cli_value(arguments, "sort-by"), &get.format, &error) < 0) {
-        code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
+        code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     } else {
         get.many_kinds = resources.many_kinds;

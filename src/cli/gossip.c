@@ -50,7 +50,7 @@ static void add_rtt(const json_t *member, const char *field, struct table *table
 static void add_ago(const json_t *member, const char *name, struct table *table)
 {
     int64_t ago_ms = field_number(member, name, -1);
-    char text[WHEN_TEXT_BYTES_MAX];
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (field_true(member, "self"))
         table_cell(table, TONE_NONE, "-");
     else if (ago_ms < 0)
@@ -59,7 +59,7 @@ static void add_ago(const json_t *member, const char *name, struct table *table)
         table_cell(table, TONE_NONE, "%lld.%lld s", (long long)ago_ms / 1000,
                    (long long)ago_ms % 1000 / 100);
     else
-        table_cell(table, TONE_NONE, "%s", when_format_duration((uint64_t)ago_ms, text));
+        table_cell(table, TONE_NONE, "%s", duration_format((uint64_t)ago_ms, text));
 }
 
 static void add_accusers(const json_t *members, const json_t *member, struct table *table)
@@ -96,15 +96,14 @@ static void add_wide(const json_t *member, struct table *table)
 
 static void add_member(const json_t *members, const json_t *member, bool wide, struct table *table)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
     int64_t for_ms = field_number(member, "inStateForMs", 0);
     table_cell(table, TONE_BOLD, "%s%s", field_text(member, "name"),
                field_true(member, "self") ? " *" : "");
     table_cell(table, TONE_NONE, "%s", field_text(member, "id"));
     table_cell(table, TONE_NONE, "%s", field_text(member, "address"));
     add_state(member, table);
-    table_cell(table, TONE_NONE, "%s",
-               when_format_duration(for_ms > 0 ? (uint64_t)for_ms : 0, text));
+    table_cell(table, TONE_NONE, "%s", duration_format(for_ms > 0 ? (uint64_t)for_ms : 0, text));
     table_cell(table, TONE_NONE, "%lld", (long long)field_number(member, "incarnation", 0));
     add_rtt(member, "rttUs", table);
     add_ago(member, "lastHeardMsAgo", table);
@@ -125,7 +124,7 @@ static void add_columns(struct table *table, bool wide)
     table_column(table, "ACCUSERS");
 }
 
-static void show_members(struct cli *cli, const json_t *members, bool wide)
+static void show_nodes(struct cli *cli, const json_t *members, bool wide)
 {
     size_t count = json_array_size(members);
     const json_t **order = MEM_NEW_ARRAY(const json_t *, count + 1);
@@ -221,7 +220,7 @@ static void show(struct cli *cli, const json_t *gossip, bool wide)
                   field_true(gossip, "holding")
                       ? "; failover is paused: many nodes disappeared at once"
                       : "");
-    show_members(cli, field_at(gossip, "members"), wide);
+    show_nodes(cli, field_at(gossip, "members"), wide);
     show_counters(cli, "Protocol", field_at(gossip, "protocol"), true);
     show_counters(cli, "Network", field_at(gossip, "net"), false);
     show_counters(cli, "Rejected, by reason", field_at(gossip, "refused"), false);

@@ -5,8 +5,8 @@
 
 static const struct {
     const char *word;
-    const char *here;
-} habits[] = {
+    const char *hint;
+} hints[] = {
     {"auth", "use `kubectl auth can-i`, or `shoal access list` to see credentials"},
     {"build", "`shoal image build -t NAME DIR` builds an image from a Dockerfile"},
     {"cat", "`shoal get KIND NAME -o yaml` shows an object"},
@@ -38,10 +38,10 @@ static const struct {
     {"taint", "`shoal edit node NAME` changes its spec.taints"},
 };
 
-const char *cli_habit(const char *word)
+const char *cli_command_hint(const char *word)
 {
-    for (size_t i = 0; i < sizeof(habits) / sizeof(habits[0]); i++)
-        if (strcmp(habits[i].word, word) == 0)
-            return habits[i].here;
+    for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++)
+        if (strcmp(hints[i].word, word) == 0)
+            return hints[i].hint;
     return NULL;
 }

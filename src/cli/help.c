@@ -19,7 +19,7 @@ struct overview {
     const char *heading; /* The last heading printed; NULL disables headings. */
 };
 
-static bool summarise(void *context, const char *group, const struct cli_command *command)
+static bool summarize(void *context, const char *group, const struct cli_command *command)
 {
     struct overview *overview = context;
     if (overview->heading != NULL && overview->heading != group)
@@ -63,7 +63,7 @@ void help_overview(const struct cli *cli, FILE *out)
                        "can serve any command.\n");
     heading(cli, out, "Usage");
     (void)fputs("  shoal COMMAND [OPTIONS]\n", out);
-    cli_each_command(cli, summarise, &overview);
+    cli_each_command(cli, summarize, &overview);
     heading(cli, out, "Connection options");
     show_options(out, cli_options_remote);
     heading(cli, out, "Getting started");
@@ -108,7 +108,7 @@ void help_command(const struct cli *cli, const struct cli_command *command, FILE
 struct help_search {
     const char *name;
     const struct cli_command *exact;
-    size_t members_count; /* Number of subcommands under `name`. */
+    size_t subcommands_count; /* Number of subcommands under `name`. */
     const struct cli *cli;
 };
 
@@ -118,20 +118,20 @@ static bool match_help(void *context, const char *group, const struct cli_comman
     struct help_search *search = context;
     size_t length = strlen(search->name);
     if (strcmp(command->name, search->name) == 0 ||
-        (command->also != NULL && strcmp(command->also, search->name) == 0))
+        (command->alias != NULL && strcmp(command->alias, search->name) == 0))
         search->exact = command;
     if (strncmp(command->name, search->name, length) == 0 && command->name[length] == ' ')
-        search->members_count++;
+        search->subcommands_count++;
     return true;
 }
 
-static bool help_member(void *context, const char *group, const struct cli_command *command)
+static bool help_subcommand(void *context, const char *group, const struct cli_command *command)
 {
     struct help_search *search = context;
     struct overview overview = {.cli = search->cli, .out = search->cli->io.out};
     size_t length = strlen(search->name);
     if (strncmp(command->name, search->name, length) == 0 && command->name[length] == ' ')
-        (void)summarise(&overview, group, command);
+        (void)summarize(&overview, group, command);
     return true;
 }
 
@@ -148,8 +148,8 @@ static int run_help(struct cli *cli, const struct cli_arguments *arguments)
         cli_each_command(cli, match_help, &search);
         if (search.exact != NULL)
             help_command(cli, search.exact, cli->io.out);
-        else if (search.members_count > 0)
-            cli_each_command(cli, help_member, &search);
+        else if (search.subcommands_count > 0)
+            cli_each_command(cli, help_subcommand, &search);
         else
             code = cli_unknown_command(cli, search.name);
     }

@@ -27,10 +27,11 @@ static void show(struct cli *cli, const json_t *versions)
         const json_t *version = json_array_get(versions, i);
         const char *outcome = field_text(version, "outcome");
         const char *written = field_text(version, "writtenAt");
-        char age[WHEN_TEXT_BYTES_MAX];
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
         table_cell(&table, TONE_NONE, "%s", field_text(version, "resourceVersion"));
         table_cell(&table, TONE_NONE, "%s", written);
-        table_cell(&table, TONE_NONE, "%s", when_format_age(written, cli->io.now_wall_ms(), age));
+        table_cell(&table, TONE_NONE, "%s",
+                   timestamp_format_age(written, cli->io.now_wall_ms(), age));
         table_cell(&table, TONE_NONE, "%s", field_text(version, "writer"));
         table_cell(&table, TONE_NONE, "%lld", (long long)field_number(version, "generation", 0));
         table_cell(&table, outcome[0] == 'C' && outcome[1] == 'o' ? TONE_WARN : TONE_NONE, "%s",
@@ -50,7 +51,7 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
     int result = resources_parse(arguments, &resources, &error);
     if (result == 0 && (resources.count != 1 || resources.items[0].name == NULL)) {
         resources_fini(&resources);
-        return cli_misused(cli, arguments, "specify an object: shoal history KIND NAME");
+        return cli_usage_error(cli, arguments, "specify an object: shoal history KIND NAME");
     }
     if (result == 0)
         result = cli_connect(cli, arguments, &client, &error);

@@ -31,19 +31,19 @@ struct upload {
 
 static void show_progress(struct upload *upload)
 {
-    char sent[SPEC_AMOUNT_TEXT_BYTES_MAX];
-    char size[SPEC_AMOUNT_TEXT_BYTES_MAX];
+    char sent[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
     wall_ms_t now_wall_ms = upload->cli->io.now_wall_ms();
     if (now_wall_ms - upload->shown_wall_ms < PROGRESS_MS &&
         upload->sent_bytes < upload->size_bytes)
         return;
     upload->shown_wall_ms = now_wall_ms;
-    (void)spec_amount_bytes(upload->sent_bytes, sent);
+    (void)model_amount_bytes(upload->sent_bytes, sent);
     if (upload->size_bytes == CLIENT_BODY_UNKNOWN)
         output_progress(upload->cli, "%s: %s", upload->name, sent);
     else if (upload->sent_bytes < upload->size_bytes)
         output_progress(upload->cli, "%s: %s of %s, %llu%%", upload->name, sent,
-                        spec_amount_bytes(upload->size_bytes, size),
+                        model_amount_bytes(upload->size_bytes, size),
                         (unsigned long long)(upload->sent_bytes / (upload->size_bytes / 100 + 1)));
     else
         output_progress(upload->cli, "%s: unpacking", upload->name);
@@ -68,7 +68,7 @@ static int next_piece(void *context, struct buf *piece, struct error *error)
     return 0;
 }
 
-static void say_loaded(struct upload *upload, const struct client_response *response)
+static void print_loaded(struct upload *upload, const struct client_response *response)
 {
     json_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
     const json_t *references = field_at(json, "references");
@@ -96,7 +96,7 @@ static int send_archive(struct upload *upload, struct client *client, struct err
         .body_next = next_piece,
         .body_size_bytes = upload->size_bytes,
         .context = upload,
-        .silence_ms_max = UNPACK_MS_MAX,
+        .idle_timeout_ms = UNPACK_MS_MAX,
     };
     int result = client_request(client, &request, &response, error);
     output_progress_end(upload->cli);
@@ -104,7 +104,7 @@ static int send_archive(struct upload *upload, struct client *client, struct err
         return -1;
     result = client_response_check(&response, error);
     if (result == 0 && !upload->quiet)
-        say_loaded(upload, &response);
+        print_loaded(upload, &response);
     client_response_fini(&response);
     return result;
 }
@@ -119,7 +119,7 @@ int cli_send_images(struct cli *cli, struct client *client, FILE *file, uint64_t
 
 static int load(struct cli *cli, struct client *client, const char *path, struct error *error)
 {
-    struct stat about;
+    struct stat info;
     bool standard = strcmp(path, "-") == 0;
     struct upload upload = {.cli = cli,
                             .name = standard ? "stdin" : path,
@@ -128,15 +128,15 @@ static int load(struct cli *cli, struct client *client, const char *path, struct
     if (upload.file == NULL)
         return error_set_errno(error, errno, "%s", path);
     int result = 0;
-    if (fstat(fileno(upload.file), &about) < 0)
+    if (fstat(fileno(upload.file), &info) < 0)
         result = error_set_errno(error, errno, "%s", upload.name);
-    else if (S_ISDIR(about.st_mode))
+    else if (S_ISDIR(info.st_mode))
         result = error_set(
             error, ERROR_INVALID,
             "%s is a directory; send it as an archive: tar -C %s -cf - . | shoal image load -",
             path, path);
-    else if (S_ISREG(about.st_mode) && !standard)
-        upload.size_bytes = (uint64_t)about.st_size;
+    else if (S_ISREG(info.st_mode) && !standard)
+        upload.size_bytes = (uint64_t)info.st_size;
     if (result == 0 && send_archive(&upload, client, error) < 0)
         result = error_prefix(error, "%s", upload.name);
     if (!standard)
@@ -149,7 +149,7 @@ static int run_load(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "specify an archive, or - for stdin");
+        return cli_usage_error(cli, arguments, "specify an archive, or - for stdin");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++)
@@ -183,8 +183,8 @@ static const struct cli_option list_options[] = {
 
 static void add_image(struct cli *cli, const json_t *image, struct table *table)
 {
-    char age[WHEN_TEXT_BYTES_MAX];
-    char size[SPEC_AMOUNT_TEXT_BYTES_MAX];
+    char age[TIMESTAMP_TEXT_BYTES_MAX];
+    char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
     const char *references = field_text(image, "references");
     const char *id = field_text(image, "id");
     int64_t size_bytes = field_number(image, "sizeBytes", 0);
@@ -196,10 +196,10 @@ static void add_image(struct cli *cli, const json_t *image, struct table *table)
                    length > 0 ? references : "<none>");
         table_cell(table, TONE_NONE, "%.12s", id);
         table_cell(table, TONE_NONE, "%s",
-                   spec_amount_bytes(size_bytes > 0 ? (uint64_t)size_bytes : 0, size));
+                   model_amount_bytes(size_bytes > 0 ? (uint64_t)size_bytes : 0, size));
         table_cell(table, TONE_NONE, "%d", (int)field_number(image, "containers", 0));
         table_cell(table, TONE_NONE, "%s",
-                   when_format_age(field_text(image, "loadedAt"), cli->io.now_wall_ms(), age));
+                   timestamp_format_age(field_text(image, "loadedAt"), cli->io.now_wall_ms(), age));
         references += length;
         references += strspn(references, " ");
     } while (*references != '\0');
@@ -245,7 +245,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_image_list = {
     .name = "image list",
-    .also = "image ls",
+    .alias = "image ls",
     .synopsis = "",
     .summary = "List the images on a node",
     .description = "Prints one row for each name of each image.",

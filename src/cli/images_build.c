@@ -18,7 +18,7 @@ static const struct cli_option options[] = {
     {.name = "build-arg",
      .value = "NAME=VALUE",
      .help = "Value for ARG NAME; without =VALUE, taken from the environment",
-     .many = true},
+     .repeatable = true},
     {.name = "target", .value = "STAGE", .help = "Stage to build (default: the last)"},
     {.name = "no-cache", .help = "Do not use the build cache"},
     {.name = "progress",
@@ -33,8 +33,8 @@ struct building {
 };
 
 /* Opens a new connection each time, because build steps may take hours. */
-static int connect_anew(const struct building *building, struct client **ret_client,
-                        struct error *error)
+static int reconnect(const struct building *building, struct client **ret_client,
+                     struct error *error)
 {
     client_free(building->cli->client);
     building->cli->client = NULL;
@@ -45,7 +45,7 @@ static int pull(void *context, const char *image, struct error *error)
 {
     const struct building *building = context;
     struct client *client = NULL;
-    return connect_anew(building, &client, error) < 0
+    return reconnect(building, &client, error) < 0
                ? -1
                : cli_pull_image(building->cli, client, image, error);
 }
@@ -59,7 +59,7 @@ static int load(void *context, int fd, struct error *error)
     FILE *file = copy < 0 ? NULL : fdopen(copy, "rb");
     int result = file == NULL || fstat(fd, &status) < 0
                      ? error_set_errno(error, errno, "cannot read the image")
-                     : connect_anew(building, &client, error);
+                     : reconnect(building, &client, error);
     if (result == 0)
         result = cli_send_images(building->cli, client, file, (uint64_t)status.st_size, error);
     if (file != NULL)
@@ -72,7 +72,7 @@ static int find_data_dir(const struct building *building, char **ret_path, struc
 {
     struct client *client = NULL;
     json_t *list = NULL;
-    if (connect_anew(building, &client, error) < 0 ||
+    if (reconnect(building, &client, error) < 0 ||
         client_get(client, "/shoal/v1/images", &list, error) < 0)
         return -1;
     const char *path = field_text(list, "dataDir");
@@ -97,12 +97,13 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
     if (server == NULL)
         server = cli->io.environment("SHOAL_SERVER");
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify one build context directory, such as .");
+        return cli_usage_error(cli, arguments, "specify one build context directory, such as .");
     if (server != NULL && strncmp(server, "unix:", 5) != 0)
-        return cli_misused(cli, arguments,
-                           "building requires a local agent; run this command on a node");
+        return cli_usage_error(cli, arguments,
+                               "building requires a local agent; run this command on a node");
     if (progress != NULL && strcmp(progress, "plain") != 0 && strcmp(progress, "quiet") != 0)
-        return cli_misused(cli, arguments, "--progress must be plain or quiet, not '%s'", progress);
+        return cli_usage_error(cli, arguments, "--progress must be plain or quiet, not '%s'",
+                               progress);
     if (find_data_dir(&building, &data_dir, &error) < 0)
         return cli_fail(cli, &error);
     size_t count = cli_values_count(arguments, "build-arg");
@@ -110,13 +111,13 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
     for (size_t i = 0; i < count; i++)
         given[i] = cli_value_at(arguments, "build-arg", i);
     const struct cli_build build = {
-        .folder = cli_operand(arguments, 0),
+        .directory = cli_operand(arguments, 0),
         .file = cli_value(arguments, "file"),
         .name = cli_value(arguments, "tag"),
         .target = cli_value(arguments, "target"),
         .arguments = given,
         .arguments_count = count,
-        .without_cache = cli_flag(arguments, "no-cache", false),
+        .no_cache = cli_flag(arguments, "no-cache", false),
         .quiet = progress != NULL && strcmp(progress, "quiet") == 0,
         .data_dir = data_dir,
         .out = cli->io.out,

@@ -13,7 +13,7 @@
 
 /* ---- pull */
 
-struct pulling {
+struct pull {
     struct cli *cli;
     const char *image;
     struct buf line;
@@ -21,35 +21,35 @@ struct pulling {
     struct error error; /* The error reported by the agent. */
 };
 
-static void take_line(struct pulling *pulling)
+static void take_line(struct pull *pull)
 {
-    char done[SPEC_AMOUNT_TEXT_BYTES_MAX];
-    char total[SPEC_AMOUNT_TEXT_BYTES_MAX];
-    json_t *state = json_loadb(buf_text(&pulling->line), pulling->line.size_bytes, 0, NULL);
+    char done[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    char total[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    json_t *state = json_loadb(buf_text(&pull->line), pull->line.size_bytes, 0, NULL);
     const char *failure = json_string_value(json_object_get(state, "error"));
     int64_t total_bytes = field_number(state, "totalBytes", 0);
     int64_t done_bytes = field_number(state, "doneBytes", 0);
-    (void)snprintf(pulling->node, sizeof(pulling->node), "%s", field_text(state, "node"));
+    (void)snprintf(pull->node, sizeof(pull->node), "%s", field_text(state, "node"));
     if (failure != NULL)
-        (void)error_set(&pulling->error, ERROR_UNAVAILABLE, "%s", failure);
+        (void)error_set(&pull->error, ERROR_UNAVAILABLE, "%s", failure);
     else if (total_bytes > 0)
-        output_progress(pulling->cli, "%s: %s of %s, %d%%", pulling->image,
-                        spec_amount_bytes((uint64_t)done_bytes, done),
-                        spec_amount_bytes((uint64_t)total_bytes, total),
+        output_progress(pull->cli, "%s: %s of %s, %d%%", pull->image,
+                        model_amount_bytes((uint64_t)done_bytes, done),
+                        model_amount_bytes((uint64_t)total_bytes, total),
                         (int)(done_bytes / (total_bytes / 100 + 1)));
     json_decref(state);
 }
 
 static bool on_state(void *context, struct bytes data)
 {
-    struct pulling *pulling = context;
+    struct pull *pull = context;
     for (size_t i = 0; i < data.size_bytes; i++) {
         if (data.data[i] != '\n') {
-            buf_append_byte(&pulling->line, data.data[i]);
+            buf_append_byte(&pull->line, data.data[i]);
             continue;
         }
-        take_line(pulling);
-        buf_clear(&pulling->line);
+        take_line(pull);
+        buf_clear(&pull->line);
     }
     return true;
 }
@@ -57,27 +57,27 @@ static bool on_state(void *context, struct bytes data)
 int cli_pull_image(struct cli *cli, struct client *client, const char *image, struct error *error)
 {
     struct client_response response;
-    struct pulling pulling = {.cli = cli, .image = image};
+    struct pull pull = {.cli = cli, .image = image};
     struct buf path = BUF_INIT;
     buf_append_text(&path, "/shoal/v1/images/pull?image=");
     resource_escape(&path, image);
     const struct client_request request = {
-        .method = "POST", .path = buf_text(&path), .on_body = on_state, .context = &pulling};
+        .method = "POST", .path = buf_text(&path), .on_body = on_state, .context = &pull};
     int result = client_request(client, &request, &response, error);
     output_progress_end(cli);
     if (result == 0) {
         result = client_response_check(&response, error);
         client_response_fini(&response);
     }
-    if (result == 0 && pulling.node[0] == '\0') {
-        *error = pulling.error;
+    if (result == 0 && pull.node[0] == '\0') {
+        *error = pull.error;
         result = error->code != ERROR_NONE
                      ? -1
                      : error_set(error, ERROR_UNAVAILABLE, "the agent closed the connection");
     }
     if (result == 0)
-        (void)fprintf(cli->io.out, "%s: pulled on %s\n", image, pulling.node);
-    buf_fini(&pulling.line);
+        (void)fprintf(cli->io.out, "%s: pulled on %s\n", image, pull.node);
+    buf_fini(&pull.line);
     buf_fini(&path);
     return result < 0 ? error_prefix(error, "%s", image) : 0;
 }
@@ -89,7 +89,7 @@ static int remove_images(struct cli *cli, struct client *client, const char *ima
 {
     struct client_response response;
     struct buf path = BUF_INIT;
-    char freed[SPEC_AMOUNT_TEXT_BYTES_MAX];
+    char freed[MODEL_AMOUNT_TEXT_BYTES_MAX];
     buf_append_text(&path, "/shoal/v1/images");
     buf_append_text(&path, image != NULL ? "?image=" : "/unused");
     if (image != NULL)
@@ -107,7 +107,7 @@ static int remove_images(struct cli *cli, struct client *client, const char *ima
         for (size_t i = 0; i < json_array_size(names); i++)
             (void)fprintf(cli->io.out, "%s removed\n", json_text(json_array_get(names, i)));
         (void)fprintf(cli->io.out, "%s freed on %s\n",
-                      spec_amount_bytes(freed_bytes > 0 ? (uint64_t)freed_bytes : 0, freed),
+                      model_amount_bytes(freed_bytes > 0 ? (uint64_t)freed_bytes : 0, freed),
                       field_text(json, "node"));
         json_decref(json);
     }
@@ -122,7 +122,7 @@ static int run_each(struct cli *cli, const struct cli_arguments *arguments,
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "specify an image");
+        return cli_usage_error(cli, arguments, "specify an image");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++)
@@ -165,7 +165,7 @@ const struct cli_command command_image_pull = {
 
 const struct cli_command command_image_rm = {
     .name = "image rm",
-    .also = "image remove",
+    .alias = "image remove",
     .synopsis = "IMAGE...",
     .summary = "Remove images from a node",
     .description =

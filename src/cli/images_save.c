@@ -163,9 +163,10 @@ static int run_save(struct cli *cli, const struct cli_arguments *arguments)
     const char *path = cli_value(arguments, "output");
     struct archive archive = {.file = cli->io.out};
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify one image");
+        return cli_usage_error(cli, arguments, "specify one image");
     if (path == NULL && isatty(fileno(cli->io.out)))
-        return cli_misused(cli, arguments, "cannot write an archive to a terminal; use -o FILE");
+        return cli_usage_error(cli, arguments,
+                               "cannot write an archive to a terminal; use -o FILE");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     if (path != NULL && (archive.file = fopen(path, "wbe")) == NULL) {

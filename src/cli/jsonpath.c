@@ -33,13 +33,13 @@ static void add_all(json_t *value, json_t *found)
 }
 
 /* Recursion is bounded by jansson's parse limit of 2048 levels. */
-static void add_anywhere(json_t *value, json_t *found)
+static void add_descendants(json_t *value, json_t *found)
 {
     json_t *children = json_array();
     (void)json_array_append(found, value);
     add_all(value, children);
     for (size_t i = 0; i < json_array_size(children); i++)
-        add_anywhere(json_array_get(children, i), found);
+        add_descendants(json_array_get(children, i), found);
     json_decref(children);
 }
 
@@ -110,8 +110,8 @@ static void apply(const struct jsonpath_step *step, json_t *document, json_t *va
     case STEP_ALL:
         add_all(value, found);
         break;
-    case STEP_ANYWHERE:
-        add_anywhere(value, found);
+    case STEP_DESCENDANTS:
+        add_descendants(value, found);
         break;
     case STEP_FILTER:
         add_filtered(step->filter, document, value, found);

@@ -11,11 +11,11 @@
 struct jsonpath_filter;
 
 enum jsonpath_step_kind {
-    STEP_FIELD,    /* .name, ['name'] */
-    STEP_ELEMENTS, /* [2], [-1], [1:3], [::2] */
-    STEP_ALL,      /* .*, [*] */
-    STEP_ANYWHERE, /* ".." selects the value and all its descendants. */
-    STEP_FILTER,   /* [?(@.ready==true)] */
+    STEP_FIELD,       /* .name, ['name'] */
+    STEP_ELEMENTS,    /* [2], [-1], [1:3], [::2] */
+    STEP_ALL,         /* .*, [*] */
+    STEP_DESCENDANTS, /* ".." selects the value and all its descendants. */
+    STEP_FILTER,      /* [?(@.ready==true)] */
 };
 
 struct jsonpath_step {

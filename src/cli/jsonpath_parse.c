@@ -216,7 +216,7 @@ static int take_path(struct parser *parser, struct jsonpath_path *path)
         int result = 0;
         if (strncmp(parser->at, "..", 2) == 0) {
             parser->at += 2;
-            (void)add_step(path, STEP_ANYWHERE);
+            (void)add_step(path, STEP_DESCENDANTS);
             result = *parser->at == '[' ? 0 : take_field(parser, path);
         } else if (*parser->at == '.') {
             parser->at++;

@@ -49,7 +49,7 @@ struct rotation {
     struct error *error;
 };
 
-static bool pause_a_moment(struct rotation *rotation)
+static bool wait_to_retry(struct rotation *rotation)
 {
     if (client_now_ms(rotation->client) + POLL_MS > rotation->until_ms)
         return false;
@@ -58,7 +58,7 @@ static bool pause_a_moment(struct rotation *rotation)
 }
 
 /* Retries a step while the nodes are not ready for it. Any other response is final. */
-static int insist(struct rotation *rotation, const char *action, int64_t id, bool force)
+static int retry_step(struct rotation *rotation, const char *action, int64_t id, bool force)
 {
     for (;;) {
         *rotation->error = ERROR_INIT;
@@ -67,7 +67,7 @@ static int insist(struct rotation *rotation, const char *action, int64_t id, boo
         if (rotation->error->code != ERROR_UNAVAILABLE)
             return -1;
         output_progress(rotation->cli, "waiting: %s", rotation->error->message);
-        if (!pause_a_moment(rotation)) {
+        if (!wait_to_retry(rotation)) {
             output_progress_end(rotation->cli);
             return error_prefix(rotation->error,
                                 "timed out; run `shoal key rotate` again to resume");
@@ -89,7 +89,7 @@ static int wait_settled(struct rotation *rotation)
         if (settled)
             return 0;
         output_progress(rotation->cli, "waiting for all live nodes to confirm");
-        if (!pause_a_moment(rotation))
+        if (!wait_to_retry(rotation))
             return error_set(rotation->error, ERROR_TIMEOUT,
                              "not all live nodes confirmed in time; see `shoal key list`");
     }
@@ -100,7 +100,7 @@ static const json_t *find_state(const json_t *ring, const char *state)
     return field_find(field_at(ring, "keys"), "state", state);
 }
 
-static void say(struct cli *cli, const char *before, int64_t id, const char *after)
+static void print(struct cli *cli, const char *before, int64_t id, const char *after)
 {
     char line[160];
     (void)snprintf(line, sizeof(line), "%s%lld%s", before, (long long)id, after);
@@ -110,19 +110,19 @@ static void say(struct cli *cli, const char *before, int64_t id, const char *aft
 /* ---- rotate */
 
 /* Installs a new key, or reuses the key of an interrupted rotation. */
-static int bring_in(struct rotation *rotation, const json_t *ring, int64_t *ret_id)
+static int install_key(struct rotation *rotation, const json_t *ring, int64_t *ret_id)
 {
     const json_t *pending = find_state(ring, "installed");
-    json_t *answer = NULL;
+    json_t *response = NULL;
     if (pending != NULL) {
         *ret_id = field_number(pending, "id", 0);
-        say(rotation->cli, "key ", *ret_id, " is already installed: resuming its rotation");
+        print(rotation->cli, "key ", *ret_id, " is already installed: resuming its rotation");
         return 0;
     }
-    if (step(rotation->client, "install", 0, false, &answer, rotation->error) < 0)
+    if (step(rotation->client, "install", 0, false, &response, rotation->error) < 0)
         return -1;
-    *ret_id = field_number(answer, "id", 0);
-    json_decref(answer);
+    *ret_id = field_number(response, "id", 0);
+    json_decref(response);
     return 0;
 }
 
@@ -141,8 +141,8 @@ static int remove_others(struct rotation *rotation, int64_t forced)
         if (strcmp(field_text(key, "state"), "opening") != 0)
             continue;
         struct error *error = rotation->error;
-        if (insist(rotation, "remove", id, id == forced) == 0) {
-            say(rotation->cli, "key ", id, " is removed");
+        if (retry_step(rotation, "remove", id, id == forced) == 0) {
+            print(rotation->cli, "key ", id, " is removed");
         } else {
             result = error_prefix(error, "key %lld is still accepted", (long long)id);
             break;
@@ -155,13 +155,13 @@ static int remove_others(struct rotation *rotation, int64_t forced)
 /* Replaces the certificate authority, but only if a node that had its key was banned. */
 static int renew(struct rotation *rotation)
 {
-    json_t *answer = NULL;
-    if (step(rotation->client, "renew", 0, false, &answer, rotation->error) < 0)
+    json_t *response = NULL;
+    if (step(rotation->client, "renew", 0, false, &response, rotation->error) < 0)
         return -1;
-    if (field_true(answer, "renewed"))
+    if (field_true(response, "renewed"))
         cli_print(rotation->cli, "the certificate authority was replaced because a banned node had "
                                  "its key: regenerate kubeconfig files (shoal kubeconfig)");
-    json_decref(answer);
+    json_decref(response);
     return 0;
 }
 
@@ -170,12 +170,12 @@ static int reseal(struct rotation *rotation)
 {
     bool again = true;
     while (again) {
-        json_t *answer = NULL;
-        if (step(rotation->client, "reseal", 0, false, &answer, rotation->error) < 0)
+        json_t *response = NULL;
+        if (step(rotation->client, "reseal", 0, false, &response, rotation->error) < 0)
             return -1;
-        again = field_true(answer, "renewed");
-        json_decref(answer);
-        if (again && !pause_a_moment(rotation))
+        again = field_true(response, "renewed");
+        json_decref(response);
+        if (again && !wait_to_retry(rotation))
             return error_set(rotation->error, ERROR_TIMEOUT,
                              "not all Secrets were re-encrypted in time; run `shoal key rotate` "
                              "again to resume");
@@ -189,13 +189,13 @@ static int rotate(struct rotation *rotation, int64_t forced)
     int64_t id = 0;
     if (client_get(rotation->client, KEYS_PATH, &ring, rotation->error) < 0)
         return -1;
-    int result = bring_in(rotation, ring, &id);
+    int result = install_key(rotation, ring, &id);
     json_decref(ring);
     if (result == 0)
-        result = insist(rotation, "use", id, false);
+        result = retry_step(rotation, "use", id, false);
     if (result < 0)
         return -1;
-    say(rotation->cli, "key ", id, " is on all live nodes and is now the sealing key");
+    print(rotation->cli, "key ", id, " is on all live nodes and is now the sealing key");
     if (renew(rotation) < 0 || reseal(rotation) < 0 || remove_others(rotation, forced) < 0)
         return -1;
     return wait_settled(rotation);
@@ -207,7 +207,7 @@ static int begin(struct cli *cli, const struct cli_arguments *arguments,
     const char *timeout = cli_value(arguments, "timeout");
     uint64_t timeout_ms = 0;
     *ret_rotation = (struct rotation){.cli = cli, .error = error};
-    if (when_parse_duration(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, error) < 0)
+    if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, error) < 0)
         return error_prefix(error, "--timeout");
     if (cli_connect(cli, arguments, &ret_rotation->client, error) < 0)
         return -1;
@@ -274,9 +274,9 @@ static int revoke_key(struct rotation *rotation, int64_t id)
                          "key %lld not found; see `shoal key list`", (long long)id);
     if (seals)
         return rotate(rotation, id);
-    if (insist(rotation, "remove", id, true) < 0)
+    if (retry_step(rotation, "remove", id, true) < 0)
         return -1;
-    say(rotation->cli, "key ", id, " is removed");
+    print(rotation->cli, "key ", id, " is removed");
     return wait_settled(rotation);
 }
 
@@ -286,11 +286,11 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     struct rotation rotation;
     char *end = NULL;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify one key ID; see `shoal key list`");
+        return cli_usage_error(cli, arguments, "specify one key ID; see `shoal key list`");
     long long id = strtoll(cli_operand(arguments, 0), &end, 10);
     if (*end != '\0' || id < 1 || id > UINT8_MAX)
-        return cli_misused(cli, arguments, "'%s' is not a key ID (1 to 255)",
-                           cli_operand(arguments, 0));
+        return cli_usage_error(cli, arguments, "'%s' is not a key ID (1 to 255)",
+                               cli_operand(arguments, 0));
     if (begin(cli, arguments, &rotation, &error) < 0 || revoke_key(&rotation, id) < 0) {
         output_progress_end(cli);
         return cli_fail(cli, &error);
@@ -340,14 +340,14 @@ static void show_list(struct cli *cli, const json_t *ring)
         table_column(&table, headers[i]);
     json_array_foreach(field_at(ring, "keys"), index, key)
     {
-        char age[WHEN_TEXT_BYTES_MAX];
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
         size_t confirmed = json_array_size(field_at(key, "confirmed"));
         size_t missing = json_array_size(field_at(key, "missing"));
         bool seals = strcmp(field_text(key, "state"), "sealing") == 0;
         table_cell(&table, TONE_BOLD, "%lld", (long long)field_number(key, "id", 0));
         table_cell(&table, seals ? TONE_GOOD : TONE_NONE, "%s", field_text(key, "state"));
         table_cell(&table, TONE_NONE, "%s",
-                   when_format_age(field_text(key, "created"), cli->io.now_wall_ms(), age));
+                   timestamp_format_age(field_text(key, "created"), cli->io.now_wall_ms(), age));
         table_cell(&table, missing > 0 ? TONE_WARN : TONE_NONE, "%zu/%zu", confirmed,
                    confirmed + missing);
         table_cell(&table, TONE_NONE, "%zu", json_array_size(field_at(key, "sealing")));

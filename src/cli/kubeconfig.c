@@ -31,14 +31,14 @@ static int get_token(struct client *client, const char *name, json_t **ret_acces
     buf_append_text(&path, ACCESS_PATH "/");
     resource_escape(&path, name != NULL ? name : ACCESS_DEFAULT);
     buf_append_text(&path, "/token");
-    int result = access_ask(client, "POST", buf_text(&path), NULL, ret_access, error);
+    int result = access_request(client, "POST", buf_text(&path), NULL, ret_access, error);
     buf_fini(&path);
     if (result == 0 || name != NULL || error->code != ERROR_NOT_FOUND)
         return result;
     *error = ERROR_INIT;
-    return access_ask(client, "POST", ACCESS_PATH,
-                      json_pack("{s:s, s:s}", "name", ACCESS_DEFAULT, "role", "admin"), ret_access,
-                      error);
+    return access_request(client, "POST", ACCESS_PATH,
+                          json_pack("{s:s, s:s}", "name", ACCESS_DEFAULT, "role", "admin"),
+                          ret_access, error);
 }
 
 struct file {

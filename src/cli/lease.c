@@ -55,10 +55,10 @@ static enum tone tone_of(const json_t *lease)
     return is_held(lease) && left_ms(lease) > 0 ? TONE_GOOD : TONE_NONE;
 }
 
-static const char *left_text(const json_t *lease, char text[static WHEN_TEXT_BYTES_MAX])
+static const char *left_text(const json_t *lease, char text[static TIMESTAMP_TEXT_BYTES_MAX])
 {
     int64_t ms = left_ms(lease);
-    return is_held(lease) && ms > 0 ? when_format_duration((uint64_t)ms, text) : "-";
+    return is_held(lease) && ms > 0 ? duration_format((uint64_t)ms, text) : "-";
 }
 
 static const char *token_of(const json_t *lease)
@@ -72,8 +72,8 @@ static const char *token_of(const json_t *lease)
 
 static void add_row(const json_t *lease, bool namespaces, struct table *table)
 {
-    char left[WHEN_TEXT_BYTES_MAX];
-    char duration[WHEN_TEXT_BYTES_MAX];
+    char left[TIMESTAMP_TEXT_BYTES_MAX];
+    char duration[TIMESTAMP_TEXT_BYTES_MAX];
     if (namespaces)
         table_cell(table, TONE_NONE, "%s", field_text(lease, "metadata.namespace"));
     table_cell(table, TONE_NONE, "%s", field_text(lease, "metadata.name"));
@@ -81,9 +81,8 @@ static void add_row(const json_t *lease, bool namespaces, struct table *table)
     table_cell(table, TONE_NONE, "%s",
                is_held(lease) ? field_text(lease, "spec.holderIdentity") : "-");
     table_cell(table, TONE_NONE, "%s", left_text(lease, left));
-    table_cell(
-        table, TONE_NONE, "%s",
-        when_format_duration((uint64_t)field_number(lease, "shoal.durationMs", 0), duration));
+    table_cell(table, TONE_NONE, "%s",
+               duration_format((uint64_t)field_number(lease, "shoal.durationMs", 0), duration));
     table_cell(table, TONE_NONE, "%s", token_of(lease));
 }
 
@@ -165,15 +164,15 @@ static void line(struct cli *cli, const char *name, const char *value)
 
 static void show_one(struct cli *cli, const json_t *lease)
 {
-    char left[WHEN_TEXT_BYTES_MAX];
+    char left[TIMESTAMP_TEXT_BYTES_MAX];
     char text[64];
     line(cli, "Name:", field_text(lease, "metadata.name"));
     line(cli, "Namespace:", field_text(lease, "metadata.namespace"));
     line(cli, "State:", state_of(lease));
     line(cli, "Holder:", is_held(lease) ? field_text(lease, "spec.holderIdentity") : "-");
     line(cli, "Left:", left_text(lease, left));
-    line(cli, "Duration:",
-         when_format_duration((uint64_t)field_number(lease, "shoal.durationMs", 0), text));
+    line(cli,
+         "Duration:", duration_format((uint64_t)field_number(lease, "shoal.durationMs", 0), text));
     line(cli, "Token:", token_of(lease));
     line(cli, "Acquired:", field_text(lease, "spec.acquireTime"));
     line(cli, "Renewed:", field_text(lease, "spec.renewTime"));
@@ -191,7 +190,7 @@ static int run_show(struct cli *cli, const struct cli_arguments *arguments)
     json_t *lease = NULL;
     const char *output = cli_value(arguments, "output");
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify one lease: shoal lease show NAME");
+        return cli_usage_error(cli, arguments, "specify one lease: shoal lease show NAME");
     buf_append_text(&path, LEASES "/namespaces/");
     resource_escape(&path, resource_namespace(arguments));
     buf_append_text(&path, "/leases/");

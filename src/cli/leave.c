@@ -32,27 +32,27 @@ static int check_volumes(const struct volume_mover *mover, bool moves, bool keep
                          struct error *error)
 {
     struct error failure = ERROR_INIT;
-    json_t *answer = NULL;
-    int result = client_get(mover->client, "/shoal/v1/leave", &answer, &failure);
+    json_t *response = NULL;
+    int result = client_get(mover->client, "/shoal/v1/leave", &response, &failure);
     if (result == 0 && moves) {
-        result = volume_move_all(mover, field_text(answer, "node"), &failure);
+        result = volume_move_all(mover, field_text(response, "node"), &failure);
         if (result < 0 && keeps)
             (void)cli_fail(mover->cli, &failure);
-        json_decref(answer);
-        answer = NULL;
+        json_decref(response);
+        response = NULL;
         if (result == 0 || keeps)
-            result = client_get(mover->client, "/shoal/v1/leave", &answer, &failure);
+            result = client_get(mover->client, "/shoal/v1/leave", &response, &failure);
     } else if (result < 0) {
         (void)error_prefix(&failure, "cannot check for volumes on the node (--keep-volumes leaves "
                                      "without the check)");
     }
-    if (result == 0 && field_text(answer, "refusal")[0] != '\0')
-        result = error_set(&failure, ERROR_CONFLICT, "%s", field_text(answer, "refusal"));
-    const json_t *volumes = field_at(answer, "volumes");
+    if (result == 0 && field_text(response, "refusal")[0] != '\0')
+        result = error_set(&failure, ERROR_CONFLICT, "%s", field_text(response, "refusal"));
+    const json_t *volumes = field_at(response, "volumes");
     for (size_t i = 0; i < json_array_size(volumes) && keeps; i++)
         (void)fprintf(mover->cli->io.err, "Warning: %s stays on this node's disk\n",
                       json_text(json_array_get(volumes, i)));
-    json_decref(answer);
+    json_decref(response);
     if (result == 0 || keeps)
         return 0;
     *error = failure;
@@ -82,7 +82,7 @@ static int set_cordon(struct client *client, const char *name, bool cordon, stru
     struct buf path = BUF_INIT;
     const char *body =
         cordon ? "{\"spec\":{\"unschedulable\":true}}" : "{\"spec\":{\"unschedulable\":false}}";
-    resource_path(&spec_kind_node, NULL, name, &path);
+    resource_path(&model_kind_node, NULL, name, &path);
     const struct client_request request = {.method = "PATCH",
                                            .path = buf_text(&path),
                                            .content_type = "application/merge-patch+json",
@@ -103,9 +103,9 @@ static int drain_budgets(struct cli *cli, struct client *client, uint64_t move_m
 {
     struct error ignored = ERROR_INIT;
     json_t *nodes = NULL, *budgets = NULL;
-    int result = resource_list(client, &spec_kind_poddisruptionbudget, NULL, &budgets, error);
+    int result = resource_list(client, &model_kind_poddisruptionbudget, NULL, &budgets, error);
     if (result == 0 && json_array_size(budgets) > 0)
-        result = resource_list(client, &spec_kind_node, NULL, &nodes, error);
+        result = resource_list(client, &model_kind_node, NULL, &nodes, error);
     const json_t *self = find_self(nodes);
     const char *name = field_text(self, "metadata.name");
     bool cordons = result == 0 && self != NULL && !field_true(self, "spec.unschedulable");
@@ -132,18 +132,19 @@ static int run_leave(struct cli *cli, const struct cli_arguments *arguments)
     struct client_response response = {.status = 0};
     const char *timeout = cli_value(arguments, "timeout");
     uint64_t move_ms = MOVE_MS;
-    if (timeout != NULL && when_parse_duration(timeout, &move_ms, &error) < 0)
-        return cli_misused(cli, arguments, "--timeout: %s", error.message);
+    if (timeout != NULL && duration_parse(timeout, &move_ms, &error) < 0)
+        return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
     if (move_ms > MOVE_MS_MAX)
-        return cli_misused(cli, arguments, "--timeout must be at most 1h");
+        return cli_usage_error(cli, arguments, "--timeout must be at most 1h");
     struct buf path = BUF_INIT;
     bool force = cli_flag(arguments, "force", false);
     bool keeps = cli_flag(arguments, "keep-volumes", false);
     buf_printf(&path, "/shoal/v1/leave?timeoutSeconds=%llu%s%s",
                (unsigned long long)(move_ms / 1000), force ? "&force=true" : "",
                keeps ? "&keepVolumes=true" : "");
-    const struct client_request request = {
-        .method = "POST", .path = buf_text(&path), .silence_ms_max = (uint32_t)(move_ms + STOP_MS)};
+    const struct client_request request = {.method = "POST",
+                                           .path = buf_text(&path),
+                                           .idle_timeout_ms = (uint32_t)(move_ms + STOP_MS)};
     int result = cli_connect(cli, arguments, &client, &error);
     if (result == 0)
         result = check_volumes(

@@ -14,10 +14,10 @@
 /* Length of "2026-07-25T10:11:12.123456789Z" (runtime/policy/log_lines.h). */
 #define STAMP_CHARS 30
 /* With --follow, a line waits this long for older lines from other nodes. */
-#define PATIENCE_MS 100
+#define REORDER_DELAY_MS 100
 /* A stream with this much buffered is paused until the others catch up. */
-#define AHEAD_BYTES_MAX ((size_t)1 << 20)
-#define COLOURS_COUNT   6
+#define QUEUED_BYTES_MAX ((size_t)1 << 20)
+#define COLOURS_COUNT    6
 
 struct source {
     TAILQ_ENTRY(source) link;
@@ -28,11 +28,11 @@ struct source {
     struct http_response http;
     struct buf text;            /* Unprinted output starts at `at`. */
     size_t at;                  /* Always the start of a line. */
-    size_t patient_at;          /* Lines before this offset have waited long enough. */
+    size_t ready_at;            /* Lines before this offset have waited long enough. */
     char last[STAMP_CHARS + 1]; /* Timestamp of the last line, or "". */
     /* After a reconnect, lines up to this timestamp were already printed. */
     char skip[STAMP_CHARS + 1];
-    bool is_paused, is_broken, has_answered;
+    bool is_paused, is_broken, has_responded;
 };
 
 TAILQ_HEAD(sources, source);
@@ -68,7 +68,7 @@ static bool next_line(const struct source *source, struct bytes *ret_line)
     return true;
 }
 
-static void hold(struct source *source, bool paused)
+static void set_paused(struct source *source, bool paused)
 {
     const struct cli_transport *transport = client_transport(source->merge->client);
     if (source->stream == NULL || source->is_paused == paused || transport->pause == NULL)
@@ -80,12 +80,12 @@ static void hold(struct source *source, bool paused)
 static void consume(struct source *source, size_t size_bytes)
 {
     source->at += size_bytes;
-    if (source->at < source->text.size_bytes && source->at < AHEAD_BYTES_MAX)
+    if (source->at < source->text.size_bytes && source->at < QUEUED_BYTES_MAX)
         return;
     buf_consume(&source->text, source->at);
-    source->patient_at -= source->patient_at < source->at ? source->patient_at : source->at;
+    source->ready_at -= source->ready_at < source->at ? source->ready_at : source->at;
     source->at = 0;
-    hold(source, source->text.size_bytes >= AHEAD_BYTES_MAX);
+    set_paused(source, source->text.size_bytes >= QUEUED_BYTES_MAX);
 }
 
 static void write_line(struct source *source, struct bytes line)
@@ -99,7 +99,7 @@ static void write_line(struct source *source, struct bytes line)
     if (is_stamped && source->skip[0] != '\0' && memcmp(text, source->skip, STAMP_CHARS) <= 0)
         return;
     size_t from = is_stamped && !merge->options.timestamps ? STAMP_CHARS + 1 : 0;
-    if (merge->options.prefix && io->colour)
+    if (merge->options.prefix && io->color)
         (void)fprintf(io->out, "\033[%um[pod/%s/%s]\033[0m ", 31 + source->number % COLOURS_COUNT,
                       source->pod, source->container);
     else if (merge->options.prefix)
@@ -141,7 +141,7 @@ static void write_lines(struct log_merge *merge)
     struct source *source = NULL;
     bool waits = false;
     while ((source = find_oldest(merge, &line, &waits)) != NULL) {
-        if (waits && !(merge->options.follow && source->at < source->patient_at))
+        if (waits && !(merge->options.follow && source->at < source->ready_at))
             break;
         write_line(source, line);
         consume(source, line.size_bytes);
@@ -159,7 +159,7 @@ static void end_source(struct source *source)
     write_lines(source->merge);
 }
 
-static void complain(struct source *source, const char *why)
+static void print_error(struct source *source, const char *why)
 {
     if (!source->is_broken)
         (void)fprintf(source->merge->cli->io.err, "shoal: pod %s, container %s: %s\n", source->pod,
@@ -171,16 +171,16 @@ static void on_text(void *context, struct bytes data)
 {
     struct source *source = context;
     buf_append(&source->text, data.data, data.size_bytes);
-    if (source->text.size_bytes - source->at >= AHEAD_BYTES_MAX)
-        hold(source, true);
+    if (source->text.size_bytes - source->at >= QUEUED_BYTES_MAX)
+        set_paused(source, true);
 }
 
 /* Reports an error response, whose body is a Status. */
-static void refuse(struct source *source)
+static void report_status(struct source *source)
 {
     json_t *status = json_loadb(buf_text(&source->text), source->text.size_bytes, 0, NULL);
     const char *message = field_text(status, "message");
-    complain(source, message[0] != '\0' ? message : "the agent has no log for it");
+    print_error(source, message[0] != '\0' ? message : "the agent has no log for it");
     json_decref(status);
     buf_clear(&source->text);
 }
@@ -191,11 +191,11 @@ static void on_data(void *context, struct bytes data)
     struct error error = ERROR_INIT;
     int result = http_response_feed(&source->http, data, &error);
     if (result < 0)
-        complain(source, error.message);
+        print_error(source, error.message);
     if (result == 0 && source->http.complete && source->http.status != 200)
-        refuse(source);
+        report_status(source);
     if (source->http.status == 200) {
-        source->has_answered = true;
+        source->has_responded = true;
         source->is_broken = false;
     }
     if (result < 0 || source->http.complete)
@@ -208,7 +208,7 @@ static void on_closed(void *context, const struct error *error)
 {
     struct source *source = context;
     source->stream = NULL;
-    complain(source, error != NULL ? error->message : "the agent closed the connection");
+    print_error(source, error != NULL ? error->message : "the agent closed the connection");
     end_source(source);
 }
 
@@ -229,11 +229,12 @@ static void open_source(struct source *source)
     source->is_paused = false;
     if (transport->open(transport->context, &callbacks, &source->stream, &error) < 0) {
         source->stream = NULL;
-        complain(source, error.message);
+        print_error(source, error.message);
         return;
     }
     buf_append_text(&head, "GET ");
-    resource_path(spec_kind_info(SPEC_KIND_POD), merge->options.namespace_name, source->pod, &head);
+    resource_path(model_kind_info(MODEL_KIND_POD), merge->options.namespace_name, source->pod,
+                  &head);
     buf_printf(&head, "/log?%stimestamps=true&follow=%s&container=", merge->options.query,
                merge->options.follow ? "true" : "false");
     resource_escape(&head, source->container);
@@ -277,7 +278,7 @@ static void on_tick(uv_timer_t *timer)
     struct source *source = NULL;
     write_lines(merge);
     TAILQ_FOREACH (source, &merge->sources, link)
-        source->patient_at = source->text.size_bytes;
+        source->ready_at = source->text.size_bytes;
 }
 
 struct log_merge *log_merge_new(struct cli *cli, struct client *client,
@@ -290,7 +291,7 @@ struct log_merge *log_merge_new(struct cli *cli, struct client *client,
     TAILQ_INIT(&merge->sources);
     ASSERT(uv_timer_init(client_loop(client), &merge->timer) == 0);
     merge->timer.data = merge;
-    (void)uv_timer_start(&merge->timer, on_tick, PATIENCE_MS, PATIENCE_MS);
+    (void)uv_timer_start(&merge->timer, on_tick, REORDER_DELAY_MS, REORDER_DELAY_MS);
     return merge;
 }
 
@@ -327,7 +328,7 @@ bool log_merge_has_failed(const struct log_merge *merge)
 {
     const struct source *source = NULL;
     TAILQ_FOREACH (source, &merge->sources, link)
-        if (source->has_answered)
+        if (source->has_responded)
             return false;
     return true;
 }

@@ -8,10 +8,10 @@
 #include "resource.h"
 #include "spec/when.h"
 
-#define LINES_MAX    1000000000L
-#define TAIL_OF_MANY 10 /* kubectl's default with a selector. */
-#define REQUESTS_MAX 50
-#define LOOK_MS      1000 /* Interval for discovering new pods. */
+#define LINES_MAX          1000000000L
+#define TAIL_WITH_SELECTOR 10 /* kubectl's default with a selector. */
+#define REQUESTS_MAX       50
+#define POLL_MS            1000 /* Interval for discovering new pods. */
 
 static const struct cli_option options[] = {
     {.name = "selector",
@@ -25,8 +25,8 @@ static const struct cli_option options[] = {
 /* ---- the request */
 
 /* Builds the query sent for every container, such as "tailLines=5&previous=true&". */
-static int make_query(const struct cli_arguments *arguments, long tail, struct buf *query,
-                      struct error *error)
+static int build_query(const struct cli_arguments *arguments, long tail, struct buf *query,
+                       struct error *error)
 {
     uint64_t since_ms = 0;
     wall_ms_t ignored = 0;
@@ -34,9 +34,9 @@ static int make_query(const struct cli_arguments *arguments, long tail, struct b
     const char *since_time = cli_value(arguments, "since-time");
     if (arguments_number(arguments, "tail", 0, LINES_MAX, &tail, error) < 0)
         return -1;
-    if (since != NULL && when_parse_duration(since, &since_ms, error) < 0)
+    if (since != NULL && duration_parse(since, &since_ms, error) < 0)
         return error_prefix(error, "--since");
-    if (since_time != NULL && !when_parse(since_time, &ignored))
+    if (since_time != NULL && !timestamp_parse(since_time, &ignored))
         return error_set(
             error, ERROR_INVALID,
             "--since-time must be a UTC time such as 2026-01-31T12:00:00Z, not '%.60s'",
@@ -54,10 +54,10 @@ static int make_query(const struct cli_arguments *arguments, long tail, struct b
     return 0;
 }
 
-static void make_path(const struct cli_arguments *arguments, const char *pod, const char *container,
-                      const char *query, struct buf *path)
+static void build_path(const struct cli_arguments *arguments, const char *pod,
+                       const char *container, const char *query, struct buf *path)
 {
-    resource_path(spec_kind_info(SPEC_KIND_POD), resource_namespace(arguments), pod, path);
+    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(arguments), pod, path);
     buf_append_text(path, "/log?");
     if (container != NULL) {
         buf_append_text(path, "container=");
@@ -86,7 +86,7 @@ static int stream(struct cli *cli, struct client *client, const struct cli_argum
         .path = path,
         .on_body = on_text,
         .context = cli,
-        .silence_ms_max = cli_flag(arguments, "follow", false) ? CLIENT_SILENCE_NEVER : 0,
+        .idle_timeout_ms = cli_flag(arguments, "follow", false) ? CLIENT_IDLE_TIMEOUT_NEVER : 0,
     };
     if (client_request(client, &request, &response, error) < 0)
         return -1;
@@ -103,7 +103,7 @@ static void explain_missing(struct client *client, const struct cli_arguments *a
     struct error ignored = ERROR_INIT;
     json_t *deployment = NULL;
     if (error->code == ERROR_NOT_FOUND && strchr(name, '/') == NULL &&
-        resource_get(client, spec_kind_info(SPEC_KIND_DEPLOYMENT), resource_namespace(arguments),
+        resource_get(client, model_kind_info(MODEL_KIND_DEPLOYMENT), resource_namespace(arguments),
                      name, &deployment, &ignored) == 0)
         (void)error_set(error, ERROR_NOT_FOUND,
                         "pod %.200s not found; did you mean: shoal logs deployment/%.200s", name,
@@ -115,7 +115,7 @@ static int show_one(struct cli *cli, struct client *client, const struct cli_arg
                     const char *pod, const char *container, const char *query, struct error *error)
 {
     struct buf path = BUF_INIT;
-    make_path(arguments, pod, container, query, &path);
+    build_path(arguments, pod, container, query, &path);
     int result = stream(cli, client, arguments, buf_text(&path), error);
     buf_fini(&path);
     return result;
@@ -124,25 +124,25 @@ static int show_one(struct cli *cli, struct client *client, const struct cli_arg
 /* ---- multiple containers */
 
 /* Follows the logs, adding new pods as they appear, until no pod can write any more. */
-static int follow(struct log_merge *merge, struct client *client, struct logs_choice *choice,
+static int follow(struct log_merge *merge, struct client *client, struct logs_selection *selection,
                   struct error *error)
 {
-    while (log_merge_is_live(merge) || !choice->is_over) {
+    while (log_merge_is_live(merge) || !selection->is_finished) {
         if (log_merge_is_live(merge))
-            log_merge_run(merge, LOOK_MS);
+            log_merge_run(merge, POLL_MS);
         else
-            client_sleep(client, LOOK_MS);
+            client_sleep(client, POLL_MS);
         /* The workload may have no pods right now, or may have been deleted. */
-        if (logs_choose(client, choice, error) < 0 && error->code != ERROR_NOT_FOUND)
+        if (logs_select(client, selection, error) < 0 && error->code != ERROR_NOT_FOUND)
             return -1;
-        for (size_t i = 0; i < choice->count; i++)
-            log_merge_add(merge, choice->items[i].pod, choice->items[i].container);
+        for (size_t i = 0; i < selection->count; i++)
+            log_merge_add(merge, selection->items[i].pod, selection->items[i].container);
     }
     return 0;
 }
 
 static int show_many(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
-                     struct logs_choice *choice, const char *query, struct error *error)
+                     struct logs_selection *selection, const char *query, struct error *error)
 {
     bool follows = cli_flag(arguments, "follow", false);
     const struct log_merge_options wanted = {
@@ -150,57 +150,59 @@ static int show_many(struct cli *cli, struct client *client, const struct cli_ar
         .query = query,
         .follow = follows,
         .timestamps = cli_flag(arguments, "timestamps", false),
-        .prefix = cli_flag(arguments, "prefix", choice->count > 1 || follows),
+        .prefix = cli_flag(arguments, "prefix", selection->count > 1 || follows),
     };
     struct log_merge *merge = log_merge_new(cli, client, &wanted);
     int result = 0;
-    for (size_t i = 0; i < choice->count; i++)
-        log_merge_add(merge, choice->items[i].pod, choice->items[i].container);
+    for (size_t i = 0; i < selection->count; i++)
+        log_merge_add(merge, selection->items[i].pod, selection->items[i].container);
     while (!follows && log_merge_is_live(merge))
-        log_merge_run(merge, LOOK_MS);
+        log_merge_run(merge, POLL_MS);
     if (follows)
-        result = follow(merge, client, choice, error);
-    if (result == 0 && choice->count > 0 && log_merge_has_failed(merge))
+        result = follow(merge, client, selection, error);
+    if (result == 0 && selection->count > 0 && log_merge_has_failed(merge))
         result = error_set(error, ERROR_UNAVAILABLE, "none of the logs can be read");
     log_merge_free(merge);
     return result;
 }
 
 static int show(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
-                struct logs_choice *choice, const char *query, struct error *error)
+                struct logs_selection *selection, const char *query, struct error *error)
 {
-    if (choice->pod != NULL && !choice->all_containers && !cli_flag(arguments, "prefix", false))
-        return show_one(cli, client, arguments, choice->pod, choice->container, query, error);
-    if (logs_choose(client, choice, error) < 0)
-        return -1;
-    if (choice->count == 1 && !cli_flag(arguments, "follow", false) &&
+    if (selection->pod != NULL && !selection->all_containers &&
         !cli_flag(arguments, "prefix", false))
-        return show_one(cli, client, arguments, choice->items[0].pod, choice->items[0].container,
-                        query, error);
-    return show_many(cli, client, arguments, choice, query, error);
+        return show_one(cli, client, arguments, selection->pod, selection->container, query, error);
+    if (logs_select(client, selection, error) < 0)
+        return -1;
+    if (selection->count == 1 && !cli_flag(arguments, "follow", false) &&
+        !cli_flag(arguments, "prefix", false))
+        return show_one(cli, client, arguments, selection->items[0].pod,
+                        selection->items[0].container, query, error);
+    return show_many(cli, client, arguments, selection, query, error);
 }
 
-int logs_run(struct cli *cli, const struct cli_arguments *arguments, struct logs_choice *choice)
+int logs_run(struct cli *cli, const struct cli_arguments *arguments,
+             struct logs_selection *selection)
 {
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     struct buf query = BUF_INIT;
     int code = CLI_OK;
-    choice->namespace_name = resource_namespace(arguments);
-    choice->container = cli_value(arguments, "container");
-    choice->all_containers = cli_flag(arguments, "all-containers", false);
-    choice->count_max = REQUESTS_MAX;
-    if (make_query(arguments, choice->tail, &query, &error) < 0 ||
-        arguments_number(arguments, "max-log-requests", 1, REQUESTS_MAX * 20, &choice->count_max,
+    selection->namespace_name = resource_namespace(arguments);
+    selection->container = cli_value(arguments, "container");
+    selection->all_containers = cli_flag(arguments, "all-containers", false);
+    selection->count_max = REQUESTS_MAX;
+    if (build_query(arguments, selection->tail, &query, &error) < 0 ||
+        arguments_number(arguments, "max-log-requests", 1, REQUESTS_MAX * 20, &selection->count_max,
                          &error) < 0) /* Validate before sending any request. */
-        code = cli_misused(cli, arguments, "%s", error.message);
+        code = cli_usage_error(cli, arguments, "%s", error.message);
     else if (cli_connect(cli, arguments, &client, &error) < 0 ||
-             show(cli, client, arguments, choice, buf_text(&query), &error) < 0) {
-        if (client != NULL && choice->pod != NULL)
+             show(cli, client, arguments, selection, buf_text(&query), &error) < 0) {
+        if (client != NULL && selection->pod != NULL)
             explain_missing(client, arguments, &error);
         code = cli_fail(cli, &error);
     }
-    logs_choice_fini(choice);
+    logs_selection_fini(selection);
     buf_fini(&query);
     return code;
 }
@@ -208,15 +210,15 @@ int logs_run(struct cli *cli, const struct cli_arguments *arguments, struct logs
 static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct logs_choice choice = {.selector = cli_value(arguments, "selector")};
-    choice.tail = choice.selector != NULL ? TAIL_OF_MANY : -1;
-    size_t wanted = choice.selector != NULL ? 0 : 1;
+    struct logs_selection selection = {.selector = cli_value(arguments, "selector")};
+    selection.tail = selection.selector != NULL ? TAIL_WITH_SELECTOR : -1;
+    size_t wanted = selection.selector != NULL ? 0 : 1;
     if (cli_operands_count(arguments) != wanted ||
         (wanted == 1 && cli_operand(arguments, 0)[0] == '\0'))
-        return cli_misused(cli, arguments, "specify one pod, KIND/NAME, or -l LABELS");
-    if (wanted == 1 && logs_choice_parse(&choice, cli_operand(arguments, 0), &error) < 0)
+        return cli_usage_error(cli, arguments, "specify one pod, KIND/NAME, or -l LABELS");
+    if (wanted == 1 && logs_selection_parse(&selection, cli_operand(arguments, 0), &error) < 0)
         return cli_fail(cli, &error);
-    return logs_run(cli, arguments, &choice);
+    return logs_run(cli, arguments, &selection);
 }
 
 const struct cli_command command_logs = {

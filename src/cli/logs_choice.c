@@ -7,127 +7,127 @@
 #include "resource.h"
 #include "spec/field.h"
 
-int logs_choice_parse(struct logs_choice *choice, const char *typed, struct error *error)
+int logs_selection_parse(struct logs_selection *selection, const char *typed, struct error *error)
 {
     const char *slash = strchr(typed, '/');
-    choice->pod = typed;
+    selection->pod = typed;
     if (slash == NULL)
         return 0;
     char *word = mem_strndup(typed, (size_t)(slash - typed));
-    int result = resource_find_kind(word, &choice->kind, error);
+    int result = resource_find_kind(word, &selection->kind, error);
     mem_free(word);
     if (result < 0)
         return -1;
-    choice->pod = choice->kind->kind == SPEC_KIND_POD ? slash + 1 : NULL;
-    choice->name = slash + 1;
-    if (choice->pod == NULL && !pod_choice_is_for(choice->kind))
+    selection->pod = selection->kind->kind == MODEL_KIND_POD ? slash + 1 : NULL;
+    selection->name = slash + 1;
+    if (selection->pod == NULL && !pod_select_supports(selection->kind))
         return error_set(error, ERROR_INVALID,
                          "specify a pod, workload or service: %s have no containers",
-                         choice->kind->plural);
+                         selection->kind->plural);
     return 0;
 }
 
-static void clear(struct logs_choice *choice)
+static void clear(struct logs_selection *selection)
 {
-    for (size_t i = 0; i < choice->count; i++) {
-        mem_free(choice->items[i].pod);
-        mem_free(choice->items[i].container);
+    for (size_t i = 0; i < selection->count; i++) {
+        mem_free(selection->items[i].pod);
+        mem_free(selection->items[i].container);
     }
-    choice->count = 0;
+    selection->count = 0;
 }
 
-void logs_choice_fini(struct logs_choice *choice)
+void logs_selection_fini(struct logs_selection *selection)
 {
-    clear(choice);
-    mem_free(choice->items);
+    clear(selection);
+    mem_free(selection->items);
 }
 
-static void take_containers(struct logs_choice *choice, const json_t *pod, const char *list)
+static void take_containers(struct logs_selection *selection, const json_t *pod, const char *list)
 {
     const json_t *containers = json_object_get(json_object_get(pod, "spec"), list);
     for (size_t i = 0; i < json_array_size(containers); i++) {
         const char *name = field_text(json_array_get(containers, i), "name");
-        if (choice->container != NULL && strcmp(choice->container, name) != 0)
+        if (selection->container != NULL && strcmp(selection->container, name) != 0)
             continue;
-        MEM_GROW(choice->items, choice->count, choice->capacity);
-        choice->items[choice->count++] =
+        MEM_GROW(selection->items, selection->count, selection->capacity);
+        selection->items[selection->count++] =
             (struct logs_item){mem_strdup(field_text(pod, "metadata.name")), mem_strdup(name)};
     }
 }
 
-static void take_pod(struct logs_choice *choice, const json_t *pod)
+static void take_pod(struct logs_selection *selection, const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
-    bool all = choice->all_containers || choice->container != NULL;
+    bool all = selection->all_containers || selection->container != NULL;
     if (all)
-        take_containers(choice, pod, "initContainers");
-    take_containers(choice, pod, "containers");
+        take_containers(selection, pod, "initContainers");
+    take_containers(selection, pod, "containers");
     if (all)
-        take_containers(choice, pod, "ephemeralContainers");
+        take_containers(selection, pod, "ephemeralContainers");
     if (strcmp(phase, "Succeeded") != 0 && strcmp(phase, "Failed") != 0)
-        choice->is_over = false;
+        selection->is_finished = false;
 }
 
 /* Lists the namespace's pods that match the selector, and fetches the workload or Service if one is
  * named. */
-static int list_pods(struct client *client, const struct logs_choice *choice, json_t **ret_pods,
-                     json_t **ret_object, struct error *error)
+static int list_pods(struct client *client, const struct logs_selection *selection,
+                     json_t **ret_pods, json_t **ret_object, struct error *error)
 {
     struct buf selectors = BUF_INIT;
-    if (choice->kind != NULL && resource_get(client, choice->kind, choice->namespace_name,
-                                             choice->name, ret_object, error) < 0)
+    if (selection->kind != NULL && resource_get(client, selection->kind, selection->namespace_name,
+                                                selection->name, ret_object, error) < 0)
         return -1;
-    if (choice->selector != NULL) {
+    if (selection->selector != NULL) {
         buf_append_text(&selectors, "labelSelector=");
-        resource_escape(&selectors, choice->selector);
+        resource_escape(&selectors, selection->selector);
         buf_append_byte(&selectors, '&');
     }
-    int result = resource_select(client, spec_kind_info(SPEC_KIND_POD), choice->namespace_name,
+    int result = resource_select(client, model_kind_info(MODEL_KIND_POD), selection->namespace_name,
                                  buf_text(&selectors), ret_pods, error);
     buf_fini(&selectors);
     return result;
 }
 
-static int check(const struct logs_choice *choice, size_t pods_count, const json_t *object,
+static int check(const struct logs_selection *selection, size_t pods_count, const json_t *object,
                  struct error *error)
 {
     if (pods_count == 0 && object != NULL)
-        return pod_choice_explain(choice->kind, object, choice->name, error);
+        return pod_select_explain(selection->kind, object, selection->name, error);
     if (pods_count == 0)
         return error_set(error, ERROR_NOT_FOUND, "no pod matches the selector %s",
-                         choice->selector);
-    if (choice->count == 0)
-        return error_set(error, ERROR_NOT_FOUND, "container %s not found", choice->container);
-    if (choice->count > (size_t)choice->count_max)
+                         selection->selector);
+    if (selection->count == 0)
+        return error_set(error, ERROR_NOT_FOUND, "container %s not found", selection->container);
+    if (selection->count > (size_t)selection->count_max)
         return error_set(error, ERROR_LIMIT,
                          "%zu containers match: select fewer, or pass --max-log-requests %zu",
-                         choice->count, choice->count);
+                         selection->count, selection->count);
     return 0;
 }
 
-int logs_choose(struct client *client, struct logs_choice *choice, struct error *error)
+int logs_select(struct client *client, struct logs_selection *selection, struct error *error)
 {
     json_t *pods = NULL, *object = NULL, *pod = NULL;
     size_t count = 0;
-    int result = choice->pod != NULL
-                     ? resource_get(client, spec_kind_info(SPEC_KIND_POD), choice->namespace_name,
-                                    choice->pod, &pod, error)
-                     : list_pods(client, choice, &pods, &object, error);
-    clear(choice);
+    int result = selection->pod != NULL
+                     ? resource_get(client, model_kind_info(MODEL_KIND_POD),
+                                    selection->namespace_name, selection->pod, &pod, error)
+                     : list_pods(client, selection, &pods, &object, error);
+    clear(selection);
     /* A Job or a single pod finishes, whereas other workloads keep creating pods. */
-    choice->is_over = result < 0 || choice->pod != NULL ||
-                      (choice->kind != NULL && choice->kind->kind == SPEC_KIND_JOB);
+    selection->is_finished = result < 0 || selection->pod != NULL ||
+                             (selection->kind != NULL && selection->kind->kind == MODEL_KIND_JOB);
     if (pod != NULL)
-        take_pod(choice, pod);
+        take_pod(selection, pod);
     for (size_t i = 0; i < json_array_size(pods); i++) {
         const json_t *one = json_array_get(pods, i);
-        if (object != NULL && !pod_choice_belongs(choice->kind, object, one))
+        if (object != NULL && !pod_select_belongs(selection->kind, object, one))
             continue;
-        take_pod(choice, one);
+        take_pod(selection, one);
         count++;
     }
     if (result == 0)
-        result = check(choice, pod != NULL ? 1 : count, object, error);
+        result = check(selection, pod != NULL ? 1 : count, object, error);
     json_decref(pod);
     json_decref(pods);
     json_decref(object);

@@ -6,13 +6,13 @@
 #include "client.h"
 #include "spec/kind.h"
 
-struct logs_choice {
+struct logs_selection {
     const char *namespace_name;
     const char *container; /* NULL selects all regular containers. */
     bool all_containers;   /* Include init and ephemeral containers. */
     /* Set exactly one of `pod`, `kind` with `name`, or `selector`. */
     const char *pod;
-    const struct spec_kind_info *kind; /* A workload or Service. */
+    const struct model_kind_info *kind; /* A workload or Service. */
     const char *name;
     const char *selector; /* A label selector. */
     long tail;            /* Default for --tail; -1 for all lines. */
@@ -22,15 +22,15 @@ struct logs_choice {
         char *pod, *container;
     } * items;
     size_t count, capacity;
-    bool is_over; /* All pods have finished and no new ones will appear. */
+    bool is_finished; /* All pods have finished and no new ones will appear. */
 };
 
 /* Parses "web-0", "pod/web-0" or "deployment/web". */
-int logs_choice_parse(struct logs_choice *choice, const char *typed, struct error *error);
+int logs_selection_parse(struct logs_selection *selection, const char *typed, struct error *error);
 /* Refreshes `items`. Fails with ERROR_NOT_FOUND if the object is missing or has no pods, and with
  * ERROR_LIMIT if there are too many containers. */
-int logs_choose(struct client *client, struct logs_choice *choice, struct error *error);
-void logs_choice_fini(struct logs_choice *choice);
+int logs_select(struct client *client, struct logs_selection *selection, struct error *error);
+void logs_selection_fini(struct logs_selection *selection);
 
 /* ---- logs.c */
 /* Options shared by `shoal logs` and `shoal pipeline logs`. */
@@ -58,6 +58,7 @@ void logs_choice_fini(struct logs_choice *choice);
 struct cli;
 /* Prints the logs and returns the exit code. The caller sets the source and `tail` in `selection`;
  * this function fills in the rest and frees it. */
-int logs_run(struct cli *cli, const struct cli_arguments *arguments, struct logs_choice *choice);
+int logs_run(struct cli *cli, const struct cli_arguments *arguments,
+             struct logs_selection *selection);
 
 #endif

@@ -41,19 +41,19 @@ static int choose(const struct dirent *entry)
     return is_manifest_name(entry->d_name);
 }
 
-static int add_folder(struct manifests *manifests, const char *folder, struct error *error)
+static int add_directory(struct manifests *manifests, const char *directory, struct error *error)
 {
     struct dirent **entries = NULL;
-    int count = scandir(folder, &entries, choose, alphasort);
+    int count = scandir(directory, &entries, choose, alphasort);
     if (count < 0)
-        return error_set_errno(error, errno, "cannot read %s", folder);
+        return error_set_errno(error, errno, "cannot read %s", directory);
     int result = 0;
     if (count == 0)
         result = error_set(error, ERROR_NOT_FOUND,
-                           "%s: the directory has no *.yaml, *.yml or *.json files", folder);
+                           "%s: the directory has no *.yaml, *.yml or *.json files", directory);
     for (int i = 0; i < count; i++) {
         struct buf path = BUF_INIT;
-        buf_printf(&path, "%s%s%s", folder, folder[strlen(folder) - 1] == '/' ? "" : "/",
+        buf_printf(&path, "%s%s%s", directory, directory[strlen(directory) - 1] == '/' ? "" : "/",
                    entries[i]->d_name);
         if (result == 0)
             result = add_file(manifests, buf_text(&path), error);
@@ -69,11 +69,11 @@ static int find_files(const struct cli_arguments *arguments, struct manifests *m
 {
     for (size_t i = 0; i < cli_values_count(arguments, "filename"); i++) {
         const char *path = cli_value_at(arguments, "filename", i);
-        struct stat about = {.st_mode = 0};
-        if (strcmp(path, "-") != 0 && stat(path, &about) < 0)
+        struct stat info = {.st_mode = 0};
+        if (strcmp(path, "-") != 0 && stat(path, &info) < 0)
             return error_set_errno(error, errno, "%s", path[0] != '\0' ? path : "''");
-        bool folder = S_ISDIR(about.st_mode);
-        if ((folder ? add_folder : add_file)(manifests, path, error) < 0)
+        bool directory = S_ISDIR(info.st_mode);
+        if ((directory ? add_directory : add_file)(manifests, path, error) < 0)
             return -1;
     }
     return 0;
@@ -81,16 +81,16 @@ static int find_files(const struct cli_arguments *arguments, struct manifests *m
 
 /* ---- reading */
 
-static int refuse_size(const char *name, uint64_t size_bytes, struct error *error)
+static int reject_size(const char *name, uint64_t size_bytes, struct error *error)
 {
-    char size[SPEC_AMOUNT_TEXT_BYTES_MAX];
-    char limit[SPEC_AMOUNT_TEXT_BYTES_MAX];
-    (void)spec_amount_bytes(SPEC_LIMITS_DEFAULT.size_bytes_max, limit);
+    char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    char limit[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    (void)model_amount_bytes(MODEL_LIMITS_DEFAULT.size_bytes_max, limit);
     if (size_bytes == 0)
         return error_set(error, ERROR_LIMIT, "%s: the manifest is larger than the limit of %s",
                          name, limit);
     return error_set(error, ERROR_LIMIT, "%s: the file is %s, but the limit for a manifest is %s",
-                     name, spec_amount_bytes(size_bytes, size), limit);
+                     name, model_amount_bytes(size_bytes, size), limit);
 }
 
 /* Reads a stream of unknown size, such as a pipe. */
@@ -100,25 +100,25 @@ static int read_stream(FILE *stream, const char *name, struct buf *text, struct 
     size_t size_bytes = 0;
     while ((size_bytes = fread(piece, 1, sizeof(piece), stream)) > 0) {
         buf_append(text, piece, size_bytes);
-        if (text->size_bytes > SPEC_LIMITS_DEFAULT.size_bytes_max || text->overflowed)
-            return refuse_size(name, 0, error);
+        if (text->size_bytes > MODEL_LIMITS_DEFAULT.size_bytes_max || text->overflowed)
+            return reject_size(name, 0, error);
     }
     return ferror(stream) != 0 ? error_set_errno(error, errno, "cannot read %s", name) : 0;
 }
 
 static int read_file(const char *path, struct buf *text, struct error *error)
 {
-    struct stat about;
+    struct stat info;
     FILE *file = fopen(path, "rbe");
     if (file == NULL)
         return error_set_errno(error, errno, "cannot read %s", path);
     int result = 0;
-    if (fstat(fileno(file), &about) < 0)
+    if (fstat(fileno(file), &info) < 0)
         result = error_set_errno(error, errno, "cannot read %s", path);
-    else if (S_ISDIR(about.st_mode))
+    else if (S_ISDIR(info.st_mode))
         result = error_set(error, ERROR_INVALID, "%s is a directory", path);
-    else if (about.st_size > 0 && (uint64_t)about.st_size > SPEC_LIMITS_DEFAULT.size_bytes_max)
-        result = refuse_size(path, (uint64_t)about.st_size, error);
+    else if (info.st_size > 0 && (uint64_t)info.st_size > MODEL_LIMITS_DEFAULT.size_bytes_max)
+        result = reject_size(path, (uint64_t)info.st_size, error);
     else
         result = read_stream(file, path, text, error);
     (void)fclose(file);
@@ -127,16 +127,16 @@ static int read_file(const char *path, struct buf *text, struct error *error)
 
 /* ---- validation */
 
-static void note_warning(struct manifests *manifests, const struct spec_issue *issue)
+static void note_warning(struct manifests *manifests, const struct model_issue *issue)
 {
     struct buf text = BUF_INIT;
     size_t size_bytes = 0;
-    spec_issue_format(issue, NULL, &text);
+    model_issue_format(issue, NULL, &text);
     MEM_GROW(manifests->warnings, manifests->warnings_count, manifests->warnings_capacity);
     manifests->warnings[manifests->warnings_count++] = (char *)buf_take(&text, &size_bytes);
 }
 
-bool manifests_said(const struct manifests *manifests, const char *warning)
+bool manifests_has_warning(const struct manifests *manifests, const char *warning)
 {
     for (size_t i = 0; i < manifests->warnings_count; i++)
         if (strcmp(manifests->warnings[i], warning) == 0)
@@ -144,13 +144,13 @@ bool manifests_said(const struct manifests *manifests, const char *warning)
     return false;
 }
 
-static void say_issues(struct cli *cli, struct manifests *manifests,
-                       const struct spec_issues *issues, const char *name)
+static void print_issues(struct cli *cli, struct manifests *manifests,
+                         const struct model_issues *issues, const char *name)
 {
     for (size_t i = 0; i < issues->count; i++) {
         struct buf text = BUF_INIT;
         struct buf plain = BUF_INIT;
-        spec_issue_format(&issues->items[i], name, &text);
+        model_issue_format(&issues->items[i], name, &text);
         output_plain(&plain, buf_text(&text));
         (void)fprintf(cli->io.err, "%s\n", buf_text(&plain));
         if (issues->items[i].warning)
@@ -163,10 +163,10 @@ static void say_issues(struct cli *cli, struct manifests *manifests,
 }
 
 static const struct manifest_object *find(const struct manifests *manifests,
-                                          const struct spec_key *key)
+                                          const struct model_key *key)
 {
     for (size_t i = 0; i < manifests->count; i++) {
-        const struct spec_key *other = &manifests->items[i].object.key;
+        const struct model_key *other = &manifests->items[i].object.key;
         if (other->kind == key->kind && strcmp(other->name, key->name) == 0 &&
             strcmp(other->namespace_name, key->namespace_name) == 0)
             return &manifests->items[i];
@@ -174,12 +174,12 @@ static const struct manifest_object *find(const struct manifests *manifests,
     return NULL;
 }
 
-static int check_object(const struct manifests *manifests, const struct spec_object *object,
+static int check_object(const struct manifests *manifests, const struct model_object *object,
                         const char *namespace_wanted, struct error *error)
 {
     const struct manifest_object *other = find(manifests, &object->key);
     struct buf title = BUF_INIT;
-    resource_title(spec_kind_info(object->key.kind), object->key.name, &title);
+    resource_title(model_kind_info(object->key.kind), object->key.name, &title);
     int result = 0;
     if (other != NULL)
         result = error_set(error, ERROR_EXISTS, "%s is also in %s", buf_text(&title), other->file);
@@ -197,18 +197,19 @@ static int check_object(const struct manifests *manifests, const struct spec_obj
 }
 
 /* Moves one file's objects into `manifests`. */
-static bool take_objects(struct cli *cli, struct manifests *manifests, struct spec_objects *objects,
-                         const char *file, const char *namespace_wanted)
+static bool take_objects(struct cli *cli, struct manifests *manifests,
+                         struct model_objects *objects, const char *file,
+                         const char *namespace_wanted)
 {
     const char *name = strcmp(file, "-") == 0 ? "stdin" : file;
     bool good = true;
     for (size_t i = 0; i < objects->count; i++) {
         struct error error = ERROR_INIT;
-        struct spec_object *object = &objects->items[i];
+        struct model_object *object = &objects->items[i];
         if (check_object(manifests, object, namespace_wanted, &error) < 0) {
             (void)fprintf(cli->io.err, "%s:%u:%u: %s\n", name, object->position.line,
                           object->position.column, error.message);
-            spec_object_fini(object);
+            model_object_fini(object);
             good = false;
             continue;
         }
@@ -225,8 +226,8 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
 {
     struct error error = ERROR_INIT;
     struct buf text = BUF_INIT;
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     bool standard = strcmp(file, "-") == 0;
     if ((standard ? read_stream(cli->io.in, "stdin", &text, &error)
                   : read_file(file, &text, &error)) < 0) {
@@ -234,13 +235,13 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
         (void)cli_fail(cli, &error);
         return false;
     }
-    bool good =
-        spec_load(buf_text(&text), text.size_bytes, namespace_wanted, NULL, &objects, &issues) == 0;
-    say_issues(cli, manifests, &issues, standard ? "stdin" : file);
+    bool good = model_load(buf_text(&text), text.size_bytes, namespace_wanted, NULL, &objects,
+                           &issues) == 0;
+    print_issues(cli, manifests, &issues, standard ? "stdin" : file);
     if (good)
         good = take_objects(cli, manifests, &objects, file, namespace_wanted);
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
     buf_fini(&text);
     return good;
 }
@@ -248,9 +249,9 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
 /* Namespaces must exist before their contents, and a ServiceAccount before its token Secret. */
 static int rank_of(const struct manifest_object *item)
 {
-    return item->object.key.kind == SPEC_KIND_NAMESPACE        ? 0
-           : item->object.key.kind == SPEC_KIND_SERVICEACCOUNT ? 1
-                                                               : 2;
+    return item->object.key.kind == MODEL_KIND_NAMESPACE        ? 0
+           : item->object.key.kind == MODEL_KIND_SERVICEACCOUNT ? 1
+                                                                : 2;
 }
 
 /* Sorts by rank, otherwise keeping the file order. */
@@ -290,7 +291,7 @@ int manifests_load(struct cli *cli, const struct cli_arguments *arguments,
 void manifests_fini(struct manifests *manifests)
 {
     for (size_t i = 0; i < manifests->count; i++)
-        spec_object_fini(&manifests->items[i].object);
+        model_object_fini(&manifests->items[i].object);
     mem_free(manifests->items);
     for (size_t i = 0; i < manifests->files_count; i++)
         mem_free(manifests->files[i]);

@@ -11,7 +11,7 @@
 #define MANIFEST_OBJECTS_MAX 10000
 
 struct manifest_object {
-    struct spec_object object;
+    struct model_object object;
     const char *file; /* Points into `files`. */
 };
 
@@ -29,6 +29,6 @@ int manifests_load(struct cli *cli, const struct cli_arguments *arguments,
                    struct manifests *ret_manifests);
 void manifests_fini(struct manifests *manifests);
 /* Returns true if a warning from the agent was already printed locally. */
-bool manifests_said(const struct manifests *manifests, const char *warning);
+bool manifests_has_warning(const struct manifests *manifests, const char *warning);
 
 #endif

@@ -41,16 +41,16 @@ static void check_node(struct client *client, const char *node, struct summary *
 {
     struct error error = ERROR_INIT;
     struct buf path = BUF_INIT;
-    json_t *answer = NULL;
+    json_t *response = NULL;
     buf_append_text(&path, "/shoal/v1/nodes/");
     resource_escape(&path, node);
     buf_append_text(&path, "/net");
     summary->nodes_count++;
-    if (client_get(client, buf_text(&path), &answer, &error) < 0)
+    if (client_get(client, buf_text(&path), &response, &error) < 0)
         add_failure(summary, node, "agent", node, error.message);
     else
-        add_probes(summary, node, json_object_get(answer, "probes"));
-    json_decref(answer);
+        add_probes(summary, node, json_object_get(response, "probes"));
+    json_decref(response);
     buf_fini(&path);
 }
 
@@ -76,7 +76,7 @@ static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
     struct summary summary;
     json_t *nodes = NULL;
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
-        resource_list(client, spec_kind_info(SPEC_KIND_NODE), NULL, &nodes, &error) < 0)
+        resource_list(client, model_kind_info(MODEL_KIND_NODE), NULL, &nodes, &error) < 0)
         return cli_fail(cli, &error);
     check_nodes(client, nodes, &summary);
     /* A new node starts its DNS server during its own check, so earlier probes must be repeated. */

@@ -15,7 +15,7 @@ const char *output_tone(const struct cli *cli, enum tone tone)
         [TONE_NONE] = "\033[0m",  [TONE_BOLD] = "\033[1m",  [TONE_DIM] = "\033[2m",
         [TONE_GOOD] = "\033[32m", [TONE_WARN] = "\033[33m", [TONE_BAD] = "\033[31m",
     };
-    return cli->io.colour ? escapes[tone] : "";
+    return cli->io.color ? escapes[tone] : "";
 }
 
 void output_plain(struct buf *buf, const char *text)
@@ -64,7 +64,7 @@ static int put_yaml(struct cli *cli, const char *sorted, struct error *error)
 {
     struct buf yaml = BUF_INIT;
     json_t *json = json_loads(sorted, 0, NULL);
-    int result = spec_yaml_write(json, &yaml, error);
+    int result = model_yaml_write(json, &yaml, error);
     if (result == 0)
         (void)fwrite(buf_text(&yaml), 1, yaml.size_bytes, cli->io.out);
     buf_fini(&yaml);

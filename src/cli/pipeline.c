@@ -25,7 +25,7 @@ static const struct cli_option run_options[] = {
     {.name = "set",
      .value = "PARAMETER=VALUE",
      .help = "Override a parameter's default",
-     .many = true},
+     .repeatable = true},
     {.name = "name",
      .value = "NAME",
      .help = "Name of the run (default: the pipeline's name with a random suffix)"},
@@ -58,30 +58,30 @@ static json_t *run_of(const struct cli_arguments *arguments, struct error *error
     json_t *spec = json_pack("{s:s, s:o}", "pipeline", pipeline, "parameters", parameters);
     if (cli_flag(arguments, "fresh", false))
         (void)json_object_set_new(spec, "fresh", json_true());
-    return json_pack("{s:s, s:s, s:o, s:o}", "apiVersion", spec_kind_pipelinerun.api_version,
-                     "kind", spec_kind_pipelinerun.name, "metadata", metadata, "spec", spec);
+    return json_pack("{s:s, s:s, s:o, s:o}", "apiVersion", model_kind_pipelinerun.api_version,
+                     "kind", model_kind_pipelinerun.name, "metadata", metadata, "spec", spec);
 }
 
 static int start(const struct cli_arguments *arguments, struct client *client, json_t *run,
                  json_t **ret_run, struct error *error)
 {
     struct buf path = BUF_INIT;
-    resource_path(&spec_kind_pipelinerun, resource_namespace(arguments), NULL, &path);
-    int result = access_ask(client, "POST", buf_text(&path), run, ret_run, error);
+    resource_path(&model_kind_pipelinerun, resource_namespace(arguments), NULL, &path);
+    int result = access_request(client, "POST", buf_text(&path), run, ret_run, error);
     buf_fini(&path);
     return result;
 }
 
 /* Waits for the run to finish and replaces `*run` with its final state. */
-static int await_end(struct cli *cli, const struct cli_arguments *arguments, struct client *client,
-                     json_t **run, struct error *error)
+static int await_completion(struct cli *cli, const struct cli_arguments *arguments,
+                            struct client *client, json_t **run, struct error *error)
 {
     char *name = mem_strdup(field_text(*run, "metadata.name"));
     int result = 0;
     while (result == 0 && field_at(*run, "status.completionTime") == NULL) {
         json_t *now = NULL;
         client_sleep(client, POLL_MS);
-        result = resource_get(client, &spec_kind_pipelinerun, resource_namespace(arguments), name,
+        result = resource_get(client, &model_kind_pipelinerun, resource_namespace(arguments), name,
                               &now, error);
         if (result == 0) {
             json_decref(*run);
@@ -102,10 +102,10 @@ static int run_run(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     json_t *run = NULL;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify one pipeline");
+        return cli_usage_error(cli, arguments, "specify one pipeline");
     json_t *wanted = run_of(arguments, &error);
     if (wanted == NULL)
-        return cli_misused(cli, arguments, "%s", error.message);
+        return cli_usage_error(cli, arguments, "%s", error.message);
     if (cli_connect(cli, arguments, &client, &error) < 0) {
         json_decref(wanted);
         return cli_fail(cli, &error);
@@ -117,7 +117,7 @@ static int run_run(struct cli *cli, const struct cli_arguments *arguments)
         (void)fflush(cli->io.out);
     }
     if (result == 0 && cli_flag(arguments, "wait", false))
-        result = await_end(cli, arguments, client, &run, &error);
+        result = await_completion(cli, arguments, client, &run, &error);
     json_decref(run);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
@@ -159,7 +159,7 @@ static void add_pipeline(const struct cli *cli, const json_t *pipeline, const js
     const char *name = field_text(pipeline, "metadata.name");
     const json_t *last = NULL;
     size_t count = 0;
-    char age[WHEN_TEXT_BYTES_MAX];
+    char age[TIMESTAMP_TEXT_BYTES_MAX];
     for (size_t i = 0; i < json_array_size(runs); i++) {
         const json_t *run = json_array_get(runs, i);
         if (strcmp(field_text(run, "spec.pipeline"), name) != 0)
@@ -181,8 +181,8 @@ static void add_pipeline(const struct cli *cli, const json_t *pipeline, const js
         table_cell(table, TONE_NONE, "%zu", count_reused(last));
     table_cell(table, TONE_NONE, "%s",
                last == NULL ? ""
-                            : when_format_age(field_text(last, "metadata.creationTimestamp"),
-                                              cli->io.now_wall_ms(), age));
+                            : timestamp_format_age(field_text(last, "metadata.creationTimestamp"),
+                                                   cli->io.now_wall_ms(), age));
 }
 
 static int run_list(struct cli *cli, const struct cli_arguments *arguments)
@@ -195,8 +195,8 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     json_t *pipelines = NULL, *runs = NULL;
     struct table table;
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
-        resource_list(client, &spec_kind_pipeline, namespace_name, &pipelines, &error) < 0 ||
-        resource_list(client, &spec_kind_pipelinerun, namespace_name, &runs, &error) < 0) {
+        resource_list(client, &model_kind_pipeline, namespace_name, &pipelines, &error) < 0 ||
+        resource_list(client, &model_kind_pipelinerun, namespace_name, &runs, &error) < 0) {
         json_decref(pipelines);
         return cli_fail(cli, &error);
     }
@@ -235,21 +235,21 @@ static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
 {
     size_t count = cli_operands_count(arguments);
     struct buf text = BUF_INIT;
-    struct logs_choice choice = {.tail = -1};
+    struct logs_selection selection = {.tail = -1};
     if (count < 1 || count > 2)
-        return cli_misused(cli, arguments, "specify a run and optionally a step");
+        return cli_usage_error(cli, arguments, "specify a run and optionally a step");
     if (count == 1 && cli_flag(arguments, "follow", false))
-        return cli_misused(cli, arguments, "--follow requires a step");
+        return cli_usage_error(cli, arguments, "--follow requires a step");
     const char *run = cli_operand(arguments, 0);
     if (count == 1) {
-        buf_printf(&text, SPEC_LABEL_RUN "=%s", run);
-        choice.selector = buf_text(&text);
+        buf_printf(&text, MODEL_LABEL_RUN "=%s", run);
+        selection.selector = buf_text(&text);
     } else {
         buf_printf(&text, "%s-%s", run, cli_operand(arguments, 1));
-        choice.kind = &spec_kind_job;
-        choice.name = buf_text(&text);
+        selection.kind = &model_kind_job;
+        selection.name = buf_text(&text);
     }
-    int code = logs_run(cli, arguments, &choice);
+    int code = logs_run(cli, arguments, &selection);
     buf_fini(&text);
     return code;
 }

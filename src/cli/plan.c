@@ -11,7 +11,7 @@ static const struct cli_option options[] = {
      .letter = 'f',
      .value = "FILE",
      .help = "File, directory (*.yaml, *.yml and *.json), or - for stdin",
-     .many = true},
+     .repeatable = true},
     {.name = "namespace",
      .letter = 'n',
      .value = "NAME",
@@ -44,13 +44,13 @@ static void show_action(const struct cli *cli, const json_t *pods, const char *a
     buf_fini(&where);
 }
 
-static int plan_pods(const struct cli *cli, struct client *client, const struct spec_key *key,
+static int plan_pods(const struct cli *cli, struct client *client, const struct model_key *key,
                      const json_t *wanted, struct error *error)
 {
     struct client_response response;
     struct buf path = BUF_INIT;
     char *body = json_dumps(wanted, 0);
-    resource_path(spec_kind_info(key->kind), key->namespace_name, key->name, &path);
+    resource_path(model_kind_info(key->kind), key->namespace_name, key->name, &path);
     buf_append_text(&path, "/plan");
     const struct client_request request = {.method = "POST",
                                            .path = buf_text(&path),
@@ -82,8 +82,8 @@ static int plan_pods(const struct cli *cli, struct client *client, const struct 
 static int plan_one(const struct cli *cli, struct client *client,
                     const struct manifest_object *item, struct error *error)
 {
-    const struct spec_key *key = &item->object.key;
-    const struct spec_kind_info *kind = spec_kind_info(key->kind);
+    const struct model_key *key = &item->object.key;
+    const struct model_kind_info *kind = model_kind_info(key->kind);
     json_t *live = NULL, *wanted = NULL;
     struct buf title = BUF_INIT;
     int result = resource_get(client, kind, key->namespace_name, key->name, &live, error);
@@ -92,7 +92,7 @@ static int plan_one(const struct cli *cli, struct client *client,
         result = 0;
     }
     if (result == 0)
-        result = apply_foresee(client, item, &wanted, error);
+        result = apply_dry_run(client, item, &wanted, error);
     if (result == 0) {
         resource_title(kind, key->name, &title);
         apply_strip(live);
@@ -102,7 +102,7 @@ static int plan_one(const struct cli *cli, struct client *client,
                       live == NULL ? "would be created"
                       : same       ? "would be unchanged"
                                    : "would be changed");
-        if (spec_kind_is_workload(kind))
+        if (model_kind_is_workload(kind))
             result = plan_pods(cli, client, key, wanted, error);
     }
     buf_fini(&title);
@@ -117,7 +117,8 @@ static int run_plan(struct cli *cli, const struct cli_arguments *arguments)
     struct manifests manifests;
     struct client *client = NULL;
     if (cli_values_count(arguments, "filename") == 0)
-        return cli_misused(cli, arguments, "specify what to plan with -f FILE, a directory, or -");
+        return cli_usage_error(cli, arguments,
+                               "specify what to plan with -f FILE, a directory, or -");
     int code = manifests_load(cli, arguments, &manifests);
     if (code == CLI_OK && cli_connect(cli, arguments, &client, &error) < 0)
         code = cli_fail(cli, &error);

@@ -9,16 +9,16 @@
 #include "spec/field.h"
 #include "spec/pod_state.h"
 
-bool pod_choice_is_for(const struct spec_kind_info *kind)
+bool pod_select_supports(const struct model_kind_info *kind)
 {
-    return kind->pod_keys != NULL || kind == &spec_kind_service;
+    return kind->pod_keys != NULL || kind == &model_kind_service;
 }
 
-bool pod_choice_belongs(const struct spec_kind_info *kind, const json_t *object, const json_t *pod)
+bool pod_select_belongs(const struct model_kind_info *kind, const json_t *object, const json_t *pod)
 {
     json_t *selector = field_at(object, "spec.selector"), *value = NULL;
     const char *key = NULL;
-    if (kind != &spec_kind_service)
+    if (kind != &model_kind_service)
         return field_find(field_at(pod, "metadata.ownerReferences"), "uid",
                           field_text(object, "metadata.uid")) != NULL;
     json_object_foreach(
@@ -28,7 +28,7 @@ bool pod_choice_belongs(const struct spec_kind_info *kind, const json_t *object,
     return json_object_size(selector) > 0;
 }
 
-int pod_choice_explain(const struct spec_kind_info *kind, const json_t *workload, const char *name,
+int pod_select_explain(const struct model_kind_info *kind, const json_t *workload, const char *name,
                        struct error *error)
 {
     const json_t *pending = json_array_get(field_at(workload, "status.pendingSlots"), 0);
@@ -41,7 +41,7 @@ int pod_choice_explain(const struct spec_kind_info *kind, const json_t *workload
 
 /* Writes the name of the first ready pod of a workload or Service to `name`, or of its first pod if
  * none is ready. */
-static int choose_pod(struct cli *cli, struct client *client, const struct spec_kind_info *kind,
+static int choose_pod(struct cli *cli, struct client *client, const struct model_kind_info *kind,
                       const char *namespace_name, const char *object_name, struct buf *name,
                       struct error *error)
 {
@@ -51,21 +51,22 @@ static int choose_pod(struct cli *cli, struct client *client, const struct spec_
     bool ready = false;
     if (resource_get(client, kind, namespace_name, object_name, &object, error) < 0)
         return -1;
-    int result = resource_list(client, spec_kind_info(SPEC_KIND_POD), namespace_name, &pods, error);
+    int result =
+        resource_list(client, model_kind_info(MODEL_KIND_POD), namespace_name, &pods, error);
     for (size_t i = 0; i < json_array_size(pods); i++) {
         struct pod_state state;
         const json_t *pod = json_array_get(pods, i);
-        if (!pod_choice_belongs(kind, object, pod))
+        if (!pod_select_belongs(kind, object, pod))
             continue;
         pod_state_of(pod, cli->io.now_wall_ms(), &state);
-        if (count++ == 0 || (state.well && !ready)) {
+        if (count++ == 0 || (state.healthy && !ready)) {
             buf_clear(name);
             buf_append_text(name, field_text(pod, "metadata.name"));
-            ready = state.well;
+            ready = state.healthy;
         }
     }
     if (result == 0 && count == 0)
-        result = pod_choice_explain(kind, object, object_name, error);
+        result = pod_select_explain(kind, object, object_name, error);
     json_decref(object);
     json_decref(pods);
     if (result == 0 && count > 1)
@@ -74,10 +75,10 @@ static int choose_pod(struct cli *cli, struct client *client, const struct spec_
     return result;
 }
 
-int pod_choose(struct cli *cli, struct client *client, const char *namespace_name,
+int pod_select(struct cli *cli, struct client *client, const char *namespace_name,
                const char *typed, struct buf *name, struct error *error)
 {
-    const struct spec_kind_info *kind = NULL;
+    const struct model_kind_info *kind = NULL;
     const char *slash = strchr(typed, '/');
     if (slash == NULL) {
         buf_append_text(name, typed);
@@ -88,11 +89,11 @@ int pod_choose(struct cli *cli, struct client *client, const char *namespace_nam
     mem_free(word);
     if (result < 0)
         return -1;
-    if (kind->kind == SPEC_KIND_POD) {
+    if (kind->kind == MODEL_KIND_POD) {
         buf_append_text(name, slash + 1);
         return 0;
     }
-    if (!pod_choice_is_for(kind))
+    if (!pod_select_supports(kind))
         return error_set(error, ERROR_INVALID,
                          "specify a pod, workload or service: %s have no containers", kind->plural);
     return choose_pod(cli, client, kind, namespace_name, slash + 1, name, error);

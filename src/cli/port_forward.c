@@ -83,7 +83,7 @@ static void on_relay_closed(uv_handle_t *handle)
     mem_free(relay);
 }
 
-static void end_relay(struct relay *relay)
+static void close_relay(struct relay *relay)
 {
     if (relay->stream != NULL)
         relay->transport->close(relay->stream);
@@ -97,7 +97,7 @@ static void on_shut_down(uv_shutdown_t *shutdown, int status)
     struct relay *relay = shutdown->data;
     (void)status;
     mem_free(shutdown);
-    end_relay(relay);
+    close_relay(relay);
 }
 
 /* Closes the local connection after flushing queued output. */
@@ -110,11 +110,11 @@ static void finish_relay(struct relay *relay)
     relay->stream = NULL;
     if (uv_shutdown(shutdown, (uv_stream_t *)&relay->tcp, on_shut_down) < 0) {
         mem_free(shutdown);
-        end_relay(relay);
+        close_relay(relay);
     }
 }
 
-static void complain(const struct relay *relay, const char *text)
+static void print_error(const struct relay *relay, const char *text)
 {
     (void)fprintf(relay->port->forward->cli->io.err, "shoal: %s\n", text);
 }
@@ -152,7 +152,7 @@ static void on_read(uv_stream_t *tcp, ssize_t count, const uv_buf_t *buffer)
     } else if (count == UV_EOF) {
         send_channel(relay, CHANNEL_CLOSE, (struct bytes){&data_channel, 1});
     } else {
-        end_relay(relay);
+        close_relay(relay);
     }
 }
 
@@ -171,7 +171,7 @@ static void on_written(uv_write_t *write, int status)
     mem_free(write->data);
 }
 
-static void pass_on(struct relay *relay, struct bytes data)
+static void forward(struct relay *relay, struct bytes data)
 {
     struct output *output = mem_alloc(1, sizeof(*output) + data.size_bytes);
     memcpy(output->data, data.data, data.size_bytes);
@@ -191,7 +191,7 @@ static void take_message(struct relay *relay, const struct websocket_part *part)
     if (relay->greetings > 0)
         relay->greetings -= part->last;
     else if (relay->channel == CHANNEL_DATA && data.size_bytes > 0)
-        pass_on(relay, data);
+        forward(relay, data);
     else if (relay->channel == CHANNEL_ERROR)
         (void)fprintf(relay->port->forward->cli->io.err, "shoal: %.*s\n", (int)data.size_bytes,
                       (const char *)data.data);
@@ -211,7 +211,7 @@ static void on_frames(void *context, struct bytes data)
             finish_relay(relay);
     }
     if (result < 0)
-        end_relay(relay);
+        close_relay(relay);
 }
 
 static void on_data(void *context, struct bytes data)
@@ -220,8 +220,9 @@ static void on_data(void *context, struct bytes data)
     struct error error = ERROR_INIT;
     bool was_upgraded = relay->http.upgraded;
     if (http_response_feed(&relay->http, data, &error) < 0 || relay->http.complete) {
-        complain(relay, relay->http.complete ? "the agent rejected the connection" : error.message);
-        end_relay(relay);
+        print_error(relay,
+                    relay->http.complete ? "the agent rejected the connection" : error.message);
+        close_relay(relay);
     } else if (relay->http.upgraded && !was_upgraded && relay->stream != NULL) {
         on_writable(relay);
     }
@@ -232,18 +233,18 @@ static void on_stream_closed(void *context, const struct error *error)
     struct relay *relay = context;
     relay->stream = NULL;
     if (error != NULL)
-        complain(relay, error->message);
-    end_relay(relay);
+        print_error(relay, error->message);
+    close_relay(relay);
 }
 
 /* ---- accepting connections */
 
-static void ask(struct relay *relay)
+static void send_request(struct relay *relay)
 {
     const struct port *port = relay->port;
     struct buf head = BUF_INIT;
     buf_append_text(&head, "GET ");
-    resource_path(spec_kind_info(SPEC_KIND_POD), port->forward->namespace_name,
+    resource_path(model_kind_info(MODEL_KIND_POD), port->forward->namespace_name,
                   buf_text(&port->forward->pod), &head);
     buf_printf(&head, "/portforward?ports=%u HTTP/1.1\r\nHost: shoal\r\n", port->remote);
     client_format_upgrade("v4.channel.k8s.io", &head);
@@ -274,14 +275,14 @@ static void on_connection(uv_stream_t *listener, int status)
     ASSERT(uv_tcp_init(listener->loop, &relay->tcp) == 0);
     relay->tcp.data = relay;
     if (uv_accept(listener, (uv_stream_t *)&relay->tcp) < 0) {
-        end_relay(relay);
+        close_relay(relay);
     } else if (relay->transport->open(relay->transport->context, &callbacks, &relay->stream,
                                       &error) < 0) {
-        complain(relay, error.message);
+        print_error(relay, error.message);
         relay->stream = NULL;
-        end_relay(relay);
+        close_relay(relay);
     } else {
-        ask(relay);
+        send_request(relay);
     }
 }
 
@@ -305,17 +306,17 @@ static int parse_port(const char *text, struct port *port, struct error *error)
 /* Translates a Service's ports to the pod's target ports. */
 static int translate_ports(struct forward *forward, const char *typed, struct error *error)
 {
-    const struct spec_kind_info *kind = NULL;
+    const struct model_kind_info *kind = NULL;
     json_t *service = NULL, *pod = NULL;
     const char *slash = strchr(typed, '/');
     char *word = mem_strndup(typed, slash != NULL ? (size_t)(slash - typed) : 0);
     int result = slash != NULL ? resource_find_kind(word, &kind, error) : 0;
     mem_free(word);
-    if (result < 0 || kind != &spec_kind_service)
+    if (result < 0 || kind != &model_kind_service)
         return result;
     if (resource_get(forward->client, kind, forward->namespace_name, slash + 1, &service, error) <
             0 ||
-        resource_get(forward->client, spec_kind_info(SPEC_KIND_POD), forward->namespace_name,
+        resource_get(forward->client, model_kind_info(MODEL_KIND_POD), forward->namespace_name,
                      buf_text(&forward->pod), &pod, error) < 0)
         result = -1;
     for (size_t i = 0; result == 0 && i < forward->count; i++)
@@ -369,7 +370,7 @@ static void serve(struct forward *forward)
     (void)uv_run(loop, UV_RUN_DEFAULT);
     struct relay *relay = NULL;
     LIST_FOREACH (relay, &forward->relays, link)
-        end_relay(relay);
+        close_relay(relay);
     for (size_t i = 0; i < 2; i++)
         uv_close((uv_handle_t *)&forward->signals[i], NULL);
 }
@@ -385,15 +386,15 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     forward->count = cli_operands_count(arguments) > 0 ? cli_operands_count(arguments) - 1 : 0;
     if (forward->count == 0 || forward->count > PORTS_MAX) {
         mem_free(forward);
-        return cli_misused(cli, arguments,
-                           "specify a pod and its ports: shoal port-forward web-0 80");
+        return cli_usage_error(cli, arguments,
+                               "specify a pod and its ports: shoal port-forward web-0 80");
     }
     for (size_t i = 0; result == 0 && i < forward->count; i++)
         result = parse_port(cli_operand(arguments, i + 1), &forward->ports[i], &error);
     if (result == 0)
         result = cli_connect(cli, arguments, &forward->client, &error);
     if (result == 0)
-        result = pod_choose(cli, forward->client, forward->namespace_name,
+        result = pod_select(cli, forward->client, forward->namespace_name,
                             cli_operand(arguments, 0), &forward->pod, &error);
     if (result == 0)
         result = translate_ports(forward, cli_operand(arguments, 0), &error);

@@ -8,11 +8,11 @@
 #include "spec/field.h"
 #include "spec/owner.h"
 
-static bool is_named(const struct manifests *manifests, const struct spec_kind_info *kind,
+static bool is_named(const struct manifests *manifests, const struct model_kind_info *kind,
                      const json_t *object)
 {
     for (size_t i = 0; i < manifests->count; i++) {
-        const struct spec_key *key = &manifests->items[i].object.key;
+        const struct model_key *key = &manifests->items[i].object.key;
         if (key->kind == kind->kind &&
             strcmp(key->name, field_text(object, "metadata.name")) == 0 &&
             strcmp(key->namespace_name, field_text(object, "metadata.namespace")) == 0)
@@ -21,7 +21,7 @@ static bool is_named(const struct manifests *manifests, const struct spec_kind_i
     return false;
 }
 
-static int delete_one(const struct prune *prune, const struct spec_kind_info *kind,
+static int delete_one(const struct prune *prune, const struct model_kind_info *kind,
                       const json_t *object, struct error *error)
 {
     struct client_response response;
@@ -47,14 +47,14 @@ static int delete_one(const struct prune *prune, const struct spec_kind_info *ki
 
 /* Detects generated objects. A StatefulSet's PVCs have its labels and no owner, but did not come
  * from a file. */
-static bool is_made(const json_t *object)
+static bool is_generated(const json_t *object)
 {
     uint8_t uid[16];
-    return spec_uid_parse(field_text(object, "metadata.uid"), uid) && spec_uid_is_made(uid);
+    return model_uid_parse(field_text(object, "metadata.uid"), uid) && model_uid_is_generated(uid);
 }
 
 /* Prunes one kind, skipping generated and owned objects such as the pods of a Deployment. */
-static int prune_kind(const struct prune *prune, const struct spec_kind_info *kind,
+static int prune_kind(const struct prune *prune, const struct model_kind_info *kind,
                       const char *namespace_name, struct error *error)
 {
     struct buf query = BUF_INIT;
@@ -66,7 +66,7 @@ static int prune_kind(const struct prune *prune, const struct spec_kind_info *ki
         resource_select(prune->client, kind, namespace_name, buf_text(&query), &items, error);
     for (size_t i = 0; result == 0 && i < json_array_size(items); i++) {
         const json_t *object = json_array_get(items, i);
-        if (!is_named(prune->manifests, kind, object) && !is_made(object) &&
+        if (!is_named(prune->manifests, kind, object) && !is_generated(object) &&
             json_array_size(field_at(object, "metadata.ownerReferences")) == 0)
             result = delete_one(prune, kind, object, error);
     }
@@ -92,8 +92,8 @@ int prune_run(const struct prune *prune, struct error *error)
         const char *namespace_name = prune->manifests->items[i].object.key.namespace_name;
         if (namespace_name[0] == '\0' || was_pruned(prune->manifests, i))
             continue;
-        for (int kind = 0; kind < SPEC_KINDS_COUNT && result == 0; kind++) {
-            const struct spec_kind_info *info = spec_kind_info((enum spec_kind)kind);
+        for (int kind = 0; kind < MODEL_KINDS_COUNT && result == 0; kind++) {
+            const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
             if (info->namespaced && info->writable)
                 result = prune_kind(prune, info, namespace_name, error);
         }

@@ -33,7 +33,7 @@ static bool is_first_of_namespace(const json_t *items, size_t index)
     return true;
 }
 
-void quarantine_add_problems(const json_t *items, struct troubles *troubles)
+void quarantine_add_problems(const json_t *items, struct problems *problems)
 {
     struct buf subject = BUF_INIT;
     for (size_t i = 0; i < json_array_size(items); i++) {
@@ -44,12 +44,12 @@ void quarantine_add_problems(const json_t *items, struct troubles *troubles)
                    field_text(item, "object.name"), namespace_name[0] != '\0' ? " in " : "",
                    namespace_name);
         if (field_true(item, "current"))
-            troubles_add(troubles, buf_text(&subject),
+            problems_add(problems, buf_text(&subject),
                          "quarantined because it crashed an agent; edit or delete it");
         buf_clear(&subject);
         buf_printf(&subject, "namespace %s", namespace_name);
         if (field_true(item, "blocksNamespace") && is_first_of_namespace(items, i))
-            troubles_add(troubles, buf_text(&subject),
+            problems_add(problems, buf_text(&subject),
                          "blocked because its objects crashed agents repeatedly; see `shoal "
                          "quarantine list`");
     }
@@ -66,7 +66,7 @@ static void show(struct cli *cli, const json_t *items)
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *item = json_array_get(items, i);
         bool is_current = field_true(item, "current");
-        char age[WHEN_TEXT_BYTES_MAX];
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
         table_cell(&table, TONE_NONE, "%s", field_text(item, "object.namespace"));
         table_cell(&table, TONE_BOLD, "%s/%s", field_text(item, "object.resource"),
                    field_text(item, "object.name"));
@@ -75,7 +75,7 @@ static void show(struct cli *cli, const json_t *items)
                    : field_true(item, "request") ? "Request"
                                                  : "Superseded");
         table_cell(&table, TONE_NONE, "%s",
-                   when_format_age(field_text(item, "since"), cli->io.now_wall_ms(), age));
+                   timestamp_format_age(field_text(item, "since"), cli->io.now_wall_ms(), age));
         table_cell(&table, TONE_NONE, "%s", field_text(item, "reportedBy"));
         table_cell(&table, TONE_NONE, "%s", field_text(item, "id"));
     }
@@ -120,7 +120,7 @@ static int run_release(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "specify an ID from `shoal quarantine list`");
+        return cli_usage_error(cli, arguments, "specify an ID from `shoal quarantine list`");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++) {

@@ -9,6 +9,6 @@
  * to have any. Fails like client_get(). */
 int quarantine_read(struct client *client, json_t **ret_items, struct error *error);
 /* Adds a problem for each quarantined object and each blocked namespace. */
-void quarantine_add_problems(const json_t *items, struct troubles *troubles);
+void quarantine_add_problems(const json_t *items, struct problems *problems);
 
 #endif

@@ -10,7 +10,7 @@
 
 /* ---- parsing operands */
 
-static int add(struct resources *resources, const struct spec_kind_info *kind, const char *name,
+static int add(struct resources *resources, const struct model_kind_info *kind, const char *name,
                struct error *error)
 {
     if (resources->count == RESOURCES_MAX)
@@ -19,21 +19,20 @@ static int add(struct resources *resources, const struct spec_kind_info *kind, c
     return 0;
 }
 
-int resource_find_kind(const char *typed, const struct spec_kind_info **ret_kind,
+int resource_find_kind(const char *typed, const struct model_kind_info **ret_kind,
                        struct error *error)
 {
-    const struct spec_kind_info *kind = spec_kind_find(typed);
-    const char *nearest = spec_kind_suggest(typed);
-    const char *habit = cli_habit(typed);
+    const struct model_kind_info *kind = model_kind_find(typed);
+    const char *nearest = model_kind_suggest(typed);
+    const char *hint = cli_command_hint(typed);
     *ret_kind = kind;
     if (kind != NULL)
         return 0;
-    if (spec_absent_find_typed(typed) != NULL)
+    if (model_unsupported_find_typed(typed) != NULL)
         return error_set(error, ERROR_NOT_FOUND, "Shoal does not support %s yet",
-                         spec_absent_find_typed(typed)->plural);
-    if (habit != NULL)
-        return error_set(error, ERROR_NOT_FOUND, "unknown resource type '%.100s': %s", typed,
-                         habit);
+                         model_unsupported_find_typed(typed)->plural);
+    if (hint != NULL)
+        return error_set(error, ERROR_NOT_FOUND, "unknown resource type '%.100s': %s", typed, hint);
     if (nearest != NULL)
         return error_set(error, ERROR_NOT_FOUND, "unknown resource type '%.100s'; did you mean %s?",
                          typed, nearest);
@@ -50,13 +49,13 @@ static char *copy(struct resources *resources, const char *text)
 
 /* Writes the category's kinds to `text` as a list such as "pods,deployments", and returns
  * `text`. */
-static const char *kinds_of_category(const char *category, char text[static SPEC_KINDS_COUNT * 32])
+static const char *kinds_of_category(const char *category, char text[static MODEL_KINDS_COUNT * 32])
 {
     size_t used = 0;
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->category != NULL && strcmp(kind->category, category) == 0)
-            used += (size_t)snprintf(text + used, SPEC_KINDS_COUNT * 32 - used, "%s%s",
+            used += (size_t)snprintf(text + used, MODEL_KINDS_COUNT * 32 - used, "%s%s",
                                      used > 0 ? "," : "", kind->plural);
     }
     return text;
@@ -66,14 +65,14 @@ static const char *kinds_of_category(const char *category, char text[static SPEC
 static int parse_kinds(const struct cli_arguments *arguments, struct resources *resources,
                        struct error *error)
 {
-    const struct spec_kind_info *kinds[SPEC_KINDS_COUNT];
+    const struct model_kind_info *kinds[MODEL_KINDS_COUNT];
     size_t count = 0;
     char *rest = NULL;
     const char *typed = cli_operand(arguments, 0);
-    char all[SPEC_KINDS_COUNT * 32] = "";
+    char all[MODEL_KINDS_COUNT * 32] = "";
     char *list = copy(resources, strcmp(typed, "all") == 0 ? kinds_of_category(typed, all) : typed);
     for (char *word = strtok_r(list, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
-        if (count == SPEC_KINDS_COUNT)
+        if (count == MODEL_KINDS_COUNT)
             return error_set(error, ERROR_INVALID, "too many kinds in '%.100s'", typed);
         if (resource_find_kind(word, &kinds[count++], error) < 0)
             return -1;
@@ -103,7 +102,7 @@ static int parse_pairs(const struct cli_arguments *arguments, struct resources *
                        struct error *error)
 {
     for (size_t i = 0; i < cli_operands_count(arguments); i++) {
-        const struct spec_kind_info *kind = NULL;
+        const struct model_kind_info *kind = NULL;
         const char *typed = cli_operand(arguments, i);
         if (resources->copies_count == RESOURCES_MAX)
             return error_set(error, ERROR_LIMIT, "more than %d objects at once", RESOURCES_MAX);
@@ -145,7 +144,7 @@ void resources_fini(struct resources *resources)
 const char *resource_namespace(const struct cli_arguments *arguments)
 {
     const char *name = cli_value(arguments, "namespace");
-    return name != NULL ? name : SPEC_NAMESPACE_DEFAULT;
+    return name != NULL ? name : MODEL_NAMESPACE_DEFAULT;
 }
 
 /* ---- API paths */
@@ -161,7 +160,7 @@ void resource_escape(struct buf *path, const char *text)
     }
 }
 
-void resource_path(const struct spec_kind_info *kind, const char *namespace_name, const char *name,
+void resource_path(const struct model_kind_info *kind, const char *namespace_name, const char *name,
                    struct buf *path)
 {
     if (kind->group[0] == '\0')
@@ -179,7 +178,7 @@ void resource_path(const struct spec_kind_info *kind, const char *namespace_name
     }
 }
 
-void resource_title(const struct spec_kind_info *kind, const char *name, struct buf *title)
+void resource_title(const struct model_kind_info *kind, const char *name, struct buf *title)
 {
     buf_printf(title, "%s%s%s/", kind->singular, kind->group[0] != '\0' ? "." : "", kind->group);
     output_plain(title, name);
@@ -213,13 +212,13 @@ static json_t *sorted(const json_t *items)
     return result;
 }
 
-int resource_list(struct client *client, const struct spec_kind_info *kind,
+int resource_list(struct client *client, const struct model_kind_info *kind,
                   const char *namespace_name, json_t **ret_items, struct error *error)
 {
     return resource_select(client, kind, namespace_name, "", ret_items, error);
 }
 
-int resource_select(struct client *client, const struct spec_kind_info *kind,
+int resource_select(struct client *client, const struct model_kind_info *kind,
                     const char *namespace_name, const char *selectors, json_t **ret_items,
                     struct error *error)
 {
@@ -237,7 +236,7 @@ int resource_select(struct client *client, const struct spec_kind_info *kind,
     return result;
 }
 
-int resource_get(struct client *client, const struct spec_kind_info *kind,
+int resource_get(struct client *client, const struct model_kind_info *kind,
                  const char *namespace_name, const char *name, json_t **ret_object,
                  struct error *error)
 {

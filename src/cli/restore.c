@@ -25,9 +25,9 @@ static int restore_state(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct buf unopened = BUF_INIT;
     bool requested = cli_flag(arguments, "new-identity", false), new_identity = requested;
-    if (cli->program->restore_of_stopped(
-            cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
-            cli_flag(arguments, "force", false), &new_identity, &unopened, &error) < 0) {
+    if (cli->program->restore_offline(cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
+                                      cli_flag(arguments, "force", false), &new_identity, &unopened,
+                                      &error) < 0) {
         buf_fini(&unopened);
         return cli_fail(cli, &error);
     }
@@ -69,18 +69,20 @@ static int run_restore(struct cli *cli, const struct cli_arguments *arguments)
                    cli_value(arguments, "namespace") != NULL ||
                    cli_flag(arguments, "all-namespaces", false);
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "specify a backup file: shoal restore FILE");
+        return cli_usage_error(cli, arguments, "specify a backup file: shoal restore FILE");
     if (!lists && cli_value(arguments, "output") != NULL)
-        return cli_misused(cli, arguments, "--output requires --list");
+        return cli_usage_error(cli, arguments, "--output requires --list");
     if (selects &&
         (cli_flag(arguments, "force", false) || cli_flag(arguments, "new-identity", false)))
-        return cli_misused(cli, arguments,
-                           "--force and --new-identity restore a whole node; to replace selected "
-                           "objects, use --overwrite");
+        return cli_usage_error(
+            cli, arguments,
+            "--force and --new-identity restore a whole node; to replace selected "
+            "objects, use --overwrite");
     if (!selects &&
         (cli_flag(arguments, "dry-run", false) || cli_flag(arguments, "overwrite", false) ||
          cli_value(arguments, "server") != NULL))
-        return cli_misused(cli, arguments, "select objects: KIND/NAME, KIND, -n NAMESPACE or -A");
+        return cli_usage_error(cli, arguments,
+                               "select objects: KIND/NAME, KIND, -n NAMESPACE or -A");
     return selects ? use_objects(cli, arguments) : restore_state(cli, arguments);
 }
 

@@ -48,7 +48,7 @@ static json_t *revisions_of(const json_t *all, const json_t *workload)
         if (!is_owned(candidate, uid))
             continue;
         while (at > 0 &&
-               spec_revision_of(json_array_get(revisions, at - 1)) > spec_revision_of(candidate))
+               model_revision_of(json_array_get(revisions, at - 1)) > model_revision_of(candidate))
             at--;
         (void)json_array_insert(revisions, at, candidate);
     }
@@ -70,7 +70,7 @@ static void subject_fini(struct subject *subject)
 static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
                         struct subject *subject, struct error *error)
 {
-    const struct spec_kind_info *kind = NULL;
+    const struct model_kind_info *kind = NULL;
     json_t *workload = NULL, *all = NULL;
     *subject = (struct subject){.client = NULL};
     int result = resources_parse(arguments, &subject->resources, error);
@@ -103,7 +103,7 @@ static const json_t *find(const json_t *revisions, const char *number, struct er
     if (number == NULL)
         return count < 2 ? NULL : json_array_get(revisions, count - 2);
     for (size_t i = 0; i < count; i++)
-        if (spec_revision_of(json_array_get(revisions, i)) == strtol(number, NULL, 10))
+        if (model_revision_of(json_array_get(revisions, i)) == strtol(number, NULL, 10))
             return json_array_get(revisions, i);
     (void)error_set(error, ERROR_NOT_FOUND,
                     "revision %s not found; `shoal rollout history` lists the available revisions",
@@ -124,20 +124,20 @@ static void print_table(struct cli *cli, const json_t *revisions)
     for (size_t i = 0; i < json_array_size(revisions); i++) {
         const json_t *revision = json_array_get(revisions, i);
         const json_t *annotations = field_at(revision, "metadata.annotations");
-        json_t *template = spec_revision_template(revision);
+        json_t *template = model_revision_template(revision);
         const json_t *containers = field_at(template, "spec.containers");
-        const char *cause = json_string_value(json_object_get(annotations, SPEC_ANNOTATION_CAUSE));
+        const char *cause = json_string_value(json_object_get(annotations, MODEL_ANNOTATION_CAUSE));
         const char *rollout =
-            json_string_value(json_object_get(annotations, SPEC_ANNOTATION_ROLLOUT));
-        char age[WHEN_TEXT_BYTES_MAX];
+            json_string_value(json_object_get(annotations, MODEL_ANNOTATION_ROLLOUT));
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
         struct buf images = BUF_INIT;
         for (size_t k = 0; k < json_array_size(containers); k++)
             buf_printf(&images, "%s%s", k > 0 ? "," : "",
                        field_text(json_array_get(containers, k), "image"));
-        table_cell(&table, TONE_NONE, "%ld", spec_revision_of(revision));
+        table_cell(&table, TONE_NONE, "%ld", model_revision_of(revision));
         table_cell(&table, TONE_NONE, "%s",
-                   when_format_age(field_text(revision, "metadata.creationTimestamp"),
-                                   cli->io.now_wall_ms(), age));
+                   timestamp_format_age(field_text(revision, "metadata.creationTimestamp"),
+                                        cli->io.now_wall_ms(), age));
         table_cell(&table, TONE_NONE, "%lld",
                    (long long)field_number(revision, "status.replicas", 0));
         table_cell(&table, rollout != NULL && strcmp(rollout, "failed") == 0 ? TONE_BAD : TONE_NONE,
@@ -154,8 +154,8 @@ static void print_table(struct cli *cli, const json_t *revisions)
 static int print_template(struct cli *cli, const json_t *revision, struct error *error)
 {
     struct buf text = BUF_INIT;
-    json_t *template = spec_revision_template(revision);
-    int result = spec_yaml_write(template, &text, error);
+    json_t *template = model_revision_template(revision);
+    int result = model_yaml_write(template, &text, error);
     if (result == 0)
         (void)fputs(buf_text(&text), cli->io.out);
     json_decref(template);
@@ -180,7 +180,7 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
         result = -1;
     subject_fini(&subject);
     if (result < 0 && error.code == ERROR_INVALID)
-        return cli_misused(cli, arguments, "%s", error.message);
+        return cli_usage_error(cli, arguments, "%s", error.message);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
@@ -197,10 +197,10 @@ static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
     if (revision != NULL)
         code = patch_all(cli, arguments, &subject.resources, NULL, PATCH_JSON,
                          json_pack("[{s:s, s:s, s:o}]", "op", "replace", "path", "/spec/template",
-                                   "value", spec_revision_template(revision)),
+                                   "value", model_revision_template(revision)),
                          "rolled back");
     else if (error.code == ERROR_INVALID)
-        code = cli_misused(cli, arguments, "%s", error.message);
+        code = cli_usage_error(cli, arguments, "%s", error.message);
     else
         code = cli_fail(cli, &error);
     subject_fini(&subject);

@@ -37,11 +37,11 @@ static int patch_workloads(struct cli *cli, const struct cli_arguments *argument
     struct patch_changes changes;
     int code = CLI_OK;
     if (patch_parse(arguments, &resources, &changes, &error) < 0)
-        code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
+        code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
-    else if (!resources.items[0].kind->rolled_out)
-        code = cli_misused(cli, arguments, "%s do not support rollouts",
-                           resources.items[0].kind->plural);
+    else if (!resources.items[0].kind->has_rollouts)
+        code = cli_usage_error(cli, arguments, "%s do not support rollouts",
+                               resources.items[0].kind->plural);
     else
         code = patch_all(cli, arguments, &resources, NULL, type, json_incref(patch), done);
     json_decref(patch);
@@ -128,7 +128,7 @@ static int check_progress(const json_t *workload, const char *title, struct erro
 int rollout_follow(struct cli *cli, struct client *client, const struct resource *resource,
                    const char *namespace_name, uint64_t timeout_ms, bool wait, struct error *error)
 {
-    struct buf title = BUF_INIT, text = BUF_INIT, said = BUF_INIT;
+    struct buf title = BUF_INIT, text = BUF_INIT, printed = BUF_INIT;
     uint64_t until_ms = client_now_ms(client) + timeout_ms;
     int result = 0;
     resource_title(resource->kind, resource->name, &title);
@@ -138,17 +138,17 @@ int rollout_follow(struct cli *cli, struct client *client, const struct resource
             resource_get(client, resource->kind, namespace_name, resource->name, &workload, error);
         if (result == 0)
             result = check_progress(workload, buf_text(&title), error);
-        bool goes_on = result == 0 && waits_for(workload, buf_text(&title), &text);
+        bool again = result == 0 && waits_for(workload, buf_text(&title), &text);
         json_decref(workload);
-        if (result == 0 && !goes_on)
+        if (result == 0 && !again)
             (void)fprintf(cli->io.out, "%s successfully rolled out\n", buf_text(&title));
-        else if (result == 0 && strcmp(buf_text(&text), buf_text(&said)) != 0)
+        else if (result == 0 && strcmp(buf_text(&text), buf_text(&printed)) != 0)
             (void)fprintf(cli->io.out, "%s\n", buf_text(&text));
         (void)fflush(cli->io.out);
-        if (!goes_on || !wait)
+        if (!again || !wait)
             break;
-        buf_clear(&said);
-        buf_append_text(&said, buf_text(&text));
+        buf_clear(&printed);
+        buf_append_text(&printed, buf_text(&text));
         if (client_now_ms(client) >= until_ms)
             result = error_set(
                 error, ERROR_TIMEOUT,
@@ -159,7 +159,7 @@ int rollout_follow(struct cli *cli, struct client *client, const struct resource
     }
     buf_fini(&title);
     buf_fini(&text);
-    buf_fini(&said);
+    buf_fini(&printed);
     return result;
 }
 
@@ -171,13 +171,13 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
     const char *timeout = cli_value(arguments, "timeout");
     uint64_t timeout_ms = 0;
     int code = CLI_OK;
-    if (when_parse_duration(timeout != NULL ? timeout : "10m", &timeout_ms, &error) < 0)
-        return cli_misused(cli, arguments, "--timeout: %s", error.message);
+    if (duration_parse(timeout != NULL ? timeout : "10m", &timeout_ms, &error) < 0)
+        return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
     if (resources_parse(arguments, &resources, &error) < 0)
-        code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
+        code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
-    else if (resources.items[0].name == NULL || !resources.items[0].kind->rolled_out)
-        code = cli_misused(cli, arguments, "specify a workload, such as deployment NAME");
+    else if (resources.items[0].name == NULL || !resources.items[0].kind->has_rollouts)
+        code = cli_usage_error(cli, arguments, "specify a workload, such as deployment NAME");
     else if (cli_connect(cli, arguments, &client, &error) < 0)
         code = cli_fail(cli, &error);
     for (size_t i = 0; client != NULL && i < resources.count; i++)

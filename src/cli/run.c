@@ -11,7 +11,7 @@
 #include "spec/field.h"
 #include "spec/pod_state.h"
 
-#define LOOK_MS 100
+#define POLL_MS 100
 /* As in `docker run`, this code means that the container could not be run. */
 #define CODE_NOT_RUN     125
 #define CODE_INTERRUPTED 130 /* 128 + SIGINT */
@@ -30,12 +30,12 @@ static const struct cli_option options[] = {
      .letter = 'e',
      .value = "NAME=VALUE",
      .help = "Set a variable; without =VALUE, taken from the environment",
-     .many = true},
+     .repeatable = true},
     {.name = "publish",
      .letter = 'p',
      .value = "HOST:PORT",
      .help = "Publish a container port on the node that runs the pod",
-     .many = true},
+     .repeatable = true},
     {.name = "detach", .letter = 'd', .help = "Print the pod's name and leave it running"},
     {.name = "rm", .help = "Delete the pod after it exits (default: true)"},
     {.name = "interactive", .letter = 'i', .help = "Pass stdin to the container"},
@@ -103,7 +103,7 @@ static json_t *metadata_of(const struct cli_arguments *arguments)
     return json_pack("{s:s}", "generateName", length > 0 ? prefix : "run-");
 }
 
-static int make_pod(const struct running *running, json_t **ret_pod, struct error *error)
+static int build_pod(const struct running *running, json_t **ret_pod, struct error *error)
 {
     const struct cli_arguments *arguments = running->arguments;
     json_t *env = json_array();
@@ -137,10 +137,10 @@ static int create(struct running *running, struct error *error)
     json_t *pod = NULL;
     struct client_response response;
     struct buf path = BUF_INIT;
-    if (make_pod(running, &pod, error) < 0)
+    if (build_pod(running, &pod, error) < 0)
         return -1;
     char *text = json_dumps(pod, JSON_COMPACT);
-    resource_path(spec_kind_info(SPEC_KIND_POD), resource_namespace(running->arguments), NULL,
+    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(running->arguments), NULL,
                   &path);
     const struct client_request request = {
         .method = "POST",
@@ -151,9 +151,9 @@ static int create(struct running *running, struct error *error)
     int result = client_request(running->client, &request, &response, error);
     if (result == 0) {
         result = client_response_check(&response, error);
-        json_t *made = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
-        buf_append_text(&running->name, field_text(made, "metadata.name"));
-        json_decref(made);
+        json_t *created = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+        buf_append_text(&running->name, field_text(created, "metadata.name"));
+        json_decref(created);
         client_response_fini(&response);
     }
     free(text);
@@ -167,7 +167,7 @@ static void delete_pod(struct running *running)
     struct client_response response;
     struct error error = ERROR_INIT;
     struct buf path = BUF_INIT;
-    resource_path(spec_kind_info(SPEC_KIND_POD), resource_namespace(running->arguments),
+    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(running->arguments),
                   buf_text(&running->name), &path);
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
     int result = client_request(running->client, &request, &response, &error);
@@ -186,13 +186,13 @@ static void delete_pod(struct running *running)
 
 static int get_pod(const struct running *running, json_t **ret_pod, struct error *error)
 {
-    return resource_get(running->client, spec_kind_info(SPEC_KIND_POD),
+    return resource_get(running->client, model_kind_info(MODEL_KIND_POD),
                         resource_namespace(running->arguments), buf_text(&running->name), ret_pod,
                         error);
 }
 
 /* Returns true for statuses that are unlikely to resolve while an interactive user waits. */
-static bool is_hopeless(const char *status)
+static bool is_fatal(const char *status)
 {
     static const char *const reasons[] = {
         "ErrImagePull",     "ImagePullBackOff",           "ErrImageNeverPull",
@@ -218,7 +218,7 @@ static int await_start(struct running *running, struct error *error)
         const char *message = pod_state_message(pod);
         const char *phase = field_text(pod, "status.phase");
         started = strcmp(phase, "Running") == 0 || state.done;
-        if (!started && is_hopeless(state.status))
+        if (!started && is_fatal(state.status))
             result = error_set(error, ERROR_UNAVAILABLE, "%s",
                                message[0] != '\0' ? message : state.status);
         else if (!started)
@@ -226,7 +226,7 @@ static int await_start(struct running *running, struct error *error)
                             message);
         json_decref(pod);
         if (result == 0 && !started)
-            client_sleep(running->client, LOOK_MS);
+            client_sleep(running->client, POLL_MS);
         if (client_is_interrupted(running->client))
             result = error_set(error, ERROR_DENIED, "interrupted");
     }
@@ -245,7 +245,7 @@ static int show_output(struct running *running, struct error *error)
 {
     struct client_response response;
     struct buf path = BUF_INIT;
-    resource_path(spec_kind_info(SPEC_KIND_POD), resource_namespace(running->arguments),
+    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(running->arguments),
                   buf_text(&running->name), &path);
     buf_append_text(&path, "/log?follow=true");
     const struct client_request request = {
@@ -253,7 +253,7 @@ static int show_output(struct running *running, struct error *error)
         .path = buf_text(&path),
         .on_body = on_text,
         .context = running->cli,
-        .silence_ms_max = CLIENT_SILENCE_NEVER,
+        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };
     int result = client_request(running->client, &request, &response, error);
     buf_fini(&path);
@@ -265,7 +265,7 @@ static int show_output(struct running *running, struct error *error)
 }
 
 /* Attaches to the running container. */
-static int talk(struct running *running, struct error *error)
+static int interact(struct running *running, struct error *error)
 {
     struct buf path = BUF_INIT;
     int ignored = 0; /* The exit code is read from the pod's status. */
@@ -291,12 +291,12 @@ static bool has_ended(const struct running *running)
 static int follow(struct running *running, struct error *error)
 {
     if ((running->input || running->terminal) && !has_ended(running))
-        return talk(running, error);
+        return interact(running, error);
     return show_output(running, error);
 }
 
 /* Waits for the exit code, which may arrive slightly after the last output. */
-static int await_end(struct running *running, int *ret_code, struct error *error)
+static int await_exit(struct running *running, int *ret_code, struct error *error)
 {
     for (;;) {
         json_t *pod = NULL;
@@ -319,7 +319,7 @@ static int await_end(struct running *running, int *ret_code, struct error *error
         json_decref(pod);
         if (ended != NULL || failed)
             return 0;
-        client_sleep(running->client, LOOK_MS);
+        client_sleep(running->client, POLL_MS);
         if (client_is_interrupted(running->client))
             return error_set(error, ERROR_DENIED, "interrupted");
     }
@@ -337,9 +337,9 @@ static int run_pod(struct running *running)
         (void)fprintf(running->cli->io.out, "%s\n", buf_text(&running->name));
         return CLI_OK;
     }
-    client_take_signals(running->client);
+    client_catch_signals(running->client);
     if (await_start(running, &error) < 0 || follow(running, &error) < 0 ||
-        await_end(running, &code, &error) < 0) {
+        await_exit(running, &code, &error) < 0) {
         if (client_is_interrupted(running->client))
             code = CODE_INTERRUPTED;
         else
@@ -359,14 +359,15 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
                               .terminal = cli_flag(arguments, "tty", false),
                               .name = BUF_INIT};
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "specify an image");
+        return cli_usage_error(cli, arguments, "specify an image");
     if (cli_operands_count(arguments) > 1 && strncmp(cli_operand(arguments, 1), "--image", 7) == 0)
-        return cli_misused(cli, arguments,
-                           "the image is the first argument, not an option: shoal run --name "
-                           "%.100s IMAGE [ARGUMENT...]",
-                           cli_operand(arguments, 0));
+        return cli_usage_error(cli, arguments,
+                               "the image is the first argument, not an option: shoal run --name "
+                               "%.100s IMAGE [ARGUMENT...]",
+                               cli_operand(arguments, 0));
     if (running.terminal && !cli_flag(arguments, "detach", false) && !isatty(fileno(cli->io.in)))
-        return cli_misused(cli, arguments, "-t requires stdin to be a terminal; use -i instead");
+        return cli_usage_error(cli, arguments,
+                               "-t requires stdin to be a terminal; use -i instead");
     if (cli_connect(cli, arguments, &running.client, &error) < 0) {
         (void)cli_fail(cli, &error);
         return CODE_NOT_RUN;

@@ -19,7 +19,8 @@ static uint16_t find_named(const json_t *pod, const char *name)
     return 0;
 }
 
-static int refuse(const json_t *service, const json_t *ports, uint16_t port, struct error *error)
+static int port_not_found(const json_t *service, const json_t *ports, uint16_t port,
+                          struct error *error)
 {
     struct buf list = BUF_INIT;
     for (size_t i = 0; i < json_array_size(ports); i++)
@@ -39,7 +40,7 @@ int service_port_find(const json_t *service, const json_t *pod, uint16_t port, u
         if (field_number(json_array_get(ports, i), "port", 0) == port)
             found = json_array_get(ports, i);
     if (found == NULL)
-        return refuse(service, ports, port, error);
+        return port_not_found(service, ports, port, error);
     const json_t *target = json_object_get(found, "targetPort");
     *ret_port = port;
     /* Clients of a headless Service connect directly to the pods, so the port is not translated. */

@@ -82,7 +82,7 @@ static void end_input(struct session *session)
 }
 
 /* Forwards one read. Returns false if no data is available or the input is closed. */
-static bool pass_input(struct session *session)
+static bool forward_input(struct session *session)
 {
     uint8_t bytes[READ_BYTES];
     ssize_t count = read(session->input_fd, bytes, sizeof(bytes));
@@ -96,7 +96,7 @@ static bool pass_input(struct session *session)
 static void on_readable(uv_poll_t *poll, int status, int events);
 
 /* Reads input for as long as the connection is writable. */
-static void tend_input(void *context)
+static void pump_input(void *context)
 {
     struct session *session = context;
     if (!session->begun)
@@ -105,7 +105,7 @@ static void tend_input(void *context)
     if (!session->input)
         return;
     if (session->is_file)
-        while (client_can_send(session->client) && pass_input(session))
+        while (client_can_send(session->client) && forward_input(session))
             ;
     else if (client_can_send(session->client))
         (void)uv_poll_start(&session->poll, UV_READABLE, on_readable);
@@ -117,8 +117,8 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 {
     (void)status;
     (void)events;
-    (void)pass_input(poll->data);
-    tend_input(poll->data);
+    (void)forward_input(poll->data);
+    pump_input(poll->data);
 }
 
 /* ---- receiving */
@@ -172,7 +172,7 @@ static bool on_data(void *context, struct bytes data)
 
 /* ---- the local terminal */
 
-static int take_input(struct session *session, struct error *error)
+static int open_input(struct session *session, struct error *error)
 {
     session->input_fd = fileno(session->in);
     if (session->terminal && !isatty(session->input_fd))
@@ -196,7 +196,7 @@ static int take_input(struct session *session, struct error *error)
     return 0;
 }
 
-static void give_back(struct session *session)
+static void restore_terminal(struct session *session)
 {
     if (session->is_raw)
         (void)tcsetattr(session->input_fd, TCSADRAIN, &session->normal);
@@ -210,7 +210,7 @@ static void give_back(struct session *session)
 
 /* ---- the request */
 
-static int talk(struct session *session, const char *path, struct error *error)
+static int interact(struct session *session, const char *path, struct error *error)
 {
     struct client_response response;
     const struct client_request request = {
@@ -218,9 +218,9 @@ static int talk(struct session *session, const char *path, struct error *error)
         .path = path,
         .websocket_protocol = "v5.channel.k8s.io",
         .on_body = on_data,
-        .on_writable = tend_input,
+        .on_writable = pump_input,
         .context = session,
-        .silence_ms_max = CLIENT_SILENCE_NEVER,
+        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };
     if (client_request(session->client, &request, &response, error) < 0)
         return -1;
@@ -232,7 +232,7 @@ static int talk(struct session *session, const char *path, struct error *error)
 void session_path(const char *namespace_name, const char *pod, const char *verb, bool input,
                   bool terminal, const char *container, struct buf *path)
 {
-    resource_path(spec_kind_info(SPEC_KIND_POD), namespace_name, pod, path);
+    resource_path(model_kind_info(MODEL_KIND_POD), namespace_name, pod, path);
     buf_printf(path, "/%s?stdout=true&stderr=%s&stdin=%s&tty=%s", verb, terminal ? "false" : "true",
                input ? "true" : "false", terminal ? "true" : "false");
     if (container != NULL) {
@@ -245,10 +245,10 @@ static int run(struct session *session, const char *path, int *ret_code, struct 
 {
     session->status = (struct buf){.limit_bytes = STATUS_BYTES_MAX};
     session->code = SESSION_NOT_RUN;
-    int result = session->input || session->terminal ? take_input(session, error) : 0;
+    int result = session->input || session->terminal ? open_input(session, error) : 0;
     if (result == 0)
-        result = talk(session, path, error);
-    give_back(session);
+        result = interact(session, path, error);
+    restore_terminal(session);
     *ret_code = session->code;
     return result;
 }

@@ -17,11 +17,11 @@ static void show(struct cli *cli, const json_t *items)
     table_column(&table, "AGE");
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *item = json_array_get(items, i);
-        char age[WHEN_TEXT_BYTES_MAX];
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
         table_cell(&table, TONE_BOLD, "%s", field_text(item, "key"));
         table_cell(&table, TONE_NONE, "%s", field_true(item, "restorable") ? "yes" : "no");
         table_cell(&table, TONE_NONE, "%s",
-                   when_format_age(field_text(item, "created"), cli->io.now_wall_ms(), age));
+                   timestamp_format_age(field_text(item, "created"), cli->io.now_wall_ms(), age));
     }
     if (table_is_empty(&table))
         cli_print(cli, "No objects are set aside on this node.");
@@ -70,7 +70,7 @@ static int change_each(struct cli *cli, const struct cli_arguments *arguments, c
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "specify a KEY from `shoal set-aside list`");
+        return cli_usage_error(cli, arguments, "specify a KEY from `shoal set-aside list`");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++) {
@@ -93,7 +93,7 @@ static int run_discard(struct cli *cli, const struct cli_arguments *arguments)
     if (!cli_flag(arguments, "all", false))
         return change_each(cli, arguments, "DELETE", "discarded");
     if (cli_operands_count(arguments) > 0)
-        return cli_misused(cli, arguments, "specify either keys or --all");
+        return cli_usage_error(cli, arguments, "specify either keys or --all");
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
         send_change(client, "DELETE", NULL, &error) < 0)
         return cli_fail(cli, &error);

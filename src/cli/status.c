@@ -26,16 +26,16 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-const struct spec_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
-    &spec_kind_deployment,
-    &spec_kind_statefulset,
-    &spec_kind_daemonset,
-    &spec_kind_replicaset,
-    &spec_kind_replicationcontroller,
-    &spec_kind_job,
-    &spec_kind_persistentvolumeclaim,
-    &spec_kind_ingress,
-    &spec_kind_service};
+const struct model_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
+    &model_kind_deployment,
+    &model_kind_statefulset,
+    &model_kind_daemonset,
+    &model_kind_replicaset,
+    &model_kind_replicationcontroller,
+    &model_kind_job,
+    &model_kind_persistentvolumeclaim,
+    &model_kind_ingress,
+    &model_kind_service};
 
 /* ---- nodes */
 
@@ -52,11 +52,11 @@ static void add_amounts(const json_t *node, struct table *table)
 {
     static const char *const resources[] = {"cpu", "memory", "pods"};
     for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
-        char text[2 * SPEC_AMOUNT_TEXT_BYTES_MAX];
+        char text[2 * MODEL_AMOUNT_TEXT_BYTES_MAX];
         uint64_t percent = 0;
         const char *used = field_text(field_at(node, "status.shoal.allocated"), resources[i]);
         const char *whole = field_text(field_at(node, "status.allocatable"), resources[i]);
-        (void)spec_amount_used(resources[i], used, whole, text, &percent);
+        (void)model_amount_used(resources[i], used, whole, text, &percent);
         enum tone tone = percent >= FULL_PERCENT ? TONE_WARN : TONE_NONE;
         if (i < 2 && used[0] != '\0')
             table_cell(table, tone, "%s %llu%%", text, (unsigned long long)percent);
@@ -65,7 +65,7 @@ static void add_amounts(const json_t *node, struct table *table)
     }
 }
 
-static void show_members(struct status *status)
+static void show_nodes(struct status *status)
 {
     static const char *const headers[] = {"NODE", "STATE",  "FOR", "ADDRESS",
                                           "CPU",  "MEMORY", "PODS"};
@@ -79,9 +79,9 @@ static void show_members(struct status *status)
         const char *name = field_text(node, "metadata.name");
         const json_t *member = field_find(field_at(status->gossip, "members"), "id",
                                           field_text(node, "status.shoal.id"));
-        char duration[WHEN_TEXT_BYTES_MAX];
+        char duration[TIMESTAMP_TEXT_BYTES_MAX];
         int64_t for_ms = field_number(node, "status.shoal.forMs", 0);
-        (void)when_format_duration(for_ms > 0 ? (uint64_t)for_ms : 0, duration);
+        (void)duration_format(for_ms > 0 ? (uint64_t)for_ms : 0, duration);
         table_cell(&table, TONE_BOLD, "%s", name);
         table_cell(&table, tone_of(state), "%s", state);
         table_cell(&table, TONE_NONE, "%s", duration);
@@ -95,7 +95,7 @@ static void show_members(struct status *status)
 /* ---- workloads */
 
 /* Appends the workload's pod count per node, such as "m1:2 m2:3". */
-static void describe_where(const struct status *status, const char *uid, struct buf *text)
+static void describe_placement(const struct status *status, const char *uid, struct buf *text)
 {
     size_t nodes_count = json_array_size(status->nodes);
     for (size_t i = 0; i < nodes_count; i++) {
@@ -115,14 +115,14 @@ static void describe_where(const struct status *status, const char *uid, struct 
     }
 }
 
-static void add_workload(struct status *status, const struct spec_kind_info *kind,
+static void add_workload(struct status *status, const struct model_kind_info *kind,
                          const json_t *workload, struct table *table)
 {
     struct buf where = BUF_INIT;
     struct buf title = BUF_INIT;
     long long desired = status_desired_count(kind, workload);
     long long ready = status_ready_count(kind, workload);
-    describe_where(status, field_text(workload, "metadata.uid"), &where);
+    describe_placement(status, field_text(workload, "metadata.uid"), &where);
     resource_title(kind, field_text(workload, "metadata.name"), &title);
     table_cell(table, TONE_NONE, "%s", field_text(workload, "metadata.namespace"));
     table_cell(table, TONE_BOLD, "%s", buf_text(&title));
@@ -141,7 +141,7 @@ static void add_pod(const struct status *status, const json_t *pod, struct table
     struct pod_state state;
     struct buf title = BUF_INIT;
     pod_state_of(pod, status->now_wall_ms, &state);
-    resource_title(spec_kind_info(SPEC_KIND_POD), field_text(pod, "metadata.name"), &title);
+    resource_title(model_kind_info(MODEL_KIND_POD), field_text(pod, "metadata.name"), &title);
     table_cell(table, TONE_NONE, "%s", field_text(pod, "metadata.namespace"));
     table_cell(table, TONE_BOLD, "%s", buf_text(&title));
     if (state.done)
@@ -152,7 +152,7 @@ static void add_pod(const struct status *status, const json_t *pod, struct table
     buf_fini(&title);
 }
 
-static void add_workloads(struct status *status, const struct spec_kind_info *kind,
+static void add_workloads(struct status *status, const struct model_kind_info *kind,
                           struct table *table)
 {
     const json_t *list = json_object_get(status->lists, kind->plural);
@@ -209,33 +209,33 @@ static void show_headline(struct status *status)
 
 static bool is_healthy(const struct status *status)
 {
-    return status->troubles.count == 0 && status->warnings.count == 0;
+    return status->problems.count == 0 && status->warnings.count == 0;
 }
 
 static void show_section(const struct status *status, enum tone tone, const char *title,
-                         const struct troubles *troubles)
+                         const struct problems *problems)
 {
     (void)fprintf(status->cli->io.out, "\n%s%s%s\n", output_tone(status->cli, tone), title,
                   output_tone(status->cli, TONE_NONE));
-    troubles_print(troubles, status->cli);
+    problems_print(problems, status->cli);
 }
 
 static void show(struct status *status)
 {
     const json_t *objects = field_at(status->gossip, "limits.objects");
     show_headline(status);
-    show_members(status);
+    show_nodes(status);
     show_workloads(status);
     if (objects != NULL) /* Older agents do not report this. */
         (void)fprintf(status->cli->io.out, "\nStored objects: %lld of %lld\n",
                       (long long)field_number(objects, "used", 0),
                       (long long)field_number(objects, "max", 0));
-    if (status->troubles.count > 0)
-        show_section(status, TONE_BAD, "Problems", &status->troubles);
+    if (status->problems.count > 0)
+        show_section(status, TONE_BAD, "Problems", &status->problems);
     if (status->warnings.count > 0)
         show_section(status, TONE_WARN, "Warnings", &status->warnings);
     if (is_healthy(status))
-        show_section(status, TONE_GOOD, "All is well.", &status->troubles);
+        show_section(status, TONE_GOOD, "All is well.", &status->problems);
     if (status->notes.count > 0)
         show_section(status, TONE_NONE, "Notes", &status->notes);
 }
@@ -245,8 +245,8 @@ static int show_json(const struct status *status)
     json_t *json =
         json_pack("{s:O, s:O, s:O, s:O, s:b, s:o, s:o}", "gossip", status->gossip, "nodes",
                   status->nodes, "pods", status->pods, "quarantines", status->quarantines,
-                  "healthy", (int)is_healthy(status), "problems", troubles_json(&status->troubles),
-                  "warnings", troubles_json(&status->warnings));
+                  "healthy", (int)is_healthy(status), "problems", problems_json(&status->problems),
+                  "warnings", problems_json(&status->warnings));
     (void)json_object_update(json, status->lists);
     char *text = json_dumps(json, JSON_INDENT(2) | JSON_SORT_KEYS);
     if (text != NULL)
@@ -259,7 +259,7 @@ static int show_json(const struct status *status)
 /* Lists a kind, unless the node has no state yet. The request would then block, hiding the problem
  * that should be reported. */
 static int read_objects(struct client *client, const struct status *status,
-                        const struct spec_kind_info *kind, json_t **ret_list, struct error *error)
+                        const struct model_kind_info *kind, json_t **ret_list, struct error *error)
 {
     if (!json_is_false(json_object_get(status->gossip, "hasState")))
         return resource_list(client, kind, NULL, ret_list, error);
@@ -270,7 +270,7 @@ static int read_objects(struct client *client, const struct status *status,
 static int read_cluster(struct client *client, struct status *status, struct error *error)
 {
     if (client_get(client, "/shoal/v1/gossip", &status->gossip, error) < 0 ||
-        resource_list(client, &spec_kind_node, NULL, &status->nodes, error) < 0)
+        resource_list(client, &model_kind_node, NULL, &status->nodes, error) < 0)
         return -1;
     for (size_t i = 0; i < STATUS_KINDS_COUNT; i++) {
         json_t *list = NULL;
@@ -278,7 +278,7 @@ static int read_cluster(struct client *client, struct status *status, struct err
             return -1;
         (void)json_object_set_new(status->lists, status_kinds[i]->plural, list);
     }
-    if (read_objects(client, status, &spec_kind_pod, &status->pods, error) < 0)
+    if (read_objects(client, status, &model_kind_pod, &status->pods, error) < 0)
         return -1;
     return quarantine_read(client, &status->quarantines, error);
 }
@@ -308,9 +308,9 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
     json_decref(status.lists);
     json_decref(status.pods);
     json_decref(status.quarantines);
-    troubles_fini(&status.troubles);
-    troubles_fini(&status.warnings);
-    troubles_fini(&status.notes);
+    problems_fini(&status.problems);
+    problems_fini(&status.warnings);
+    problems_fini(&status.notes);
     return code;
 }
 

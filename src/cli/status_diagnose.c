@@ -9,12 +9,12 @@
 #include "spec/when.h"
 #include "status.h"
 
-static void add(struct troubles *troubles, const char *subject, const char *summary,
+static void add(struct problems *problems, const char *subject, const char *summary,
                 const char *detail)
 {
     struct buf cause = BUF_INIT;
     buf_printf(&cause, "%s%s", summary, detail);
-    troubles_add(troubles, subject, buf_text(&cause));
+    problems_add(problems, subject, buf_text(&cause));
     buf_fini(&cause);
 }
 
@@ -28,17 +28,17 @@ static void diagnose_condition(struct status *status, const char *subject, const
     if (strcmp(type, "Ready") == 0 || strcmp(field_text(condition, "status"), "True") != 0)
         return;
     if (strcmp(type, "DiskPressure") == 0)
-        add(&status->troubles, subject, "takes no new pods: ", message);
+        add(&status->problems, subject, "takes no new pods: ", message);
     else if (strcmp(type, "SafeMode") == 0)
-        add(&status->troubles, subject, "manages no pods: ", message);
+        add(&status->problems, subject, "manages no pods: ", message);
     else if (strcmp(type, "NetworkUnavailable") == 0)
-        add(&status->troubles, subject, "its pods cannot reach other nodes: ", message);
+        add(&status->problems, subject, "its pods cannot reach other nodes: ", message);
     else if (strcmp(type, "RouteOverlap") == 0)
         add(&status->notes, subject, "some addresses may be unreachable: ", message);
     else if (strcmp(field_text(condition, "reason"), "Warning") == 0)
-        troubles_add(&status->warnings, subject, message);
+        problems_add(&status->warnings, subject, message);
     else
-        troubles_add(&status->troubles, subject, message);
+        problems_add(&status->problems, subject, message);
 }
 
 /* Returns true if a live node has this dead node's name, meaning that the host was reinstalled. The
@@ -64,12 +64,12 @@ static void diagnose_node(struct status *status, const json_t *node)
         for (size_t i = 0; i < json_array_size(conditions); i++)
             diagnose_condition(status, buf_text(&subject), json_array_get(conditions, i));
     } else if (strcmp(state, "left") != 0 && !is_replaced(status, node)) {
-        char duration[WHEN_TEXT_BYTES_MAX];
+        char duration[TIMESTAMP_TEXT_BYTES_MAX];
         int64_t for_ms = field_number(node, "status.shoal.forMs", 0);
         struct buf cause = BUF_INIT;
-        (void)when_format_duration(for_ms > 0 ? (uint64_t)for_ms : 0, duration);
+        (void)duration_format(for_ms > 0 ? (uint64_t)for_ms : 0, duration);
         buf_printf(&cause, "%s for %s", state, duration);
-        troubles_add(&status->troubles, buf_text(&subject), buf_text(&cause));
+        problems_add(&status->problems, buf_text(&subject), buf_text(&cause));
         buf_fini(&cause);
     }
     buf_fini(&subject);
@@ -84,21 +84,22 @@ bool status_pod_serves(const json_t *pod, const char *workload_uid)
            strcmp(field_text(pod, "status.phase"), "Failed") != 0;
 }
 
-bool status_is_revision(const struct spec_kind_info *kind, const json_t *workload)
+bool status_is_revision(const struct model_kind_info *kind, const json_t *workload)
 {
-    return kind == &spec_kind_replicaset && field_at(workload, "metadata.ownerReferences") != NULL;
+    return kind == &model_kind_replicaset && field_at(workload, "metadata.ownerReferences") != NULL;
 }
 
-long long status_desired_count(const struct spec_kind_info *kind, const json_t *workload)
+long long status_desired_count(const struct model_kind_info *kind, const json_t *workload)
 {
     const char *path =
-        kind == &spec_kind_daemonset ? "status.desiredNumberScheduled" : "spec.replicas";
+        kind == &model_kind_daemonset ? "status.desiredNumberScheduled" : "spec.replicas";
     return (long long)field_number(workload, path, 1);
 }
 
-long long status_ready_count(const struct spec_kind_info *kind, const json_t *workload)
+long long status_ready_count(const struct model_kind_info *kind, const json_t *workload)
 {
-    const char *path = kind == &spec_kind_daemonset ? "status.numberReady" : "status.readyReplicas";
+    const char *path =
+        kind == &model_kind_daemonset ? "status.numberReady" : "status.readyReplicas";
     return (long long)field_number(workload, path, 0);
 }
 
@@ -116,7 +117,7 @@ static bool has_pod(const struct status *status, const char *uid, long long ordi
 }
 
 /* Reports pending slots grouped by reason, as in "deployment.apps/web slot 1,2". */
-static void slot_troubles(struct status *status, const json_t *deployment, const char *title)
+static void slot_problems(struct status *status, const json_t *deployment, const char *title)
 {
     const json_t *pending = field_at(deployment, "status.pendingSlots");
     const char *uid = field_text(deployment, "metadata.uid");
@@ -124,72 +125,72 @@ static void slot_troubles(struct status *status, const json_t *deployment, const
         const char *reason = field_text(json_array_get(pending, i), "reason");
         struct buf subject = BUF_INIT;
         size_t slots_count = 0;
-        bool said = false;
+        bool printed = false;
         buf_printf(&subject, "%s slot ", title);
         for (size_t j = 0; j < json_array_size(pending); j++) {
             const json_t *other = json_array_get(pending, j);
             long long ordinal = (long long)field_number(other, "ordinal", 0);
             if (strcmp(field_text(other, "reason"), reason) != 0 || has_pod(status, uid, ordinal))
                 continue;
-            said = said || j < i;
+            printed = printed || j < i;
             buf_printf(&subject, "%s%lld", slots_count++ > 0 ? "," : "", ordinal);
         }
-        if (!said && slots_count > 0)
-            troubles_add(&status->troubles, buf_text(&subject), reason);
+        if (!printed && slots_count > 0)
+            problems_add(&status->problems, buf_text(&subject), reason);
         buf_fini(&subject);
     }
 }
 
 /* Reports nodes that lack their DaemonSet pod. */
-static void node_troubles(struct status *status, const json_t *daemonset, const char *title)
+static void node_problems(struct status *status, const json_t *daemonset, const char *title)
 {
     const json_t *pending = field_at(daemonset, "status.pendingSlots");
     for (size_t i = 0; i < json_array_size(pending); i++) {
         const json_t *item = json_array_get(pending, i);
         if (!field_true(item, "placed"))
-            troubles_add(&status->troubles, title, field_text(item, "reason"));
+            problems_add(&status->problems, title, field_text(item, "reason"));
     }
 }
 
-static void rollout_trouble(struct status *status, const json_t *workload, const char *title)
+static void rollout_problem(struct status *status, const json_t *workload, const char *title)
 {
     const json_t *progressing =
         field_find(field_at(workload, "status.conditions"), "type", "Progressing");
     struct buf cause = BUF_INIT;
     buf_printf(&cause, "the rollout failed: %s", field_text(progressing, "message"));
     if (strcmp(field_text(progressing, "reason"), "ProgressDeadlineExceeded") == 0)
-        troubles_add(&status->troubles, title, buf_text(&cause));
+        problems_add(&status->problems, title, buf_text(&cause));
     buf_fini(&cause);
 }
 
-static void diagnose_workload(struct status *status, const struct spec_kind_info *kind,
+static void diagnose_workload(struct status *status, const struct model_kind_info *kind,
                               const json_t *workload)
 {
     struct buf title = BUF_INIT;
     resource_title(kind, field_text(workload, "metadata.name"), &title);
-    if (kind == &spec_kind_daemonset)
-        node_troubles(status, workload, buf_text(&title));
+    if (kind == &model_kind_daemonset)
+        node_problems(status, workload, buf_text(&title));
     else
-        slot_troubles(status, workload, buf_text(&title));
-    rollout_trouble(status, workload, buf_text(&title));
+        slot_problems(status, workload, buf_text(&title));
+    rollout_problem(status, workload, buf_text(&title));
     buf_fini(&title);
 }
 
 /* A fallback that keeps an unexpected cause from being reported as healthy. */
-static void diagnose_shortage(struct status *status, const struct spec_kind_info *kind,
+static void diagnose_shortage(struct status *status, const struct model_kind_info *kind,
                               const json_t *workload)
 {
     struct buf title = BUF_INIT;
     resource_title(kind, field_text(workload, "metadata.name"), &title);
     if (field_at(workload, "metadata.deletionTimestamp") == NULL &&
         status_ready_count(kind, workload) < status_desired_count(kind, workload))
-        troubles_add(&status->troubles, buf_text(&title),
+        problems_add(&status->problems, buf_text(&title),
                      "not all pods are ready; see `shoal why`");
     buf_fini(&title);
 }
 
 static void each_workload(struct status *status, size_t kinds_count,
-                          void (*diagnose)(struct status *, const struct spec_kind_info *,
+                          void (*diagnose)(struct status *, const struct model_kind_info *,
                                            const json_t *))
 {
     for (size_t i = 0; i < kinds_count; i++) {
@@ -200,13 +201,13 @@ static void each_workload(struct status *status, size_t kinds_count,
     }
 }
 
-static void pod_trouble(struct status *status, const json_t *pod)
+static void pod_problem(struct status *status, const json_t *pod)
 {
     struct pod_state state;
     const char *node = field_text(pod, "spec.nodeName");
     const char *message = pod_state_message(pod);
     pod_state_of(pod, status->now_wall_ms, &state);
-    if (state.well || field_at(pod, "metadata.deletionTimestamp") != NULL)
+    if (state.healthy || field_at(pod, "metadata.deletionTimestamp") != NULL)
         return;
     struct buf subject = BUF_INIT;
     struct buf cause = BUF_INIT;
@@ -215,7 +216,7 @@ static void pod_trouble(struct status *status, const json_t *pod)
                node[0] != '\0' ? " on " : "", node);
     buf_printf(&cause, "%s%s%s", runs ? "not ready" : state.status, message[0] != '\0' ? ": " : "",
                message);
-    troubles_add(&status->troubles, buf_text(&subject), buf_text(&cause));
+    problems_add(&status->problems, buf_text(&subject), buf_text(&cause));
     buf_fini(&subject);
     buf_fini(&cause);
 }
@@ -224,7 +225,7 @@ static void diagnose_job(struct status *status, const json_t *job)
 {
     if (strcmp(field_condition(job, "Complete"), "True") != 0 &&
         strcmp(field_condition(job, "Failed"), "True") != 0 && !field_true(job, "spec.suspend"))
-        diagnose_workload(status, &spec_kind_job, job);
+        diagnose_workload(status, &model_kind_job, job);
 }
 
 /* ---- volumes, Services and Ingresses */
@@ -235,7 +236,7 @@ static void diagnose_pvc(struct status *status, const json_t *pvc)
     buf_printf(&subject, "pvc/%s in %s", field_text(pvc, "metadata.name"),
                field_text(pvc, "metadata.namespace"));
     if (strcmp(field_text(pvc, "status.phase"), "Lost") == 0)
-        troubles_add(&status->troubles, buf_text(&subject),
+        problems_add(&status->problems, buf_text(&subject),
                      "its volume is lost; see `shoal volume list`");
     buf_fini(&subject);
 }
@@ -252,15 +253,15 @@ static void diagnose_service(struct status *status, const json_t *service)
         const json_t *condition = json_array_get(conditions, i);
         const char *message = field_text(condition, "message");
         if (strcmp(field_text(condition, "reason"), "NoEndpoints") != 0)
-            troubles_add(&status->troubles, buf_text(&subject), message);
-        else if (status->troubles.count == 0)
-            troubles_add(&status->notes, buf_text(&subject), message);
+            problems_add(&status->problems, buf_text(&subject), message);
+        else if (status->problems.count == 0)
+            problems_add(&status->notes, buf_text(&subject), message);
     }
     buf_fini(&subject);
 }
 
 /* Adds the problems that `describe` also shows. */
-static void ingress_troubles(struct status *status, const json_t *ingress)
+static void ingress_problems(struct status *status, const json_t *ingress)
 {
     const json_t *problems = field_at(ingress, "status.shoal.problems");
     struct buf subject = BUF_INIT;
@@ -271,7 +272,7 @@ static void ingress_troubles(struct status *status, const json_t *ingress)
     for (size_t i = 0; i < json_array_size(problems); i++) {
         const char *problem = json_string_value(json_array_get(problems, i));
         if (problem != NULL)
-            troubles_add(&status->troubles, buf_text(&subject), problem);
+            problems_add(&status->problems, buf_text(&subject), problem);
     }
     buf_fini(&subject);
 }
@@ -287,20 +288,20 @@ static void each(struct status *status, const json_t *list,
 
 void status_diagnose(struct status *status)
 {
-    quarantine_add_problems(status->quarantines, &status->troubles);
+    quarantine_add_problems(status->quarantines, &status->problems);
     each(status, status->nodes, diagnose_node);
     each(status, json_object_get(status->lists, "persistentvolumeclaims"), diagnose_pvc);
     each_workload(status, STATUS_WORKLOAD_KINDS_COUNT, diagnose_workload);
     each(status, json_object_get(status->lists, "jobs"), diagnose_job);
-    each(status, status->pods, pod_trouble);
-    each(status, json_object_get(status->lists, "ingresses"), ingress_troubles);
+    each(status, status->pods, pod_problem);
+    each(status, json_object_get(status->lists, "ingresses"), ingress_problems);
     if (field_true(status->gossip, "holding"))
-        troubles_add(&status->troubles, "failover is paused",
+        problems_add(&status->problems, "failover is paused",
                      "many nodes disappeared at once, which may be a network partition");
     if (json_is_false(field_at(status->gossip, "synced")))
-        troubles_add(&status->warnings, "this node",
+        problems_add(&status->warnings, "this node",
                      "it is still catching up with its peers, so this report may be incomplete");
-    if (status->troubles.count == 0)
+    if (status->problems.count == 0)
         each_workload(status, STATUS_WORKLOAD_KINDS_COUNT, diagnose_shortage);
     each(status, json_object_get(status->lists, "services"), diagnose_service);
 }

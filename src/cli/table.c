@@ -66,7 +66,7 @@ static void put(const struct table *table, const struct cli *cli, size_t column,
     FILE *out = cli->io.out;
     bool last = column + 1 == table->columns_count;
     size_t fill = last ? 0 : table->widths[column] - output_width(text) + GAP;
-    bool toned = tone != TONE_NONE && cli->io.colour;
+    bool toned = tone != TONE_NONE && cli->io.color;
     if (column == 0 && table->indent != NULL)
         (void)fputs(table->indent, out);
     (void)fprintf(out, "%s%s%s%*s%s", toned ? output_tone(cli, tone) : "", text,

@@ -42,7 +42,7 @@ struct row {
 struct top {
     struct cli *cli;
     struct client *client;
-    const struct spec_kind_info *kind;
+    const struct model_kind_info *kind;
     const char *namespace_name; /* NULL for all namespaces. */
     const char *name;           /* NULL for all namespaces. */
     const char *selector, *sort_by;
@@ -62,14 +62,14 @@ static uint64_t cpu_of(const char *text)
     uint64_t milli = 0, nano = strtoull(text, &end, 10);
     if (*end == 'n')
         return (nano + 999999) / 1000000;
-    return spec_quantity_parse_milli(text, &milli) == SPEC_QUANTITY_OK ? milli : 0;
+    return model_quantity_parse_milli(text, &milli) == MODEL_QUANTITY_OK ? milli : 0;
 }
 
 static void add(struct amount *sum, const json_t *amounts)
 {
     uint64_t bytes = 0;
     sum->cpu_milli += cpu_of(field_text(amounts, "cpu"));
-    if (spec_quantity_parse_whole(field_text(amounts, "memory"), &bytes) == SPEC_QUANTITY_OK)
+    if (model_quantity_parse_whole(field_text(amounts, "memory"), &bytes) == MODEL_QUANTITY_OK)
         sum->memory_bytes += bytes;
 }
 
@@ -224,13 +224,13 @@ static int read_metrics(struct top *top, const struct buf *selectors, struct err
     return result;
 }
 
-static int run_hour(struct top *top)
+static int run_history(struct top *top)
 {
     const struct buf none = BUF_INIT;
     struct error error = ERROR_INIT;
     return read_metrics(top, &none, &error) < 0
                ? cli_fail(top->cli, &error)
-               : top_hour_print(top->cli, top->metrics, top->headers);
+               : top_history_print(top->cli, top->metrics, top->headers);
 }
 
 static int run(struct top *top)
@@ -250,7 +250,7 @@ static int run(struct top *top)
     if (failed)
         return cli_fail(top->cli, &error);
     void (*add_item)(struct top * top, const json_t *item) =
-        top->kind == &spec_kind_node ? add_node : add_pod;
+        top->kind == &model_kind_node ? add_node : add_pod;
     const json_t *items = json_object_get(top->metrics, "items");
     for (size_t i = 0; i < json_array_size(items); i++)
         add_item(top, json_array_get(items, i));
@@ -262,7 +262,7 @@ static int run(struct top *top)
     }
     qsort_r(top->rows, top->rows_count, sizeof(top->rows[0]), compare, top);
     table_init(&table);
-    if (top->kind == &spec_kind_node)
+    if (top->kind == &model_kind_node)
         print_nodes(top, &table);
     else
         print_pods(top, &table);
@@ -277,10 +277,11 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
     struct resources resources;
     int code = CLI_OK;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "specify a kind: shoal top nodes, or shoal top pods");
+        return cli_usage_error(cli, arguments,
+                               "specify a kind: shoal top nodes, or shoal top pods");
     if (resources_parse(arguments, &resources, &error) < 0) {
         resources_fini(&resources);
-        return cli_misused(cli, arguments, "%s", error.message);
+        return cli_usage_error(cli, arguments, "%s", error.message);
     }
     const struct resource *wanted = &resources.items[0];
     struct top top = {
@@ -293,22 +294,22 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
         .headers = !cli_flag(arguments, "no-headers", false),
     };
     const char *since = cli_value(arguments, "since");
-    bool is_node = top.kind == &spec_kind_node;
+    bool is_node = top.kind == &model_kind_node;
     if (!is_node && !cli_flag(arguments, "all-namespaces", false))
         top.namespace_name = resource_namespace(arguments);
-    if (resources.count != 1 || (!is_node && top.kind != &spec_kind_pod))
-        code = cli_misused(cli, arguments, "specify 'pods' or 'nodes' and at most one name");
+    if (resources.count != 1 || (!is_node && top.kind != &model_kind_pod))
+        code = cli_usage_error(cli, arguments, "specify 'pods' or 'nodes' and at most one name");
     else if (top.name != NULL && !is_node && top.namespace_name == NULL)
-        code = cli_misused(cli, arguments, "a name cannot be used with --all-namespaces");
+        code = cli_usage_error(cli, arguments, "a name cannot be used with --all-namespaces");
     else if (since != NULL && (top.name == NULL || top.containers))
-        code = cli_misused(cli, arguments,
-                           "--since requires a single pod or node: shoal top pod NAME");
-    else if (since != NULL && when_parse_duration(since, &top.since_ms, &error) < 0)
-        code = cli_misused(cli, arguments, "--since: %s", error.message);
+        code = cli_usage_error(cli, arguments,
+                               "--since requires a single pod or node: shoal top pod NAME");
+    else if (since != NULL && duration_parse(since, &top.since_ms, &error) < 0)
+        code = cli_usage_error(cli, arguments, "--since: %s", error.message);
     else if (cli_connect(cli, arguments, &top.client, &error) < 0)
         code = cli_fail(cli, &error);
     else
-        code = top.since_ms > 0 ? run_hour(&top) : run(&top);
+        code = top.since_ms > 0 ? run_history(&top) : run(&top);
     json_decref(top.metrics);
     json_decref(top.objects);
     mem_free(top.rows);

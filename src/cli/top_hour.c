@@ -15,7 +15,7 @@
 enum column { COLUMN_TIME, COLUMN_CPU, COLUMN_MEMORY, COLUMN_RECEIVED, COLUMN_SENT };
 
 struct summary {
-    uint64_t least, most, sum;
+    uint64_t min, max, sum;
     size_t count;
 };
 
@@ -27,8 +27,8 @@ static uint64_t value_at(const json_t *point, enum column column)
 
 static void add(struct summary *summary, uint64_t value)
 {
-    summary->least = summary->count == 0 || value < summary->least ? value : summary->least;
-    summary->most = value > summary->most ? value : summary->most;
+    summary->min = summary->count == 0 || value < summary->min ? value : summary->min;
+    summary->max = value > summary->max ? value : summary->max;
     summary->sum += value;
     summary->count++;
 }
@@ -54,7 +54,7 @@ static void put_amount(struct table *table, enum column column, uint64_t value)
 
 /* Adds a sparkline. Each bar is an interval's mean relative to the maximum; intervals without
  * samples are blank. */
-static void put_bars(struct table *table, const json_t *points, enum column column, uint64_t most)
+static void put_bars(struct table *table, const json_t *points, enum column column, uint64_t max)
 {
     static const char *const bars[] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
     struct summary parts[BARS_MAX] = {{.count = 0}};
@@ -70,13 +70,13 @@ static void put_bars(struct table *table, const json_t *points, enum column colu
             add(&parts[at], value_at(point, column));
     }
     for (size_t i = 0; i < parts_count; i++)
-        buf_append_text(
-            &text, parts[i].count == 0 ? " " : bars[most > 0 ? mean(&parts[i]) * 7 / most : 0]);
+        buf_append_text(&text,
+                        parts[i].count == 0 ? " " : bars[max > 0 ? mean(&parts[i]) * 7 / max : 0]);
     table_cell(table, TONE_NONE, "%s", buf_text(&text));
     buf_fini(&text);
 }
 
-int top_hour_print(struct cli *cli, const json_t *metrics, bool headers)
+int top_history_print(struct cli *cli, const json_t *metrics, bool headers)
 {
     static const char *const names[] = {
         [COLUMN_CPU] = "cpu",
@@ -86,7 +86,7 @@ int top_hour_print(struct cli *cli, const json_t *metrics, bool headers)
     };
     const json_t *points = json_object_get(metrics, "hour");
     size_t count = json_array_size(points);
-    char duration[WHEN_TEXT_BYTES_MAX], last[WHEN_TEXT_BYTES_MAX + 8];
+    char duration[TIMESTAMP_TEXT_BYTES_MAX], last[TIMESTAMP_TEXT_BYTES_MAX + 8];
     struct table table;
     if (count == 0) {
         (void)fprintf(cli->io.err, "No metrics yet. They are sampled every 15 seconds.\n");
@@ -94,7 +94,7 @@ int top_hour_print(struct cli *cli, const json_t *metrics, bool headers)
     }
     uint64_t length_s = value_at(json_array_get(points, count - 1), COLUMN_TIME) -
                         value_at(json_array_get(points, 0), COLUMN_TIME);
-    (void)snprintf(last, sizeof(last), "LAST %s", when_format_duration(length_s * 1000, duration));
+    (void)snprintf(last, sizeof(last), "LAST %s", duration_format(length_s * 1000, duration));
     const char *const titles[] = {"RESOURCE", "MIN", "MEAN", "MAX", last};
     table_init(&table);
     table.headers_plain = true;
@@ -105,10 +105,10 @@ int top_hour_print(struct cli *cli, const json_t *metrics, bool headers)
         for (size_t i = 0; i < count; i++)
             add(&all, value_at(json_array_get(points, i), column));
         table_cell(&table, TONE_NONE, "%s", names[column]);
-        put_amount(&table, column, all.least);
+        put_amount(&table, column, all.min);
         put_amount(&table, column, mean(&all));
-        put_amount(&table, column, all.most);
-        put_bars(&table, points, column, all.most);
+        put_amount(&table, column, all.max);
+        put_bars(&table, points, column, all.max);
     }
     table_print(&table, cli, headers);
     table_fini(&table);

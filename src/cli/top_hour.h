@@ -8,6 +8,6 @@
 
 /* Prints the minimum, mean, maximum and a sparkline for the "hour" field of a metrics.k8s.io
  * response (api/usage.c). Returns the exit code. */
-int top_hour_print(struct cli *cli, const json_t *metrics, bool headers);
+int top_history_print(struct cli *cli, const json_t *metrics, bool headers);
 
 #endif

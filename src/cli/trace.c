@@ -84,12 +84,12 @@ static bool on_events(void *context, struct bytes data)
     return !follow->rest.overflowed && fflush(follow->cli->io.out) == 0;
 }
 
-static int make_path(const struct cli_arguments *arguments, struct buf *path, struct error *error)
+static int build_path(const struct cli_arguments *arguments, struct buf *path, struct error *error)
 {
     const char *duration = cli_value(arguments, "for");
     const char *node = cli_value(arguments, "node");
     uint64_t duration_ms = 0;
-    if (duration != NULL && when_parse_duration(duration, &duration_ms, error) < 0)
+    if (duration != NULL && duration_parse(duration, &duration_ms, error) < 0)
         return error_prefix(error, "--for");
     buf_printf(path,
                "/shoal/v1/gossip/trace?durationMs=%llu&node=", (unsigned long long)duration_ms);
@@ -106,7 +106,7 @@ static int follow_events(struct client *client, const char *path, struct follow 
         .path = path,
         .on_body = on_events,
         .context = follow,
-        .silence_ms_max = CLIENT_SILENCE_NEVER,
+        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };
     if (client_request(client, &request, &response, error) < 0)
         return -1;
@@ -123,8 +123,8 @@ static int run_gossip_trace(struct cli *cli, const struct cli_arguments *argumen
     struct follow follow = {.cli = cli, .raw = cli_value(arguments, "output") != NULL};
     int code = CLI_OK;
     buf_init(&follow.rest, LINE_BYTES_MAX);
-    if (make_path(arguments, &path, &error) < 0)
-        code = cli_misused(cli, arguments, "%s", error.message);
+    if (build_path(arguments, &path, &error) < 0)
+        code = cli_usage_error(cli, arguments, "%s", error.message);
     else if (cli_connect(cli, arguments, &client, &error) < 0 ||
              follow_events(client, buf_text(&path), &follow, &error) < 0)
         code = cli_fail(cli, &error);

@@ -27,68 +27,68 @@ static bool is_same_cause(const char *a, const char *b)
     return *a == *b;
 }
 
-static struct trouble *find(struct troubles *troubles, const char *cause)
+static struct problem *find(struct problems *problems, const char *cause)
 {
-    for (size_t i = 0; i < troubles->count; i++)
-        if (is_same_cause(buf_text(&troubles->items[i].cause), cause))
-            return &troubles->items[i];
-    if (troubles->count == TROUBLES_MAX)
+    for (size_t i = 0; i < problems->count; i++)
+        if (is_same_cause(buf_text(&problems->items[i].cause), cause))
+            return &problems->items[i];
+    if (problems->count == PROBLEMS_MAX)
         return NULL;
-    struct trouble *trouble = &troubles->items[troubles->count++];
-    *trouble = (struct trouble){.subjects_count = 0};
-    buf_append_text(&trouble->cause, cause);
-    return trouble;
+    struct problem *problem = &problems->items[problems->count++];
+    *problem = (struct problem){.subjects_count = 0};
+    buf_append_text(&problem->cause, cause);
+    return problem;
 }
 
-void troubles_add(struct troubles *troubles, const char *subject, const char *cause)
+void problems_add(struct problems *problems, const char *subject, const char *cause)
 {
-    struct trouble *trouble = find(troubles, cause);
-    if (trouble == NULL) {
-        troubles->more_count++;
+    struct problem *problem = find(problems, cause);
+    if (problem == NULL) {
+        problems->more_count++;
         return;
     }
-    if (trouble->subjects_count++ < SUBJECTS_SHOWN_MAX)
-        buf_printf(&trouble->subjects, "%s%s", trouble->subjects.size_bytes > 0 ? ", " : "",
+    if (problem->subjects_count++ < SUBJECTS_SHOWN_MAX)
+        buf_printf(&problem->subjects, "%s%s", problem->subjects.size_bytes > 0 ? ", " : "",
                    subject);
 }
 
-void troubles_print(const struct troubles *troubles, const struct cli *cli)
+void problems_print(const struct problems *problems, const struct cli *cli)
 {
     struct buf text = BUF_INIT;
-    for (size_t i = 0; i < troubles->count; i++) {
-        const struct trouble *trouble = &troubles->items[i];
+    for (size_t i = 0; i < problems->count; i++) {
+        const struct problem *problem = &problems->items[i];
         buf_append_text(&text, "  ");
-        output_plain(&text, buf_text(&trouble->subjects));
-        if (trouble->subjects_count > SUBJECTS_SHOWN_MAX)
-            buf_printf(&text, " and %zu more", trouble->subjects_count - SUBJECTS_SHOWN_MAX);
+        output_plain(&text, buf_text(&problem->subjects));
+        if (problem->subjects_count > SUBJECTS_SHOWN_MAX)
+            buf_printf(&text, " and %zu more", problem->subjects_count - SUBJECTS_SHOWN_MAX);
         buf_append_text(&text, ": ");
-        output_plain(&text, buf_text(&trouble->cause));
+        output_plain(&text, buf_text(&problem->cause));
         buf_append_byte(&text, '\n');
     }
-    if (troubles->more_count > 0)
-        buf_printf(&text, "  and %zu more\n", troubles->more_count);
+    if (problems->more_count > 0)
+        buf_printf(&text, "  and %zu more\n", problems->more_count);
     (void)fputs(buf_text(&text), cli->io.out);
     buf_fini(&text);
 }
 
-json_t *troubles_json(const struct troubles *troubles)
+json_t *problems_json(const struct problems *problems)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < troubles->count; i++) {
-        const struct trouble *trouble = &troubles->items[i];
+    for (size_t i = 0; i < problems->count; i++) {
+        const struct problem *problem = &problems->items[i];
         (void)json_array_append_new(list, json_pack("{s:s, s:I, s:s}", "subjects",
-                                                    buf_text(&trouble->subjects), "count",
-                                                    (json_int_t)trouble->subjects_count, "cause",
-                                                    buf_text(&trouble->cause)));
+                                                    buf_text(&problem->subjects), "count",
+                                                    (json_int_t)problem->subjects_count, "cause",
+                                                    buf_text(&problem->cause)));
     }
     return list;
 }
 
-void troubles_fini(struct troubles *troubles)
+void problems_fini(struct problems *problems)
 {
-    for (size_t i = 0; i < troubles->count; i++) {
-        buf_fini(&troubles->items[i].cause);
-        buf_fini(&troubles->items[i].subjects);
+    for (size_t i = 0; i < problems->count; i++) {
+        buf_fini(&problems->items[i].cause);
+        buf_fini(&problems->items[i].subjects);
     }
-    *troubles = (struct troubles){.count = 0};
+    *problems = (struct problems){.count = 0};
 }

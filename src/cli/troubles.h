@@ -8,25 +8,25 @@
 #include "base/buf.h"
 #include "cli_internal.h"
 
-#define TROUBLES_MAX 20 /* Further problems are only counted. */
+#define PROBLEMS_MAX 20 /* Further problems are only counted. */
 
-struct trouble {
+struct problem {
     struct buf cause;
     struct buf subjects; /* Such as "pod/a on m1, pod/b on m2". */
     size_t subjects_count;
 };
 
-struct troubles {
-    struct trouble items[TROUBLES_MAX];
+struct problems {
+    struct problem items[PROBLEMS_MAX];
     size_t count; /* Items are in insertion order. */
     size_t more_count;
 };
 
 /* Records that `subject` is affected by `cause`. */
-void troubles_add(struct troubles *troubles, const char *subject, const char *cause);
-void troubles_print(const struct troubles *troubles, const struct cli *cli);
+void problems_add(struct problems *problems, const char *subject, const char *cause);
+void problems_print(const struct problems *problems, const struct cli *cli);
 /* Returns a new array of {"subjects", "count", "cause"}. */
-json_t *troubles_json(const struct troubles *troubles);
-void troubles_fini(struct troubles *troubles);
+json_t *problems_json(const struct problems *problems);
+void problems_fini(struct problems *problems);
 
 #endif

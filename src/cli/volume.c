@@ -13,25 +13,25 @@
 
 /* The API responses that the listing is built from. */
 struct volumes {
-    json_t *claims, *pods, *machines;
+    json_t *claims, *pods, *nodes;
 };
 
 static void volumes_fini(struct volumes *volumes)
 {
     json_decref(volumes->claims);
     json_decref(volumes->pods);
-    json_decref(volumes->machines);
+    json_decref(volumes->nodes);
 }
 
 static int volumes_read(struct client *client, const char *namespace_name,
                         struct volumes *ret_volumes, struct error *error)
 {
     *ret_volumes = (struct volumes){.claims = NULL};
-    if (resource_list(client, &spec_kind_persistentvolumeclaim, namespace_name,
+    if (resource_list(client, &model_kind_persistentvolumeclaim, namespace_name,
                       &ret_volumes->claims, error) < 0 ||
-        resource_list(client, &spec_kind_pod, namespace_name, &ret_volumes->pods, error) < 0)
+        resource_list(client, &model_kind_pod, namespace_name, &ret_volumes->pods, error) < 0)
         return -1;
-    if (client_get(client, "/shoal/v1/volumes", &ret_volumes->machines, error) == 0)
+    if (client_get(client, "/shoal/v1/volumes", &ret_volumes->nodes, error) == 0)
         return 0;
     if (error->code != ERROR_DENIED)
         return -1;
@@ -61,17 +61,17 @@ bool volume_is_used(const json_t *claim, const json_t *pod)
                0;
 }
 
-const json_t *volume_on_node(const json_t *machines, const char *machine, const char *name)
+const json_t *volume_on_node(const json_t *nodes, const char *node, const char *name)
 {
-    const json_t *item = field_find(field_at(machines, "items"), "node", machine);
+    const json_t *item = field_find(field_at(nodes, "items"), "node", node);
     return field_find(field_at(item, "volumes"), "name", name);
 }
 
 static json_t *describe_claim(const struct volumes *volumes, const json_t *claim)
 {
-    const char *machine = field_text(claim, "status.shoal.node");
+    const char *node = field_text(claim, "status.shoal.node");
     const json_t *volume =
-        volume_on_node(volumes->machines, machine, field_text(claim, "spec.volumeName"));
+        volume_on_node(volumes->nodes, node, field_text(claim, "spec.volumeName"));
     json_t *users = json_array();
     for (size_t i = 0; i < json_array_size(volumes->pods); i++) {
         const json_t *pod = json_array_get(volumes->pods, i);
@@ -80,7 +80,7 @@ static json_t *describe_claim(const struct volumes *volumes, const json_t *claim
     }
     json_t *item = json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "namespace",
                              field_text(claim, "metadata.namespace"), "claim",
-                             field_text(claim, "metadata.name"), "machine", machine, "volume",
+                             field_text(claim, "metadata.name"), "machine", node, "volume",
                              field_text(claim, "spec.volumeName"), "size",
                              field_text(claim, "spec.resources.requests.storage"), "usedBy", users);
     const char *source = field_text(claim, "spec.dataSource.name");
@@ -97,18 +97,18 @@ static json_t *describe_claim(const struct volumes *volumes, const json_t *claim
 
 /* Returns a new array of the volumes in every node's `field` list that `filter` accepts. A NULL
  * `namespace_name` selects all namespaces. */
-static json_t *collect(const json_t *machines, const char *field, const char *namespace_name,
+static json_t *collect(const json_t *nodes, const char *field, const char *namespace_name,
                        bool (*filter)(const json_t *volume))
 {
     json_t *list = json_array();
     size_t i = 0, j = 0;
-    json_t *machine = NULL, *volume = NULL;
-    json_array_foreach(field_at(machines, "items"), i, machine)
+    json_t *node = NULL, *volume = NULL;
+    json_array_foreach(field_at(nodes, "items"), i, node)
     {
-        json_array_foreach(field_at(machine, field), j, volume)
+        json_array_foreach(field_at(node, field), j, volume)
         {
-            struct spec_key key;
-            bool known = spec_key_parse(field_text(volume, "claim"), &key);
+            struct model_key key;
+            bool known = model_key_parse(field_text(volume, "claim"), &key);
             if ((filter != NULL && !filter(volume)) ||
                 (namespace_name != NULL && known &&
                  strcmp(key.namespace_name, namespace_name) != 0))
@@ -117,9 +117,9 @@ static json_t *collect(const json_t *machines, const char *field, const char *na
                 list,
                 json_pack("{s:s, s:s, s:s, s:s, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*}", "namespace",
                           known ? key.namespace_name : "", "claim", known ? key.name : "",
-                          "machine", field_text(machine, "node"), "volume",
-                          field_text(volume, "name"), "usedBytes", json_object_get(volume, "bytes"),
-                          "incomplete", json_object_get(volume, "incomplete"), "givenUpAt",
+                          "machine", field_text(node, "node"), "volume", field_text(volume, "name"),
+                          "usedBytes", json_object_get(volume, "bytes"), "incomplete",
+                          json_object_get(volume, "incomplete"), "givenUpAt",
                           json_object_get(volume, "since"), "size", json_object_get(volume, "size"),
                           "state", json_object_get(volume, "state"), "reason",
                           json_object_get(volume, "reason")));
@@ -135,9 +135,9 @@ static bool is_unbound(const json_t *volume)
            strcmp(state, "Recovering") == 0;
 }
 
-json_t *volume_orphans(const json_t *machines, const char *namespace_name)
+json_t *volume_orphans(const json_t *nodes, const char *namespace_name)
 {
-    return collect(machines, "volumes", namespace_name, is_unbound);
+    return collect(nodes, "volumes", namespace_name, is_unbound);
 }
 
 static json_t *describe(const struct volumes *volumes, const char *namespace_name)
@@ -147,8 +147,8 @@ static json_t *describe(const struct volumes *volumes, const char *namespace_nam
         (void)json_array_append_new(claims,
                                     describe_claim(volumes, json_array_get(volumes->claims, i)));
     return json_pack("{s:o, s:o, s:o}", "claims", claims, "orphans",
-                     volume_orphans(volumes->machines, namespace_name), "trash",
-                     collect(volumes->machines, "discarded", namespace_name, NULL));
+                     volume_orphans(volumes->nodes, namespace_name), "trash",
+                     collect(volumes->nodes, "discarded", namespace_name, NULL));
 }
 
 /* ---- tables */
@@ -162,13 +162,13 @@ static void put_text(struct table *table, const json_t *item, const char *field)
 /* A ">" prefix means that the measurement is incomplete. */
 static void put_used(struct table *table, const json_t *item)
 {
-    char text[SPEC_AMOUNT_TEXT_BYTES_MAX];
+    char text[MODEL_AMOUNT_TEXT_BYTES_MAX];
     int64_t bytes = field_number(item, "usedBytes", -1);
     if (bytes < 0)
         table_cell(table, TONE_NONE, "-");
     else
         table_cell(table, TONE_NONE, "%s%s", field_true(item, "incomplete") ? ">" : "",
-                   spec_amount_bytes((uint64_t)bytes, text));
+                   model_amount_bytes((uint64_t)bytes, text));
 }
 
 static void put_users(struct table *table, const json_t *users)
@@ -238,14 +238,15 @@ static void print_trash(const struct cli *cli, const json_t *trash, bool namespa
     begin_table(&table, namespaces, names);
     for (size_t i = 0; i < json_array_size(trash); i++) {
         const json_t *volume = json_array_get(trash, i);
-        char age[WHEN_TEXT_BYTES_MAX];
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
         if (namespaces)
             put_text(&table, volume, "namespace");
         put_text(&table, volume, "claim");
         put_text(&table, volume, "machine");
         put_used(&table, volume);
-        table_cell(&table, TONE_NONE, "%s ago",
-                   when_format_age(field_text(volume, "givenUpAt"), cli->io.now_wall_ms(), age));
+        table_cell(
+            &table, TONE_NONE, "%s ago",
+            timestamp_format_age(field_text(volume, "givenUpAt"), cli->io.now_wall_ms(), age));
         put_text(&table, volume, "volume");
     }
     table_print(&table, cli, headers);

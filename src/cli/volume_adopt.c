@@ -21,18 +21,18 @@ struct adoption {
     struct client *client;
     const char *namespace_name, *claim;
     bool replace, discard;
-    json_t *orphan;                     /* Owned; an item from volume_orphans(). */
-    char name[SPEC_NAME_CHARS_MAX + 1]; /* The volume's name after adoption. */
+    json_t *orphan;                      /* Owned; an item from volume_orphans(). */
+    char name[MODEL_NAME_CHARS_MAX + 1]; /* The volume's name after adoption. */
 };
 
-static int ask(const struct adoption *adoption, const char *method, const char *claim, json_t *body,
-               struct error *error)
+static int send_request(const struct adoption *adoption, const char *method, const char *claim,
+                        json_t *body, struct error *error)
 {
     struct buf path = BUF_INIT;
-    json_t *answer = NULL;
-    resource_path(&spec_kind_persistentvolumeclaim, adoption->namespace_name, claim, &path);
-    int result = access_ask(adoption->client, method, buf_text(&path), body, &answer, error);
-    json_decref(answer);
+    json_t *response = NULL;
+    resource_path(&model_kind_persistentvolumeclaim, adoption->namespace_name, claim, &path);
+    int result = access_request(adoption->client, method, buf_text(&path), body, &response, error);
+    json_decref(response);
     buf_fini(&path);
     return result;
 }
@@ -73,14 +73,14 @@ static json_t *describe_claim(const struct adoption *adoption)
                    (long long)(field_number(adoption->orphan, "usedBytes", 0) >> 20) + 1);
     return json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:{s:[s], s:s*, s:{s:{s:s}}}}", "apiVersion",
                      "v1", "kind", "PersistentVolumeClaim", "metadata", "name", adoption->claim,
-                     "annotations", SPEC_ANNOTATION_ADOPTING, "true", "spec", "accessModes",
+                     "annotations", MODEL_ANNOTATION_ADOPTING, "true", "spec", "accessModes",
                      "ReadWriteOnce", "storageClassName", adoption->discard ? DISCARD_CLASS : NULL,
                      "resources", "requests", "storage", size[0] != '\0' ? size : used);
 }
 
 static int get_claim(const struct adoption *adoption, json_t **ret_claim, struct error *error)
 {
-    return resource_get(adoption->client, &spec_kind_persistentvolumeclaim,
+    return resource_get(adoption->client, &model_kind_persistentvolumeclaim,
                         adoption->namespace_name, adoption->claim, ret_claim, error);
 }
 
@@ -92,7 +92,7 @@ static int ensure_claim(const struct adoption *adoption, struct error *error)
     if (result == 0 || error->code != ERROR_NOT_FOUND)
         return result;
     *error = ERROR_INIT;
-    return ask(adoption, "POST", NULL, describe_claim(adoption), error);
+    return send_request(adoption, "POST", NULL, describe_claim(adoption), error);
 }
 
 /* The annotation has no effect on a bound PVC, so a failure is harmless. */
@@ -101,9 +101,9 @@ static void remove_annotation(const struct adoption *adoption)
     struct error ignored = ERROR_INIT;
     json_t *claim = NULL;
     if (get_claim(adoption, &claim, &ignored) == 0 &&
-        json_object_del(field_at(claim, "metadata.annotations"), SPEC_ANNOTATION_ADOPTING) == 0) {
+        json_object_del(field_at(claim, "metadata.annotations"), MODEL_ANNOTATION_ADOPTING) == 0) {
         (void)json_object_del(json_object_get(claim, "spec"), "volumeName");
-        (void)ask(adoption, "PUT", adoption->claim, json_incref(claim), &ignored);
+        (void)send_request(adoption, "PUT", adoption->claim, json_incref(claim), &ignored);
     }
     json_decref(claim);
 }
@@ -117,15 +117,15 @@ static int bind_claim(struct adoption *adoption, struct error *error)
                                          {"replace", adoption->replace ? "true" : "false"},
                                          {"discard", adoption->discard ? "true" : "false"}};
     struct buf path = BUF_INIT;
-    json_t *answer = NULL;
+    json_t *response = NULL;
     buf_append_text(&path, "/shoal/v1/volumes/adopt");
     for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++) {
         buf_printf(&path, "%c%s=", i == 0 ? '?' : '&', parameters[i][0]);
         resource_escape(&path, parameters[i][1]);
     }
-    int result = access_ask(adoption->client, "POST", buf_text(&path), NULL, &answer, error);
-    (void)snprintf(adoption->name, sizeof(adoption->name), "%s", field_text(answer, "volume"));
-    json_decref(answer);
+    int result = access_request(adoption->client, "POST", buf_text(&path), NULL, &response, error);
+    (void)snprintf(adoption->name, sizeof(adoption->name), "%s", field_text(response, "volume"));
+    json_decref(response);
     buf_fini(&path);
     return result;
 }
@@ -153,7 +153,7 @@ static int run_adopt(struct cli *cli, const struct cli_arguments *arguments)
     struct adoption adoption = {.namespace_name = resource_namespace(arguments),
                                 .replace = cli_flag(arguments, "replace", false)};
     if (cli_operands_count(arguments) != 2)
-        return cli_misused(cli, arguments, "specify a volume and a PVC");
+        return cli_usage_error(cli, arguments, "specify a volume and a PVC");
     adoption.claim = cli_operand(arguments, 1);
     if (strncmp(adoption.claim, "pvc/", 4) == 0)
         adoption.claim += 4;
@@ -211,14 +211,14 @@ static int await_policy(const struct adoption *adoption, struct error *error)
 static int discard(struct adoption *adoption, struct error *error)
 {
     struct error ignored = ERROR_INIT;
-    if (ask(adoption, "POST", NULL, describe_claim(adoption), error) < 0)
+    if (send_request(adoption, "POST", NULL, describe_claim(adoption), error) < 0)
         return -1;
     if (bind_claim(adoption, error) < 0) {
-        (void)ask(adoption, "DELETE", adoption->claim, NULL, &ignored);
+        (void)send_request(adoption, "DELETE", adoption->claim, NULL, &ignored);
         return -1;
     }
     if (await_policy(adoption, error) < 0 ||
-        ask(adoption, "DELETE", adoption->claim, NULL, error) < 0)
+        send_request(adoption, "DELETE", adoption->claim, NULL, error) < 0)
         return error_prefix(error,
                             "the volume now belongs to pvc/%s in " DISCARD_NAMESPACE
                             "; delete that to finish",
@@ -235,7 +235,7 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
     struct adoption adoption = {
         .namespace_name = DISCARD_NAMESPACE, .claim = claim, .discard = true};
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "specify one volume");
+        return cli_usage_error(cli, arguments, "specify one volume");
     const char *volume = cli_operand(arguments, 0);
     (void)snprintf(claim, sizeof(claim), "deleted-volume-%llu",
                    (unsigned long long)cli->io.now_wall_ms());

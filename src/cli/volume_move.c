@@ -26,31 +26,31 @@ static const char *name_at(const struct volume_plan *plan, size_t index)
 
 /* Evicts a pod; one that is already gone counts as success. If a budget blocks the eviction,
  * returns 0 and sets `ret_rejection`. */
-static int evict(const struct volume_mover *mover, const json_t *pod, struct error *ret_refusal,
+static int evict(const struct volume_mover *mover, const json_t *pod, struct error *ret_rejection,
                  struct error *error)
 {
     struct buf path = BUF_INIT;
-    json_t *answer = NULL;
+    json_t *response = NULL;
     const char *name = field_text(pod, "metadata.name");
-    resource_path(&spec_kind_pod, field_text(pod, "metadata.namespace"), name, &path);
+    resource_path(&model_kind_pod, field_text(pod, "metadata.namespace"), name, &path);
     buf_append_text(&path, "/eviction");
-    int result = access_ask(mover->client, "POST", buf_text(&path),
-                            json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "policy/v1", "kind",
-                                      "Eviction", "metadata", "name", name),
-                            &answer, error);
-    json_decref(answer);
+    int result = access_request(mover->client, "POST", buf_text(&path),
+                                json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "policy/v1", "kind",
+                                          "Eviction", "metadata", "name", name),
+                                &response, error);
+    json_decref(response);
     buf_fini(&path);
     if (result == 0 || (error->code != ERROR_NOT_FOUND && error->code != ERROR_LIMIT))
         return result;
     if (error->code == ERROR_LIMIT)
-        *ret_refusal = *error;
+        *ret_rejection = *error;
     *error = ERROR_INIT;
     return 0;
 }
 
 /* Evicts the remaining pods and returns their number. `reported` holds the UIDs already printed. */
 static int evict_users(const struct volume_mover *mover, const struct volume_plan *plan,
-                       json_t *told, struct error *ret_refusal, struct error *error)
+                       json_t *reported, struct error *ret_rejection, struct error *error)
 {
     json_t *users = NULL;
     int result = volume_list_users(mover, plan, &users, error);
@@ -59,11 +59,11 @@ static int evict_users(const struct volume_mover *mover, const struct volume_pla
         const json_t *pod = json_array_get(users, i);
         const char *uid = field_text(pod, "metadata.uid");
         if (field_at(pod, "metadata.deletionTimestamp") == NULL)
-            result = evict(mover, pod, ret_refusal, error);
-        if (json_object_get(told, uid) == NULL)
+            result = evict(mover, pod, ret_rejection, error);
+        if (json_object_get(reported, uid) == NULL)
             (void)fprintf(mover->cli->io.out, "stopping pod/%s\n",
                           field_text(pod, "metadata.name"));
-        (void)json_object_set_new(told, uid, json_null());
+        (void)json_object_set_new(reported, uid, json_null());
     }
     json_decref(users);
     (void)fflush(mover->cli->io.out);
@@ -73,22 +73,23 @@ static int evict_users(const struct volume_mover *mover, const struct volume_pla
 static int stop_users(const struct volume_mover *mover, const struct volume_plan *plan,
                       struct error *error)
 {
-    json_t *told = json_object();
-    struct error refusal = ERROR_INIT;
+    json_t *reported = json_object();
+    struct error rejection = ERROR_INIT;
     uint64_t until_ms = client_now_ms(mover->client) + mover->timeout_ms;
     int left = 0;
-    while ((left = evict_users(mover, plan, told, &refusal, error)) > 0) {
+    while ((left = evict_users(mover, plan, reported, &rejection, error)) > 0) {
         client_sleep(mover->client, POLL_MS);
         if (client_is_interrupted(mover->client))
             left = error_set(error, ERROR_DENIED, "interrupted");
         else if (client_now_ms(mover->client) >= until_ms)
             left = error_set(error, ERROR_TIMEOUT, "%d pod%s still use%s it%s%s", left,
                              left > 1 ? "s" : "", left > 1 ? "" : "s",
-                             refusal.code != ERROR_NONE ? ": " : "", refusal.message);
-        if (left < 0 || volume_ask(mover, plan, "POST", "renew", name_at(plan, 0), NULL, error) < 0)
+                             rejection.code != ERROR_NONE ? ": " : "", rejection.message);
+        if (left < 0 ||
+            volume_request(mover, plan, "POST", "renew", name_at(plan, 0), NULL, error) < 0)
             break;
     }
-    json_decref(told);
+    json_decref(reported);
     return left == 0 ? 0 : -1;
 }
 
@@ -103,11 +104,12 @@ struct copying {
 
 static void take_line(struct copying *copying)
 {
-    char text[SPEC_AMOUNT_TEXT_BYTES_MAX];
+    char text[MODEL_AMOUNT_TEXT_BYTES_MAX];
     json_t *json = json_loadb(buf_text(&copying->line), copying->line.size_bytes, 0, NULL);
     int64_t copied_bytes = field_number(json, "copiedBytes", -1);
     if (copied_bytes >= 0)
-        output_progress(copying->cli, "%s copied", spec_amount_bytes((uint64_t)copied_bytes, text));
+        output_progress(copying->cli, "%s copied",
+                        model_amount_bytes((uint64_t)copied_bytes, text));
     else if (field_text(json, "error")[0] != '\0')
         (void)error_set(&copying->error, ERROR_UNAVAILABLE, "%s", field_text(json, "error"));
     else
@@ -161,8 +163,8 @@ static int copy(const struct volume_mover *mover, const char *namespace_name, co
 }
 
 /* Retries the copy while the target is busy, since a node receives one volume at a time. */
-static int copy_in_turn(const struct volume_mover *mover, const struct volume_plan *plan,
-                        const char *name, struct error *error)
+static int copy_with_retry(const struct volume_mover *mover, const struct volume_plan *plan,
+                           const char *name, struct error *error)
 {
     uint64_t until_ms = client_now_ms(mover->client) + mover->timeout_ms;
     while (copy(mover, plan->namespace_name, name, error) < 0) {
@@ -170,7 +172,7 @@ static int copy_in_turn(const struct volume_mover *mover, const struct volume_pl
             return -1;
         *error = ERROR_INIT;
         client_sleep(mover->client, POLL_MS);
-        if (volume_ask(mover, plan, "POST", "renew", name, NULL, error) < 0)
+        if (volume_request(mover, plan, "POST", "renew", name, NULL, error) < 0)
             return -1;
     }
     return 0;
@@ -193,14 +195,15 @@ static int cancel(const struct volume_mover *mover, const struct volume_plan *pl
     bool unknown = false;
     for (size_t i = first; i < json_array_size(plan->claims); i++) {
         struct error ignored = ERROR_INIT;
-        json_t *answer = NULL;
-        if (volume_ask(mover, &anywhere, "DELETE", "move", name_at(plan, i), &answer, &ignored) < 0)
+        json_t *response = NULL;
+        if (volume_request(mover, &anywhere, "DELETE", "move", name_at(plan, i), &response,
+                           &ignored) < 0)
             unknown = true;
-        else if (strcmp(field_text(answer, "machine"), plan->node) == 0)
+        else if (strcmp(field_text(response, "machine"), plan->node) == 0)
             print_moved(mover, name_at(plan, i), plan->node);
         else
             stays = field_text(json_array_get(plan->claims, i), "status.shoal.node");
-        json_decref(answer);
+        json_decref(response);
     }
     if (unknown)
         return error_prefix(error, "the move was interrupted; the agents cancel it as soon as they "
@@ -217,8 +220,8 @@ static int cancel(const struct volume_mover *mover, const struct volume_plan *pl
 }
 
 /* Marks the PVCs before stopping their pods, so that no pod restarts before the copy. */
-static int carry_out(const struct volume_mover *mover, const struct volume_plan *plan,
-                     struct error *error)
+static int execute_plan(const struct volume_mover *mover, const struct volume_plan *plan,
+                        struct error *error)
 {
     size_t count = json_array_size(plan->claims);
     for (size_t i = 0; i < count; i++) {
@@ -226,13 +229,13 @@ static int carry_out(const struct volume_mover *mover, const struct volume_plan 
             (void)fprintf(mover->cli->io.out,
                           "persistentvolumeclaim/%s moves too, because pods mount them together\n",
                           name_at(plan, i));
-        if (volume_ask(mover, plan, "POST", "move", name_at(plan, i), NULL, error) < 0)
+        if (volume_request(mover, plan, "POST", "move", name_at(plan, i), NULL, error) < 0)
             return cancel(mover, plan, 0, error);
     }
     if (stop_users(mover, plan, error) < 0)
         return cancel(mover, plan, 0, error);
     for (size_t i = 0; i < count; i++) {
-        if (copy_in_turn(mover, plan, name_at(plan, i), error) < 0)
+        if (copy_with_retry(mover, plan, name_at(plan, i), error) < 0)
             return cancel(mover, plan, i, error);
         print_moved(mover, name_at(plan, i), plan->node);
     }
@@ -251,7 +254,7 @@ static int move(const struct volume_mover *mover, json_t *claim, const char *nod
         result = node != NULL ? volume_plan(mover, claim, disks, &plan, error)
                               : volume_plan_anywhere(mover, claim, disks, &plan, error);
     if (result == 0)
-        result = carry_out(mover, &plan, error);
+        result = execute_plan(mover, &plan, error);
     else
         (void)error_prefix(error, "cannot move persistentvolumeclaim/%s",
                            field_text(claim, "metadata.name"));
@@ -270,7 +273,7 @@ static bool is_on(const json_t *claim, const char *node)
 int volume_claims_on(struct client *client, const char *node, json_t **ret_claims,
                      struct error *error)
 {
-    if (resource_list(client, &spec_kind_persistentvolumeclaim, NULL, ret_claims, error) < 0)
+    if (resource_list(client, &model_kind_persistentvolumeclaim, NULL, ret_claims, error) < 0)
         return -1;
     for (size_t i = json_array_size(*ret_claims); i > 0; i--)
         if (!is_on(json_array_get(*ret_claims, i - 1), node))
@@ -283,7 +286,7 @@ static int move_off(const struct volume_mover *mover, const json_t *listed, cons
                     struct error *error)
 {
     json_t *claim = NULL;
-    int result = resource_get(mover->client, &spec_kind_persistentvolumeclaim,
+    int result = resource_get(mover->client, &model_kind_persistentvolumeclaim,
                               field_text(listed, "metadata.namespace"),
                               field_text(listed, "metadata.name"), &claim, error);
     if (result == 0 && is_on(claim, node))
@@ -318,14 +321,14 @@ static int stay(const struct volume_mover *mover, const json_t *claim, const cha
 {
     const struct volume_plan plan = {.namespace_name = field_text(claim, "metadata.namespace")};
     const char *name = field_text(claim, "metadata.name");
-    json_t *answer = NULL;
-    int result = volume_ask(mover, &plan, "DELETE", "move", name, &answer, error);
-    if (result == 0 && strcmp(field_text(answer, "machine"), node) != 0)
+    json_t *response = NULL;
+    int result = volume_request(mover, &plan, "DELETE", "move", name, &response, error);
+    if (result == 0 && strcmp(field_text(response, "machine"), node) != 0)
         result = error_set(error, ERROR_CONFLICT, "it has just moved to %s: try again",
-                           field_text(answer, "machine"));
+                           field_text(response, "machine"));
     if (result == 0)
         (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s is on %s\n", name, node);
-    json_decref(answer);
+    json_decref(response);
     return result;
 }
 
@@ -348,17 +351,16 @@ static int run_move(struct cli *cli, const struct cli_arguments *arguments)
     const char *timeout = cli_value(arguments, "timeout");
     json_t *claim = NULL;
     if (cli_operands_count(arguments) != 2)
-        return cli_misused(cli, arguments, "specify a PVC and a node");
-    if (when_parse_duration(timeout != NULL ? timeout : TIMEOUT_TEXT, &mover.timeout_ms, &error) <
-        0)
-        return cli_misused(cli, arguments, "--timeout: %s", error.message);
+        return cli_usage_error(cli, arguments, "specify a PVC and a node");
+    if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &mover.timeout_ms, &error) < 0)
+        return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
     const char *name = cli_operand(arguments, 0), *node = cli_operand(arguments, 1);
     if (strncmp(name, "pvc/", 4) == 0)
         name += 4;
     if (cli_connect(cli, arguments, &mover.client, &error) < 0)
         return cli_fail(cli, &error);
-    client_take_signals(mover.client);
-    int result = resource_get(mover.client, &spec_kind_persistentvolumeclaim,
+    client_catch_signals(mover.client);
+    int result = resource_get(mover.client, &model_kind_persistentvolumeclaim,
                               resource_namespace(arguments), name, &claim, &error);
     if (result == 0)
         result = is_on(claim, node) ? stay(&mover, claim, node, &error)

@@ -23,8 +23,9 @@ struct volume_plan {
 
 /* Sends a request about the PVC `name` to /shoal/v1/volumes/`action`. `plan->node` may be NULL.
  * `ret_response`, if not NULL, receives a new reference. */
-int volume_ask(const struct volume_mover *mover, const struct volume_plan *plan, const char *method,
-               const char *action, const char *name, json_t **ret_answer, struct error *error);
+int volume_request(const struct volume_mover *mover, const struct volume_plan *plan,
+                   const char *method, const char *action, const char *name, json_t **ret_response,
+                   struct error *error);
 /* Lists the pods that mount a PVC of the plan and are on a node. */
 int volume_list_users(const struct volume_mover *mover, const struct volume_plan *plan,
                       json_t **ret_pods, struct error *error);

@@ -8,11 +8,12 @@
 #include "volume.h"
 #include "volume_move.h"
 
-int volume_ask(const struct volume_mover *mover, const struct volume_plan *plan, const char *method,
-               const char *action, const char *name, json_t **ret_answer, struct error *error)
+int volume_request(const struct volume_mover *mover, const struct volume_plan *plan,
+                   const char *method, const char *action, const char *name, json_t **ret_response,
+                   struct error *error)
 {
     struct buf path = BUF_INIT;
-    json_t *answer = NULL;
+    json_t *response = NULL;
     buf_printf(&path, "/shoal/v1/volumes/%s?namespace=", action);
     resource_escape(&path, plan->namespace_name);
     buf_append_text(&path, "&claim=");
@@ -21,11 +22,11 @@ int volume_ask(const struct volume_mover *mover, const struct volume_plan *plan,
         buf_append_text(&path, "&machine=");
         resource_escape(&path, plan->node);
     }
-    int result = access_ask(mover->client, method, buf_text(&path), NULL, &answer, error);
-    if (ret_answer != NULL)
-        *ret_answer = answer;
+    int result = access_request(mover->client, method, buf_text(&path), NULL, &response, error);
+    if (ret_response != NULL)
+        *ret_response = response;
     else
-        json_decref(answer);
+        json_decref(response);
     buf_fini(&path);
     return result;
 }
@@ -34,7 +35,7 @@ int volume_list_users(const struct volume_mover *mover, const struct volume_plan
                       json_t **ret_pods, struct error *error)
 {
     json_t *pods = NULL;
-    if (resource_list(mover->client, &spec_kind_pod, plan->namespace_name, &pods, error) < 0)
+    if (resource_list(mover->client, &model_kind_pod, plan->namespace_name, &pods, error) < 0)
         return -1;
     *ret_pods = json_array();
     for (size_t i = 0; i < json_array_size(pods); i++) {
@@ -75,7 +76,7 @@ static int add_companions(const struct volume_mover *mover, json_t *names, struc
         json_t *claim = NULL;
         if (field_find(plan->claims, "metadata.name", name) != NULL)
             continue;
-        if (resource_get(mover->client, &spec_kind_persistentvolumeclaim, plan->namespace_name,
+        if (resource_get(mover->client, &model_kind_persistentvolumeclaim, plan->namespace_name,
                          name, &claim, error) < 0)
             return -1;
         (void)json_array_append_new(plan->claims, claim);
@@ -86,14 +87,14 @@ static int add_companions(const struct volume_mover *mover, json_t *names, struc
 static int check_claim(const struct volume_mover *mover, const json_t *claim,
                        struct volume_plan *plan, struct error *error)
 {
-    json_t *answer = NULL;
-    int result =
-        volume_ask(mover, plan, "GET", "move", field_text(claim, "metadata.name"), &answer, error);
-    if (result == 0 && field_text(answer, "obstacle")[0] != '\0' && !mover->force)
-        result = error_set(error, ERROR_CONFLICT, "%s", field_text(answer, "obstacle"));
+    json_t *response = NULL;
+    int result = volume_request(mover, plan, "GET", "move", field_text(claim, "metadata.name"),
+                                &response, error);
+    if (result == 0 && field_text(response, "obstacle")[0] != '\0' && !mover->force)
+        result = error_set(error, ERROR_CONFLICT, "%s", field_text(response, "obstacle"));
     if (result == 0)
-        result = add_companions(mover, field_at(answer, "companions"), plan, error);
-    json_decref(answer);
+        result = add_companions(mover, field_at(response, "companions"), plan, error);
+    json_decref(response);
     return result;
 }
 
@@ -108,7 +109,7 @@ static const json_t *find_disk(const json_t *disks, const char *node, struct err
 
 static int check_space(const json_t *disks, const struct volume_plan *plan, struct error *error)
 {
-    char needed[SPEC_AMOUNT_TEXT_BYTES_MAX], has[SPEC_AMOUNT_TEXT_BYTES_MAX];
+    char needed[MODEL_AMOUNT_TEXT_BYTES_MAX], has[MODEL_AMOUNT_TEXT_BYTES_MAX];
     int64_t size_bytes = 0;
     for (size_t i = 0; i < json_array_size(plan->claims); i++) {
         const json_t *claim = json_array_get(plan->claims, i);
@@ -127,8 +128,8 @@ static int check_space(const json_t *disks, const struct volume_plan *plan, stru
         return 0;
     return error_set(error, ERROR_NO_SPACE,
                      "not enough disk space: the data takes %s, and node %s can spare %s",
-                     spec_amount_bytes((uint64_t)size_bytes, needed), plan->node,
-                     spec_amount_bytes((uint64_t)available_bytes, has));
+                     model_amount_bytes((uint64_t)size_bytes, needed), plan->node,
+                     model_amount_bytes((uint64_t)available_bytes, has));
 }
 
 int volume_plan(const struct volume_mover *mover, json_t *claim, const json_t *disks,
@@ -149,7 +150,7 @@ int volume_plan(const struct volume_mover *mover, json_t *claim, const json_t *d
 
 /* Removes the node with the most free space from `candidates` and returns its name, which points
  * into `disks`. */
-static const char *take_roomiest(const json_t *disks, json_t *candidates)
+static const char *take_most_free(const json_t *disks, json_t *candidates)
 {
     const json_t *items = field_at(disks, "items"), *best = NULL;
     for (size_t i = 0; i < json_array_size(items); i++) {
@@ -169,7 +170,7 @@ int volume_plan_anywhere(const struct volume_mover *mover, json_t *claim, const 
 {
     struct error first = ERROR_INIT;
     json_t *nodes = NULL;
-    if (resource_list(mover->client, &spec_kind_node, NULL, &nodes, error) < 0)
+    if (resource_list(mover->client, &model_kind_node, NULL, &nodes, error) < 0)
         return -1;
     json_t *candidates = json_object();
     for (size_t i = 0; i < json_array_size(nodes); i++) {
@@ -178,7 +179,7 @@ int volume_plan_anywhere(const struct volume_mover *mover, json_t *claim, const 
             (void)json_object_set_new(candidates, field_text(node, "metadata.name"), json_true());
     }
     (void)json_object_del(candidates, field_text(claim, "status.shoal.node"));
-    while ((plan->node = take_roomiest(disks, candidates)) != NULL) {
+    while ((plan->node = take_most_free(disks, candidates)) != NULL) {
         struct error failure = ERROR_INIT;
         if (volume_plan(mover, claim, disks, plan, &failure) == 0)
             break;

@@ -17,14 +17,14 @@ struct snapshot {
     struct cli *cli;
     struct client *client;
     const char *namespace_name, *claim;
-    char name[SPEC_NAME_CHARS_MAX + 1];
+    char name[MODEL_NAME_CHARS_MAX + 1];
     uint64_t until_ms;
 };
 
 /* Generates a name such as "data-20260131-120000", in UTC. */
-static void make_name(struct snapshot *snapshot)
+static void generate_name(struct snapshot *snapshot)
 {
-    const struct when_date now = when_split(snapshot->cli->io.now_wall_ms() / 1000);
+    const struct timestamp_date now = timestamp_split(snapshot->cli->io.now_wall_ms() / 1000);
     (void)snprintf(snapshot->name, sizeof(snapshot->name), "%.230s-%04u%02u%02u-%02u%02u%02u",
                    snapshot->claim, now.year, now.month, now.day, now.hour, now.minute, now.second);
 }
@@ -32,8 +32,8 @@ static void make_name(struct snapshot *snapshot)
 static json_t *describe(const struct snapshot *snapshot, const json_t *claim)
 {
     const json_t *spec = json_object_get(claim, "spec");
-    json_t *labels = strlen(snapshot->claim) <= SPEC_NAMESPACE_CHARS_MAX
-                         ? json_pack("{s:s}", SPEC_LABEL_SNAPSHOT_OF, snapshot->claim)
+    json_t *labels = strlen(snapshot->claim) <= MODEL_NAMESPACE_CHARS_MAX
+                         ? json_pack("{s:s}", MODEL_LABEL_SNAPSHOT_OF, snapshot->claim)
                          : NULL;
     return json_pack("{s:s, s:s, s:{s:s, s:o*}, s:{s:O*, s:O*, s:O*, s:{s:s, s:s}}}", "apiVersion",
                      "v1", "kind", "PersistentVolumeClaim", "metadata", "name", snapshot->name,
@@ -52,7 +52,7 @@ static bool has_failed(const struct snapshot *snapshot, const char *uid, struct 
     buf_append_text(&selectors, "fieldSelector=involvedObject.name%3D");
     resource_escape(&selectors, snapshot->name);
     buf_append_text(&selectors, "%2Creason%3DProvisioningFailed&");
-    (void)resource_select(snapshot->client, &spec_kind_event, snapshot->namespace_name,
+    (void)resource_select(snapshot->client, &model_kind_event, snapshot->namespace_name,
                           buf_text(&selectors), &events, &ignored);
     bool failed = false;
     for (size_t i = 0; i < json_array_size(events) && !failed; i++) {
@@ -71,7 +71,7 @@ static int wait(const struct snapshot *snapshot, struct error *error)
     bool bound = false;
     while (!bound) {
         json_t *claim = NULL;
-        if (resource_get(snapshot->client, &spec_kind_persistentvolumeclaim,
+        if (resource_get(snapshot->client, &model_kind_persistentvolumeclaim,
                          snapshot->namespace_name, snapshot->name, &claim, error) < 0)
             return -1;
         bound = strcmp(field_text(claim, "status.phase"), "Bound") == 0;
@@ -93,26 +93,26 @@ static int wait(const struct snapshot *snapshot, struct error *error)
 
 /* Deletes an unfinished snapshot. If it completed later, its data would not match the time in its
  * name. */
-static void take_back(const struct snapshot *snapshot, const char *path)
+static void delete_snapshot(const struct snapshot *snapshot, const char *path)
 {
     struct error ignored = ERROR_INIT;
-    json_t *answer = NULL;
+    json_t *response = NULL;
     struct buf claim = BUF_INIT;
     buf_printf(&claim, "%s/", path);
     resource_escape(&claim, snapshot->name);
-    (void)access_ask(snapshot->client, "DELETE", buf_text(&claim), NULL, &answer, &ignored);
-    json_decref(answer);
+    (void)access_request(snapshot->client, "DELETE", buf_text(&claim), NULL, &response, &ignored);
+    json_decref(response);
     buf_fini(&claim);
 }
 
 static int take(const struct snapshot *snapshot, struct error *error)
 {
-    json_t *claim = NULL, *answer = NULL;
+    json_t *claim = NULL, *response = NULL;
     struct buf path = BUF_INIT;
-    if (resource_get(snapshot->client, &spec_kind_persistentvolumeclaim, snapshot->namespace_name,
+    if (resource_get(snapshot->client, &model_kind_persistentvolumeclaim, snapshot->namespace_name,
                      snapshot->claim, &claim, error) < 0)
         return -1;
-    resource_path(&spec_kind_persistentvolumeclaim, snapshot->namespace_name, NULL, &path);
+    resource_path(&model_kind_persistentvolumeclaim, snapshot->namespace_name, NULL, &path);
     int result = strcmp(field_text(claim, "status.phase"), "Bound") == 0
                      ? 0
                      : error_set(error, ERROR_INVALID,
@@ -120,14 +120,14 @@ static int take(const struct snapshot *snapshot, struct error *error)
                                  "when a pod first uses it",
                                  snapshot->claim);
     if (result == 0)
-        result = access_ask(snapshot->client, "POST", buf_text(&path), describe(snapshot, claim),
-                            &answer, error);
+        result = access_request(snapshot->client, "POST", buf_text(&path),
+                                describe(snapshot, claim), &response, error);
     if (result == 0) {
         result = wait(snapshot, error);
         if (result < 0)
-            take_back(snapshot, buf_text(&path));
+            delete_snapshot(snapshot, buf_text(&path));
     }
-    json_decref(answer);
+    json_decref(response);
     json_decref(claim);
     buf_fini(&path);
     return result;
@@ -152,19 +152,19 @@ static int run_snapshot(struct cli *cli, const struct cli_arguments *arguments)
     uint64_t timeout_ms = 0;
     size_t count = cli_operands_count(arguments);
     if (count < 1 || count > 2)
-        return cli_misused(cli, arguments, "specify a PVC and optionally a name for the copy");
-    if (when_parse_duration(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, &error) < 0)
-        return cli_misused(cli, arguments, "--timeout: %s", error.message);
+        return cli_usage_error(cli, arguments, "specify a PVC and optionally a name for the copy");
+    if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, &error) < 0)
+        return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
     snapshot.claim = cli_operand(arguments, 0);
     if (strncmp(snapshot.claim, "pvc/", 4) == 0)
         snapshot.claim += 4;
     if (count == 2)
         (void)snprintf(snapshot.name, sizeof(snapshot.name), "%s", cli_operand(arguments, 1));
     else
-        make_name(&snapshot);
+        generate_name(&snapshot);
     if (cli_connect(cli, arguments, &snapshot.client, &error) < 0)
         return cli_fail(cli, &error);
-    client_take_signals(snapshot.client);
+    client_catch_signals(snapshot.client);
     snapshot.until_ms = client_now_ms(snapshot.client) + timeout_ms;
     if (take(&snapshot, &error) < 0)
         return cli_fail(cli, &error);

@@ -98,7 +98,7 @@ static bool is_met(const struct waiting *waiting, json_t *object)
 
 /* ---- waiting */
 
-static int await(const struct waiting *waiting, const struct spec_kind_info *kind,
+static int await(const struct waiting *waiting, const struct model_kind_info *kind,
                  const char *namespace_name, const char *name, struct error *error)
 {
     struct buf title = BUF_INIT;
@@ -162,8 +162,8 @@ static int run(struct waiting *waiting, const struct cli_arguments *arguments,
     uint64_t timeout_ms = 0;
     const char *timeout = cli_value(arguments, "timeout");
     waiting->timeout = timeout != NULL ? timeout : TIMEOUT_TEXT;
-    if (when_parse_duration(waiting->timeout, &timeout_ms, &error) < 0)
-        return cli_misused(waiting->cli, arguments, "--timeout: %s", error.message);
+    if (duration_parse(waiting->timeout, &timeout_ms, &error) < 0)
+        return cli_usage_error(waiting->cli, arguments, "--timeout: %s", error.message);
     if (cli_connect(waiting->cli, arguments, &waiting->client, &error) < 0)
         return cli_fail(waiting->cli, &error);
     waiting->until_ms = client_now_ms(waiting->client) + timeout_ms;
@@ -187,12 +187,12 @@ static int run_wait(struct cli *cli, const struct cli_arguments *arguments)
     const char *wanted = cli_value(arguments, "for");
     int code = CLI_OK;
     if (resources_parse(arguments, &resources, &error) < 0)
-        code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
+        code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (wanted == NULL)
-        code = cli_misused(cli, arguments, "--for is required, such as --for condition=Ready");
+        code = cli_usage_error(cli, arguments, "--for is required, such as --for condition=Ready");
     else if (take_wanted(wanted, &waiting, &error) < 0)
-        code = cli_misused(cli, arguments, "%s", error.message);
+        code = cli_usage_error(cli, arguments, "%s", error.message);
     else
         code = run(&waiting, arguments, &resources);
     jsonpath_free(waiting.path);

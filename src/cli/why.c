@@ -69,29 +69,29 @@ static void show(struct cli *cli, const json_t *slots)
 
 /* ---- querying */
 
-static int ask(struct client *client, const struct cli_arguments *arguments,
-               const struct spec_kind_info *kind, const char *name, json_t **ret_answer,
-               struct error *error)
+static int query(struct client *client, const struct cli_arguments *arguments,
+                 const struct model_kind_info *kind, const char *name, json_t **ret_response,
+                 struct error *error)
 {
     struct buf path = BUF_INIT;
     resource_path(kind, resource_namespace(arguments), name, &path);
     buf_append_text(&path, "/why");
-    int result = client_get(client, buf_text(&path), ret_answer, error);
+    int result = client_get(client, buf_text(&path), ret_response, error);
     buf_fini(&path);
     return result;
 }
 
 /* Resolves a bare name by trying pods and then each workload kind. */
-static int ask_name(struct client *client, const struct cli_arguments *arguments, const char *name,
-                    json_t **ret_answer, struct error *error)
+static int query_by_name(struct client *client, const struct cli_arguments *arguments,
+                         const char *name, json_t **ret_response, struct error *error)
 {
     int result = -1;
-    for (int i = 0; i < SPEC_KINDS_COUNT && result < 0; i++) {
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
-        if (!spec_kind_is_workload(kind))
+    for (int i = 0; i < MODEL_KINDS_COUNT && result < 0; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+        if (!model_kind_is_workload(kind))
             continue;
         *error = (struct error)ERROR_INIT;
-        result = ask(client, arguments, kind, name, ret_answer, error);
+        result = query(client, arguments, kind, name, ret_response, error);
         if (result < 0 && error->code != ERROR_NOT_FOUND)
             return result;
     }
@@ -107,30 +107,30 @@ static int run_why(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct resources resources = {.count = 0};
     struct client *client = NULL;
-    json_t *answer = NULL;
+    json_t *response = NULL;
     const char *first = arguments->operands_count > 0 ? arguments->operands[0] : "";
     bool name_alone = arguments->operands_count == 1 && strchr(first, '/') == NULL;
     int result = name_alone ? 0 : resources_parse(arguments, &resources, &error);
     if (result == 0 && !name_alone && (resources.count != 1 || resources.items[0].name == NULL)) {
         resources_fini(&resources);
-        return cli_misused(cli, arguments,
-                           "specify an object: shoal why POD, or shoal why KIND NAME");
+        return cli_usage_error(cli, arguments,
+                               "specify an object: shoal why POD, or shoal why KIND NAME");
     }
     if (result == 0)
         result = cli_connect(cli, arguments, &client, &error);
     if (result == 0)
-        result = name_alone ? ask_name(client, arguments, first, &answer, &error)
-                            : ask(client, arguments, resources.items[0].kind,
-                                  resources.items[0].name, &answer, &error);
+        result = name_alone ? query_by_name(client, arguments, first, &response, &error)
+                            : query(client, arguments, resources.items[0].kind,
+                                    resources.items[0].name, &response, &error);
     char *text = result == 0 && cli_value(arguments, "output") != NULL
-                     ? json_dumps(answer, JSON_INDENT(2) | JSON_SORT_KEYS)
+                     ? json_dumps(response, JSON_INDENT(2) | JSON_SORT_KEYS)
                      : NULL;
     if (text != NULL)
         (void)fprintf(cli->io.out, "%s\n", text);
     else if (result == 0)
-        show(cli, field_at(answer, "slots"));
+        show(cli, field_at(response, "slots"));
     free(text);
-    json_decref(answer);
+    json_decref(response);
     resources_fini(&resources);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }

@@ -12,7 +12,7 @@ const struct cli_option agent_command_options[] = {
     {.name = "join",
      .value = "HOST[:PORT],...",
      .help = "Nodes of the cluster to join (default: start a new cluster)",
-     .many = true},
+     .repeatable = true},
     {.name = "token-file",
      .value = "FILE",
      .help = "Cluster token file, required when joining for the first time"},
@@ -32,7 +32,7 @@ const struct cli_option agent_command_options[] = {
     {.name = "trusted-proxies",
      .value = "CIDR,...",
      .help = "Upstream proxies whose X-Forwarded-Proto is trusted (default: none)",
-     .many = true},
+     .repeatable = true},
     {.name = "data-dir",
      .value = "DIR",
      .help =
@@ -59,7 +59,10 @@ const struct cli_option agent_command_options[] = {
      .value = "lan|wan|local|fast",
      .help = "Timing profile for failure detection (default: lan)"},
     {.name = "zone", .value = "ZONE", .help = "Value of the topology.kubernetes.io/zone label"},
-    {.name = "label", .value = "NAME=VALUE", .help = "Label to add to this node", .many = true},
+    {.name = "label",
+     .value = "NAME=VALUE",
+     .help = "Label to add to this node",
+     .repeatable = true},
     {.name = "capacity",
      .value = "LIST",
      .help = "Resources for pods, such as cpu=4,memory=8Gi,pods=110 (default: detected)"},
@@ -135,33 +138,34 @@ static int add_each(const struct cli_arguments *arguments, const char *name, siz
     return 0;
 }
 
-static enum brain_profile profile_of(const char *name)
+static enum core_profile profile_of(const char *name)
 {
     static const struct {
         const char *name;
-        enum brain_profile profile;
+        enum core_profile profile;
     } table[] = {
-        {"lan", BRAIN_PROFILE_LAN},
-        {"wan", BRAIN_PROFILE_WAN},
-        {"local", BRAIN_PROFILE_LOCAL},
-        {"fast", BRAIN_PROFILE_FAST},
+        {"lan", CORE_PROFILE_LAN},
+        {"wan", CORE_PROFILE_WAN},
+        {"local", CORE_PROFILE_LOCAL},
+        {"fast", CORE_PROFILE_FAST},
     };
     for (size_t i = 0; name != NULL && i < sizeof(table) / sizeof(table[0]); i++)
         if (strcmp(table[i].name, name) == 0)
             return table[i].profile;
-    return BRAIN_PROFILE_LAN;
+    return CORE_PROFILE_LAN;
 }
 
-static int parse_port(const struct cli_arguments *arguments, const char *option, uint16_t otherwise,
+static int parse_port(const struct cli_arguments *arguments, const char *option, uint16_t fallback,
                       uint16_t *ret_port, struct error *error)
 {
     const char *text = cli_value(arguments, option);
-    char *end = NULL;
-    *ret_port = otherwise;
+    char *close_stream = NULL;
+    *ret_port = fallback;
     if (text == NULL)
         return 0;
-    long port = strcmp(text, "none") == 0 ? 0 : strtol(text, &end, 10);
-    if (end != NULL && (end == text || *end != '\0' || port < 1 || port > UINT16_MAX))
+    long port = strcmp(text, "none") == 0 ? 0 : strtol(text, &close_stream, 10);
+    if (close_stream != NULL &&
+        (close_stream == text || *close_stream != '\0' || port < 1 || port > UINT16_MAX))
         return error_set(error, ERROR_INVALID, "--%s must be 1 to 65535 or none, not '%.40s'",
                          option, text);
     *ret_port = (uint16_t)port;
@@ -174,11 +178,11 @@ static int parse_port(const struct cli_arguments *arguments, const char *option,
 
 static int parse_objects_max(const char *text, size_t *ret_count, struct error *error)
 {
-    char *end = NULL;
+    char *close_stream = NULL;
     if (text == NULL)
         return 0;
-    long count = strtol(text, &end, 10);
-    if (*end != '\0' || count < OBJECTS_MIN || count > OBJECTS_MAX)
+    long count = strtol(text, &close_stream, 10);
+    if (*close_stream != '\0' || count < OBJECTS_MIN || count > OBJECTS_MAX)
         return error_set(error, ERROR_INVALID, "--max-objects must be %d to %d, not '%.40s'",
                          OBJECTS_MIN, OBJECTS_MAX, text);
     *ret_count = (size_t)count;
@@ -218,7 +222,7 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         add_each(arguments, "trusted-proxies", AGENT_TRUSTED_PROXIES_MAX, add_trusted_proxies,
                  &agent, &pieces, &error) < 0 ||
         add_each(arguments, "label", AGENT_LABELS_MAX, add_label, &agent, &pieces, &error) < 0)
-        code = cli_misused(cli, arguments, "%s", error.message);
+        code = cli_usage_error(cli, arguments, "%s", error.message);
     if (code == CLI_OK && geteuid() != 0) {
         (void)error_set(&error, ERROR_DENIED,
                         "the agent must run as root to create namespaces, mounts and cgroups");

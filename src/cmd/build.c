@@ -6,13 +6,13 @@
 int image_build(const struct cli_build *build, struct error *error)
 {
     const struct build_options options = {
-        .folder = build->folder,
+        .directory = build->directory,
         .file = build->file,
         .name = build->name,
         .target = build->target,
         .arguments = build->arguments,
         .arguments_count = build->arguments_count,
-        .without_cache = build->without_cache,
+        .without_cache = build->no_cache,
         .quiet = build->quiet,
         .data_dir = build->data_dir,
         .out = build->out,

@@ -10,18 +10,18 @@ extern const struct cli_command command_doctor, command_install;
 extern const struct cli_command command_agent, command_token, command_sim;
 
 /* Returns true if a local agent accepts connections on the default socket. */
-bool agent_answers(void);
+bool agent_is_listening(void);
 
 /* Implements `cli_program.image_build`. */
 int image_build(const struct cli_build *build, struct error *error);
 
 /* Implementations of `cli_transport_factory`. The first dispatches on the address, which is
  * "unix:PATH" or "HOST[:PORT]". */
-int transport_make(uv_loop_t *loop, const struct cli_server *server,
-                   struct cli_transport *ret_transport, struct error *error);
-int transport_unix_make(uv_loop_t *loop, const struct cli_server *server,
-                        struct cli_transport *ret_transport, struct error *error);
-int transport_tunnel_make(uv_loop_t *loop, const struct cli_server *server,
+int transport_create(uv_loop_t *loop, const struct cli_server *server,
+                     struct cli_transport *ret_transport, struct error *error);
+int transport_unix_create(uv_loop_t *loop, const struct cli_server *server,
                           struct cli_transport *ret_transport, struct error *error);
+int transport_tunnel_create(uv_loop_t *loop, const struct cli_server *server,
+                            struct cli_transport *ret_transport, struct error *error);
 
 #endif

@@ -27,9 +27,9 @@
 #define NFS_MAGIC        0x6969
 
 enum finding {
-    FINDING_GOOD,
-    FINDING_ODD,   /* Shoal runs, but some feature will not work. */
-    FINDING_WRONG, /* Shoal cannot run. */
+    FINDING_OK,
+    FINDING_WARNING, /* Shoal runs, but some feature will not work. */
+    FINDING_FAILURE, /* Shoal cannot run. */
 };
 
 /* `text` describes the finding, and `advice` the fix. */
@@ -49,10 +49,10 @@ static enum finding check_kernel(struct report *report)
     buf_printf(&report->text, "%s %s on %s", name.sysname, name.release, name.machine);
     if (sscanf(name.release, "%d.%d", &major, &minor) == 2 &&
         (major > KERNEL_MAJOR_MIN || (major == KERNEL_MAJOR_MIN && minor >= KERNEL_MINOR_MIN)))
-        return FINDING_GOOD;
+        return FINDING_OK;
     buf_printf(&report->advice, "install kernel version %d.%d or later", KERNEL_MAJOR_MIN,
                KERNEL_MINOR_MIN);
-    return FINDING_WRONG;
+    return FINDING_FAILURE;
 }
 
 /* Returns true if the file lists the controller. With `columns`, parses the format of
@@ -88,7 +88,7 @@ static enum finding check_cgroups(struct report *report)
         (status.f_type != CGROUP2_SUPER_MAGIC && status.f_type != TMPFS_MAGIC)) {
         buf_append_text(&report->text, "not mounted at /sys/fs/cgroup");
         buf_append_text(&report->advice, "mount -t cgroup2 none /sys/fs/cgroup");
-        return FINDING_WRONG;
+        return FINDING_FAILURE;
     }
     bool v2 = status.f_type == CGROUP2_SUPER_MAGIC;
     for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++)
@@ -102,7 +102,7 @@ static enum finding check_cgroups(struct report *report)
                         "add cgroup_enable=memory to the kernel command line and reboot");
     bool good = missing.size_bytes == 0;
     buf_fini(&missing);
-    return good ? FINDING_GOOD : FINDING_WRONG;
+    return good ? FINDING_OK : FINDING_FAILURE;
 }
 
 /* An upgrade may have removed the modules of the running kernel. */
@@ -127,7 +127,7 @@ static enum finding check_overlay(struct report *report)
     buf_append_text(&report->text, known ? "supported" : strerror(failure));
     if (!known)
         advise_modules(report, "overlay");
-    return known ? FINDING_GOOD : FINDING_WRONG;
+    return known ? FINDING_OK : FINDING_FAILURE;
 }
 
 /* ---- the network */
@@ -142,7 +142,7 @@ static int try_network(struct error *error)
     if (podnet_parse_cidr("10.255.255.0/24", &config.subnet, &config.prefix_bits, error) < 0 ||
         podnet_open(&config, &podnet, error) < 0)
         return -1;
-    int result = podnet_settle(podnet, error);
+    int result = podnet_sync(podnet, error);
     podnet_close(podnet);
     return result;
 }
@@ -150,9 +150,9 @@ static int try_network(struct error *error)
 static enum finding check_network(struct report *report)
 {
     int ends[2];
-    char said[ERROR_MESSAGE_BYTES_MAX] = "cannot run the check";
+    char message[ERROR_MESSAGE_BYTES_MAX] = "cannot run the check";
     if (pipe(ends) < 0)
-        return FINDING_WRONG;
+        return FINDING_FAILURE;
     pid_t child = fork();
     if (child == 0) {
         struct error error = ERROR_INIT;
@@ -162,19 +162,19 @@ static enum finding check_network(struct report *report)
     }
     int status = 1;
     (void)close(ends[1]);
-    if (read(ends[0], said, sizeof(said) - 1) < 0 || waitpid(child, &status, 0) < 0)
+    if (read(ends[0], message, sizeof(message) - 1) < 0 || waitpid(child, &status, 0) < 0)
         status = 1;
     (void)close(ends[0]);
     if (status == 0) {
         buf_append_text(&report->text, "pod networking is supported");
-        return FINDING_GOOD;
+        return FINDING_OK;
     }
-    buf_printf(&report->text, "%s", said);
+    buf_printf(&report->text, "%s", message);
     advise_modules(report, "bridge veth nf_tables nft_chain_nat nft_nat nft_masq nft_ct");
-    return FINDING_WRONG;
+    return FINDING_FAILURE;
 }
 
-static bool is_taken(int type, uint16_t port)
+static bool is_port_in_use(int type, uint16_t port)
 {
     struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
     int fd = socket(AF_INET6, type | SOCK_CLOEXEC, 0), on = 1;
@@ -199,22 +199,22 @@ static enum finding check_ports(struct report *report)
         {6443, SOCK_STREAM, "--api-port", false},  {80, SOCK_STREAM, "--http-port", false},
         {443, SOCK_STREAM, "--https-port", false},
     };
-    enum finding finding = FINDING_GOOD;
-    if (agent_answers()) {
+    enum finding finding = FINDING_OK;
+    if (agent_is_listening()) {
         buf_append_text(&report->text, "in use by the agent; `shoal net check` tests connectivity");
-        return FINDING_GOOD;
+        return FINDING_OK;
     }
     for (size_t i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
-        if (!is_taken(ports[i].type, ports[i].port))
+        if (!is_port_in_use(ports[i].type, ports[i].port))
             continue;
         buf_printf(&report->text, "%s%s %u is in use", report->text.size_bytes > 0 ? ", " : "",
                    ports[i].type == SOCK_DGRAM ? "UDP" : "TCP", ports[i].port);
         buf_printf(&report->advice, "%sshoal agent %s ...",
                    report->advice.size_bytes > 0 ? ", " : "", ports[i].needs);
-        if (finding != FINDING_WRONG)
-            finding = ports[i].must ? FINDING_WRONG : FINDING_ODD;
+        if (finding != FINDING_FAILURE)
+            finding = ports[i].must ? FINDING_FAILURE : FINDING_WARNING;
     }
-    if (finding == FINDING_GOOD)
+    if (finding == FINDING_OK)
         buf_append_text(&report->text, "7600, 6443, 80 and 443 are free");
     else
         buf_append_text(&report->advice, "; or stop the process that uses them: ss -lntup");
@@ -227,24 +227,24 @@ static enum finding check_disk(struct report *report)
 {
     const char *path =
         access(AGENT_DATA_DIR_DEFAULT, F_OK) == 0 ? AGENT_DATA_DIR_DEFAULT : "/var/lib";
-    struct statvfs room;
+    struct statvfs space;
     struct statfs type;
-    if (statvfs(path, &room) < 0 || statfs(path, &type) < 0) {
+    if (statvfs(path, &space) < 0 || statfs(path, &type) < 0) {
         buf_printf(&report->text, "%s: %s", path, strerror(errno));
-        return FINDING_WRONG;
+        return FINDING_FAILURE;
     }
-    uint64_t free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
+    uint64_t free_bytes = (uint64_t)space.f_bavail * space.f_frsize;
     buf_printf(&report->text, "%.1f GiB free in %s", (double)free_bytes / (1 << 30), path);
     if (type.f_type == OVERLAYFS_SUPER_MAGIC || type.f_type == NFS_MAGIC) {
         buf_append_text(&report->text, ", but its file system cannot hold containers");
         buf_append_text(&report->advice, "shoal agent --data-dir DIR, on ext4, xfs or btrfs");
-        return FINDING_WRONG;
+        return FINDING_FAILURE;
     }
     if (free_bytes >= FREE_BYTES_MIN)
-        return FINDING_GOOD;
+        return FINDING_OK;
     buf_append_text(&report->advice,
                     "free up space, or use another disk: shoal agent --data-dir DIR");
-    return FINDING_ODD;
+    return FINDING_WARNING;
 }
 
 static enum finding check_clock(struct report *report)
@@ -253,10 +253,10 @@ static enum finding check_clock(struct report *report)
     bool kept = adjtimex(&clock) != TIME_ERROR && (clock.status & STA_UNSYNC) == 0;
     buf_append_text(&report->text, kept ? "synchronized" : "not synchronized");
     if (kept)
-        return FINDING_GOOD;
+        return FINDING_OK;
     buf_append_text(&report->advice,
                     "timedatectl set-ntp true: nodes reject a peer whose clock is off by minutes");
-    return FINDING_ODD;
+    return FINDING_WARNING;
 }
 
 /* ---- the command */
@@ -272,9 +272,9 @@ static const struct {
 
 static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
 {
-    static const char *const marks[] = {"ok", "warn", "FAIL"};
+    static const char *const prefixes[] = {"ok", "warn", "FAIL"};
     struct error error = ERROR_INIT;
-    enum finding worst = FINDING_GOOD;
+    enum finding worst = FINDING_OK;
     (void)arguments;
     if (geteuid() != 0) {
         (void)error_set(&error, ERROR_DENIED, "the checks require root: sudo shoal doctor");
@@ -284,7 +284,8 @@ static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
         struct report report = {.text = BUF_INIT, .advice = BUF_INIT};
         struct buf line = BUF_INIT;
         enum finding finding = checks[i].run(&report);
-        buf_printf(&line, "%-6s %-8s %s", marks[finding], checks[i].name, buf_text(&report.text));
+        buf_printf(&line, "%-6s %-8s %s", prefixes[finding], checks[i].name,
+                   buf_text(&report.text));
         if (report.advice.size_bytes > 0)
             buf_printf(&line, "\n                do: %s", buf_text(&report.advice));
         cli_print(cli, buf_text(&line));
@@ -293,13 +294,14 @@ static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
         buf_fini(&report.text);
         buf_fini(&report.advice);
     }
-    cli_print(cli, worst == FINDING_WRONG ? "\n"
-                                            "Shoal cannot run here until these problems are fixed."
-                   : worst == FINDING_ODD ? "\n"
-                                            "Shoal can run here, with the limitations above."
-                                          : "\n"
-                                            "Shoal can run here.");
-    return worst == FINDING_WRONG ? CLI_FAILURE : CLI_OK;
+    cli_print(cli, worst == FINDING_FAILURE
+                       ? "\n"
+                         "Shoal cannot run here until these problems are fixed."
+                   : worst == FINDING_WARNING ? "\n"
+                                                "Shoal can run here, with the limitations above."
+                                              : "\n"
+                                                "Shoal can run here.");
+    return worst == FINDING_FAILURE ? CLI_FAILURE : CLI_OK;
 }
 
 const struct cli_command command_doctor = {

@@ -6,14 +6,15 @@
 
 #include "cmd_internal.h"
 
-bool agent_answers(void)
+bool agent_is_listening(void)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s",
                    &CLI_SERVER_DEFAULT[strlen("unix:")]);
-    bool answers = fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
+    bool responses =
+        fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
     if (fd >= 0)
         (void)close(fd);
-    return answers;
+    return responses;
 }

@@ -23,9 +23,9 @@
 #define TOKEN             SETTINGS "/token"
 #define UNIT              "/etc/systemd/system/shoal.service"
 #define COMMAND_BYTES_MAX 128
-#define ANSWER_MS         15000
+#define START_TIMEOUT_MS  15000
 #define PAUSE_MS          100
-#define LOOK_MS           1000 /* Interval for checking that the service is still active. */
+#define ACTIVE_CHECK_MS   1000 /* Interval for checking that the service is still active. */
 
 /* ---- atomic file replacement */
 
@@ -167,16 +167,16 @@ static int must_run(const char *command, struct error *error)
                                    command);
 }
 
-static int await_answer(struct error *error)
+static int await_agent(struct error *error)
 {
     const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
     struct error ignored = ERROR_INIT;
     bool runs = true;
-    for (int waited_ms = 0; runs && waited_ms < ANSWER_MS; waited_ms += PAUSE_MS) {
-        if (agent_answers())
+    for (int waited_ms = 0; runs && waited_ms < START_TIMEOUT_MS; waited_ms += PAUSE_MS) {
+        if (agent_is_listening())
             return 0;
         /* Stop waiting if the agent has exited. */
-        if (waited_ms % LOOK_MS == LOOK_MS - PAUSE_MS)
+        if (waited_ms % ACTIVE_CHECK_MS == ACTIVE_CHECK_MS - PAUSE_MS)
             runs = run("systemctl --quiet is-active shoal", &ignored) == 0;
         (void)nanosleep(&pause, NULL);
     }
@@ -201,7 +201,7 @@ static int start_service(struct error *error)
         must_run("systemctl enable shoal", error) < 0 ||
         must_run("systemctl restart shoal", error) < 0)
         return -1;
-    return await_answer(error);
+    return await_agent(error);
 }
 
 static int run_install(struct cli *cli, const struct cli_arguments *arguments)

@@ -13,17 +13,17 @@ int main(int argc, char **argv)
     static const struct cli_program program = {
         .version = SHOAL_VERSION,
         .commands = commands,
-        .transport_make = transport_make,
-        .backup_of_stopped = backup_of_stopped,
-        .restore_of_stopped = restore_of_stopped,
+        .transport_factory = transport_create,
+        .backup_offline = backup_offline,
+        .restore_offline = restore_offline,
         .backup_each_object = backup_each_object,
         .image_build = image_build,
     };
     struct cli_io io;
-    if (keeper_wanted(argc, argv)) /* Must come first; see runtime/keeper.h. */
-        return keeper_main(argc, argv);
-    if (edge_wanted(argc, argv))
-        return edge_main();
+    if (shim_wanted(argc, argv)) /* Must come first; see runtime/keeper.h. */
+        return shim_main(argc, argv);
+    if (ingress_wanted(argc, argv))
+        return ingress_main();
     if (api_proxy_wanted(argc, argv))
         return api_proxy_main();
     cli_io_standard(&io);

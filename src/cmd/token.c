@@ -31,10 +31,11 @@ static int parse_ttl(const char *text, uint64_t *ret_ttl_s, struct error *error)
         char unit;
         uint64_t seconds;
     } units[] = {{'s', 1}, {'m', 60}, {'h', 3600}, {'d', 86400}};
-    char *end = NULL;
-    unsigned long long count = text[0] >= '0' && text[0] <= '9' ? strtoull(text, &end, 10) : 0;
-    for (size_t i = 0; end != NULL && i < sizeof(units) / sizeof(units[0]); i++)
-        if (end[0] == units[i].unit && end[1] == '\0' && count >= 1 &&
+    char *close_stream = NULL;
+    unsigned long long count =
+        text[0] >= '0' && text[0] <= '9' ? strtoull(text, &close_stream, 10) : 0;
+    for (size_t i = 0; close_stream != NULL && i < sizeof(units) / sizeof(units[0]); i++)
+        if (close_stream[0] == units[i].unit && close_stream[1] == '\0' && count >= 1 &&
             count <= TTL_MAX_S / units[i].seconds) {
             *ret_ttl_s = count * units[i].seconds;
             return 0;

@@ -7,7 +7,7 @@
 #include "net/tunnel.h"
 #include "seal/random.h"
 
-struct place {
+struct endpoint {
     uv_loop_t *loop;
     char *address; /* As the user gave it. */
     struct seal_cluster cluster;
@@ -15,7 +15,7 @@ struct place {
 };
 
 struct stream {
-    struct place *place;
+    struct endpoint *endpoint;
     struct cli_stream_callbacks callbacks;
     struct net_resolve *resolve; /* Set while the name is being resolved. */
     struct net_tunnel *tunnel;
@@ -43,13 +43,13 @@ static void tunnel_close(void *context)
 }
 
 /* Frees the stream and delivers the final callback. */
-static void end(struct stream *stream, const struct error *cause)
+static void close_stream(struct stream *stream, const struct error *cause)
 {
     struct cli_stream_callbacks callbacks = stream->callbacks;
     struct error error = ERROR_INIT;
     if (cause != NULL) {
         error = *cause;
-        (void)error_prefix(&error, "no response from the agent at %s", stream->place->address);
+        (void)error_prefix(&error, "no response from the agent at %s", stream->endpoint->address);
     }
     stream_free(stream);
     callbacks.on_closed(callbacks.context, cause != NULL ? &error : NULL);
@@ -100,7 +100,7 @@ static void on_closed(void *context, struct net_tunnel *tunnel, const struct err
     if (!stream->open && error != NULL)
         try_next(stream, error);
     else
-        end(stream, error);
+        close_stream(stream, error);
 }
 
 static void try_next(struct stream *stream, const struct error *why)
@@ -117,10 +117,10 @@ static void try_next(struct stream *stream, const struct error *why)
     if (why != NULL)
         error = *why;
     while (stream->next < stream->addresses_count)
-        if (net_tunnel_open(stream->place->net, 0, &stream->addresses[stream->next++], &callbacks,
-                            &stream->tunnel, &error) == 0)
+        if (net_tunnel_open(stream->endpoint->net, 0, &stream->addresses[stream->next++],
+                            &callbacks, &stream->tunnel, &error) == 0)
             return;
-    end(stream, &error);
+    close_stream(stream, &error);
 }
 
 static void on_resolved(void *context, const struct address *addresses, size_t addresses_count,
@@ -137,13 +137,13 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
 static int tunnel_open(void *context, const struct cli_stream_callbacks *callbacks,
                        void **ret_stream, struct error *error)
 {
-    struct place *place = context;
+    struct endpoint *endpoint = context;
     (void)error;
     struct stream *stream = MEM_NEW(struct stream);
-    *stream = (struct stream){.place = place, .callbacks = *callbacks};
+    *stream = (struct stream){.endpoint = endpoint, .callbacks = *callbacks};
     buf_init(&stream->waiting, NET_TUNNEL_QUEUE_BYTES_MAX);
     stream->resolve =
-        net_resolve(place->loop, place->address, NET_PORT_DEFAULT, on_resolved, stream);
+        net_resolve(endpoint->loop, endpoint->address, NET_PORT_DEFAULT, on_resolved, stream);
     *ret_stream = stream;
     return 0;
 }
@@ -179,17 +179,17 @@ static void tunnel_pause(void *context, bool paused)
 
 static void tunnel_fini(void *context)
 {
-    struct place *place = context;
-    net_close(place->net, NULL, NULL);
-    seal_cluster_fini(&place->cluster);
-    mem_free(place->address);
-    mem_free(place);
+    struct endpoint *endpoint = context;
+    net_close(endpoint->net, NULL, NULL);
+    seal_cluster_fini(&endpoint->cluster);
+    mem_free(endpoint->address);
+    mem_free(endpoint);
 }
 
-int transport_tunnel_make(uv_loop_t *loop, const struct cli_server *server,
-                          struct cli_transport *ret_transport, struct error *error)
+int transport_tunnel_create(uv_loop_t *loop, const struct cli_server *server,
+                            struct cli_transport *ret_transport, struct error *error)
 {
-    struct place *place = MEM_NEW(struct place);
+    struct endpoint *endpoint = MEM_NEW(struct endpoint);
     int result = 0;
     if (server->token_file == NULL)
         result = error_set(error, ERROR_INVALID,
@@ -199,17 +199,17 @@ int transport_tunnel_make(uv_loop_t *loop, const struct cli_server *server,
     if (result == 0)
         result = seal_init(error);
     if (result == 0)
-        result = net_token_file_read(server->token_file, &place->cluster, error);
+        result = net_token_file_read(server->token_file, &endpoint->cluster, error);
     if (result == 0)
-        result = net_open_client(loop, &place->cluster, &place->net, error);
+        result = net_open_client(loop, &endpoint->cluster, &endpoint->net, error);
     if (result < 0) {
-        mem_free(place);
+        mem_free(endpoint);
         return -1;
     }
-    place->loop = loop;
-    place->address = mem_strdup(server->address);
+    endpoint->loop = loop;
+    endpoint->address = mem_strdup(server->address);
     *ret_transport = (struct cli_transport){
-        .context = place,
+        .context = endpoint,
         .open = tunnel_open,
         .write = tunnel_write,
         .is_writable = tunnel_is_writable,

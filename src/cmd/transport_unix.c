@@ -10,7 +10,7 @@
 #define READ_BYTES     ((size_t)64 << 10)
 #define WRITABLE_BYTES ((size_t)256 << 10)
 
-struct place {
+struct endpoint {
     uv_loop_t *loop;
     char *path;
 };
@@ -18,7 +18,7 @@ struct place {
 struct stream {
     uv_pipe_t pipe;
     uv_connect_t connect;
-    const struct place *place;
+    const struct endpoint *endpoint;
     struct cli_stream_callbacks callbacks;
     struct error error; /* A write error, reported after all input has been read. */
     bool full;          /* A writer is waiting for `on_writable`. */
@@ -43,7 +43,7 @@ static void unix_close(void *context)
         uv_close((uv_handle_t *)&stream->pipe, on_handle_closed);
 }
 
-static void end(struct stream *stream, const struct error *error)
+static void close_stream(struct stream *stream, const struct error *error)
 {
     struct cli_stream_callbacks callbacks = stream->callbacks;
     unix_close(stream);
@@ -81,12 +81,12 @@ static void on_read(uv_stream_t *handle, ssize_t size_bytes, const uv_buf_t *buf
             stream->callbacks.context,
             (struct bytes){(const uint8_t *)buffer->base, (size_t)size_bytes});
     } else if (size_bytes == UV_EOF) {
-        end(stream, stream->error.code != ERROR_NONE ? &stream->error : NULL);
+        close_stream(stream, stream->error.code != ERROR_NONE ? &stream->error : NULL);
     } else if (size_bytes < 0) {
         (void)error_set(&error, ERROR_UNAVAILABLE,
-                        "lost the connection to the agent at unix:%s: %s", stream->place->path,
+                        "lost the connection to the agent at unix:%s: %s", stream->endpoint->path,
                         uv_strerror((int)size_bytes));
-        end(stream, &error);
+        close_stream(stream, &error);
     }
 }
 
@@ -99,22 +99,22 @@ static void on_connected(uv_connect_t *connect, int status)
     if (status == 0)
         status = uv_read_start((uv_stream_t *)&stream->pipe, on_alloc, on_read);
     if (status < 0) {
-        (void)explain_connect(stream->place->path, status, &error);
-        end(stream, &error);
+        (void)explain_connect(stream->endpoint->path, status, &error);
+        close_stream(stream, &error);
     }
 }
 
 static int unix_open(void *context, const struct cli_stream_callbacks *callbacks, void **ret_stream,
                      struct error *error)
 {
-    const struct place *place = context;
+    const struct endpoint *endpoint = context;
     struct stream *stream = MEM_NEW(struct stream);
     (void)error;
-    stream->place = place;
+    stream->endpoint = endpoint;
     stream->callbacks = *callbacks;
-    ASSERT(uv_pipe_init(place->loop, &stream->pipe, 0) == 0);
+    ASSERT(uv_pipe_init(endpoint->loop, &stream->pipe, 0) == 0);
     stream->pipe.data = stream;
-    uv_pipe_connect(&stream->connect, &stream->pipe, place->path, on_connected);
+    uv_pipe_connect(&stream->connect, &stream->pipe, endpoint->path, on_connected);
     *ret_stream = stream;
     return 0;
 }
@@ -137,7 +137,7 @@ static void on_written(uv_write_t *write, int status)
         return;
     if (status < 0 && stream->error.code == ERROR_NONE)
         (void)error_set(&stream->error, ERROR_UNAVAILABLE,
-                        "the agent at unix:%s closed the connection: %s", stream->place->path,
+                        "the agent at unix:%s closed the connection: %s", stream->endpoint->path,
                         uv_strerror(status));
     if (status < 0 || !stream->full || stream->callbacks.on_writable == NULL ||
         uv_stream_get_write_queue_size((uv_stream_t *)&stream->pipe) >= WRITABLE_BYTES)
@@ -159,7 +159,7 @@ static void unix_write(void *context, struct bytes data)
         return;
     if (status < 0 && stream->error.code == ERROR_NONE)
         (void)error_set(&stream->error, ERROR_UNAVAILABLE,
-                        "the agent at unix:%s closed the connection: %s", stream->place->path,
+                        "the agent at unix:%s closed the connection: %s", stream->endpoint->path,
                         uv_strerror(status));
 }
 
@@ -175,22 +175,22 @@ static void unix_pause(void *context, bool paused)
 
 static void unix_fini(void *context)
 {
-    struct place *place = context;
-    mem_free(place->path);
-    mem_free(place);
+    struct endpoint *endpoint = context;
+    mem_free(endpoint->path);
+    mem_free(endpoint);
 }
 
-int transport_unix_make(uv_loop_t *loop, const struct cli_server *server,
-                        struct cli_transport *ret_transport, struct error *error)
+int transport_unix_create(uv_loop_t *loop, const struct cli_server *server,
+                          struct cli_transport *ret_transport, struct error *error)
 {
     const char *path = server->address + strlen("unix:");
     if (path[0] == '\0' || strlen(path) >= sizeof(((struct sockaddr_un *)NULL)->sun_path))
         return error_set(error, ERROR_INVALID, "'%.200s' is not a valid socket path",
                          server->address);
-    struct place *place = MEM_NEW(struct place);
-    *place = (struct place){.loop = loop, .path = mem_strdup(path)};
+    struct endpoint *endpoint = MEM_NEW(struct endpoint);
+    *endpoint = (struct endpoint){.loop = loop, .path = mem_strdup(path)};
     *ret_transport = (struct cli_transport){
-        .context = place,
+        .context = endpoint,
         .open = unix_open,
         .write = unix_write,
         .is_writable = unix_is_writable,

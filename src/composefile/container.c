@@ -16,17 +16,17 @@
 #define READINESS_SECONDS_MAX 5
 
 static void set_text(struct service *service, const char *field, json_t *value,
-                     const struct spec_path *path)
+                     const struct model_path *path)
 {
     const char *text = convert_text(service->conversion, value, path);
     if (text != NULL)
         (void)json_object_set_new(service->container, field, json_string(text));
 }
 
-static void set_truth(struct service *service, const char *field, json_t *value,
-                      const struct spec_path *path)
+static void set_bool(struct service *service, const char *field, json_t *value,
+                     const struct model_path *path)
 {
-    if (convert_truth(service->conversion, value, path))
+    if (convert_bool(service->conversion, value, path))
         (void)json_object_set_new(service->container, field, json_true());
 }
 
@@ -42,12 +42,12 @@ static json_t *security_of(struct service *service)
 
 /* ---- image and command */
 
-void container_image(struct service *service, json_t *value, const struct spec_path *path)
+void container_image(struct service *service, json_t *value, const struct model_path *path)
 {
     set_text(service, "image", value, path);
 }
 
-void container_pull_policy(struct service *service, json_t *value, const struct spec_path *path)
+void container_pull_policy(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *text = convert_text(service->conversion, value, path);
     if (text != NULL && strcmp(text, "always") == 0)
@@ -63,19 +63,19 @@ static json_t *escape(const struct service *service, const char *text)
     json_t *variables = json_object_get(service->container, "env");
     for (; *text != '\0'; text++) {
         const char *rest = NULL;
-        char *name = strncmp(text, "$(", 2) == 0 ? convert_cut(text + 2, ')', &rest) : NULL;
+        char *name = strncmp(text, "$(", 2) == 0 ? convert_split(text + 2, ')', &rest) : NULL;
         if (name != NULL && field_find(variables, "name", name) != NULL)
             buf_append_byte(&escaped, '$');
         buf_append_byte(&escaped, (uint8_t)*text);
         mem_free(name);
     }
-    json_t *made = json_string(buf_text(&escaped));
+    json_t *result = json_string(buf_text(&escaped));
     buf_fini(&escaped);
-    return made;
+    return result;
 }
 
 static void set_words(struct service *service, const char *field, json_t *value,
-                      const struct spec_path *path)
+                      const struct model_path *path)
 {
     json_t *words = convert_words(service->conversion, value, path);
     json_t *escaped = json_array();
@@ -87,12 +87,12 @@ static void set_words(struct service *service, const char *field, json_t *value,
     json_decref(words);
 }
 
-void container_command(struct service *service, json_t *value, const struct spec_path *path)
+void container_command(struct service *service, json_t *value, const struct model_path *path)
 {
     set_words(service, "args", value, path);
 }
 
-void container_entrypoint(struct service *service, json_t *value, const struct spec_path *path)
+void container_entrypoint(struct service *service, json_t *value, const struct model_path *path)
 {
     set_words(service, "command", value, path);
 }
@@ -110,17 +110,17 @@ static void set_variable(struct service *service, const char *name, const char *
                      json_pack("{s:s, s:o}", "name", name, "value", text));
 }
 
-void container_environment(struct service *service, json_t *value, const struct spec_path *path)
+void container_environment(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *name = NULL;
     json_t *text = NULL;
-    const struct composefile_world *world = service->conversion->world;
+    const struct composefile_io *io = service->conversion->io;
     json_t *map = convert_map(service->conversion, value, path, '=');
     json_object_foreach(map, name, text)
     {
         /* A variable without a value is taken from the caller's environment. */
         const char *given =
-            json_is_null(text) ? world->variable(world->context, name) : json_string_value(text);
+            json_is_null(text) ? io->variable(io->context, name) : json_string_value(text);
         if (given != NULL)
             set_variable(service, name, given);
         else
@@ -130,17 +130,17 @@ void container_environment(struct service *service, json_t *value, const struct 
 }
 
 static void read_env_file(struct service *service, const char *file, bool required,
-                          const struct spec_path *path)
+                          const struct model_path *path)
 {
-    const struct composefile_world *world = service->conversion->world;
+    const struct composefile_io *io = service->conversion->io;
     struct error error = ERROR_INIT;
     json_t *files = NULL, *value = NULL;
     const char *name = NULL;
-    bool folder = false;
-    if (world->read(world->context, file, &folder, &files, &error) < 0 || folder) {
+    bool is_directory = false;
+    if (io->read(io->context, file, &is_directory, &files, &error) < 0 || is_directory) {
         if (required)
-            convert_refuse(service->conversion, path, "%s",
-                           folder ? "is a directory" : error.message);
+            convert_error(service->conversion, path, "%s",
+                          is_directory ? "is a directory" : error.message);
         json_decref(files);
         return;
     }
@@ -156,7 +156,7 @@ static void read_env_file(struct service *service, const char *file, bool requir
     json_decref(files);
 }
 
-void container_env_file(struct service *service, json_t *value, const struct spec_path *path)
+void container_env_file(struct service *service, json_t *value, const struct model_path *path)
 {
     if (!json_is_array(value)) {
         const char *file = convert_text(service->conversion, value, path);
@@ -166,7 +166,7 @@ void container_env_file(struct service *service, json_t *value, const struct spe
     }
     for (size_t i = 0; i < json_array_size(value); i++) {
         json_t *item = json_array_get(value, i);
-        const struct spec_path *at = SPEC_PATH_INDEX(path, i);
+        const struct model_path *at = MODEL_PATH_INDEX(path, i);
         bool detailed = json_is_object(item);
         const char *file =
             detailed ? field_text(item, "path") : convert_text(service->conversion, item, at);
@@ -189,13 +189,13 @@ static bool set_id(struct service *service, const char *field, const char *text)
     return true;
 }
 
-void container_user(struct service *service, json_t *value, const struct spec_path *path)
+void container_user(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *text = convert_text(service->conversion, value, path);
     const char *group = NULL;
     if (text == NULL)
         return;
-    char *user = convert_cut(text, ':', &group);
+    char *user = convert_split(text, ':', &group);
     if (!set_id(service, "runAsUser", user != NULL ? user : text) ||
         (group != NULL && !set_id(service, "runAsGroup", group)))
         convert_note(service->conversion, path,
@@ -206,34 +206,34 @@ void container_user(struct service *service, json_t *value, const struct spec_pa
 }
 
 void container_working_directory(struct service *service, json_t *value,
-                                 const struct spec_path *path)
+                                 const struct model_path *path)
 {
     set_text(service, "workingDir", value, path);
 }
 
-void container_terminal(struct service *service, json_t *value, const struct spec_path *path)
+void container_terminal(struct service *service, json_t *value, const struct model_path *path)
 {
-    set_truth(service, "tty", value, path);
+    set_bool(service, "tty", value, path);
 }
 
-void container_standard_input(struct service *service, json_t *value, const struct spec_path *path)
+void container_standard_input(struct service *service, json_t *value, const struct model_path *path)
 {
-    set_truth(service, "stdin", value, path);
+    set_bool(service, "stdin", value, path);
 }
 
-void container_read_only(struct service *service, json_t *value, const struct spec_path *path)
+void container_read_only(struct service *service, json_t *value, const struct model_path *path)
 {
-    if (convert_truth(service->conversion, value, path))
+    if (convert_bool(service->conversion, value, path))
         (void)json_object_set_new(security_of(service), "readOnlyRootFilesystem", json_true());
 }
 
-void container_privileged(struct service *service, json_t *value, const struct spec_path *path)
+void container_privileged(struct service *service, json_t *value, const struct model_path *path)
 {
-    if (convert_truth(service->conversion, value, path))
+    if (convert_bool(service->conversion, value, path))
         (void)json_object_set_new(security_of(service), "privileged", json_true());
 }
 
-static void set_capabilities(struct service *service, json_t *value, const struct spec_path *path,
+static void set_capabilities(struct service *service, json_t *value, const struct model_path *path,
                              const char *verb)
 {
     json_t *security = security_of(service);
@@ -252,19 +252,19 @@ static void set_capabilities(struct service *service, json_t *value, const struc
 }
 
 void container_capabilities_add(struct service *service, json_t *value,
-                                const struct spec_path *path)
+                                const struct model_path *path)
 {
     set_capabilities(service, value, path, "add");
 }
 
 void container_capabilities_drop(struct service *service, json_t *value,
-                                 const struct spec_path *path)
+                                 const struct model_path *path)
 {
     set_capabilities(service, value, path, "drop");
 }
 
 void container_security_options(struct service *service, json_t *value,
-                                const struct spec_path *path)
+                                const struct model_path *path)
 {
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -277,12 +277,13 @@ void container_security_options(struct service *service, json_t *value,
             (void)json_object_set_new(security_of(service), "seccompProfile",
                                       json_pack("{s:s}", "type", "Unconfined"));
         else
-            convert_note(service->conversion, SPEC_PATH_INDEX(path, i), "ignored: '%.80s'", option);
+            convert_note(service->conversion, MODEL_PATH_INDEX(path, i), "ignored: '%.80s'",
+                         option);
     }
     json_decref(list);
 }
 
-void container_stop_signal(struct service *service, json_t *value, const struct spec_path *path)
+void container_stop_signal(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *text = convert_text(service->conversion, value, path);
     if (text == NULL)
@@ -298,7 +299,7 @@ void container_stop_signal(struct service *service, json_t *value, const struct 
 /* Converts ["CMD", ...], ["CMD-SHELL", script] or a script string to a command. Returns NULL if
  * there is none. */
 static json_t *health_command(struct conversion *conversion, json_t *test,
-                              const struct spec_path *path)
+                              const struct model_path *path)
 {
     if (!json_is_array(test)) {
         const char *text = convert_text(conversion, test, path);
@@ -314,41 +315,41 @@ static json_t *health_command(struct conversion *conversion, json_t *test,
         (void)json_array_remove(words, 0);
         command = json_incref(words);
     } else if (first == NULL || strcmp(first, "NONE") != 0) {
-        convert_refuse(conversion, path, "must start with CMD, CMD-SHELL or NONE");
+        convert_error(conversion, path, "must start with CMD, CMD-SHELL or NONE");
     }
     json_decref(words);
     return command;
 }
 
 static int64_t health_seconds(struct service *service, json_t *health, const char *field,
-                              const struct spec_path *path, int64_t otherwise)
+                              const struct model_path *path, int64_t otherwise)
 {
     json_t *value = json_object_get(health, field);
-    return value != NULL ? convert_seconds(service->conversion, value, SPEC_PATH_KEY(path, field))
+    return value != NULL ? convert_seconds(service->conversion, value, MODEL_PATH_KEY(path, field))
                          : otherwise;
 }
 
 /* Converts a health check to a readiness and a liveness probe, because Docker marks a failing
  * container as unhealthy and Swarm replaces it. */
-void container_health(struct service *service, json_t *value, const struct spec_path *path)
+void container_health(struct service *service, json_t *value, const struct model_path *path)
 {
     json_t *test = json_object_get(value, "test");
-    if (test == NULL || convert_truth(service->conversion, json_object_get(value, "disable"),
-                                      SPEC_PATH_KEY(path, "disable"))) {
+    if (test == NULL || convert_bool(service->conversion, json_object_get(value, "disable"),
+                                     MODEL_PATH_KEY(path, "disable"))) {
         if (test == NULL && json_object_get(value, "disable") == NULL)
             convert_note(
                 service->conversion, path,
                 "ignored: set `test`, because the image's health check cannot be read here");
         return;
     }
-    json_t *command = health_command(service->conversion, test, SPEC_PATH_KEY(path, "test"));
+    json_t *command = health_command(service->conversion, test, MODEL_PATH_KEY(path, "test"));
     if (command == NULL)
         return;
     int64_t interval = health_seconds(service, value, "interval", path, HEALTH_INTERVAL_SECONDS);
     int64_t timeout = health_seconds(service, value, "timeout", path, HEALTH_TIMEOUT_SECONDS);
     int64_t start = health_seconds(service, value, "start_period", path, 0);
     int64_t retries = convert_number(service->conversion, json_object_get(value, "retries"),
-                                     SPEC_PATH_KEY(path, "retries"), HEALTH_RETRIES);
+                                     MODEL_PATH_KEY(path, "retries"), HEALTH_RETRIES);
     json_t *probe = json_pack("{s:{s:o}, s:I, s:I, s:I}", "exec", "command", command,
                               "periodSeconds", (json_int_t)(interval > 0 ? interval : 1),
                               "timeoutSeconds", (json_int_t)(timeout > 0 ? timeout : 1),

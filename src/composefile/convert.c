@@ -42,21 +42,21 @@ static bool is_wanted(const struct conversion *conversion, json_t *service)
 static void convert_services(struct conversion *conversion)
 {
     json_t *services = json_object_get(conversion->file, "services");
-    const struct spec_path *path = SPEC_PATH_KEY(SPEC_PATH_ROOT, "services");
+    const struct model_path *path = MODEL_PATH_KEY(MODEL_PATH_ROOT, "services");
     const char *name = NULL;
     json_t *service = NULL;
     if (!json_is_object(services) || json_object_size(services) == 0) {
-        convert_refuse(conversion, json_is_object(services) ? path : SPEC_PATH_ROOT,
-                       "a Compose file must have a `services:` map with at least one service");
+        convert_error(conversion, json_is_object(services) ? path : MODEL_PATH_ROOT,
+                      "a Compose file must have a `services:` map with at least one service");
         return;
     }
     json_object_foreach(services, name, service)
     {
-        const struct spec_path *at = SPEC_PATH_KEY(path, name);
+        const struct model_path *at = MODEL_PATH_KEY(path, name);
         if (is_wanted(conversion, service))
             service_convert(conversion, name, service, at);
         else
-            convert_note(conversion, SPEC_PATH_KEY(at, "profiles"),
+            convert_note(conversion, MODEL_PATH_KEY(at, "profiles"),
                          "skipped; use --profile to include services that have a profile");
     }
 }
@@ -77,12 +77,12 @@ static void check_sections(struct conversion *conversion)
         {.name = NULL},
     };
     struct service none = {.conversion = conversion};
-    convert_fields(&none, conversion->file, SPEC_PATH_ROOT, sections);
+    convert_fields(&none, conversion->file, MODEL_PATH_ROOT, sections);
 }
 
 static void convert_all(struct conversion *conversion)
 {
-    conversion->file = variables_expand(conversion, conversion->document->json, SPEC_PATH_ROOT);
+    conversion->file = variables_expand(conversion, conversion->document->json, MODEL_PATH_ROOT);
     const char *name = json_string_value(json_object_get(conversion->file, "name"));
     if (name != NULL && name[0] != '\0')
         conversion->project = name;
@@ -92,24 +92,24 @@ static void convert_all(struct conversion *conversion)
 }
 
 int composefile_convert(const void *text, size_t size_bytes,
-                        const struct composefile_options *options,
-                        const struct composefile_world *world, json_t **ret_objects)
+                        const struct composefile_options *options, const struct composefile_io *io,
+                        json_t **ret_objects)
 {
-    struct spec_documents documents;
+    struct model_documents documents;
     struct error error = ERROR_INIT;
-    struct spec_position nowhere = {0, 0};
-    if (spec_documents_parse(text, size_bytes, &SPEC_LIMITS_DEFAULT, &documents, &error) < 0) {
-        world->say(world->context, false, nowhere, "", error.message);
+    struct model_position nowhere = {0, 0};
+    if (model_documents_parse(text, size_bytes, &MODEL_LIMITS_DEFAULT, &documents, &error) < 0) {
+        io->report(io->context, false, nowhere, "", error.message);
         return -1;
     }
     if (documents.count != 1) {
-        world->say(world->context, false, nowhere, "",
+        io->report(io->context, false, nowhere, "",
                    "a Compose file must contain exactly one document");
-        spec_documents_fini(&documents);
+        model_documents_fini(&documents);
         return -1;
     }
     struct conversion conversion = {.options = options,
-                                    .world = world,
+                                    .io = io,
                                     .documents = &documents,
                                     .document = &documents.items[0],
                                     .project = options->project,
@@ -123,6 +123,6 @@ int composefile_convert(const void *text, size_t size_bytes,
     json_decref(conversion.workloads);
     json_decref(conversion.claims);
     json_decref(conversion.file);
-    spec_documents_fini(&documents);
+    model_documents_fini(&documents);
     return conversion.errors_count == 0 ? 0 : -1;
 }

@@ -12,13 +12,13 @@
 
 /* ---- replicas */
 
-void deploy_replicas(struct service *service, json_t *value, const struct spec_path *path)
+void deploy_replicas(struct service *service, json_t *value, const struct model_path *path)
 {
     service->replicas = convert_number(service->conversion, value, path, 1);
 }
 
 enum service_kind deploy_kind(struct conversion *conversion, json_t *mode,
-                              const struct spec_path *path, enum service_kind otherwise)
+                              const struct model_path *path, enum service_kind otherwise)
 {
     const char *text = mode != NULL ? convert_text(conversion, mode, path) : NULL;
     if (text == NULL)
@@ -28,9 +28,9 @@ enum service_kind deploy_kind(struct conversion *conversion, json_t *mode,
     if (strcmp(text, "replicated-job") == 0)
         return SERVICE_JOB;
     if (strcmp(text, "replicated") != 0)
-        convert_refuse(conversion, path,
-                       "unsupported mode '%.40s': must be replicated, global or replicated-job",
-                       text);
+        convert_error(conversion, path,
+                      "unsupported mode '%.40s': must be replicated, global or replicated-job",
+                      text);
     return SERVICE_DEPLOYMENT;
 }
 
@@ -54,43 +54,43 @@ static void set_resource(struct service *service, const char *when, const char *
     (void)json_object_set_new(group, name, quantity);
 }
 
-static void set_processors(struct service *service, json_t *value, const struct spec_path *path,
-                           const char *when)
+static void set_cpus(struct service *service, json_t *value, const struct model_path *path,
+                     const char *when)
 {
     const char *text = convert_text(service->conversion, value, path);
     uint64_t milli = 0;
-    char quantity[SPEC_QUANTITY_TEXT_BYTES_MAX];
+    char quantity[MODEL_QUANTITY_TEXT_BYTES_MAX];
     if (text == NULL)
         return;
-    if (spec_quantity_parse_milli(text, &milli) == SPEC_QUANTITY_OK)
+    if (model_quantity_parse_milli(text, &milli) == MODEL_QUANTITY_OK)
         set_resource(service, when, "cpu",
-                     json_string(spec_quantity_format_milli(milli, quantity)));
+                     json_string(model_quantity_format_milli(milli, quantity)));
     else
-        convert_refuse(service->conversion, path, "'%.40s' is not a number of CPUs", text);
+        convert_error(service->conversion, path, "'%.40s' is not a number of CPUs", text);
 }
 
-void deploy_processors(struct service *service, json_t *value, const struct spec_path *path)
+void deploy_cpus(struct service *service, json_t *value, const struct model_path *path)
 {
-    set_processors(service, value, path, "limits");
+    set_cpus(service, value, path, "limits");
 }
 
-void deploy_memory(struct service *service, json_t *value, const struct spec_path *path)
+void deploy_memory(struct service *service, json_t *value, const struct model_path *path)
 {
     set_resource(service, "limits", "memory", convert_size(service->conversion, value, path));
 }
 
-void deploy_memory_requested(struct service *service, json_t *value, const struct spec_path *path)
+void deploy_memory_requested(struct service *service, json_t *value, const struct model_path *path)
 {
     set_resource(service, "requests", "memory", convert_size(service->conversion, value, path));
 }
 
-static void read_processors_requested(struct service *service, json_t *value,
-                                      const struct spec_path *path)
+static void read_cpus_requested(struct service *service, json_t *value,
+                                const struct model_path *path)
 {
-    set_processors(service, value, path, "requests");
+    set_cpus(service, value, path, "requests");
 }
 
-static void set_gpus(struct service *service, json_t *count, const struct spec_path *path)
+static void set_gpus(struct service *service, json_t *count, const struct model_path *path)
 {
     int64_t number = 1;
     if (count == NULL || (json_is_string(count) && strcmp(json_text(count), "all") == 0))
@@ -101,23 +101,23 @@ static void set_gpus(struct service *service, json_t *count, const struct spec_p
 }
 
 /* Converts a list such as [{driver: nvidia, count: 1, capabilities: [gpu]}]. */
-static void read_devices(struct service *service, json_t *value, const struct spec_path *path)
+static void read_devices(struct service *service, json_t *value, const struct model_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++) {
         json_t *device = json_array_get(value, i);
-        const struct spec_path *at = SPEC_PATH_INDEX(path, i);
+        const struct model_path *at = MODEL_PATH_INDEX(path, i);
         json_t *ids = json_object_get(device, "device_ids");
         json_t *count = ids != NULL ? json_integer((json_int_t)json_array_size(ids))
                                     : json_incref(json_object_get(device, "count"));
         if (ids != NULL)
             set_resource(service, "limits", GPU, json_sprintf("%zu", json_array_size(ids)));
         else
-            set_gpus(service, count, count != NULL ? SPEC_PATH_KEY(at, "count") : at);
+            set_gpus(service, count, count != NULL ? MODEL_PATH_KEY(at, "count") : at);
         json_decref(count);
     }
 }
 
-void deploy_gpus(struct service *service, json_t *value, const struct spec_path *path)
+void deploy_gpus(struct service *service, json_t *value, const struct model_path *path)
 {
     if (json_is_array(value))
         read_devices(service, value, path);
@@ -125,20 +125,20 @@ void deploy_gpus(struct service *service, json_t *value, const struct spec_path 
         set_gpus(service, value, path);
 }
 
-static void read_limits(struct service *service, json_t *value, const struct spec_path *path)
+static void read_limits(struct service *service, json_t *value, const struct model_path *path)
 {
     static const struct convert_field fields[] = {
-        {.name = "cpus", .read = deploy_processors},
+        {.name = "cpus", .read = deploy_cpus},
         {.name = "memory", .read = deploy_memory},
         {.name = "pids", .note = "each node sets the process limit for its pods"},
         {.name = NULL}};
     convert_fields(service, value, path, fields);
 }
 
-static void read_reservations(struct service *service, json_t *value, const struct spec_path *path)
+static void read_reservations(struct service *service, json_t *value, const struct model_path *path)
 {
     static const struct convert_field fields[] = {
-        {.name = "cpus", .read = read_processors_requested},
+        {.name = "cpus", .read = read_cpus_requested},
         {.name = "memory", .read = deploy_memory_requested},
         {.name = "devices", .read = read_devices, .is_list = true},
         {.name = "generic_resources", .note = "request devices under resources.limits"},
@@ -146,7 +146,7 @@ static void read_reservations(struct service *service, json_t *value, const stru
     convert_fields(service, value, path, fields);
 }
 
-static void read_resources(struct service *service, json_t *value, const struct spec_path *path)
+static void read_resources(struct service *service, json_t *value, const struct model_path *path)
 {
     static const struct convert_field fields[] = {
         {.name = "limits", .read = read_limits},
@@ -192,14 +192,15 @@ static json_t *expressions_of(struct service *service)
 }
 
 /* Converts a constraint such as "node.labels.disk == ssd". */
-static void read_constraint(struct service *service, const char *text, const struct spec_path *path)
+static void read_constraint(struct service *service, const char *text,
+                            const struct model_path *path)
 {
     char field[128], verb[3], value[128];
     if (sscanf(text, " %127[^ =!] %2[=!] %127s", field, verb, value) != 3 ||
         (strcmp(verb, "==") != 0 && strcmp(verb, "!=") != 0)) {
-        convert_refuse(service->conversion, path,
-                       "invalid constraint '%.80s': must be node.labels.NAME == VALUE or != VALUE",
-                       text);
+        convert_error(service->conversion, path,
+                      "invalid constraint '%.80s': must be node.labels.NAME == VALUE or != VALUE",
+                      text);
         return;
     }
     const char *label = label_of(field);
@@ -213,11 +214,11 @@ static void read_constraint(struct service *service, const char *text, const str
                                verb[0] == '=' ? "In" : "NotIn", "values", value));
 }
 
-static void read_constraints(struct service *service, json_t *value, const struct spec_path *path)
+static void read_constraints(struct service *service, json_t *value, const struct model_path *path)
 {
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++)
-        read_constraint(service, json_text(json_array_get(list, i)), SPEC_PATH_INDEX(path, i));
+        read_constraint(service, json_text(json_array_get(list, i)), MODEL_PATH_INDEX(path, i));
     json_decref(list);
 }
 
@@ -227,13 +228,13 @@ static json_t *own_pods(const struct service *service)
 }
 
 /* Converts a list such as [{spread: node.labels.zone}]. */
-static void read_preferences(struct service *service, json_t *value, const struct spec_path *path)
+static void read_preferences(struct service *service, json_t *value, const struct model_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++) {
         const char *label = label_of(field_text(json_array_get(value, i), "spread"));
         if (label == NULL)
-            convert_refuse(service->conversion, SPEC_PATH_INDEX(path, i),
-                           "must have the form `spread: node.labels.NAME`");
+            convert_error(service->conversion, MODEL_PATH_INDEX(path, i),
+                          "must have the form `spread: node.labels.NAME`");
         else
             convert_push(service->pod, "topologySpreadConstraints",
                          json_pack("{s:i, s:s, s:s, s:o}", "maxSkew", 1, "topologyKey", label,
@@ -243,7 +244,7 @@ static void read_preferences(struct service *service, json_t *value, const struc
 }
 
 static void read_replicas_per_node(struct service *service, json_t *value,
-                                   const struct spec_path *path)
+                                   const struct model_path *path)
 {
     int64_t count = convert_number(service->conversion, value, path, 0);
     if (count > 1)
@@ -257,7 +258,7 @@ static void read_replicas_per_node(struct service *service, json_t *value,
                                "labelSelector", own_pods(service)));
 }
 
-static void read_placement(struct service *service, json_t *value, const struct spec_path *path)
+static void read_placement(struct service *service, json_t *value, const struct model_path *path)
 {
     static const struct convert_field fields[] = {
         {.name = "constraints", .read = read_constraints},
@@ -269,7 +270,7 @@ static void read_placement(struct service *service, json_t *value, const struct 
 
 /* ---- updates */
 
-static void read_update(struct service *service, json_t *value, const struct spec_path *path)
+static void read_update(struct service *service, json_t *value, const struct model_path *path)
 {
     static const struct convert_field known[] = {
         {.name = "parallelism"}, {.name = "delay"},
@@ -278,10 +279,10 @@ static void read_update(struct service *service, json_t *value, const struct spe
         {.name = NULL}};
     convert_fields(service, value, path, known);
     int64_t parallelism = convert_number(service->conversion, json_object_get(value, "parallelism"),
-                                         SPEC_PATH_KEY(path, "parallelism"), 1);
+                                         MODEL_PATH_KEY(path, "parallelism"), 1);
     json_t *delay = json_object_get(value, "delay");
     bool start_first = strcmp(field_text(value, "order"), "start-first") == 0;
-    service->undoes = strcmp(field_text(value, "failure_action"), "rollback") == 0;
+    service->rolls_back = strcmp(field_text(value, "failure_action"), "rollback") == 0;
     if (service->kind != SERVICE_DEPLOYMENT)
         return;
     /* 0 means all at once. */
@@ -293,10 +294,10 @@ static void read_update(struct service *service, json_t *value, const struct spe
     if (delay != NULL)
         (void)json_object_set_new(service->workload, "minReadySeconds",
                                   json_integer(convert_seconds(service->conversion, delay,
-                                                               SPEC_PATH_KEY(path, "delay"))));
+                                                               MODEL_PATH_KEY(path, "delay"))));
 }
 
-void deploy_read(struct service *service, json_t *value, const struct spec_path *path)
+void deploy_read(struct service *service, json_t *value, const struct model_path *path)
 {
     static const struct convert_field fields[] = {
         {.name = "mode"}, /* See `deploy_kind`. */

@@ -108,7 +108,7 @@ static void add_config_map(struct service *service, const char *name, json_t *fi
         convert_object(service->conversion, "v1", "ConfigMap", name, service->object_name, body));
 }
 
-void mounts_files(struct service *service, const char *target, bool folder, json_t *files)
+void mounts_files(struct service *service, const char *target, bool directory, json_t *files)
 {
     char name[NAME_BYTES_MAX], volume[NAME_BYTES_MAX];
     struct buf full = BUF_INIT;
@@ -121,24 +121,24 @@ void mounts_files(struct service *service, const char *target, bool folder, json
     if (has_script(files))
         (void)json_object_set_new(source, "defaultMode", json_integer(EXECUTABLE));
     mounts_add(service, volume, "configMap", source, target,
-               folder ? NULL : json_object_iter_key(json_object_iter(files)), true);
+               directory ? NULL : json_object_iter_key(json_object_iter(files)), true);
 }
 
 /* ---- tmpfs */
 
 /* Converts entries such as "/run" or "/run:size=64m,mode=1777". */
-void mounts_tmpfs(struct service *service, json_t *value, const struct spec_path *path)
+void mounts_tmpfs(struct service *service, json_t *value, const struct model_path *path)
 {
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *options = "";
         const char *text = json_text(json_array_get(list, i));
-        char *target = convert_cut(text, ':', &options);
+        char *target = convert_split(text, ':', &options);
         const char *size = strstr(options, "size=");
         json_t *limit = size != NULL ? json_stringn(size + 5, strcspn(size + 5, ",")) : NULL;
         mounts_memory(service, target != NULL ? target : text,
                       limit != NULL
-                          ? convert_size(service->conversion, limit, SPEC_PATH_INDEX(path, i))
+                          ? convert_size(service->conversion, limit, MODEL_PATH_INDEX(path, i))
                           : NULL);
         json_decref(limit);
         mem_free(target);
@@ -146,7 +146,7 @@ void mounts_tmpfs(struct service *service, json_t *value, const struct spec_path
     json_decref(list);
 }
 
-void mounts_shared_memory(struct service *service, json_t *value, const struct spec_path *path)
+void mounts_shared_memory(struct service *service, json_t *value, const struct model_path *path)
 {
     mounts_memory(service, "/dev/shm", convert_size(service->conversion, value, path));
 }
@@ -154,7 +154,7 @@ void mounts_shared_memory(struct service *service, json_t *value, const struct s
 /* ---- configs and secrets */
 
 struct shared_kind {
-    const char *section, *kind, *volume, *name_field, *folder;
+    const char *section, *kind, *volume, *name_field, *directory;
 };
 static const struct shared_kind configs = {"configs", "ConfigMap", "configMap", "name", "/"};
 static const struct shared_kind secrets = {"secrets", "Secret", "secret", "secretName",
@@ -162,27 +162,27 @@ static const struct shared_kind secrets = {"secrets", "Secret", "secret", "secre
 
 /* Returns the base64 content as a new reference, or NULL after reporting an error. */
 static json_t *read_content(struct conversion *conversion, json_t *declared,
-                            const struct spec_path *path)
+                            const struct model_path *path)
 {
-    const struct composefile_world *world = conversion->world;
+    const struct composefile_io *io = conversion->io;
     json_t *file = json_object_get(declared, "file");
     const char *variable = field_text(declared, "environment");
     const char *text = variable[0] != '\0'
-                           ? world->variable(world->context, variable)
+                           ? io->variable(io->context, variable)
                            : json_string_value(json_object_get(declared, "content"));
     struct error error = ERROR_INIT;
     json_t *files = NULL, *content = NULL;
-    bool folder = false;
+    bool directory = false;
     if (text != NULL) {
         struct buf encoded = BUF_INIT;
         base64_encode((struct bytes){(const uint8_t *)text, strlen(text)}, &encoded);
         content = json_string(buf_text(&encoded));
         buf_fini(&encoded);
     } else if (file == NULL) {
-        convert_refuse(conversion, path,
-                       variable[0] != '\0' ? "%s is not set" : "must have a `file`%s", variable);
-    } else if (world->read(world->context, json_text(file), &folder, &files, &error) < 0) {
-        convert_refuse(conversion, SPEC_PATH_KEY(path, "file"), "%s", error.message);
+        convert_error(conversion, path,
+                      variable[0] != '\0' ? "%s is not set" : "must have a `file`%s", variable);
+    } else if (io->read(io->context, json_text(file), &directory, &files, &error) < 0) {
+        convert_error(conversion, MODEL_PATH_KEY(path, "file"), "%s", error.message);
     } else {
         content = json_incref(json_object_iter_value(json_object_iter(files)));
     }
@@ -201,8 +201,9 @@ static void add_shared(struct service *service, const struct shared_kind *kind, 
             strcmp(field_text(object, "metadata.name"), name) == 0)
             return;
     }
-    json_t *content = read_content(
-        conversion, declared, SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, kind->section), source));
+    json_t *content =
+        read_content(conversion, declared,
+                     MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, kind->section), source));
     if (content == NULL)
         return;
     json_t *body = json_object();
@@ -216,7 +217,7 @@ static void add_shared(struct service *service, const struct shared_kind *kind, 
 }
 
 static void mount_shared(struct service *service, const struct shared_kind *kind, json_t *use,
-                         const struct spec_path *path)
+                         const struct model_path *path)
 {
     const char *source = json_is_string(use) ? json_text(use) : field_text(use, "source");
     const char *wanted = field_text(use, "target");
@@ -225,34 +226,34 @@ static void mount_shared(struct service *service, const struct shared_kind *kind
     char name[NAME_BYTES_MAX];
     struct buf target = BUF_INIT;
     if (declared == NULL) {
-        convert_refuse(service->conversion, path,
-                       "'%.80s' is not declared in the top-level `%s:` section", source,
-                       kind->section);
+        convert_error(service->conversion, path,
+                      "'%.80s' is not declared in the top-level `%s:` section", source,
+                      kind->section);
         return;
     }
     const char *given = field_text(declared, "name");
     convert_name(given[0] != '\0' ? given : source, name);
     if (!convert_is_external(declared))
         add_shared(service, kind, source, name, declared);
-    buf_printf(&target, "%s%s", wanted[0] == '/' ? "" : kind->folder,
+    buf_printf(&target, "%s%s", wanted[0] == '/' ? "" : kind->directory,
                wanted[0] != '\0' ? wanted : source);
     json_t *volume = json_pack("{s:s}", kind->name_field, name);
     const char *octal =
-        mode != NULL ? convert_text(service->conversion, mode, SPEC_PATH_KEY(path, "mode")) : NULL;
+        mode != NULL ? convert_text(service->conversion, mode, MODEL_PATH_KEY(path, "mode")) : NULL;
     if (octal != NULL)
         (void)json_object_set_new(volume, "defaultMode", json_integer(strtol(octal, NULL, 8)));
     mounts_add(service, name, kind->volume, volume, buf_text(&target), source, true);
     buf_fini(&target);
 }
 
-void mounts_configs(struct service *service, json_t *value, const struct spec_path *path)
+void mounts_configs(struct service *service, json_t *value, const struct model_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++)
-        mount_shared(service, &configs, json_array_get(value, i), SPEC_PATH_INDEX(path, i));
+        mount_shared(service, &configs, json_array_get(value, i), MODEL_PATH_INDEX(path, i));
 }
 
-void mounts_secrets(struct service *service, json_t *value, const struct spec_path *path)
+void mounts_secrets(struct service *service, json_t *value, const struct model_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++)
-        mount_shared(service, &secrets, json_array_get(value, i), SPEC_PATH_INDEX(path, i));
+        mount_shared(service, &secrets, json_array_get(value, i), MODEL_PATH_INDEX(path, i));
 }

@@ -37,11 +37,11 @@ static void add_port(json_t *ports, long port, long target, const char *protocol
     (void)snprintf(name, sizeof(name), "%s-%ld", udp ? "udp" : "tcp", port);
     if (field_find(ports, "name", name) != NULL)
         return;
-    json_t *made = json_pack("{s:s, s:I, s:I}", "name", name, "port", (json_int_t)port,
-                             "targetPort", (json_int_t)target);
+    json_t *result = json_pack("{s:s, s:I, s:I}", "name", name, "port", (json_int_t)port,
+                               "targetPort", (json_int_t)target);
     if (udp)
-        (void)json_object_set_new(made, "protocol", json_string("UDP"));
-    (void)json_array_append_new(ports, made);
+        (void)json_object_set_new(result, "protocol", json_string("UDP"));
+    (void)json_array_append_new(ports, result);
 }
 
 /* ---- parsing */
@@ -57,15 +57,15 @@ static bool is_every_address(const char *host)
 }
 
 static void publish(struct service *service, const struct port_mapping *mapping,
-                    const struct spec_path *path)
+                    const struct model_path *path)
 {
     struct port_range target, published = {0, 0};
     bool open = mapping->published[0] != '\0';
     if (!parse_range(mapping->target, &target) ||
         (open && (!parse_range(mapping->published, &published) ||
                   published.last - published.first != target.last - target.first))) {
-        convert_refuse(service->conversion, path,
-                       "must have the form PUBLISHED:CONTAINER, such as 8080:80");
+        convert_error(service->conversion, path,
+                      "must have the form PUBLISHED:CONTAINER, such as 8080:80");
         return;
     }
     /* A Service listens on all addresses of all nodes, which is more than the file allows. */
@@ -81,7 +81,7 @@ static void publish(struct service *service, const struct port_mapping *mapping,
                      "port-forward service/%s %ld",
                      service->object_name, target.first);
     for (long i = 0; i <= target.last - target.first; i++) {
-        add_port(service->inside_ports, target.first + i, target.first + i, mapping->protocol);
+        add_port(service->internal_ports, target.first + i, target.first + i, mapping->protocol);
         if (open && !local && strcmp(mapping->mode, "host") == 0)
             convert_push(service->container, "ports",
                          json_pack("{s:I, s:I, s:s}", "containerPort",
@@ -95,10 +95,10 @@ static void publish(struct service *service, const struct port_mapping *mapping,
 }
 
 /* Parses the short syntax "[[HOST:]PUBLISHED:]CONTAINER[/PROTOCOL]". */
-static void read_short(struct service *service, const char *text, const struct spec_path *path)
+static void read_short(struct service *service, const char *text, const struct model_path *path)
 {
     const char *protocol = "tcp";
-    char *parts = convert_cut(text, '/', &protocol);
+    char *parts = convert_split(text, '/', &protocol);
     char *numbers = parts != NULL ? parts : mem_strdup(text);
     struct port_mapping mapping = {
         .host = "", .published = "", .target = numbers, .protocol = protocol, .mode = ""};
@@ -119,16 +119,17 @@ static void read_short(struct service *service, const char *text, const struct s
 }
 
 static const char *text_or(struct service *service, json_t *object, const char *field,
-                           const struct spec_path *path, const char *otherwise)
+                           const struct model_path *path, const char *otherwise)
 {
     json_t *value = json_object_get(object, field);
-    const char *text =
-        value != NULL ? convert_text(service->conversion, value, SPEC_PATH_KEY(path, field)) : NULL;
+    const char *text = value != NULL
+                           ? convert_text(service->conversion, value, MODEL_PATH_KEY(path, field))
+                           : NULL;
     return text != NULL ? text : otherwise;
 }
 
 /* An unknown field is rejected, as in Compose: a misspelled host_ip would publish the port. */
-static void read_long(struct service *service, json_t *item, const struct spec_path *path)
+static void read_long(struct service *service, json_t *item, const struct model_path *path)
 {
     static const char *const fields[] = {"host_ip", "published", "target",      "protocol",
                                          "mode",    "name",      "app_protocol"};
@@ -140,8 +141,8 @@ static void read_long(struct service *service, json_t *item, const struct spec_p
         for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
             known = known || strcmp(field, fields[i]) == 0;
         if (!known)
-            convert_refuse(service->conversion, SPEC_PATH_KEY(path, field),
-                           "unknown port field; to set the address, use host_ip");
+            convert_error(service->conversion, MODEL_PATH_KEY(path, field),
+                          "unknown port field; to set the address, use host_ip");
     }
     publish(service,
             &(struct port_mapping){.host = text_or(service, item, "host_ip", path, ""),
@@ -152,11 +153,11 @@ static void read_long(struct service *service, json_t *item, const struct spec_p
             path);
 }
 
-void ports_published(struct service *service, json_t *value, const struct spec_path *path)
+void ports_published(struct service *service, json_t *value, const struct model_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++) {
         json_t *item = json_array_get(value, i);
-        const struct spec_path *at = SPEC_PATH_INDEX(path, i);
+        const struct model_path *at = MODEL_PATH_INDEX(path, i);
         const char *text =
             json_is_object(item) ? NULL : convert_text(service->conversion, item, at);
         if (text != NULL)
@@ -166,20 +167,20 @@ void ports_published(struct service *service, json_t *value, const struct spec_p
     }
 }
 
-void ports_exposed(struct service *service, json_t *value, const struct spec_path *path)
+void ports_exposed(struct service *service, json_t *value, const struct model_path *path)
 {
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *protocol = "tcp";
         const char *text = json_text(json_array_get(list, i));
-        char *number = convert_cut(text, '/', &protocol);
+        char *number = convert_split(text, '/', &protocol);
         struct port_range range;
         if (parse_range(number != NULL ? number : text, &range))
             for (long port = range.first; port <= range.last; port++)
-                add_port(service->inside_ports, port, port, protocol);
+                add_port(service->internal_ports, port, port, protocol);
         else
-            convert_refuse(service->conversion, SPEC_PATH_INDEX(path, i), "invalid port '%.40s'",
-                           text);
+            convert_error(service->conversion, MODEL_PATH_INDEX(path, i), "invalid port '%.40s'",
+                          text);
         mem_free(number);
     }
     json_decref(list);
@@ -198,7 +199,7 @@ static void add_name(json_t *names, const char *name)
 }
 
 /* Collects network aliases, as in {backend: {aliases: [database]}}. */
-void ports_networks(struct service *service, json_t *value, const struct spec_path *path)
+void ports_networks(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *name = NULL;
     json_t *network = NULL;
@@ -213,14 +214,14 @@ void ports_networks(struct service *service, json_t *value, const struct spec_pa
 }
 
 /* Warns about "SERVICE:ALIAS" links, because aliases cannot be private to one service. */
-void ports_links(struct service *service, json_t *value, const struct spec_path *path)
+void ports_links(struct service *service, json_t *value, const struct model_path *path)
 {
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *alias = NULL;
-        char *other = convert_cut(json_text(json_array_get(list, i)), ':', &alias);
+        char *other = convert_split(json_text(json_array_get(list, i)), ':', &alias);
         if (other != NULL && strcmp(other, alias) != 0)
-            convert_note(service->conversion, SPEC_PATH_INDEX(path, i),
+            convert_note(service->conversion, MODEL_PATH_INDEX(path, i),
                          "use the name %s, or give %s that alias under `networks`", other, other);
         mem_free(other);
     }
@@ -250,13 +251,13 @@ static bool all_public(const struct service *service)
 {
     size_t index = 0;
     json_t *port = NULL;
-    json_array_foreach(service->inside_ports, index, port)
+    json_array_foreach(service->internal_ports, index, port)
     {
         json_t *open = field_find(service->public_ports, "name", field_text(port, "name"));
         if (!json_equal(open, port))
             return false;
     }
-    return json_array_size(service->inside_ports) == json_array_size(service->public_ports);
+    return json_array_size(service->internal_ports) == json_array_size(service->public_ports);
 }
 
 void ports_finish(struct service *service)
@@ -265,7 +266,8 @@ void ports_finish(struct service *service)
     bool one = published && all_public(service);
     if (service->kind == SERVICE_JOB && !published)
         return; /* A Job needs no Service. */
-    add_service(service, service->object_name, one ? "LoadBalancer" : NULL, service->inside_ports);
+    add_service(service, service->object_name, one ? "LoadBalancer" : NULL,
+                service->internal_ports);
     if (published && !one) {
         char name[NAME_BYTES_MAX];
         struct buf full = BUF_INIT;
@@ -277,5 +279,5 @@ void ports_finish(struct service *service)
     for (size_t i = 0; i < json_array_size(service->names); i++)
         if (strcmp(json_text(json_array_get(service->names, i)), service->object_name) != 0)
             add_service(service, json_text(json_array_get(service->names, i)), NULL,
-                        service->inside_ports);
+                        service->internal_ports);
 }

@@ -15,78 +15,79 @@
 
 /* ---- messages */
 
-__attribute__((format(printf, 4, 0))) static void say(const struct conversion *conversion,
-                                                      const struct spec_path *path, bool note,
-                                                      const char *format, va_list arguments)
+__attribute__((format(printf, 4, 0))) static void report(const struct conversion *conversion,
+                                                         const struct model_path *path, bool note,
+                                                         const char *format, va_list arguments)
 {
     struct buf place = BUF_INIT;
     char message[MESSAGE_BYTES_MAX];
     (void)vsnprintf(message, sizeof(message), format, arguments);
-    spec_path_format(path, &place);
-    conversion->world->say(conversion->world->context, note,
-                           spec_documents_locate(conversion->documents, conversion->document, path),
-                           buf_text(&place), message);
+    model_path_format(path, &place);
+    conversion->io->report(
+        conversion->io->context, note,
+        model_documents_locate(conversion->documents, conversion->document, path), buf_text(&place),
+        message);
     buf_fini(&place);
 }
 
-void convert_refuse(struct conversion *conversion, const struct spec_path *path, const char *format,
-                    ...)
+void convert_error(struct conversion *conversion, const struct model_path *path, const char *format,
+                   ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    say(conversion, path, false, format, arguments);
+    report(conversion, path, false, format, arguments);
     va_end(arguments);
     conversion->errors_count++;
 }
 
-void convert_note(struct conversion *conversion, const struct spec_path *path, const char *format,
+void convert_note(struct conversion *conversion, const struct model_path *path, const char *format,
                   ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    say(conversion, path, true, format, arguments);
+    report(conversion, path, true, format, arguments);
     va_end(arguments);
 }
 
 /* ---- fields */
 
 static const struct convert_field *find_field(struct service *service, const char *name,
-                                              const struct spec_path *path,
+                                              const struct model_path *path,
                                               const struct convert_field *fields)
 {
-    struct spec_nearest nearest;
-    spec_nearest_init(&nearest, name);
+    struct model_nearest nearest;
+    model_nearest_init(&nearest, name);
     for (const struct convert_field *field = fields; field->name != NULL; field++) {
         if (strcmp(field->name, name) == 0)
             return field;
-        spec_nearest_offer(&nearest, field->name);
+        model_nearest_offer(&nearest, field->name);
     }
     if (strncmp(name, "x-", 2) == 0)
         return NULL;
     if (nearest.best != NULL)
-        convert_refuse(service->conversion, path, "unknown field; did you mean %s?", nearest.best);
+        convert_error(service->conversion, path, "unknown field; did you mean %s?", nearest.best);
     else
-        convert_refuse(service->conversion, path, "unknown field");
+        convert_error(service->conversion, path, "unknown field");
     return NULL;
 }
 
-void convert_fields(struct service *service, json_t *object, const struct spec_path *path,
+void convert_fields(struct service *service, json_t *object, const struct model_path *path,
                     const struct convert_field *fields)
 {
     const char *name = NULL;
     json_t *value = NULL;
     if (!json_is_object(object)) {
-        convert_refuse(service->conversion, path, "must be a map");
+        convert_error(service->conversion, path, "must be a map");
         return;
     }
     json_object_foreach(object, name, value)
     {
-        const struct spec_path *at = SPEC_PATH_KEY(path, name);
+        const struct model_path *at = MODEL_PATH_KEY(path, name);
         const struct convert_field *field = find_field(service, name, at, fields);
         if (field == NULL || json_is_null(value))
             continue;
         if (field->is_list && !json_is_array(value))
-            convert_refuse(service->conversion, at, "must be a list");
+            convert_error(service->conversion, at, "must be a list");
         else if (field->read != NULL)
             field->read(service, value, at);
         else if (field->note != NULL)
@@ -96,19 +97,20 @@ void convert_fields(struct service *service, json_t *object, const struct spec_p
 
 /* ---- strings and numbers */
 
-const char *convert_text(struct conversion *conversion, json_t *value, const struct spec_path *path)
+const char *convert_text(struct conversion *conversion, json_t *value,
+                         const struct model_path *path)
 {
     if (json_is_string(value))
         return json_string_value(value);
-    const char *source = spec_documents_source(conversion->documents, conversion->document, path);
+    const char *source = model_documents_source(conversion->documents, conversion->document, path);
     if (source == NULL || json_is_object(value) || json_is_array(value)) {
-        convert_refuse(conversion, path, "must be a string");
+        convert_error(conversion, path, "must be a string");
         return NULL;
     }
     return source;
 }
 
-int64_t convert_number(struct conversion *conversion, json_t *value, const struct spec_path *path,
+int64_t convert_number(struct conversion *conversion, json_t *value, const struct model_path *path,
                        int64_t otherwise)
 {
     if (value == NULL)
@@ -120,23 +122,23 @@ int64_t convert_number(struct conversion *conversion, json_t *value, const struc
     errno = 0;
     long long number = strtoll(text, &end, 10);
     if (text[0] == '\0' || *end != '\0' || errno != 0 || number < 0 || number > INT32_MAX) {
-        convert_refuse(conversion, path, "'%.40s' is not a nonnegative integer", text);
+        convert_error(conversion, path, "'%.40s' is not a nonnegative integer", text);
         return otherwise;
     }
     return number;
 }
 
-bool convert_truth(struct conversion *conversion, json_t *value, const struct spec_path *path)
+bool convert_bool(struct conversion *conversion, json_t *value, const struct model_path *path)
 {
     if (value == NULL || json_is_boolean(value))
         return json_is_true(value);
     const char *text = convert_text(conversion, value, path);
     if (text != NULL && strcmp(text, "true") != 0 && strcmp(text, "false") != 0)
-        convert_refuse(conversion, path, "must be true or false, not '%.40s'", text);
+        convert_error(conversion, path, "must be true or false, not '%.40s'", text);
     return text != NULL && strcmp(text, "true") == 0;
 }
 
-int64_t convert_seconds(struct conversion *conversion, json_t *value, const struct spec_path *path)
+int64_t convert_seconds(struct conversion *conversion, json_t *value, const struct model_path *path)
 {
     static const struct {
         const char *name;
@@ -153,8 +155,8 @@ int64_t convert_seconds(struct conversion *conversion, json_t *value, const stru
                (strlen(units[unit].name) != length || strncmp(units[unit].name, end, length) != 0))
             unit++;
         if (number < 0 || unit == sizeof(units) / sizeof(units[0]) || number > INT32_MAX) {
-            convert_refuse(conversion, path, "invalid duration '%.40s': use a form such as 1m30s",
-                           text);
+            convert_error(conversion, path, "invalid duration '%.40s': use a form such as 1m30s",
+                          text);
             return 0;
         }
         sum_seconds += number * units[unit].seconds;
@@ -164,12 +166,12 @@ int64_t convert_seconds(struct conversion *conversion, json_t *value, const stru
     return whole + ((double)whole < sum_seconds);
 }
 
-json_t *convert_size(struct conversion *conversion, json_t *value, const struct spec_path *path)
+json_t *convert_size(struct conversion *conversion, json_t *value, const struct model_path *path)
 {
     static const char units[] = "bkmgt";
     const char *text = convert_text(conversion, value, path);
     char *end = NULL;
-    char quantity[SPEC_QUANTITY_TEXT_BYTES_MAX];
+    char quantity[MODEL_QUANTITY_TEXT_BYTES_MAX];
     if (text == NULL)
         return NULL;
     double number = isdigit((unsigned char)text[0]) ? strtod(text, &end) : -1;
@@ -181,15 +183,15 @@ json_t *convert_size(struct conversion *conversion, json_t *value, const struct 
     for (; fits && unit > units; unit--)
         number *= 1024;
     if (number < 0 || !fits || number > 1e18) {
-        convert_refuse(conversion, path, "invalid size '%.40s': use a form such as 512m", text);
+        convert_error(conversion, path, "invalid size '%.40s': use a form such as 512m", text);
         return NULL;
     }
-    return json_string(spec_quantity_format_whole((uint64_t)number, quantity));
+    return json_string(model_quantity_format_whole((uint64_t)number, quantity));
 }
 
 /* ---- lists and maps */
 
-json_t *convert_list(struct conversion *conversion, json_t *value, const struct spec_path *path)
+json_t *convert_list(struct conversion *conversion, json_t *value, const struct model_path *path)
 {
     json_t *list = json_array();
     if (!json_is_array(value)) {
@@ -200,7 +202,7 @@ json_t *convert_list(struct conversion *conversion, json_t *value, const struct 
     }
     for (size_t i = 0; i < json_array_size(value); i++) {
         const char *text =
-            convert_text(conversion, json_array_get(value, i), SPEC_PATH_INDEX(path, i));
+            convert_text(conversion, json_array_get(value, i), MODEL_PATH_INDEX(path, i));
         if (text != NULL)
             (void)json_array_append_new(list, json_string(text));
     }
@@ -229,7 +231,7 @@ static const char *read_word(const char *text, struct buf *word)
     return quote == '\0' ? text : NULL;
 }
 
-json_t *convert_words(struct conversion *conversion, json_t *value, const struct spec_path *path)
+json_t *convert_words(struct conversion *conversion, json_t *value, const struct model_path *path)
 {
     if (json_is_array(value))
         return convert_list(conversion, value, path);
@@ -239,7 +241,7 @@ json_t *convert_words(struct conversion *conversion, json_t *value, const struct
         struct buf word = BUF_INIT;
         text = read_word(text, &word);
         if (text == NULL)
-            convert_refuse(conversion, path, "unterminated quote");
+            convert_error(conversion, path, "unterminated quote");
         else
             (void)json_array_append_new(words, json_string(buf_text(&word)));
         buf_fini(&word);
@@ -247,7 +249,7 @@ json_t *convert_words(struct conversion *conversion, json_t *value, const struct
     return words;
 }
 
-char *convert_cut(const char *text, char separator, const char **ret_rest)
+char *convert_split(const char *text, char separator, const char **ret_rest)
 {
     const char *end = strchr(text, separator);
     if (end == NULL)
@@ -261,7 +263,7 @@ char *convert_cut(const char *text, char separator, const char **ret_rest)
 static void add_pair(json_t *map, const char *text, char separator)
 {
     const char *rest = NULL;
-    char *name = convert_cut(text, separator, &rest);
+    char *name = convert_split(text, separator, &rest);
     if (name != NULL)
         (void)json_object_set_new(map, name, json_string(rest));
     else
@@ -269,7 +271,7 @@ static void add_pair(json_t *map, const char *text, char separator)
     mem_free(name);
 }
 
-json_t *convert_map(struct conversion *conversion, json_t *value, const struct spec_path *path,
+json_t *convert_map(struct conversion *conversion, json_t *value, const struct model_path *path,
                     char separator)
 {
     json_t *map = json_object();
@@ -280,7 +282,7 @@ json_t *convert_map(struct conversion *conversion, json_t *value, const struct s
         {
             const char *text = json_is_null(item)
                                    ? NULL
-                                   : convert_text(conversion, item, SPEC_PATH_KEY(path, name));
+                                   : convert_text(conversion, item, MODEL_PATH_KEY(path, name));
             (void)json_object_set_new(map, name, text != NULL ? json_string(text) : json_null());
         }
         return map;

@@ -9,7 +9,7 @@
 
 /* ---- pod fields */
 
-static void read_host_name(struct service *service, json_t *value, const struct spec_path *path)
+static void read_host_name(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *text = convert_text(service->conversion, value, path);
     char name[NAME_BYTES_MAX];
@@ -19,14 +19,14 @@ static void read_host_name(struct service *service, json_t *value, const struct 
     (void)json_object_set_new(service->pod, "hostname", json_string(name));
 }
 
-static void read_stop_grace(struct service *service, json_t *value, const struct spec_path *path)
+static void read_stop_grace(struct service *service, json_t *value, const struct model_path *path)
 {
     (void)json_object_set_new(service->pod, "terminationGracePeriodSeconds",
                               json_integer(convert_seconds(service->conversion, value, path)));
 }
 
 /* Converts pid, ipc or network_mode, which share a namespace with the host. */
-static void read_host_share(struct service *service, json_t *value, const struct spec_path *path,
+static void read_host_share(struct service *service, json_t *value, const struct model_path *path,
                             const char *field)
 {
     const char *text = convert_text(service->conversion, value, path);
@@ -34,43 +34,43 @@ static void read_host_share(struct service *service, json_t *value, const struct
         (void)json_object_set_new(service->pod, field, json_true());
     else if (text != NULL &&
              (strncmp(text, "service:", 8) == 0 || strncmp(text, "container:", 10) == 0))
-        convert_refuse(service->conversion, path,
-                       "%s: containers that share a namespace must be in one pod; convert them "
-                       "separately, then list both under `containers` of one Deployment",
-                       text);
+        convert_error(service->conversion, path,
+                      "%s: containers that share a namespace must be in one pod; convert them "
+                      "separately, then list both under `containers` of one Deployment",
+                      text);
 }
 
-static void read_pid(struct service *service, json_t *value, const struct spec_path *path)
+static void read_pid(struct service *service, json_t *value, const struct model_path *path)
 {
     read_host_share(service, value, path, "hostPID");
 }
 
 /* With a shared PID namespace, the pod's own PID 1 reaps orphaned processes. */
-static void read_init(struct service *service, json_t *value, const struct spec_path *path)
+static void read_init(struct service *service, json_t *value, const struct model_path *path)
 {
-    if (convert_truth(service->conversion, value, path))
+    if (convert_bool(service->conversion, value, path))
         (void)json_object_set_new(service->pod, "shareProcessNamespace", json_true());
 }
 
-static void read_ipc(struct service *service, json_t *value, const struct spec_path *path)
+static void read_ipc(struct service *service, json_t *value, const struct model_path *path)
 {
     read_host_share(service, value, path, "hostIPC");
 }
 
-static void read_network_mode(struct service *service, json_t *value, const struct spec_path *path)
+static void read_network_mode(struct service *service, json_t *value, const struct model_path *path)
 {
     read_host_share(service, value, path, "hostNetwork");
 }
 
 /* Converts entries of the form "name:address" or "name=address". */
-static void read_extra_hosts(struct service *service, json_t *value, const struct spec_path *path)
+static void read_extra_hosts(struct service *service, json_t *value, const struct model_path *path)
 {
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *text = json_text(json_array_get(list, i));
         size_t length = strcspn(text, "=:");
         if (text[length] == '\0' || strcmp(text + length + 1, "host-gateway") == 0) {
-            convert_note(service->conversion, SPEC_PATH_INDEX(path, i),
+            convert_note(service->conversion, MODEL_PATH_INDEX(path, i),
                          "ignored: give the host's address explicitly, as NAME:ADDRESS");
             continue;
         }
@@ -81,7 +81,7 @@ static void read_extra_hosts(struct service *service, json_t *value, const struc
     json_decref(list);
 }
 
-static void read_dns(struct service *service, json_t *value, const struct spec_path *path,
+static void read_dns(struct service *service, json_t *value, const struct model_path *path,
                      const char *field)
 {
     json_t *config = json_object_get(service->pod, "dnsConfig");
@@ -92,12 +92,12 @@ static void read_dns(struct service *service, json_t *value, const struct spec_p
     (void)json_object_set_new(config, field, convert_list(service->conversion, value, path));
 }
 
-static void read_dns_servers(struct service *service, json_t *value, const struct spec_path *path)
+static void read_dns_servers(struct service *service, json_t *value, const struct model_path *path)
 {
     read_dns(service, value, path, "nameservers");
 }
 
-static void read_dns_search(struct service *service, json_t *value, const struct spec_path *path)
+static void read_dns_search(struct service *service, json_t *value, const struct model_path *path)
 {
     read_dns(service, value, path, "searches");
 }
@@ -112,7 +112,7 @@ static json_t *security_of(struct service *service)
     return security;
 }
 
-static void read_sysctls(struct service *service, json_t *value, const struct spec_path *path)
+static void read_sysctls(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *name = NULL;
     json_t *text = NULL;
@@ -125,23 +125,23 @@ static void read_sysctls(struct service *service, json_t *value, const struct sp
     json_decref(map);
 }
 
-static void read_groups(struct service *service, json_t *value, const struct spec_path *path)
+static void read_groups(struct service *service, json_t *value, const struct model_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++)
         convert_push(security_of(service), "supplementalGroups",
                      json_integer(convert_number(service->conversion, json_array_get(value, i),
-                                                 SPEC_PATH_INDEX(path, i), 0)));
+                                                 MODEL_PATH_INDEX(path, i), 0)));
 }
 
 /* Converts a platform such as "linux/arm64/v8" to a nodeSelector. */
-static void read_platform(struct service *service, json_t *value, const struct spec_path *path)
+static void read_platform(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *text = convert_text(service->conversion, value, path);
-    const char *processor = text != NULL ? strchr(text, '/') : NULL;
-    if (processor != NULL)
+    const char *architecture = text != NULL ? strchr(text, '/') : NULL;
+    if (architecture != NULL)
         (void)json_object_set_new(service->pod, "nodeSelector",
-                                  json_pack("{s:s#}", "kubernetes.io/arch", processor + 1,
-                                            (int)strcspn(processor + 1, "/")));
+                                  json_pack("{s:s#}", "kubernetes.io/arch", architecture + 1,
+                                            (int)strcspn(architecture + 1, "/")));
 }
 
 /* Returns true if `name` is a valid annotation key. Compose labels can be any string. */
@@ -155,7 +155,7 @@ static bool fits_annotation(const char *name)
                name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789./_-")] == '\0';
 }
 
-static void read_labels(struct service *service, json_t *value, const struct spec_path *path)
+static void read_labels(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *name = NULL;
     json_t *text = NULL;
@@ -201,21 +201,21 @@ static bool runs_once(const struct conversion *conversion, const char *name, jso
 }
 
 static enum service_kind choose_kind(struct conversion *conversion, const char *name,
-                                     json_t *source, const struct spec_path *path)
+                                     json_t *source, const struct model_path *path)
 {
     return deploy_kind(conversion, field_at(source, "deploy.mode"),
-                       SPEC_PATH_KEY(SPEC_PATH_KEY(path, "deploy"), "mode"),
+                       MODEL_PATH_KEY(MODEL_PATH_KEY(path, "deploy"), "mode"),
                        runs_once(conversion, name, source) ? SERVICE_JOB : SERVICE_DEPLOYMENT);
 }
 
-static void read_depends(struct service *service, json_t *value, const struct spec_path *path)
+static void read_depends(struct service *service, json_t *value, const struct model_path *path)
 {
     const char *name = NULL;
     json_t *waits = NULL;
     json_object_foreach(value, name, waits)
     {
         if (strcmp(field_text(waits, "condition"), "service_completed_successfully") == 0)
-            convert_note(service->conversion, SPEC_PATH_KEY(path, name),
+            convert_note(service->conversion, MODEL_PATH_KEY(path, name),
                          "does not wait for %s to complete; containers that exit are restarted "
                          "until their dependencies are ready",
                          name);
@@ -223,22 +223,22 @@ static void read_depends(struct service *service, json_t *value, const struct sp
 }
 
 /* Prints the command that builds the image. */
-static void read_build(struct service *service, json_t *value, const struct spec_path *path)
+static void read_build(struct service *service, json_t *value, const struct model_path *path)
 {
     static const char *const options[][2] = {{"dockerfile", "--file"}, {"target", "--target"}};
-    const char *folder = json_is_string(value) ? json_text(value) : field_text(value, "context");
+    const char *directory = json_is_string(value) ? json_text(value) : field_text(value, "context");
     struct buf command = BUF_INIT;
-    if (folder[0] == '\0')
-        folder = ".";
+    if (directory[0] == '\0')
+        directory = ".";
     buf_printf(&command, "shoal image build -t %s", field_text(service->container, "image"));
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
         const char *text = field_text(value, options[i][0]);
         if (text[0] != '\0')
-            buf_printf(&command, " %s %s%s%s", options[i][1], i == 0 ? folder : "",
+            buf_printf(&command, " %s %s%s%s", options[i][1], i == 0 ? directory : "",
                        i == 0 ? "/" : "", text);
     }
     convert_note(service->conversion, path, "build the image first: %s %s", buf_text(&command),
-                 folder);
+                 directory);
     buf_fini(&command);
 }
 
@@ -265,7 +265,7 @@ static const struct convert_field fields[] = {
     {.name = "shm_size", .read = mounts_shared_memory},
     {.name = "deploy", .read = deploy_read},
     {.name = "scale", .read = deploy_replicas},
-    {.name = "cpus", .read = deploy_processors},
+    {.name = "cpus", .read = deploy_cpus},
     {.name = "mem_limit", .read = deploy_memory},
     {.name = "mem_reservation", .read = deploy_memory_requested},
     {.name = "gpus", .read = deploy_gpus},
@@ -342,7 +342,7 @@ static const struct convert_field fields[] = {
 
 /* ---- the workload */
 
-static json_t *make_template(struct service *service)
+static json_t *build_template(struct service *service)
 {
     json_t *metadata = json_pack("{s:{s:s, s:s}}", "labels", "app", service->object_name,
                                  "app.kubernetes.io/part-of", service->conversion->project);
@@ -367,36 +367,36 @@ static void add_workload(struct service *service)
         (void)json_object_set_new(
             spec, "selector", json_pack("{s:{s:s}}", "matchLabels", "app", service->object_name));
     (void)json_object_update(spec, service->workload);
-    (void)json_object_set_new(spec, "template", make_template(service));
+    (void)json_object_set_new(spec, "template", build_template(service));
     json_t *object = convert_object(service->conversion, kinds[service->kind].api_version,
                                     kinds[service->kind].kind, service->object_name,
                                     service->object_name, json_pack("{s:o}", "spec", spec));
-    if (service->undoes)
+    if (service->rolls_back)
         (void)json_object_set_new(json_object_get(object, "metadata"), "annotations",
-                                  json_pack("{s:s}", SPEC_ANNOTATION_UNDO, "true"));
+                                  json_pack("{s:s}", MODEL_ANNOTATION_UNDO, "true"));
     (void)json_array_append_new(service->conversion->workloads, object);
 }
 
 /* Uses the Recreate strategy for services that write to a volume. Compose stops the old container
  * first, and two database servers on one directory would corrupt it. */
-static void keep_one_writer(struct service *service, json_t *source, const struct spec_path *path)
+static void keep_one_writer(struct service *service, json_t *source, const struct model_path *path)
 {
     if (!service->writes_data || service->kind != SERVICE_DEPLOYMENT)
         return;
     if (field_at(source, "deploy.update_config") != NULL)
         convert_note(service->conversion,
-                     SPEC_PATH_KEY(SPEC_PATH_KEY(path, "deploy"), "update_config"),
+                     MODEL_PATH_KEY(MODEL_PATH_KEY(path, "deploy"), "update_config"),
                      "order and parallelism are ignored: the service writes to a volume, so all "
                      "old pods stop before new ones start");
     (void)json_object_set_new(service->workload, "strategy",
                               json_pack("{s:s}", "type", "Recreate"));
 }
 
-static void name_service(struct service *service, const struct spec_path *path)
+static void name_service(struct service *service, const struct model_path *path)
 {
     convert_name(service->name, service->object_name);
     if (service->object_name[0] == '\0')
-        convert_refuse(service->conversion, path, "a service name must contain a letter or digit");
+        convert_error(service->conversion, path, "a service name must contain a letter or digit");
     else if (strcmp(service->object_name, service->name) != 0)
         convert_note(service->conversion, path,
                      "renamed to %s: names may contain only lowercase letters, digits and \"-\"",
@@ -405,7 +405,7 @@ static void name_service(struct service *service, const struct spec_path *path)
 
 /* Converts the fields that others depend on: `build` needs the image, and commands may refer to
  * variables. */
-static void read_first(struct service *service, json_t *source, const struct spec_path *path)
+static void read_first(struct service *service, json_t *source, const struct model_path *path)
 {
     static const struct convert_field first[] = {
         {.name = "image", .read = container_image},
@@ -415,12 +415,12 @@ static void read_first(struct service *service, json_t *source, const struct spe
     for (const struct convert_field *field = first; field->name != NULL; field++) {
         json_t *value = json_object_get(source, field->name);
         if (value != NULL && !json_is_null(value))
-            field->read(service, value, SPEC_PATH_KEY(path, field->name));
+            field->read(service, value, MODEL_PATH_KEY(path, field->name));
     }
 }
 
 void service_convert(struct conversion *conversion, const char *name, json_t *source,
-                     const struct spec_path *path)
+                     const struct model_path *path)
 {
     struct service service = {.conversion = conversion,
                               .name = name,
@@ -432,7 +432,7 @@ void service_convert(struct conversion *conversion, const char *name, json_t *so
                               .pod = json_object(),
                               .container = json_object(),
                               .names = json_array(),
-                              .inside_ports = json_array(),
+                              .internal_ports = json_array(),
                               .public_ports = json_array()};
     name_service(&service, path);
     convert_push(service.pod, "containers", json_incref(service.container));
@@ -443,9 +443,9 @@ void service_convert(struct conversion *conversion, const char *name, json_t *so
     read_first(&service, source, path);
     convert_fields(&service, source, path, fields);
     if (json_object_get(source, "image") == NULL && json_object_get(source, "build") == NULL)
-        convert_refuse(conversion, path, "must have `image` or `build`");
+        convert_error(conversion, path, "must have `image` or `build`");
     volumes_inherit(&service, json_object_get(source, "volumes_from"),
-                    SPEC_PATH_KEY(path, "volumes_from"));
+                    MODEL_PATH_KEY(path, "volumes_from"));
     keep_one_writer(&service, source, path);
     add_workload(&service);
     ports_finish(&service);
@@ -454,6 +454,6 @@ void service_convert(struct conversion *conversion, const char *name, json_t *so
     json_decref(service.pod);
     json_decref(service.container);
     json_decref(service.names);
-    json_decref(service.inside_ports);
+    json_decref(service.internal_ports);
     json_decref(service.public_ports);
 }

@@ -33,28 +33,28 @@ static size_t braces_length(const char *text)
 }
 
 static void expand_text(struct conversion *conversion, const char *text, size_t length,
-                        unsigned depth, const struct spec_path *path, struct buf *ret_text);
+                        unsigned depth, const struct model_path *path, struct buf *ret_text);
 
 /* `rest` is the part after the name, such as "" or ":-default". */
 static void expand_one(struct conversion *conversion, const char *name, const char *rest,
-                       size_t rest_length, unsigned depth, const struct spec_path *path,
+                       size_t rest_length, unsigned depth, const struct model_path *path,
                        struct buf *ret_text)
 {
-    const char *value = conversion->world->variable(conversion->world->context, name);
+    const char *value = conversion->io->variable(conversion->io->context, name);
     bool colon = rest_length > 0 && rest[0] == ':';
     char verb = rest_length > colon ? rest[colon] : '\0';
     bool given = value != NULL && (!colon || value[0] != '\0');
     const char *other = rest + colon + 1;
     size_t other_length = verb != '\0' ? rest_length - colon - 1 : 0;
     if (verb != '\0' && strchr("-?+", verb) == NULL)
-        convert_refuse(conversion, path,
-                       "invalid substitution ${%.40s%.*s}: use a form such as ${NAME:-default}",
-                       name, (int)rest_length, rest);
+        convert_error(conversion, path,
+                      "invalid substitution ${%.40s%.*s}: use a form such as ${NAME:-default}",
+                      name, (int)rest_length, rest);
     else if (verb == '+' ? given : (verb == '-' && !given))
         expand_text(conversion, other, other_length, depth + 1, path, ret_text);
     else if (verb == '?' && !given)
-        convert_refuse(conversion, path, "%s must be set%s%.*s", name, other_length > 0 ? ": " : "",
-                       (int)other_length, other);
+        convert_error(conversion, path, "%s must be set%s%.*s", name, other_length > 0 ? ": " : "",
+                      (int)other_length, other);
     else if (verb != '+' && value != NULL)
         buf_append_text(ret_text, value);
     else if (verb != '+')
@@ -63,7 +63,7 @@ static void expand_one(struct conversion *conversion, const char *name, const ch
 
 /* Expands the expression that starts with "$" and returns its length. */
 static size_t expand_dollar(struct conversion *conversion, const char *text, size_t length,
-                            unsigned depth, const struct spec_path *path, struct buf *ret_text)
+                            unsigned depth, const struct model_path *path, struct buf *ret_text)
 {
     if (length > 1 && text[1] == '$') {
         buf_append_byte(ret_text, '$');
@@ -74,9 +74,9 @@ static size_t expand_dollar(struct conversion *conversion, const char *text, siz
     size_t name = name_length(begin);
     size_t whole = braces ? braces_length(begin) : name;
     if (name == 0 || whole < name || 1 + braces + whole + braces > length) {
-        convert_refuse(conversion, path,
-                       "invalid substitution '%.*s': use ${NAME}, or $$ for a literal $",
-                       (int)(length < 20 ? length : 20), text);
+        convert_error(conversion, path,
+                      "invalid substitution '%.*s': use ${NAME}, or $$ for a literal $",
+                      (int)(length < 20 ? length : 20), text);
         return length;
     }
     struct buf copy = BUF_INIT;
@@ -87,10 +87,10 @@ static size_t expand_dollar(struct conversion *conversion, const char *text, siz
 }
 
 static void expand_text(struct conversion *conversion, const char *text, size_t length,
-                        unsigned depth, const struct spec_path *path, struct buf *ret_text)
+                        unsigned depth, const struct model_path *path, struct buf *ret_text)
 {
     if (depth > DEPTH_MAX) {
-        convert_refuse(conversion, path, "defaults are nested more than %d levels deep", DEPTH_MAX);
+        convert_error(conversion, path, "defaults are nested more than %d levels deep", DEPTH_MAX);
         return;
     }
     for (size_t i = 0; i < length;) {
@@ -103,30 +103,32 @@ static void expand_text(struct conversion *conversion, const char *text, size_t 
     }
 }
 
-json_t *variables_expand(struct conversion *conversion, json_t *value, const struct spec_path *path)
+json_t *variables_expand(struct conversion *conversion, json_t *value,
+                         const struct model_path *path)
 {
     const char *name = NULL;
     json_t *item = NULL;
-    json_t *made = NULL;
+    json_t *result = NULL;
     if (json_is_string(value) && strchr(json_text(value), '$') != NULL) {
         struct buf text = BUF_INIT;
         expand_text(conversion, json_text(value), json_string_length(value), 0, path, &text);
-        made = json_string(buf_text(&text));
+        result = json_string(buf_text(&text));
         buf_fini(&text);
     } else if (json_is_object(value)) {
-        made = json_object();
+        result = json_object();
         json_object_foreach(value, name, item)
         {
             (void)json_object_set_new(
-                made, name, variables_expand(conversion, item, SPEC_PATH_KEY(path, name)));
+                result, name, variables_expand(conversion, item, MODEL_PATH_KEY(path, name)));
         }
     } else if (json_is_array(value)) {
-        made = json_array();
+        result = json_array();
         for (size_t i = 0; i < json_array_size(value); i++)
-            (void)json_array_append_new(made, variables_expand(conversion, json_array_get(value, i),
-                                                               SPEC_PATH_INDEX(path, i)));
+            (void)json_array_append_new(
+                result,
+                variables_expand(conversion, json_array_get(value, i), MODEL_PATH_INDEX(path, i)));
     }
-    return made != NULL ? made : json_incref(value);
+    return result != NULL ? result : json_incref(value);
 }
 
 /* ---- environment files */
@@ -138,7 +140,7 @@ static void add_line(json_t *variables, char *line)
     line += strspn(line, " \t");
     if (strncmp(line, "export ", 7) == 0)
         line += 7;
-    char *name = line[0] != '#' ? convert_cut(line, '=', &value) : NULL;
+    char *name = line[0] != '#' ? convert_split(line, '=', &value) : NULL;
     if (name == NULL)
         return;
     size_t length = strlen(value);

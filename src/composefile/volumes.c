@@ -9,7 +9,7 @@
 #include "spec/field.h"
 
 #define CLAIM_SIZE     "1Gi" /* A PVC requires a size, but it is not enforced. */
-#define MACHINE_FOLDER "/var/lib/compose"
+#define HOST_DIRECTORY "/var/lib/compose"
 /* Limits how far `extends` is followed, which also breaks cycles. */
 #define INHERITANCE_DEPTH_MAX 8
 
@@ -37,10 +37,10 @@ static bool has_option(const char *options, const char *wanted)
 static struct mount parse_short(const char *text)
 {
     const char *rest = text, *options = "";
-    struct mount mount = {.source = convert_cut(text, ':', &rest)};
+    struct mount mount = {.source = convert_split(text, ':', &rest)};
     if (mount.source == NULL)
         return (struct mount){.source = mem_strdup(""), .target = mem_strdup(text)};
-    mount.target = convert_cut(rest, ':', &options);
+    mount.target = convert_split(rest, ':', &options);
     mount.read_only = mount.target != NULL && has_option(options, "ro");
     if (mount.target == NULL)
         mount.target = mem_strdup(rest);
@@ -76,7 +76,7 @@ static bool is_within(const char *path, const char *directory)
 }
 
 /* Returns true for system paths that every Linux host has. */
-static bool is_everywhere(const char *path)
+static bool is_system_path(const char *path)
 {
     static const char *const directories[] = {"/dev", "/proc",    "/sys",
                                               "/run", "/var/run", "/etc/localtime"};
@@ -87,16 +87,16 @@ static bool is_everywhere(const char *path)
 }
 
 static void mount_host(struct service *service, const char *source, const struct mount *mount,
-                       const struct spec_path *path)
+                       const struct model_path *path)
 {
     struct conversion *conversion = service->conversion;
     struct buf resolved = BUF_INIT;
-    conversion->world->resolve(conversion->world->context, source, &resolved);
+    conversion->io->resolve(conversion->io->context, source, &resolved);
     mounts_add(service, mount->target, "hostPath", json_pack("{s:s}", "path", buf_text(&resolved)),
                mount->target, mount->subpath, mount->read_only);
     service->writes_data = service->writes_data || !mount->read_only;
     buf_fini(&resolved);
-    if (!is_everywhere(source))
+    if (!is_system_path(source))
         convert_note(
             conversion, path,
             "%s must exist on every node that runs the service, and is not shared between nodes. "
@@ -111,12 +111,12 @@ static void mount_host(struct service *service, const char *source, const struct
 /* Returns true if any service can write to the path or below it. */
 static bool is_written(const struct conversion *conversion, const char *source)
 {
-    const struct composefile_world *world = conversion->world;
+    const struct composefile_io *io = conversion->io;
     struct buf wanted = BUF_INIT, other = BUF_INIT;
     const char *name = NULL;
     json_t *service = NULL;
     bool written = false;
-    world->resolve(world->context, source, &wanted);
+    io->resolve(io->context, source, &wanted);
     json_object_foreach(json_object_get(conversion->file, "services"), name, service)
     {
         json_t *entries = json_object_get(service, "volumes");
@@ -124,7 +124,7 @@ static bool is_written(const struct conversion *conversion, const char *source)
             struct mount mount = parse(json_array_get(entries, i));
             buf_clear(&other);
             if (mount.is_bind && !mount.read_only) {
-                world->resolve(world->context, mount.source, &other);
+                io->resolve(io->context, mount.source, &other);
                 written = is_within(buf_text(&other), buf_text(&wanted));
             }
             mount_fini(&mount);
@@ -155,24 +155,24 @@ static bool looks_like_data(const struct mount *mount, json_t *files)
 
 /* Converts a bind mount. Small files that are never written become a ConfigMap. */
 static void mount_bind(struct service *service, const struct mount *mount,
-                       const struct spec_path *path)
+                       const struct model_path *path)
 {
     struct conversion *conversion = service->conversion;
     struct error error = ERROR_INIT; /* Ignored; large or missing files become a hostPath. */
     json_t *files = NULL;
-    bool folder = false;
+    bool is_directory = false;
     if (strstr(mount->source, "docker.sock") != NULL) {
         convert_note(conversion, path, "ignored: nodes do not run Docker");
         return;
     }
-    bool small = !is_everywhere(mount->source) &&
-                 conversion->world->read(conversion->world->context, mount->source, &folder, &files,
-                                         &error) == 0;
-    bool constant = small && (folder ? mount->read_only : !looks_like_data(mount, files));
-    if (small && mount->read_only && (folder || !constant))
+    bool small = !is_system_path(mount->source) &&
+                 conversion->io->read(conversion->io->context, mount->source, &is_directory, &files,
+                                      &error) == 0;
+    bool constant = small && (is_directory ? mount->read_only : !looks_like_data(mount, files));
+    if (small && mount->read_only && (is_directory || !constant))
         constant = !is_written(conversion, mount->source);
     if (constant)
-        mounts_files(service, mount->target, folder, files);
+        mounts_files(service, mount->target, is_directory, files);
     else
         mount_host(service, mount->source, mount, path);
     if (constant && !mount->read_only)
@@ -187,14 +187,14 @@ static void mount_bind(struct service *service, const struct mount *mount,
 
 /* `origin` is the volume's name before it was converted to a Kubernetes name. */
 static void add_claim(struct service *service, const char *name, const char *origin,
-                      const struct spec_path *path)
+                      const struct model_path *path)
 {
     struct conversion *conversion = service->conversion;
     const char *taken_by = json_string_value(json_object_get(conversion->claims, name));
     if (taken_by != NULL && strcmp(taken_by, origin) != 0)
-        convert_refuse(conversion, path,
-                       "'%.80s' and '%.80s' would both become the claim %s; rename one", taken_by,
-                       origin, name);
+        convert_error(conversion, path,
+                      "'%.80s' and '%.80s' would both become the claim %s; rename one", taken_by,
+                      origin, name);
     if (taken_by != NULL)
         return;
     (void)json_object_set_new(conversion->claims, name, json_string(origin));
@@ -206,7 +206,7 @@ static void add_claim(struct service *service, const char *name, const char *ori
 }
 
 static void mount_storage(struct service *service, const char *origin, bool external,
-                          const struct mount *mount, const struct spec_path *path)
+                          const struct mount *mount, const struct model_path *path)
 {
     char name[NAME_BYTES_MAX];
     bool per_node = service->kind == SERVICE_DAEMON_SET;
@@ -216,7 +216,7 @@ static void mount_storage(struct service *service, const char *origin, bool exte
     json_t *source =
         per_node
             ? json_pack("{s:o, s:s}", "path",
-                        json_sprintf(MACHINE_FOLDER "/%s/%s", service->conversion->project, name),
+                        json_sprintf(HOST_DIRECTORY "/%s/%s", service->conversion->project, name),
                         "type", "DirectoryOrCreate")
             : json_pack("{s:s}", "claimName", name);
     mounts_add(service, name, per_node ? "hostPath" : "persistentVolumeClaim", source,
@@ -227,7 +227,7 @@ static void mount_storage(struct service *service, const char *origin, bool exte
 /* Converts the options of Docker's "local" driver, which are mount(8) options that locate the
  * data. */
 static void mount_device(struct service *service, json_t *options, const struct mount *mount,
-                         const struct spec_path *path)
+                         const struct model_path *path)
 {
     const char *type = field_text(options, "type"), *device = field_text(options, "device");
     const char *flags = field_text(options, "o"), *address = strstr(flags, "addr=");
@@ -243,15 +243,15 @@ static void mount_device(struct service *service, json_t *options, const struct 
     } else if (strcmp(type, "tmpfs") == 0) {
         mounts_memory(service, mount->target, NULL);
     } else {
-        convert_refuse(service->conversion, path,
-                       "the driver_opts of '%.80s' are not supported: use type nfs with addr=, or "
-                       "mount it on the nodes and bind that directory",
-                       mount->source);
+        convert_error(service->conversion, path,
+                      "the driver_opts of '%.80s' are not supported: use type nfs with addr=, or "
+                      "mount it on the nodes and bind that directory",
+                      mount->source);
     }
 }
 
 static void mount_named(struct service *service, const struct mount *mount,
-                        const struct spec_path *path)
+                        const struct model_path *path)
 {
     json_t *section = json_object_get(service->conversion->file, "volumes");
     json_t *declared = json_object_get(section, mount->source);
@@ -265,9 +265,8 @@ static void mount_named(struct service *service, const struct mount *mount,
             "the driver %.40s is ignored: '%.80s' becomes a new volume; copy its data there",
             driver, mount->source);
     if (declared == NULL)
-        convert_refuse(service->conversion, path,
-                       "'%.80s' is not declared in the top-level `volumes:` section",
-                       mount->source);
+        convert_error(service->conversion, path,
+                      "'%.80s' is not declared in the top-level `volumes:` section", mount->source);
     else if (field_at(declared, "driver_opts.device") != NULL)
         mount_device(service, json_object_get(declared, "driver_opts"), mount, path);
     else
@@ -289,7 +288,7 @@ static bool has_replicas(const struct conversion *conversion, const char *name)
 /* Compose keeps an anonymous volume when it recreates the container. Each replica has its own, so
  * replicas must not share a PVC. */
 static void mount_anonymous(struct service *service, const char *owner, const struct mount *mount,
-                            const struct spec_path *path)
+                            const struct model_path *path)
 {
     struct buf origin = BUF_INIT;
     buf_printf(&origin, "%s%s", owner, mount->target);
@@ -315,7 +314,7 @@ static bool is_mounted(const struct service *service, const char *target)
 
 /* `owner` is the service that declares the entry. */
 static void mount_entry(struct service *service, const char *owner, json_t *entry, bool read_only,
-                        const struct spec_path *path)
+                        const struct model_path *path)
 {
     struct conversion *conversion = service->conversion;
     if (!json_is_object(entry) && convert_text(conversion, entry, path) == NULL)
@@ -323,11 +322,11 @@ static void mount_entry(struct service *service, const char *owner, json_t *entr
     const char *type = json_is_object(entry) ? field_text(entry, "type") : "volume";
     json_t *size = field_at(entry, "tmpfs.size");
     struct mount mount = parse(entry);
-    mount.read_only = convert_truth(conversion, json_object_get(entry, "read_only"),
-                                    SPEC_PATH_KEY(path, "read_only")) ||
+    mount.read_only = convert_bool(conversion, json_object_get(entry, "read_only"),
+                                   MODEL_PATH_KEY(path, "read_only")) ||
                       mount.read_only || read_only;
     if (mount.target[0] == '\0')
-        convert_refuse(conversion, path, "must have a `target`");
+        convert_error(conversion, path, "must have a `target`");
     else if (owner != service->name && is_mounted(service, mount.target))
         convert_note(conversion, path, "%s from %s is ignored: the service has its own mount there",
                      mount.target, owner);
@@ -335,13 +334,13 @@ static void mount_entry(struct service *service, const char *owner, json_t *entr
         mounts_memory(service, mount.target,
                       size != NULL
                           ? convert_size(conversion, size,
-                                         SPEC_PATH_KEY(SPEC_PATH_KEY(path, "tmpfs"), "size"))
+                                         MODEL_PATH_KEY(MODEL_PATH_KEY(path, "tmpfs"), "size"))
                           : NULL);
     else if (mount.is_bind)
         mount_bind(service, &mount, path);
     else if (strcmp(type, "volume") != 0)
-        convert_refuse(conversion, SPEC_PATH_KEY(path, "type"),
-                       "unsupported type '%.40s': must be volume, bind or tmpfs", type);
+        convert_error(conversion, MODEL_PATH_KEY(path, "type"),
+                      "unsupported type '%.40s': must be volume, bind or tmpfs", type);
     else if (mount.source[0] == '\0')
         mount_anonymous(service, owner, &mount, path);
     else
@@ -349,41 +348,41 @@ static void mount_entry(struct service *service, const char *owner, json_t *entr
     mount_fini(&mount);
 }
 
-void volumes_read(struct service *service, json_t *value, const struct spec_path *path)
+void volumes_read(struct service *service, json_t *value, const struct model_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++)
         mount_entry(service, service->name, json_array_get(value, i), false,
-                    SPEC_PATH_INDEX(path, i));
+                    MODEL_PATH_INDEX(path, i));
 }
 
 /* Converts a volumes_from entry: "SERVICE" or "SERVICE:ro". */
-static void inherit_from(struct service *service, const char *text, const struct spec_path *path)
+static void inherit_from(struct service *service, const char *text, const struct model_path *path)
 {
     const char *mode = "";
-    char *cut = convert_cut(text, ':', &mode);
+    char *cut = convert_split(text, ':', &mode);
     const char *name = cut != NULL ? cut : text;
     json_t *other = convert_section(service->conversion, "services", name);
     json_t *entries = json_object_get(other, "volumes");
     if (other == NULL || json_object_get(other, "volumes_from") != NULL ||
         json_array_size(entries) == 0)
-        convert_refuse(service->conversion, path,
-                       "the volumes of '%.80s' are not all listed under its `volumes`; list them "
-                       "in both services",
-                       text);
+        convert_error(service->conversion, path,
+                      "the volumes of '%.80s' are not all listed under its `volumes`; list them "
+                      "in both services",
+                      text);
     for (size_t i = 0; i < json_array_size(entries); i++)
         mount_entry(service, name, json_array_get(entries, i),
                     cut != NULL && has_option(mode, "ro"), path);
     mem_free(cut);
 }
 
-void volumes_inherit(struct service *service, json_t *value, const struct spec_path *path)
+void volumes_inherit(struct service *service, json_t *value, const struct model_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++)
-        inherit_from(service, json_text(json_array_get(value, i)), SPEC_PATH_INDEX(path, i));
+        inherit_from(service, json_text(json_array_get(value, i)), MODEL_PATH_INDEX(path, i));
 }
 
 /* `extends` is not converted, so reject it if that would drop a volume. */
-void volumes_check_extends(struct service *service, json_t *value, const struct spec_path *path)
+void volumes_check_extends(struct service *service, json_t *value, const struct model_path *path)
 {
     static const char advice[] =
         "run `docker compose config` to resolve `extends`, then convert the result";
@@ -397,7 +396,7 @@ void volumes_check_extends(struct service *service, json_t *value, const struct 
         value = json_object_get(base, "extends");
     }
     if (value != NULL)
-        convert_refuse(service->conversion, path, "inherited volumes would be lost: %s", advice);
+        convert_error(service->conversion, path, "inherited volumes would be lost: %s", advice);
     else
         convert_note(service->conversion, path, "ignored: %s", advice);
 }

@@ -12,22 +12,23 @@
 struct reconcile_context;
 struct control_workload;
 
-#define PATIENCE_FOREVER UINT32_MAX
+#define TOLERATION_FOREVER UINT32_MAX
 
 /* Sets the workload's toleration time from its spec, which must be decoded. */
-void absences_note_spec(struct control *control, struct control_workload *workload);
+void unreachable_note_spec(struct control *control, struct control_workload *workload);
 /* Starts and ends the waits of the workload's slots, and stops local pods that were deleted while
  * this node was unreachable. O(assignments of the workload), or O(1) if no workload tolerates
  * unreachable nodes. */
-void absences_tend(const struct reconcile_context *scene, struct control_workload *workload);
+void unreachable_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
 /* Returns when the workload stops waiting for the node; BOOT_MS_NEVER if it does not. */
-boot_ms_t absences_end(const struct control_workload *workload, const struct control_node *node);
+boot_ms_t unreachable_deadline(const struct control_workload *workload,
+                               const struct control_node *node);
 /* Returns true if a user deleted the slot's pod while its node was unreachable. */
-bool absences_was_deleted(const struct store *store, const struct control_workload *workload,
-                          uint32_t ordinal, const uint8_t pod_uid[static 16]);
-struct control_node absences_find_node(const struct control_view *view, uint64_t node);
+bool unreachable_was_deleted(const struct store *store, const struct control_workload *workload,
+                             uint32_t ordinal, const uint8_t pod_uid[static 16]);
+struct control_node unreachable_find_node(const struct control_view *view, uint64_t node);
 /* Appends a description of what a pod on the unreachable `node` is waiting for. */
-void absences_describe(const struct control_view *view, const struct control_workload *workload,
-                       uint64_t node, struct buf *text);
+void unreachable_describe(const struct control_view *view, const struct control_workload *workload,
+                          uint64_t node, struct buf *text);
 
 #endif

@@ -7,17 +7,17 @@
 /* The longest stabilization window. */
 #define HISTORY_KEPT_MS 3600000
 
-struct use_entry {
-    RB_ENTRY(use_entry) by_pod;
-    struct wire_pod_use use;
-    boot_ms_t heard_boot_ms;
+struct usage_entry {
+    RB_ENTRY(usage_entry) by_pod;
+    struct wire_pod_usage use;
+    boot_ms_t received_boot_ms;
 };
 
 struct rate_entry {
     RB_ENTRY(rate_entry) by_object;
     struct wire_request_rate rate;
     uint64_t node;
-    boot_ms_t heard_boot_ms;
+    boot_ms_t received_boot_ms;
 };
 
 struct autoscaler_entry {
@@ -27,7 +27,7 @@ struct autoscaler_entry {
     struct scaling_history history;
 };
 
-static int compare_pods(const struct use_entry *a, const struct use_entry *b)
+static int compare_pods(const struct usage_entry *a, const struct usage_entry *b)
 {
     return memcmp(a->use.pod_uid, b->use.pod_uid, sizeof(a->use.pod_uid));
 }
@@ -43,14 +43,14 @@ static int compare_uids(const struct autoscaler_entry *a, const struct autoscale
     return memcmp(a->uid, b->uid, sizeof(a->uid));
 }
 
-TREE_GENERATE(uses_by_pod, use_entry, by_pod, compare_pods)
+TREE_GENERATE(usages_by_pod, usage_entry, by_pod, compare_pods)
 TREE_GENERATE(rates_by_object, rate_entry, by_object, compare_rates)
 TREE_GENERATE(autoscalers_by_uid, autoscaler_entry, by_uid, compare_uids)
 
-static void use_free(struct autoscalers *autoscalers, struct use_entry *entry)
+static void usage_free(struct autoscalers *autoscalers, struct usage_entry *entry)
 {
-    RB_REMOVE(uses_by_pod, &autoscalers->uses, entry);
-    autoscalers->uses_count--;
+    RB_REMOVE(usages_by_pod, &autoscalers->usages, entry);
+    autoscalers->usages_count--;
     mem_free(entry);
 }
 
@@ -69,30 +69,31 @@ static void entry_free(struct autoscalers *autoscalers, struct autoscaler_entry 
 
 void autoscalers_fini(struct autoscalers *autoscalers)
 {
-    while (RB_ROOT(&autoscalers->uses) != NULL)
-        use_free(autoscalers, RB_ROOT(&autoscalers->uses));
+    while (RB_ROOT(&autoscalers->usages) != NULL)
+        usage_free(autoscalers, RB_ROOT(&autoscalers->usages));
     while (RB_ROOT(&autoscalers->rates) != NULL)
         rate_free(autoscalers, RB_ROOT(&autoscalers->rates));
     while (RB_ROOT(&autoscalers->entries) != NULL)
         entry_free(autoscalers, RB_ROOT(&autoscalers->entries));
 }
 
-static void hear_use(struct autoscalers *autoscalers, const struct wire_pod_use *use,
-                     boot_ms_t now_boot_ms)
+static void record_usage(struct autoscalers *autoscalers, const struct wire_pod_usage *use,
+                         boot_ms_t now_boot_ms)
 {
-    struct use_entry probe = {.use = *use};
-    struct use_entry *entry = RB_FIND(uses_by_pod, &autoscalers->uses, &probe);
-    if (entry == NULL && autoscalers->uses_count == USES_MAX)
+    struct usage_entry probe = {.use = *use};
+    struct usage_entry *entry = RB_FIND(usages_by_pod, &autoscalers->usages, &probe);
+    if (entry == NULL && autoscalers->usages_count == USAGES_MAX)
         return;
     if (entry == NULL) {
-        entry = MEM_NEW(struct use_entry);
+        entry = MEM_NEW(struct usage_entry);
         entry->use = *use;
-        RB_INSERT(uses_by_pod, &autoscalers->uses, entry);
-        autoscalers->uses_count++;
+        RB_INSERT(usages_by_pod, &autoscalers->usages, entry);
+        autoscalers->usages_count++;
     }
-    entry->use = (struct wire_pod_use){.cpu_milli = use->cpu_milli, .memory_kib = use->memory_kib};
+    entry->use =
+        (struct wire_pod_usage){.cpu_milli = use->cpu_milli, .memory_kib = use->memory_kib};
     memcpy(entry->use.pod_uid, use->pod_uid, sizeof(entry->use.pod_uid));
-    entry->heard_boot_ms = now_boot_ms;
+    entry->received_boot_ms = now_boot_ms;
 }
 
 static struct rate_entry rate_probe(const uint8_t object_uid[static 16], uint64_t node)
@@ -102,8 +103,8 @@ static struct rate_entry rate_probe(const uint8_t object_uid[static 16], uint64_
     return probe;
 }
 
-static void hear_rate(struct autoscalers *autoscalers, uint64_t node,
-                      const struct wire_request_rate *rate, boot_ms_t now_boot_ms)
+static void record_rate(struct autoscalers *autoscalers, uint64_t node,
+                        const struct wire_request_rate *rate, boot_ms_t now_boot_ms)
 {
     struct rate_entry probe = rate_probe(rate->object_uid, node);
     struct rate_entry *entry = RB_FIND(rates_by_object, &autoscalers->rates, &probe);
@@ -116,16 +117,16 @@ static void hear_rate(struct autoscalers *autoscalers, uint64_t node,
         autoscalers->rates_count++;
     }
     entry->rate.requests_milli = rate->requests_milli;
-    entry->heard_boot_ms = now_boot_ms;
+    entry->received_boot_ms = now_boot_ms;
 }
 
-void autoscalers_hear(struct autoscalers *autoscalers, uint64_t node,
-                      const struct wire_usage *usage, boot_ms_t now_boot_ms)
+void autoscalers_record(struct autoscalers *autoscalers, uint64_t node,
+                        const struct wire_usage *usage, boot_ms_t now_boot_ms)
 {
-    for (size_t i = 0; i < usage->uses_count; i++)
-        hear_use(autoscalers, &usage->uses[i], now_boot_ms);
+    for (size_t i = 0; i < usage->usages_count; i++)
+        record_usage(autoscalers, &usage->usages[i], now_boot_ms);
     for (size_t i = 0; i < usage->rates_count; i++)
-        hear_rate(autoscalers, node, &usage->rates[i], now_boot_ms);
+        record_rate(autoscalers, node, &usage->rates[i], now_boot_ms);
 }
 
 bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
@@ -139,7 +140,7 @@ bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t ob
     *ret_requests_milli = 0;
     for (; entry != NULL && memcmp(entry->rate.object_uid, object_uid, 16) == 0;
          entry = RB_NEXT(rates_by_object, &rates, entry)) {
-        if (entry->heard_boot_ms + USE_KEPT_MS < now_boot_ms)
+        if (entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
             continue;
         heard = true;
         *ret_requests_milli += entry->rate.requests_milli;
@@ -147,17 +148,17 @@ bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t ob
     return heard;
 }
 
-bool autoscalers_use_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
-                        boot_ms_t now_boot_ms, struct wire_pod_use *ret_use)
+bool autoscalers_usage_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
+                          boot_ms_t now_boot_ms, struct wire_pod_usage *ret_usage)
 {
     /* Copy the head to drop const; RB_FIND only reads. */
-    struct uses_by_pod uses = autoscalers->uses;
-    struct use_entry probe = {.heard_boot_ms = 0};
+    struct usages_by_pod usages = autoscalers->usages;
+    struct usage_entry probe = {.received_boot_ms = 0};
     memcpy(probe.use.pod_uid, pod_uid, sizeof(probe.use.pod_uid));
-    const struct use_entry *entry = RB_FIND(uses_by_pod, &uses, &probe);
-    if (entry == NULL || entry->heard_boot_ms + USE_KEPT_MS < now_boot_ms)
+    const struct usage_entry *entry = RB_FIND(usages_by_pod, &usages, &probe);
+    if (entry == NULL || entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
         return false;
-    *ret_use = entry->use;
+    *ret_usage = entry->use;
     return true;
 }
 
@@ -176,19 +177,19 @@ struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
     return &entry->history;
 }
 
-void autoscalers_tidy(struct autoscalers *autoscalers, boot_ms_t now_boot_ms)
+void autoscalers_expire(struct autoscalers *autoscalers, boot_ms_t now_boot_ms)
 {
-    struct use_entry *use = NULL, *next_use = NULL;
+    struct usage_entry *use = NULL, *next_use = NULL;
     struct rate_entry *rate = NULL, *next_rate = NULL;
     struct autoscaler_entry *entry = NULL, *next = NULL;
-    for (use = RB_MIN(uses_by_pod, &autoscalers->uses); use != NULL; use = next_use) {
-        next_use = RB_NEXT(uses_by_pod, &autoscalers->uses, use);
-        if (use->heard_boot_ms + USE_KEPT_MS < now_boot_ms)
-            use_free(autoscalers, use);
+    for (use = RB_MIN(usages_by_pod, &autoscalers->usages); use != NULL; use = next_use) {
+        next_use = RB_NEXT(usages_by_pod, &autoscalers->usages, use);
+        if (use->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
+            usage_free(autoscalers, use);
     }
     for (rate = RB_MIN(rates_by_object, &autoscalers->rates); rate != NULL; rate = next_rate) {
         next_rate = RB_NEXT(rates_by_object, &autoscalers->rates, rate);
-        if (rate->heard_boot_ms + USE_KEPT_MS < now_boot_ms)
+        if (rate->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
             rate_free(autoscalers, rate);
     }
     for (entry = RB_MIN(autoscalers_by_uid, &autoscalers->entries); entry != NULL; entry = next) {

@@ -25,12 +25,12 @@ const struct control_member *member_of(const struct control_view *view, uint64_t
 /* Nodes that declined the slot at the current generation. There are few, because nodes are tried in
  * turn. */
 struct decliners {
-    const struct reconcile_context *scene;
+    const struct reconcile_context *ctx;
     uint64_t generation;
     uint64_t *nodes;
     size_t count;
     size_t capacity;
-    uint32_t refusals_count;
+    uint32_t rejections_count;
     boot_ms_t first_until_boot_ms;
 };
 
@@ -38,8 +38,8 @@ struct decliners {
 static bool is_outdated(const struct control *control, const struct wire_decline *decline,
                         boot_ms_t until_boot_ms)
 {
-    return decline->node == control->config.node && !decline_is_refusal(decline) &&
-           until_boot_ms <= control->room_boot_ms + decline->hold_ms;
+    return decline->node == control->config.node && !decline_is_rejection(decline) &&
+           until_boot_ms <= control->capacity_freed_boot_ms + decline->hold_ms;
 }
 
 static bool note_decliner(void *context, const struct wire_decline *decline,
@@ -47,25 +47,24 @@ static bool note_decliner(void *context, const struct wire_decline *decline,
 {
     struct decliners *decliners = context;
     if (decline->object_generation != decliners->generation ||
-        is_outdated(decliners->scene->control, decline, until_boot_ms))
+        is_outdated(decliners->ctx->control, decline, until_boot_ms))
         return true;
     MEM_GROW(decliners->nodes, decliners->count, decliners->capacity);
     decliners->nodes[decliners->count++] = decline->node;
-    decliners->refusals_count += decline_is_refusal(decline);
+    decliners->rejections_count += decline_is_rejection(decline);
     if (until_boot_ms < decliners->first_until_boot_ms)
         decliners->first_until_boot_ms = until_boot_ms;
     return true;
 }
 
-static struct decliners decliners_of(const struct reconcile_context *scene,
+static struct decliners decliners_of(const struct reconcile_context *ctx,
                                      const struct control_workload *workload, uint32_t ordinal)
 {
     struct decliners decliners = {
-        .scene = scene, .generation = workload->generation, .first_until_boot_ms = BOOT_MS_NEVER};
+        .ctx = ctx, .generation = workload->generation, .first_until_boot_ms = BOOT_MS_NEVER};
     struct wire_slot slot = {.ordinal = ordinal};
     memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
-    store_each_decline_of_slot(scene->view->store, scene->view->now, &slot, note_decliner,
-                               &decliners);
+    store_each_decline_of_slot(ctx->view->store, ctx->view->now, &slot, note_decliner, &decliners);
     return decliners;
 }
 
@@ -77,10 +76,10 @@ static bool has_declined(const struct decliners *decliners, uint64_t node)
     return false;
 }
 
-bool slot_declined(const struct reconcile_context *scene, const struct control_workload *workload,
+bool slot_declined(const struct reconcile_context *ctx, const struct control_workload *workload,
                    uint32_t ordinal, uint64_t node)
 {
-    struct decliners decliners = decliners_of(scene, workload, ordinal);
+    struct decliners decliners = decliners_of(ctx, workload, ordinal);
     bool declined = has_declined(&decliners, node);
     mem_free(decliners.nodes);
     return declined;
@@ -90,59 +89,60 @@ bool slot_declined(const struct reconcile_context *scene, const struct control_w
 #define RULE_BYTES 16
 
 /* With `whole`, also includes nodes that declined or that inter-pod rules exclude. */
-static struct chain make_chain(const struct reconcile_context *scene,
-                               const struct control_workload *workload,
-                               const struct spec_workload *spec, struct candidates *candidates,
-                               uint32_t ordinal, bool whole)
+static struct preferences build_preference_list(const struct reconcile_context *ctx,
+                                                const struct control_workload *workload,
+                                                const struct model_workload *spec,
+                                                struct candidates *candidates, uint32_t ordinal,
+                                                bool whole)
 {
-    struct chain chain = {.longer_boot_ms = BOOT_MS_NEVER};
+    struct preferences preferences = {.decline_expiry_boot_ms = BOOT_MS_NEVER};
     if (candidates->count == 0)
-        return chain;
-    struct decliners decliners = decliners_of(scene, workload, ordinal);
-    struct volumes_place place;
+        return preferences;
+    struct decliners decliners = decliners_of(ctx, workload, ordinal);
+    struct volume_constraints place;
     size_t preferred_count = 0;
-    volumes_place(scene->view, spec, ordinal, &place);
-    scene->control->run_bytes += place.read_bytes + RULE_BYTES * candidates->neighbours.count;
-    chain.nodes = MEM_NEW_ARRAY(struct place_candidate, candidates->count);
-    chain.longer_boot_ms = decliners.first_until_boot_ms;
-    chain.refusals_count = decliners.refusals_count;
-    neighbours_leave_out(scene->view, workload, ordinal, &candidates->neighbours);
+    volume_constraints(ctx->view, spec, ordinal, &place);
+    ctx->control->run_bytes += place.read_bytes + RULE_BYTES * candidates->affinity.count;
+    preferences.nodes = MEM_NEW_ARRAY(struct place_candidate, candidates->count);
+    preferences.decline_expiry_boot_ms = decliners.first_until_boot_ms;
+    preferences.rejections_count = decliners.rejections_count;
+    affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
     for (size_t i = 0; i < candidates->count; i++) {
-        const struct control_member *member = &scene->view->members[candidates->members[i]];
+        const struct control_member *member = &ctx->view->members[candidates->members[i]];
         char reason[PLACE_REASON_BYTES];
         if (!volumes_allow(&place, member->record, reason) ||
             (!whole && (has_declined(&decliners, member->node) ||
-                        !neighbours_allow(&candidates->neighbours, candidates->members[i]))))
+                        !affinity_allows(&candidates->affinity, candidates->members[i]))))
             continue;
-        chain.nodes[chain.count++] = candidate_at(candidates, i);
+        preferences.nodes[preferences.count++] = candidate_at(candidates, i);
         preferred_count += i < candidates->preferred_count;
     }
-    neighbours_put_back(&candidates->neighbours);
-    place_chain(workload->uid, ordinal, chain.nodes, preferred_count);
-    place_chain(workload->uid, ordinal, chain.nodes + preferred_count,
-                chain.count - preferred_count);
+    affinity_restore(&candidates->affinity);
+    place_sort_preference_list(workload->uid, ordinal, preferences.nodes, preferred_count);
+    place_sort_preference_list(workload->uid, ordinal, preferences.nodes + preferred_count,
+                               preferences.count - preferred_count);
     mem_free(decliners.nodes);
-    return chain;
+    return preferences;
 }
 
-struct chain slot_chain(const struct reconcile_context *scene,
-                        const struct control_workload *workload, struct candidates *candidates,
-                        uint32_t ordinal)
+struct preferences slot_preference_list(const struct reconcile_context *ctx,
+                                        const struct control_workload *workload,
+                                        struct candidates *candidates, uint32_t ordinal)
 {
-    candidates_find(scene, workload, workload->spec, candidates);
-    return make_chain(scene, workload, workload->spec, candidates, ordinal, false);
+    candidates_find(ctx, workload, workload->spec, candidates);
+    return build_preference_list(ctx, workload, workload->spec, candidates, ordinal, false);
 }
 
-struct chain slot_chain_whole(const struct reconcile_context *scene,
-                              const struct control_workload *workload,
-                              const struct spec_workload *spec, struct candidates *candidates,
-                              uint32_t ordinal)
+struct preferences slot_full_preference_list(const struct reconcile_context *ctx,
+                                             const struct control_workload *workload,
+                                             const struct model_workload *spec,
+                                             struct candidates *candidates, uint32_t ordinal)
 {
-    return make_chain(scene, workload, spec, candidates, ordinal, true);
+    return build_preference_list(ctx, workload, spec, candidates, ordinal, true);
 }
 
-void chain_fini(struct chain *chain)
+void preference_list_fini(struct preferences *preferences)
 {
-    mem_free(chain->nodes);
-    *chain = (struct chain){.nodes = NULL};
+    mem_free(preferences->nodes);
+    *preferences = (struct preferences){.nodes = NULL};
 }

@@ -9,8 +9,8 @@
 #include "where.h"
 
 /* Assignments of a workload change in bursts. Reconciling after each change would be quadratic. */
-#define CLAIMS_COALESCE_MS     5
-#define CLAIMS_COALESCE_MS_MAX 250
+#define ASSIGNMENTS_COALESCE_MS     5
+#define ASSIGNMENTS_COALESCE_MS_MAX 250
 /* Membership changes come in bursts, and pending slots are waiting anyway, so the delay grows with
  * their number. At a microsecond per slot, reconciling takes at most 2% of the time, however often
  * membership changes. */
@@ -28,23 +28,23 @@ struct control *control_new(const struct control_config *config)
     control->config = *config;
     /* The allocator has its own copy. */
     control->config.capacity = (struct wire_resources){.pods = 0};
-    control->ledger_changed = true;
+    control->allocator_changed = true;
     prng_seed(&control->prng, config->seed);
-    place_ledger_init(&control->ledger, &config->capacity);
-    control->ledger.forbidden = config->forbidden;
-    (void)snprintf(control->ledger.no_own_users, sizeof(control->ledger.no_own_users), "%s",
-                   config->no_own_users != NULL ? config->no_own_users : "");
-    control->config.no_own_users = NULL;
+    place_allocator_init(&control->allocator, &config->capacity);
+    control->allocator.forbidden = config->forbidden;
+    (void)snprintf(control->allocator.userns_problem, sizeof(control->allocator.userns_problem),
+                   "%s", config->userns_problem != NULL ? config->userns_problem : "");
+    control->config.userns_problem = NULL;
     control->balance.due_boot_ms = BOOT_MS_NEVER;
     control->balance.members_changed = true;
     RB_INIT(&control->workloads);
-    TAILQ_INIT(&control->resting);
-    TAILQ_INIT(&control->ruled);
+    TAILQ_INIT(&control->idle);
+    TAILQ_INIT(&control->with_rules);
     RB_INIT(&control->names);
     RB_INIT(&control->due);
     RB_INIT(&control->pods);
     TAILQ_INIT(&control->waiting);
-    TAILQ_INIT(&control->questions);
+    TAILQ_INIT(&control->queries);
     TAILQ_INIT(&control->leases);
     return control;
 }
@@ -62,7 +62,7 @@ void control_free(struct control *control)
     tasks_fini(&control->tasks);
     autoscalers_fini(&control->autoscalers);
     mem_free(control->balance.known);
-    place_ledger_fini(&control->ledger);
+    place_allocator_fini(&control->allocator);
     mem_free(control);
 }
 
@@ -71,12 +71,12 @@ void control_free(struct control *control)
 void control_object_changed(struct control *control, const uint8_t workload_uid[static 16],
                             const char *key, boot_ms_t now_boot_ms)
 {
-    workload_due(control, workload_ensure(control, workload_uid, key), now_boot_ms);
+    workload_schedule(control, workload_ensure(control, workload_uid, key), now_boot_ms);
 }
 
 void control_name_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
 {
-    workloads_name_due(control, key, now_boot_ms);
+    workloads_schedule_by_key(control, key, now_boot_ms);
 }
 
 /* Returns how long to batch assignment changes. Reconciling costs about a microsecond per slot, and
@@ -84,16 +84,16 @@ void control_name_changed(struct control *control, const char *key, boot_ms_t no
  * the time. */
 static uint64_t coalesce_ms(const struct control_workload *workload)
 {
-    uint64_t ms = CLAIMS_COALESCE_MS + (workload->slots_count + workload->nodes_count) / 5;
-    return ms < CLAIMS_COALESCE_MS_MAX ? ms : CLAIMS_COALESCE_MS_MAX;
+    uint64_t ms = ASSIGNMENTS_COALESCE_MS + (workload->slots_count + workload->nodes_count) / 5;
+    return ms < ASSIGNMENTS_COALESCE_MS_MAX ? ms : ASSIGNMENTS_COALESCE_MS_MAX;
 }
 
-void control_claims_changed(struct control *control, const uint8_t workload_uid[static 16],
-                            boot_ms_t now_boot_ms)
+void control_assignments_changed(struct control *control, const uint8_t workload_uid[static 16],
+                                 boot_ms_t now_boot_ms)
 {
     struct control_workload *workload = workload_find(control, workload_uid);
     if (workload != NULL)
-        workload_due(control, workload, now_boot_ms + coalesce_ms(workload));
+        workload_schedule(control, workload, now_boot_ms + coalesce_ms(workload));
 }
 
 void control_submitted(struct control *control, const uint8_t workload_uid[static 16],
@@ -103,42 +103,42 @@ void control_submitted(struct control *control, const uint8_t workload_uid[stati
     if (workload == NULL)
         return;
     workload->submitted_until_boot_ms = now_boot_ms + OFFER_SPAN_MS;
-    workload_due(control, workload, now_boot_ms);
+    workload_schedule(control, workload, now_boot_ms);
 }
 
-void control_claim_came(struct control *control, const struct wire_claim *claim,
-                        boot_ms_t now_boot_ms)
+void control_assignment_received(struct control *control, const struct wire_assignment *assignment,
+                                 boot_ms_t now_boot_ms)
 {
-    bool ends = claim->state == WIRE_CLAIM_STATE_RELEASED ||
-                claim->state == WIRE_CLAIM_STATE_SUCCEEDED ||
-                claim->state == WIRE_CLAIM_STATE_FAILED;
-    if (!ends && workload_find(control, claim->slot.workload_uid) == NULL) {
-        char *key =
-            mem_strndup((const char *)claim->workload_key.data, claim->workload_key.size_bytes);
-        (void)workload_ensure(control, claim->slot.workload_uid, key);
+    bool runs_to_completion = assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED ||
+                              assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+                              assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
+    if (!runs_to_completion && workload_find(control, assignment->slot.workload_uid) == NULL) {
+        char *key = mem_strndup((const char *)assignment->workload_key.data,
+                                assignment->workload_key.size_bytes);
+        (void)workload_ensure(control, assignment->slot.workload_uid, key);
         mem_free(key);
     }
-    control_claims_changed(control, claim->slot.workload_uid, now_boot_ms);
+    control_assignments_changed(control, assignment->slot.workload_uid, now_boot_ms);
 }
 
-struct held_by {
+struct node_change {
     struct control *control;
     boot_ms_t now_boot_ms;
 };
 
-static void look_again(void *context, const uint8_t workload_uid[static 16])
+static void schedule_workload(void *context, const uint8_t workload_uid[static 16])
 {
-    const struct held_by *held_by = context;
-    struct control_workload *workload = workload_find(held_by->control, workload_uid);
+    const struct node_change *node_change = context;
+    struct control_workload *workload = workload_find(node_change->control, workload_uid);
     if (workload != NULL)
-        workload_due(held_by->control, workload, held_by->now_boot_ms);
+        workload_schedule(node_change->control, workload, node_change->now_boot_ms);
 }
 
-void control_holder_changed(struct control *control, const struct store *store, uint64_t node,
-                            boot_ms_t now_boot_ms)
+void control_node_changed(struct control *control, const struct store *store, uint64_t node,
+                          boot_ms_t now_boot_ms)
 {
-    struct held_by held_by = {.control = control, .now_boot_ms = now_boot_ms};
-    store_each_workload_of_node(store, node, look_again, &held_by);
+    struct node_change node_change = {.control = control, .now_boot_ms = now_boot_ms};
+    store_each_workload_of_node(store, node, schedule_workload, &node_change);
 }
 
 void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
@@ -149,7 +149,7 @@ void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
         ms = MEMBERS_COALESCE_MS;
     else if (ms > MEMBERS_COALESCE_MS_MAX)
         ms = MEMBERS_COALESCE_MS_MAX;
-    workloads_unsettled_due(control, now_boot_ms + ms);
+    workloads_schedule_unsettled(control, now_boot_ms + ms);
 }
 
 /* ---- requests from peers */
@@ -162,68 +162,68 @@ struct occupancy {
     bool taken;
 };
 
-static bool note_taken(void *context, const struct store_claim_brief *claim)
+static bool note_taken(void *context, const struct store_assignment_brief *assignment)
 {
     struct occupancy *occupancy = context;
-    if (slot_outlives(occupancy->workload, claim->state))
+    if (slot_is_released(occupancy->workload, assignment->state))
         return true;
-    bool moves =
-        claim->moves || claim_moves(occupancy->view, occupancy->workload->spec, claim->node);
+    bool moves = assignment->wants_move ||
+                 pod_must_leave_node(occupancy->view, occupancy->workload->spec, assignment->node);
     occupancy->taken =
-        occupancy->alone || (claim->template_hash == occupancy->template_hash && !moves);
+        occupancy->alone || (assignment->template_hash == occupancy->template_hash && !moves);
     return !occupancy->taken;
 }
 
 /* Accepts, declines or ignores an offer. If it is ignored, the peer continues after
  * OFFER_RETRY_MS. */
-static void answer_offer(const struct reconcile_context *scene, struct control_workload *workload,
+static void handle_offer(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct wire_offer *offer)
 {
-    const struct control_view *view = scene->view;
-    const struct control_member *self = member_of(view, scene->control->config.node);
+    const struct control_view *view = ctx->view;
+    const struct control_member *self = member_of(view, ctx->control->config.node);
     if (workload->deleted || !workload->spec_valid ||
         workload->generation != offer->object_generation ||
         offer->slot.ordinal >= workload->slots_count || self == NULL)
         return;
     /* A slot with an old pod is offered by its node when the new pod does not fit there. */
     uint32_t surge, unavailable;
-    spec_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
-                          &unavailable);
+    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
+                           &unavailable);
     struct occupancy occupancy = {.view = view,
                                   .workload = workload,
                                   .template_hash = workload->template_hash,
                                   .alone = surge == 0 || workload->spec->paused};
-    store_each_claim_brief_of_slot(view->store, &offer->slot, note_taken, &occupancy);
+    store_each_assignment_brief_of_slot(view->store, &offer->slot, note_taken, &occupancy);
     char reason[PLACE_REASON_BYTES];
     enum place_verdict verdict = place_explain(workload->spec, self->record, reason);
-    if (occupancy.taken || workload_awaits_predecessor(scene, workload) ||
-        (offer->balances && !balance_accepts(scene, workload)))
+    if (occupancy.taken || workload_awaits_predecessor(ctx, workload) ||
+        (offer->rebalance && !balance_accepts(ctx, workload)))
         return;
-    struct volumes_place place;
-    volumes_place(view, workload->spec, offer->slot.ordinal, &place);
-    scene->control->run_bytes += place.read_bytes + workload->attempt_bytes;
-    if (verdict == PLACE_ELIGIBLE && neighbours_forbid(scene->control, view, workload, reason))
-        decline_make(scene, workload, offer->slot.ordinal, reason, APART_HOLD_MS);
+    struct volume_constraints place;
+    volume_constraints(view, workload->spec, offer->slot.ordinal, &place);
+    ctx->control->run_bytes += place.read_bytes + workload->attempt_bytes;
+    if (verdict == PLACE_ELIGIBLE && affinity_forbids(ctx->control, view, workload, reason))
+        decline_slot(ctx, workload, offer->slot.ordinal, reason, APART_HOLD_MS);
     else if (verdict == PLACE_ELIGIBLE && volumes_allow(&place, self->record, reason))
-        (void)pod_claim_current(scene, workload, offer->slot.ordinal,
-                                &(struct claim_terms){.decline_if_full = true});
+        (void)pod_assign_current(ctx, workload, offer->slot.ordinal,
+                                 &(struct assign_options){.decline_if_full = true});
     else
-        decline_make(scene, workload, offer->slot.ordinal, reason, DECLINE_HOLD_MS);
+        decline_slot(ctx, workload, offer->slot.ordinal, reason, DECLINE_HOLD_MS);
 }
 
 void control_offered(struct control *control, const struct control_view *view,
                      const struct wire_offer *offer, const struct control_output *output)
 {
-    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct control_workload *workload = workload_find(control, offer->slot.workload_uid);
     if (workload == NULL || view->leaving || control->run_bytes > RUN_BYTES_MAX)
         return;
     size_t run_bytes = control->run_bytes;
     store_enter(view->store, workload->key);
-    workload_refresh(&scene, workload);
+    workload_refresh(&ctx, workload);
     control->run_bytes = run_bytes; /* Do not charge the one-time decoding to later offers. */
-    answer_offer(&scene, workload, offer);
-    workload_rest(control, workload);
+    handle_offer(&ctx, workload, offer);
+    workload_release_spec(control, workload);
     store_leave(view->store);
 }
 
@@ -232,7 +232,7 @@ bool control_evict(struct control *control, const struct control_view *view,
                    const struct control_output *output)
 {
     static const char reason[] = "the pod was deleted";
-    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct control_pod *pod = pod_find(control, pod_uid);
     if (pod == NULL)
         return false;
@@ -240,7 +240,7 @@ bool control_evict(struct control *control, const struct control_view *view,
         effects_pod_stop(output->effects, pod->uid, grace_ms, reason);
     else if (grace_ms > 0)
         pod->grace_ms = grace_ms;
-    pod_disrupt(&scene, pod, reason);
+    pod_disrupt(&ctx, pod, reason);
     return true;
 }
 
@@ -248,62 +248,62 @@ bool control_evict(struct control *control, const struct control_view *view,
 
 /* Frees a deleted workload once none of its pods runs on any node. A newer workload of the same
  * name may then start. */
-static void forget_if_over(const struct reconcile_context *scene, struct control_workload *workload)
+static void free_if_gone(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     bool known = workload->hlc != 0 || workload->frozen ||
-                 (!workload->deleted && workload->slots_made_count > 0);
-    if (known || workload_has_pods(workload) || workload_holder(scene->view, workload) != 0)
+                 (!workload->deleted && workload->slots_allocated_count > 0);
+    if (known || workload_has_pods(workload) || workload_holder(ctx->view, workload) != 0)
         return;
     char *key = mem_strdup(workload->key);
-    neighbours_tell(scene, workload);
+    affinity_notify_dependents(ctx, workload);
     if (workload->deleted)
-        pasts_forget(scene, workload);
-    workload_free(scene->control, workload);
-    workloads_name_due(scene->control, key, scene->view->now.boot_ms + 1);
+        history_delete(ctx, workload);
+    workload_free(ctx->control, workload);
+    workloads_schedule_by_key(ctx->control, key, ctx->view->now.boot_ms + 1);
     mem_free(key);
 }
 
 void control_run(struct control *control, const struct control_view *view,
                  const struct control_output *output)
 {
-    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
-    if (control->room_made) {
-        control->room_made = false;
-        control->room_boot_ms = view->now.boot_ms;
-        declines_take_back(&scene);
-        workloads_room_made(control, view->now.boot_ms + CLAIMS_COALESCE_MS);
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    if (control->capacity_freed) {
+        control->capacity_freed = false;
+        control->capacity_freed_boot_ms = view->now.boot_ms;
+        declines_retract(&ctx);
+        workloads_capacity_freed(control, view->now.boot_ms + ASSIGNMENTS_COALESCE_MS);
     }
     control->run_bytes = 0;
-    tasks_run(&scene);
+    tasks_run(&ctx);
     struct control_workload *workload = NULL;
     while ((workload = workloads_next_due(control)) != NULL &&
            workload->due_boot_ms <= view->now.boot_ms) {
-        workload_postpone(control, workload);
+        workload_unschedule(control, workload);
         store_enter(view->store, workload->key);
-        workload_evaluate(&scene, workload);
+        workload_reconcile(&ctx, workload);
         store_leave(view->store);
         if (workload->frozen)
-            workload_due(control, workload, view->now.boot_ms + FROZEN_RETRY_MS);
+            workload_schedule(control, workload, view->now.boot_ms + FROZEN_RETRY_MS);
         /* Defer work that is due now by a millisecond, so that this loop terminates. */
         if (workload->due_boot_ms <= view->now.boot_ms) {
-            workload_postpone(control, workload);
-            workload_due(control, workload, view->now.boot_ms + 1);
+            workload_unschedule(control, workload);
+            workload_schedule(control, workload, view->now.boot_ms + 1);
         }
-        forget_if_over(&scene, workload);
+        free_if_gone(&ctx, workload);
         if (control->run_bytes > RUN_BYTES_MAX)
             break;
     }
-    balance_run(&scene);
-    if (control->leases_left)
-        leases_give_back(&scene);
-    pods_status_flush(&scene);
+    balance_run(&ctx);
+    if (control->has_orphaned_leases)
+        leases_release_orphaned(&ctx);
+    pods_status_flush(&ctx);
     control->run_bytes = 0;
 }
 
 bool control_has_work(const struct control *control, boot_ms_t now_boot_ms)
 {
-    return control->run_bytes > 0 || control->room_made || control->ledger_changed ||
-           control->leases_left || control->balance.members_changed ||
+    return control->run_bytes > 0 || control->capacity_freed || control->allocator_changed ||
+           control->has_orphaned_leases || control->balance.members_changed ||
            control_deadline(control) <= now_boot_ms;
 }
 
@@ -319,23 +319,23 @@ boot_ms_t control_deadline(const struct control *control)
 
 void control_set_devices(struct control *control, const struct wire_resources *capacity)
 {
-    place_ledger_set_devices(&control->ledger, capacity);
-    control->ledger_changed = control->room_made = true;
+    place_allocator_set_devices(&control->allocator, capacity);
+    control->allocator_changed = control->capacity_freed = true;
 }
 
-const struct place_ledger *control_ledger(const struct control *control)
+const struct place_allocator *control_allocator(const struct control *control)
 {
-    return &control->ledger;
+    return &control->allocator;
 }
 
-uint64_t control_looks(const struct control *control)
+uint64_t control_reconciles_count(const struct control *control)
 {
-    return control->looks_count;
+    return control->reconciles_count;
 }
 
 void control_validate(const struct control *control, const struct control_view *view)
 {
-    place_ledger_validate(&control->ledger);
+    place_allocator_validate(&control->allocator);
     workloads_validate(control);
     pods_validate(control, view);
 }

@@ -12,30 +12,30 @@ static const struct controller *const controllers[] = {
 
 const struct controller *controller_of(const char *key)
 {
-    const struct spec_kind_info *info = spec_key_kind(key);
+    const struct model_kind_info *info = model_key_kind(key);
     for (size_t i = 0; i < sizeof(controllers) / sizeof(controllers[0]) && info != NULL; i++)
         if (controllers[i]->kind == info->kind)
             return controllers[i];
     return &controller_deployment;
 }
 
-struct slot_wish *controller_wishes(const struct controller *controller,
-                                    const struct workload_view *view)
+struct slot_action *controller_actions(const struct controller *controller,
+                                       const struct workload_view *view)
 {
-    struct slot_wish *wishes = MEM_NEW_ARRAY(struct slot_wish, view->slots_count + 1);
-    (void)controller->decide(view, wishes);
-    return wishes;
+    struct slot_action *actions = MEM_NEW_ARRAY(struct slot_action, view->slots_count + 1);
+    (void)controller->decide(view, actions);
+    return actions;
 }
 
-bool controller_wants(const struct controller *controller, const struct spec_workload *spec,
+bool controller_wants(const struct controller *controller, const struct model_workload *spec,
                       uint32_t ordinal)
 {
     return controller->wants == NULL || controller->wants(spec, ordinal);
 }
 
-void name_prefix(const struct spec_workload *spec, size_t more_chars, struct buf *name)
+void name_prefix(const struct model_workload *spec, size_t more_chars, struct buf *name)
 {
-    buf_append(name, spec->name, spec_revision_prefix(spec->name, more_chars));
+    buf_append(name, spec->name, model_revision_prefix(spec->name, more_chars));
 }
 
 void name_suffix(const uint8_t uid[static 16], struct buf *name)
@@ -47,15 +47,15 @@ void name_suffix(const uint8_t uid[static 16], struct buf *name)
         buf_append_byte(name, (uint8_t)alphabet[uid[i] % (sizeof(alphabet) - 1)]);
 }
 
-void name_from_template(const struct spec_workload *spec, uint32_t ordinal,
+void name_from_template(const struct model_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name)
 {
     (void)ordinal;
-    spec_revision_name(spec_kind_info(spec->kind), spec->name, spec->template_hash, name);
+    model_revision_name(model_kind_info(spec->kind), spec->name, spec->template_hash, name);
     name_suffix(uid, name);
 }
 
-void name_from_workload(const struct spec_workload *spec, uint32_t ordinal,
+void name_from_workload(const struct model_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name)
 {
     (void)ordinal;

@@ -30,14 +30,14 @@ struct slot_outcome {
 };
 
 /* The parts of an assignment that controllers use. */
-struct held {
+struct pod_info {
     bool present;
     bool ready;
-    bool available; /* Ready for spec.minReadySeconds. */
-    bool instead;   /* The previous pod on the same node was stopped for this one. */
-    bool moves;     /* The pod must leave its node once another node has taken the slot. */
-    bool awaited;   /* The node is unreachable, and the slot waits for it (absences.h). */
-    enum wire_claim_state state;
+    bool available;  /* Ready for spec.minReadySeconds. */
+    bool stop_first; /* The previous pod on the same node was stopped for this one. */
+    bool moves;      /* The pod must leave its node once another node has taken the slot. */
+    bool awaited;    /* The node is unreachable, and the slot waits for it (absences.h). */
+    enum wire_assignment_state state;
     uint8_t pod_uid[16];
     uint64_t node;
     uint64_t template_hash;
@@ -52,13 +52,13 @@ struct held {
 
 /* A summary of one slot's valid assignments. A pod "serves" if it is available, or has finished and
  * keeps its slot. */
-struct slot_claims {
-    struct held best;       /* The pod that keeps the slot if there are several. */
-    struct held newest;     /* The pod with the newest version. */
-    struct held own;        /* The best local pod that is not terminating. */
-    struct held own_other;  /* A second local pod, when an old and a new one run together. */
-    uint64_t own_newest;    /* Generation of the newest local pod, even if terminating. */
-    uint64_t past_template; /* Hash of the template that the slot last ran; 0 if unknown. */
+struct slot_assignments {
+    struct pod_info best;      /* The pod that keeps the slot if there are several. */
+    struct pod_info newest;    /* The pod with the newest version. */
+    struct pod_info own;       /* The best local pod that is not terminating. */
+    struct pod_info own_other; /* A second local pod, when an old and a new one run together. */
+    uint64_t own_newest;       /* Generation of the newest local pod, even if terminating. */
+    uint64_t history_template; /* Hash of the template that the slot last ran; 0 if unknown. */
     uint32_t count;    /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
     uint32_t running;  /* Assignments that are not terminating. */
     uint64_t old_node; /* The node of the serving pod of an old template; 0 if none. */
@@ -68,12 +68,12 @@ struct slot_claims {
     uint64_t idle_first, idle_last;
     /* The node of the non-terminating pod of the current template; 0 if none. */
     uint64_t current_node;
-    bool instead; /* The predecessor of the current pod was stopped first. */
-    bool old;     /* Some pod has an old template. */
-    bool current; /* Some pod has the current template and is not terminating. */
-    bool started; /* Some pod, of any template, has started and is not terminating. */
-    bool serves;  /* Some pod, of any template, serves. */
-    bool done;    /* A pod of the current template serves. */
+    bool stop_first; /* The predecessor of the current pod was stopped first. */
+    bool old;        /* Some pod has an old template. */
+    bool current;    /* Some pod has the current template and is not terminating. */
+    bool started;    /* Some pod, of any template, has started and is not terminating. */
+    bool serves;     /* Some pod, of any template, serves. */
+    bool done;       /* A pod of the current template serves. */
     struct slot_outcome outcome;
 };
 
@@ -100,10 +100,10 @@ struct run_progress {
 };
 
 struct workload_view {
-    const struct spec_workload *spec;
+    const struct model_workload *spec;
     uint64_t generation; /* metadata.generation. */
     uint32_t slots_count;
-    struct slot_claims *slots;
+    struct slot_assignments *slots;
     /* For per-node workloads: each slot's node in ascending order (otherwise NULL), and the number
      * of pods on nodes that should have none. */
     uint64_t *nodes;
@@ -124,56 +124,57 @@ struct workload_view {
 enum slot_fill {
     SLOT_FILL, /* Fill with the current template. */
     /* Fill with the slot's last template, because the rollout has not reached it. */
-    SLOT_FILL_PAST,
+    SLOT_FILL_HISTORY,
     SLOT_FILL_WAIT, /* Do not fill yet. */
 };
 
 /* The desired action for a slot. A zeroed struct fills a vacant slot and leaves any other
  * unchanged. */
-struct slot_wish {
+struct slot_action {
     enum slot_fill fill; /* Applies if the slot is vacant. */
     const char *idle;    /* Why a vacant slot needs no pod now; NULL if it needs one. */
     /* For a slot that has only old pods, these are tried in order, as capacity allows. */
-    bool beside;  /* Start the new pod before stopping the old one, on the same node if possible. */
-    bool instead; /* Stop the old pod, then start the new one. */
+    bool start_first; /* Start the new pod before stopping the old one, on the same node if
+                         possible. */
+    bool stop_first;  /* Stop the old pod, then start the new one. */
     /* Of two old pods, stop those that never served before doing anything else in the slot. */
-    bool tidy;
+    bool prune;
     const char *stop; /* Why the pod must stop without a replacement; NULL if it need not. */
 };
 
 struct controller {
-    enum spec_kind kind;
+    enum model_kind kind;
     /* Pod names are stable, so a new pod waits until a deleted pod of the same name is gone. */
-    bool names_fixed;
+    bool has_stable_names;
     /* Two pods of one name never run at once, even during a partition. A pod runs only while its
      * node holds a lease on the name (leases.c). */
     bool leased;
     /* A permanently failed pod keeps its slot. Otherwise it is replaced and stays visible for a
      * while. A succeeded pod always keeps its slot. */
-    bool failed_holds;
+    bool failed_keeps_slot;
     /* Runs one pod on each eligible node. Each node manages only its own slot, which is number 0 in
      * assignments. `decide` and `status` see one slot per eligible node (everywhere.c). */
-    bool everywhere;
+    bool per_node;
     /* Pods run to completion. A finished slot is remembered and never runs again. */
-    bool ends;
+    bool runs_to_completion;
     /* With restartPolicy Never, the pod is started at most once (once.h). */
     bool runs_once;
 
-    uint32_t (*slots)(const struct spec_workload *spec);
+    uint32_t (*slots)(const struct model_workload *spec);
     /* Returns true if the slot should have a pod. An unwanted slot exists as long as it has pods,
      * and `decide` chooses when they stop. If NULL, all slots are wanted and surplus pods stop
      * immediately. */
-    bool (*wants)(const struct spec_workload *spec, uint32_t ordinal);
+    bool (*wants)(const struct model_workload *spec, uint32_t ordinal);
     /* Fills in `actions`, which has one zeroed entry per slot. Returns when the passage of time
      * will change them, or BOOT_MS_NEVER. */
-    boot_ms_t (*decide)(const struct workload_view *workload, struct slot_wish *wishes);
+    boot_ms_t (*decide)(const struct workload_view *workload, struct slot_action *actions);
     /* Returns true if a run-to-completion workload has finished. NULL if the kind never
      * finishes. */
-    bool (*is_over)(const struct workload_view *workload);
+    bool (*is_finished)(const struct workload_view *workload);
     /* Returns true if assigned pods may start now. NULL if they always may. */
     bool (*may_start)(const struct workload_view *workload);
     /* Appends the name of the pod with this UID. */
-    void (*name_pod)(const struct spec_workload *spec, uint32_t ordinal,
+    void (*name_pod)(const struct model_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name);
     /* Fills in the object's `status`. NULL for Pods, whose status comes from the assignment. */
     void (*status)(const struct workload_view *workload, json_t *status);
@@ -189,33 +190,33 @@ extern const struct controller controller_pod, controller_deployment, controller
  * treated as Deployments. */
 const struct controller *controller_of(const char *key);
 /* Returns true if the slot should have a pod. */
-bool controller_wants(const struct controller *controller, const struct spec_workload *spec,
+bool controller_wants(const struct controller *controller, const struct model_workload *spec,
                       uint32_t ordinal);
 /* Returns the desired action for each slot, to explain it to users. Free the array with
  * `mem_free`. */
-struct slot_wish *controller_wishes(const struct controller *controller,
-                                    const struct workload_view *view);
+struct slot_action *controller_actions(const struct controller *controller,
+                                       const struct workload_view *view);
 
 /* ---- helpers for controllers */
 
 /* Decides a rolling update or Recreate rollout from spec.strategy and spec.paused (rolling.c). */
-boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_wish *wishes);
+boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_action *actions);
 /* Returns true if all pods run the current template and are available, and none is surplus. */
 bool rollout_complete(const struct workload_view *workload);
 /* Returns true if an old pod in the slot was meant to replace another but never became
  * available. */
-bool slot_has_failed(const struct slot_claims *slot);
+bool slot_has_failed(const struct slot_assignments *slot);
 /* Appends a name like web-7d4b9c6f5-x8k2p, from the workload name, template hash and pod UID. */
-void name_from_template(const struct spec_workload *spec, uint32_t ordinal,
+void name_from_template(const struct model_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name);
 /* Appends a name like web-x8k2p, from the workload name and pod UID. */
-void name_from_workload(const struct spec_workload *spec, uint32_t ordinal,
+void name_from_workload(const struct model_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name);
 /* `name_suffix` appends "-" and five characters derived from the UID. */
-#define NAME_SUFFIX_CHARS SPEC_REVISION_POD_CHARS
+#define NAME_SUFFIX_CHARS MODEL_REVISION_POD_CHARS
 void name_suffix(const uint8_t uid[static 16], struct buf *name);
 /* Appends the workload's name, truncated so that it is a valid hostname with `more_chars` added. */
-void name_prefix(const struct spec_workload *spec, size_t more_chars, struct buf *name);
+void name_prefix(const struct model_workload *spec, size_t more_chars, struct buf *name);
 /* Appends to status.conditions. */
 void status_condition(json_t *status, const char *type, bool is_true, const char *reason,
                       const char *message);

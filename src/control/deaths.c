@@ -30,7 +30,7 @@ static bool is_pinned(const struct control_view *view, const struct control_work
     struct version version;
     if (!version_current(view, workload, &version))
         return false;
-    bool pinned = volumes_hold(view, version.spec, 0);
+    bool pinned = volumes_pin_pod(view, version.spec, 0);
     version_fini(&version);
     return pinned;
 }
@@ -71,29 +71,29 @@ struct search {
     uint32_t count;
 };
 
-static bool note_dead(void *context, const struct store_claim_brief *claim)
+static bool note_dead(void *context, const struct store_assignment_brief *assignment)
 {
     struct search *search = context;
-    bool soon = search->now_wall_ms < claim->created_wall_ms + SOON_MS;
-    if (soon && claim->template_hash == search->workload->template_hash &&
-        claim->deaths >= search->count)
-        search->count = claim->deaths + 1;
+    bool soon = search->now_wall_ms < assignment->created_wall_ms + SOON_MS;
+    if (soon && assignment->template_hash == search->workload->template_hash &&
+        assignment->node_deaths >= search->count)
+        search->count = assignment->node_deaths + 1;
     return true;
 }
 
-void deaths_note(const struct reconcile_context *scene, struct control_workload *workload)
+void deaths_note(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    struct search search = {.workload = workload, .now_wall_ms = scene->view->now.wall_ms};
-    store_each_void_claim_brief_of(scene->view->store, workload->uid, note_dead, &search);
-    raise(scene->view, workload, search.count);
+    struct search search = {.workload = workload, .now_wall_ms = ctx->view->now.wall_ms};
+    store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_dead, &search);
+    raise(ctx->view, workload, search.count);
 }
 
-bool deaths_note_own(const struct reconcile_context *scene, struct control_workload *workload,
-                     const struct wire_claim *claim)
+bool deaths_note_own(const struct reconcile_context *ctx, struct control_workload *workload,
+                     const struct wire_assignment *assignment)
 {
-    const struct instant now = scene->view->now;
-    bool soon = now.wall_ms < claim->created_wall_ms + FORGET_MS; /* Allow for a slow boot. */
-    if (soon && claim->template_hash == workload->template_hash)
-        raise(scene->view, workload, claim->deaths + 1);
+    const struct instant now = ctx->view->now;
+    bool soon = now.wall_ms < assignment->created_wall_ms + FORGET_MS; /* Allow for a slow boot. */
+    if (soon && assignment->template_hash == workload->template_hash)
+        raise(ctx->view, workload, assignment->node_deaths + 1);
     return deaths_pause_end(workload, now.boot_ms) > now.boot_ms;
 }

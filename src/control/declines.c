@@ -16,7 +16,7 @@ static struct control_decline *find(struct control *control, const uint8_t workl
     return NULL;
 }
 
-static void publish(const struct reconcile_context *scene, const struct control_workload *workload,
+static void publish(const struct reconcile_context *ctx, const struct control_workload *workload,
                     uint32_t ordinal, const char *reason, uint32_t hold_ms)
 {
     struct wire_decline decline = {
@@ -26,7 +26,7 @@ static void publish(const struct reconcile_context *scene, const struct control_
         .hold_ms = hold_ms,
     };
     memcpy(decline.slot.workload_uid, workload->uid, sizeof(decline.slot.workload_uid));
-    scene->output->publish_decline(scene->output->context, &decline);
+    ctx->output->publish_decline(ctx->output->context, &decline);
 }
 
 /* Records a decline, evicting the oldest if the table is full. */
@@ -43,46 +43,46 @@ static void remember(struct control *control, const struct control_workload *wor
     decline->until_boot_ms = until_boot_ms;
 }
 
-bool decline_is_refusal(const struct wire_decline *decline)
+bool decline_is_rejection(const struct wire_decline *decline)
 {
     return decline->hold_ms > DECLINE_HOLD_MS;
 }
 
-void decline_make(const struct reconcile_context *scene, struct control_workload *workload,
+void decline_slot(const struct reconcile_context *ctx, struct control_workload *workload,
                   uint32_t ordinal, const char *reason, uint32_t hold_ms)
 {
-    boot_ms_t until_boot_ms = scene->view->now.boot_ms + hold_ms;
+    boot_ms_t until_boot_ms = ctx->view->now.boot_ms + hold_ms;
     if (hold_ms == DECLINE_HOLD_MS)
-        remember(scene->control, workload, ordinal, until_boot_ms);
-    publish(scene, workload, ordinal, reason, hold_ms);
-    workload_due(scene->control, workload, until_boot_ms);
+        remember(ctx->control, workload, ordinal, until_boot_ms);
+    publish(ctx, workload, ordinal, reason, hold_ms);
+    workload_schedule(ctx->control, workload, until_boot_ms);
 }
 
 /* Retracts the decline if the pod now fits. Returns false if the decline must still be tracked. */
-static bool take_back(const struct reconcile_context *scene, const struct control_decline *decline)
+static bool try_retract(const struct reconcile_context *ctx, const struct control_decline *decline)
 {
-    struct control *control = scene->control;
+    struct control *control = ctx->control;
     struct control_workload *workload = workload_find(control, decline->workload_uid);
     struct version version = {.spec = NULL};
     char reason[PLACE_REASON_BYTES];
-    if (workload == NULL || decline->until_boot_ms <= scene->view->now.boot_ms ||
+    if (workload == NULL || decline->until_boot_ms <= ctx->view->now.boot_ms ||
         decline->ordinal >= workload->slots_count ||
         slot_vacant_since(workload, decline->ordinal) != BOOT_MS_NEVER)
         return true;
-    bool fits = scene->view->pressure == NULL && version_current(scene->view, workload, &version) &&
-                place_ledger_fits(&control->ledger, version.spec, reason);
+    bool fits = ctx->view->pressure == NULL && version_current(ctx->view, workload, &version) &&
+                place_allocator_fits(&control->allocator, version.spec, reason);
     version_fini(&version);
     if (fits)
-        publish(scene, workload, decline->ordinal, "the node has free capacity again", 0);
+        publish(ctx, workload, decline->ordinal, "the node has free capacity again", 0);
     return fits;
 }
 
-void declines_take_back(const struct reconcile_context *scene)
+void declines_retract(const struct reconcile_context *ctx)
 {
-    struct control *control = scene->control;
+    struct control *control = ctx->control;
     size_t kept_count = 0;
     for (size_t i = 0; i < control->declines_count; i++)
-        if (!take_back(scene, &control->declines[i]))
+        if (!try_retract(ctx, &control->declines[i]))
             control->declines[kept_count++] = control->declines[i];
     control->declines_count = kept_count;
 }

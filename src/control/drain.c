@@ -8,48 +8,48 @@
  * catch up and in-flight connections arrive, even under load. */
 #define DRAIN_MS 1000
 
-static void stop(const struct reconcile_context *scene, struct control_pod *pod,
-                 const struct wire_claim *claim)
+static void stop(const struct reconcile_context *ctx, struct control_pod *pod,
+                 const struct wire_assignment *assignment)
 {
     struct buf reason = BUF_INIT;
     ASSERT(pod->stopping);
     pod->drained_boot_ms = BOOT_MS_NEVER;
-    buf_append(&reason, claim->message.data, claim->message.size_bytes);
-    effects_pod_stop(scene->output->effects, pod->uid, pod->grace_ms, buf_text(&reason));
+    buf_append(&reason, assignment->message.data, assignment->message.size_bytes);
+    effects_pod_stop(ctx->output->effects, pod->uid, pod->grace_ms, buf_text(&reason));
     buf_fini(&reason);
 }
 
 /* An adopted pod may still be in tables that were written before this agent started. */
 static bool has_clients(const struct control_view *view, const struct control_pod *pod,
-                        const struct wire_claim *claim)
+                        const struct wire_assignment *assignment)
 {
-    bool served = claim->ready_wall_ms != 0 || (claim->adopted && !pod->finished);
-    return served && view->has_clients != NULL && view->has_clients(view->context, claim);
+    bool served = assignment->ready_wall_ms != 0 || (assignment->adopted && !pod->finished);
+    return served && view->has_clients != NULL && view->has_clients(view->context, assignment);
 }
 
 /* Returns how long to wait if a node does not confirm. A short grace period means that the user is
  * in a hurry, and a pod whose lease may expire needs the remaining time to stop. */
-static uint64_t drain_ms_max(const struct reconcile_context *scene, const struct control_pod *pod)
+static uint64_t drain_ms_max(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     uint64_t limit_ms = pod->grace_ms < CONTROL_DRAIN_MS_MAX ? pod->grace_ms : CONTROL_DRAIN_MS_MAX;
-    uint64_t leased_ms = lease_spare_ms(scene, pod);
+    uint64_t leased_ms = lease_spare_ms(ctx, pod);
     if (leased_ms < limit_ms)
         limit_ms = leased_ms;
     return limit_ms > DRAIN_MS ? limit_ms : DRAIN_MS;
 }
 
-void pod_drain(const struct reconcile_context *scene, struct control_pod *pod,
-               struct wire_claim *claim)
+void pod_drain(const struct reconcile_context *ctx, struct control_pod *pod,
+               struct wire_assignment *assignment)
 {
-    ASSERT(claim->state == WIRE_CLAIM_STATE_STOPPING);
-    if (has_clients(scene->view, pod, claim)) {
-        pod->drained_boot_ms = scene->view->now.boot_ms + drain_ms_max(scene, pod);
-        workload_due(scene->control, pod->workload, pod->drained_boot_ms);
-        scene->output->withdraw(scene->output->context, pod->uid, pod->drained_boot_ms);
+    ASSERT(assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
+    if (has_clients(ctx->view, pod, assignment)) {
+        pod->drained_boot_ms = ctx->view->now.boot_ms + drain_ms_max(ctx, pod);
+        workload_schedule(ctx->control, pod->workload, pod->drained_boot_ms);
+        ctx->output->withdraw(ctx->output->context, pod->uid, pod->drained_boot_ms);
     } else {
-        stop(scene, pod, claim);
+        stop(ctx, pod, assignment);
     }
-    pod_publish(scene, claim, NULL, 0);
+    pod_publish(ctx, assignment, NULL, 0);
 }
 
 void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16],
@@ -60,20 +60,20 @@ void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16]
         pod->drained_boot_ms <= now_boot_ms + DRAIN_MS)
         return;
     pod->drained_boot_ms = now_boot_ms + DRAIN_MS;
-    workload_due(control, pod->workload, pod->drained_boot_ms);
+    workload_schedule(control, pod->workload, pod->drained_boot_ms);
 }
 
-void workload_end_drains(const struct reconcile_context *scene, struct control_workload *workload)
+void workload_end_drains(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     struct control_pod *pod = workload_pods_first(workload);
     for (; pod != NULL; pod = workload_pods_after(workload, pod->uid)) {
-        const struct wire_claim *claim =
-            store_claim(scene->view->store, scene->control->config.node, pod->uid);
-        if (pod->drained_boot_ms == BOOT_MS_NEVER || claim == NULL)
+        const struct wire_assignment *assignment =
+            store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+        if (pod->drained_boot_ms == BOOT_MS_NEVER || assignment == NULL)
             continue;
-        if (pod->drained_boot_ms <= scene->view->now.boot_ms)
-            stop(scene, pod, claim);
+        if (pod->drained_boot_ms <= ctx->view->now.boot_ms)
+            stop(ctx, pod, assignment);
         else
-            workload_due(scene->control, workload, pod->drained_boot_ms);
+            workload_schedule(ctx->control, workload, pod->drained_boot_ms);
     }
 }

@@ -27,23 +27,23 @@ void control_persisted(struct control *control, uint64_t sequence, boot_ms_t now
     struct control_pod *pod = NULL;
     while ((pod = TAILQ_FIRST(&control->waiting)) != NULL && pod->sequence <= sequence) {
         pod_forget_disk(control, pod);
-        workload_due(control, pod->workload, now_boot_ms);
+        workload_schedule(control, pod->workload, now_boot_ms);
     }
     if (!control->disk_missed)
         return;
     control->disk_missed = false;
-    control_room_made(control, now_boot_ms);
+    control_capacity_freed(control, now_boot_ms);
 }
 
-void control_room_made(struct control *control, boot_ms_t now_boot_ms)
+void control_capacity_freed(struct control *control, boot_ms_t now_boot_ms)
 {
-    control->room_made = true; /* This node's declines no longer apply. */
-    workloads_unsettled_due(control, now_boot_ms);
+    control->capacity_freed = true; /* This node's declines no longer apply. */
+    workloads_schedule_unsettled(control, now_boot_ms);
 }
 
-bool disk_is_stuck(const struct reconcile_context *scene)
+bool disk_is_stuck(const struct reconcile_context *ctx)
 {
-    bool stuck = scene->view->disk_late_boot_ms <= scene->view->now.boot_ms;
-    scene->control->disk_missed = scene->control->disk_missed || stuck;
+    bool stuck = ctx->view->disk_late_boot_ms <= ctx->view->now.boot_ms;
+    ctx->control->disk_missed = ctx->control->disk_missed || stuck;
     return stuck;
 }

@@ -6,13 +6,13 @@
 #include "where.h"
 
 /* A node that is too small still counts as eligible, so that users see the pod pending, and why. */
-static bool is_wanted(const struct spec_workload *spec, const struct wire_member *record)
+static bool is_wanted(const struct model_workload *spec, const struct wire_member *record)
 {
     enum place_verdict verdict = place_eligible(spec, record);
     return verdict == PLACE_ELIGIBLE || verdict == PLACE_TOO_SMALL;
 }
 
-void everywhere_init(const struct control_view *view, uint64_t self, struct workload_view *ret_view)
+void per_node_init(const struct control_view *view, uint64_t self, struct workload_view *ret_view)
 {
     uint32_t count = 0;
     ret_view->nodes = MEM_NEW_ARRAY(uint64_t, view->members_count + 1);
@@ -20,10 +20,10 @@ void everywhere_init(const struct control_view *view, uint64_t self, struct work
         if (is_wanted(ret_view->spec, view->members[i].record))
             ret_view->nodes[count++] = view->members[i].node;
     ret_view->slots_count = count;
-    ret_view->first = everywhere_slot(ret_view, self);
+    ret_view->first = per_node_slot(ret_view, self);
 }
 
-uint32_t everywhere_slot(const struct workload_view *view, uint64_t node)
+uint32_t per_node_slot(const struct workload_view *view, uint64_t node)
 {
     uint32_t low = 0, high = view->slots_count;
     while (low < high) {
@@ -36,39 +36,40 @@ uint32_t everywhere_slot(const struct workload_view *view, uint64_t node)
     return low < view->slots_count && view->nodes[low] == node ? low : view->slots_count;
 }
 
-void everywhere_withdraw(const struct reconcile_context *scene, const struct workload_view *view,
-                         struct slot_wish *wish)
+void per_node_withdraw(const struct reconcile_context *ctx, const struct workload_view *view,
+                       struct slot_action *action)
 {
-    const struct control_member *self = member_of(scene->view, scene->control->config.node);
-    wish->fill = SLOT_FILL_WAIT;
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    action->fill = SLOT_FILL_WAIT;
     if (self == NULL)
         return;
     enum place_verdict verdict = place_eligible(view->spec, self->record);
     bool stays = verdict == PLACE_CORDONED || verdict == PLACE_TAINT;
     if (!stays || place_evicts(view->spec, self->record))
-        wish->stop = "the node no longer matches the workload";
+        action->stop = "the node no longer matches the workload";
 }
 
-void everywhere_fill(const struct reconcile_context *scene, struct control_workload *workload,
-                     struct candidates *candidates, const struct slot_claims *slot,
-                     const struct slot_wish *wish)
+void per_node_fill(const struct reconcile_context *ctx, struct control_workload *workload,
+                   struct candidates *candidates, const struct slot_assignments *slot,
+                   const struct slot_action *action)
 {
-    boot_ms_t pause_end_boot_ms = deaths_pause_end(workload, scene->view->now.boot_ms);
-    if (slot->count > 0 || wish->fill == SLOT_FILL_WAIT || !scene->view->may_heal ||
-        scene->view->leaving)
+    boot_ms_t pause_end_boot_ms = deaths_pause_end(workload, ctx->view->now.boot_ms);
+    if (slot->count > 0 || action->fill == SLOT_FILL_WAIT || !ctx->view->may_heal ||
+        ctx->view->leaving)
         return;
-    if (scene->view->now.boot_ms < pause_end_boot_ms) {
-        workload_due(scene->control, workload, pause_end_boot_ms);
+    if (ctx->view->now.boot_ms < pause_end_boot_ms) {
+        workload_schedule(ctx->control, workload, pause_end_boot_ms);
         return;
     }
-    struct chain chain = slot_chain(scene, workload, candidates, 0);
+    struct preferences preferences = slot_preference_list(ctx, workload, candidates, 0);
     size_t i = 0;
-    while (i < chain.count && chain.nodes[i].node != scene->control->config.node)
+    while (i < preferences.count && preferences.nodes[i].node != ctx->control->config.node)
         i++;
-    if (i < chain.count)
-        (void)pod_claim_current(scene, workload, 0, &(struct claim_terms){.decline_if_full = true});
+    if (i < preferences.count)
+        (void)pod_assign_current(ctx, workload, 0,
+                                 &(struct assign_options){.decline_if_full = true});
     else
-        workload_due(scene->control, workload, chain.longer_boot_ms);
-    chain_fini(&chain);
-    preempt_for(scene, workload, candidates, 0, slot_vacant_since(workload, 0));
+        workload_schedule(ctx->control, workload, preferences.decline_expiry_boot_ms);
+    preference_list_fini(&preferences);
+    preempt_for(ctx, workload, candidates, 0, slot_vacant_since(workload, 0));
 }

@@ -31,43 +31,43 @@ static int compare_verdicts(const void *left, const void *right)
 }
 
 struct explanation {
-    const struct reconcile_context *scene;
+    const struct reconcile_context *ctx;
     const struct control_workload *workload;
-    const struct spec_workload *spec;
+    const struct model_workload *spec;
     struct wire_slot slot;
-    struct held held;
+    struct pod_info pod_info;
     struct verdict *verdicts;
     size_t count;
 };
 
-static bool is_stopping(const struct held *held)
+static bool is_stopping(const struct pod_info *pod_info)
 {
-    return held->state == WIRE_CLAIM_STATE_STOPPING;
+    return pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING;
 }
 
-static void judge(struct explanation *explanation, struct candidates *candidates,
-                  const struct chain *chain, struct verdict *verdict)
+static void compute_verdict(struct explanation *explanation, struct candidates *candidates,
+                            const struct preferences *preferences, struct verdict *verdict)
 {
-    const struct control_view *view = explanation->scene->view;
-    const struct held *held = &explanation->held;
+    const struct control_view *view = explanation->ctx->view;
+    const struct pod_info *pod_info = &explanation->pod_info;
     uint32_t replicas = 0;
     verdict->rank = SIZE_MAX;
-    for (size_t i = 0; i < chain->count; i++)
-        if (chain->nodes[i].node == verdict->member->node) {
+    for (size_t i = 0; i < preferences->count; i++)
+        if (preferences->nodes[i].node == verdict->member->node) {
             verdict->rank = i;
-            replicas = chain->nodes[i].replicas;
+            replicas = preferences->nodes[i].replicas;
         }
-    verdict->holds = held->present && held->node == verdict->member->node;
+    verdict->holds = pod_info->present && pod_info->node == verdict->member->node;
     verdict->may = !verdict->holds &&
-                   !why_not(view, explanation->workload, explanation->spec, &candidates->neighbours,
+                   !why_not(view, explanation->workload, explanation->spec, &candidates->affinity,
                             &explanation->slot, verdict->member, verdict->text);
     if (verdict->holds)
         (void)snprintf(verdict->text, sizeof(verdict->text), "%s",
-                       held->ready           ? "runs the pod"
-                       : held->moves         ? "has the pod, which is moving to another node"
-                       : held_finished(held) ? "ran the pod to completion"
-                       : is_stopping(held)   ? "has the pod, which is terminating"
-                                             : "has the pod, which is not ready");
+                       pod_info->ready   ? "runs the pod"
+                       : pod_info->moves ? "has the pod, which is moving to another node"
+                       : pod_info_is_finished(pod_info) ? "ran the pod to completion"
+                       : is_stopping(pod_info)          ? "has the pod, which is terminating"
+                                                        : "has the pod, which is not ready");
     else if (verdict->may && replicas > 0)
         (void)snprintf(verdict->text, sizeof(verdict->text),
                        "can run the pod; already has %u of the workload's pods", replicas);
@@ -77,26 +77,26 @@ static void judge(struct explanation *explanation, struct candidates *candidates
 
 /* Computes each node's verdict. The holder sorts first, then nodes that would accept, then the
  * rest, each in preference order. */
-static void judge_all(struct explanation *explanation)
+static void compute_verdicts(struct explanation *explanation)
 {
-    const struct control_view *view = explanation->scene->view;
+    const struct control_view *view = explanation->ctx->view;
     struct candidates candidates = {.found = false};
-    candidates_find(explanation->scene, explanation->workload, explanation->spec, &candidates);
-    struct chain chain =
-        slot_chain_whole(explanation->scene, explanation->workload, explanation->spec, &candidates,
-                         explanation->slot.ordinal);
+    candidates_find(explanation->ctx, explanation->workload, explanation->spec, &candidates);
+    struct preferences preferences =
+        slot_full_preference_list(explanation->ctx, explanation->workload, explanation->spec,
+                                  &candidates, explanation->slot.ordinal);
     explanation->verdicts = MEM_NEW_ARRAY(struct verdict, view->members_count + 1);
-    neighbours_leave_out(view, explanation->workload, explanation->slot.ordinal,
-                         &candidates.neighbours);
+    affinity_exclude_slot(view, explanation->workload, explanation->slot.ordinal,
+                          &candidates.affinity);
     for (; explanation->count < view->members_count; explanation->count++) {
         struct verdict *verdict = &explanation->verdicts[explanation->count];
         verdict->member = &view->members[explanation->count];
-        judge(explanation, &candidates, &chain, verdict);
+        compute_verdict(explanation, &candidates, &preferences, verdict);
     }
-    neighbours_put_back(&candidates.neighbours);
+    affinity_restore(&candidates.affinity);
     qsort(explanation->verdicts, explanation->count, sizeof(explanation->verdicts[0]),
           compare_verdicts);
-    chain_fini(&chain);
+    preference_list_fini(&preferences);
     candidates_fini(&candidates);
 }
 
@@ -112,30 +112,32 @@ static const struct verdict *next_of(const struct explanation *explanation)
 
 static void describe_next(const struct explanation *explanation, struct buf *text)
 {
-    const struct control_view *view = explanation->scene->view;
-    const struct held *held = &explanation->held;
+    const struct control_view *view = explanation->ctx->view;
+    const struct pod_info *pod_info = &explanation->pod_info;
     const struct verdict *next = next_of(explanation);
     bool any_fits = false;
     for (size_t i = 0; i < explanation->count; i++)
         any_fits = any_fits || explanation->verdicts[i].rank != SIZE_MAX;
-    if (held->present && (held_finished(held) || explanation->workload->controller->everywhere)) {
-        buf_append_text(text, held_finished(held) ? "nothing: the pod has finished"
-                                                  : "nothing: each node has its own pod");
-    } else if (held->present && is_stopping(held) && !held->moves) {
+    if (pod_info->present &&
+        (pod_info_is_finished(pod_info) || explanation->workload->controller->per_node)) {
+        buf_append_text(text, pod_info_is_finished(pod_info)
+                                  ? "nothing: the pod has finished"
+                                  : "nothing: each node has its own pod");
+    } else if (pod_info->present && is_stopping(pod_info) && !pod_info->moves) {
         buf_append_text(text, "once the pod has terminated, a replacement starts");
         if (next != NULL) {
             buf_append_text(text, " on ");
             why_name_node(view, next->member->node, text);
         }
-    } else if (held->present) {
-        buf_append_text(text, held->moves
+    } else if (pod_info->present) {
+        buf_append_text(text, pod_info->moves
                                   ? "a replacement starts on another node, then the pod stops on "
                                   : "the pod stays; if it had to leave ");
-        why_name_node(view, held->node, text);
-        if (!held->moves && next != NULL) {
+        why_name_node(view, pod_info->node, text);
+        if (!pod_info->moves && next != NULL) {
             buf_append_text(text, ", it would start on ");
             why_name_node(view, next->member->node, text);
-        } else if (!held->moves) {
+        } else if (!pod_info->moves) {
             buf_append_text(text, ", no other node could run it now");
         }
     } else if (next != NULL) {
@@ -156,7 +158,7 @@ static json_t *show_nodes(const struct explanation *explanation)
     for (size_t i = 0; i < explanation->count; i++) {
         const struct verdict *verdict = &explanation->verdicts[i];
         struct buf name = BUF_INIT;
-        why_name_node(explanation->scene->view, verdict->member->node, &name);
+        why_name_node(explanation->ctx->view, verdict->member->node, &name);
         (void)json_array_append_new(nodes, json_pack("{s:s, s:b, s:s}", "name", buf_text(&name),
                                                      "fits", verdict->may || verdict->holds,
                                                      "verdict", verdict->text));
@@ -165,42 +167,48 @@ static json_t *show_nodes(const struct explanation *explanation)
     return nodes;
 }
 
-static void show_held(const struct control_view *view, const struct held *held, json_t *slot)
+static void add_pod_info(const struct control_view *view, const struct pod_info *pod_info,
+                         json_t *slot)
 {
-    const struct wire_claim *claim = store_claim(view->store, held->node, held->pod_uid);
+    const struct wire_assignment *assignment =
+        store_assignment(view->store, pod_info->node, pod_info->pod_uid);
     struct buf node = BUF_INIT;
-    if (claim == NULL)
+    if (assignment == NULL)
         return;
     (void)json_object_set_new(
-        slot, "pod", json_stringn((const char *)claim->pod_name.data, claim->pod_name.size_bytes));
-    why_name_node(view, held->node, &node);
+        slot, "pod",
+        json_stringn((const char *)assignment->pod_name.data, assignment->pod_name.size_bytes));
+    why_name_node(view, pod_info->node, &node);
     (void)json_object_set_new(slot, "node", json_string(buf_text(&node)));
     buf_fini(&node);
 }
 
-static json_t *show_slot(const struct reconcile_context *scene,
-                         const struct control_workload *workload, const struct held *held,
+static json_t *show_slot(const struct reconcile_context *ctx,
+                         const struct control_workload *workload, const struct pod_info *pod_info,
                          uint32_t ordinal)
 {
     char why[512];
     json_t *slot = json_pack(
         "{s:I, s:b, s:s}", "slot", (json_int_t)ordinal, "ready",
-        held->present && (held->ready || held_finished(held)), "reason",
-        control_why(scene->control, scene->view, workload->uid, ordinal, why, sizeof(why)));
-    if (held->present)
-        show_held(scene->view, held, slot);
+        pod_info->present && (pod_info->ready || pod_info_is_finished(pod_info)), "reason",
+        control_why(ctx->control, ctx->view, workload->uid, ordinal, why, sizeof(why)));
+    if (pod_info->present)
+        add_pod_info(ctx->view, pod_info, slot);
     return slot;
 }
 
-static void explain_slot(const struct reconcile_context *scene,
-                         const struct control_workload *workload, const struct spec_workload *spec,
-                         const struct held *held, uint32_t ordinal, json_t *slot)
+static void explain_slot(const struct reconcile_context *ctx,
+                         const struct control_workload *workload, const struct model_workload *spec,
+                         const struct pod_info *pod_info, uint32_t ordinal, json_t *slot)
 {
-    struct explanation explanation = {
-        .scene = scene, .workload = workload, .spec = spec, .slot.ordinal = ordinal, .held = *held};
+    struct explanation explanation = {.ctx = ctx,
+                                      .workload = workload,
+                                      .spec = spec,
+                                      .slot.ordinal = ordinal,
+                                      .pod_info = *pod_info};
     struct buf next = BUF_INIT;
     memcpy(explanation.slot.workload_uid, workload->uid, sizeof(workload->uid));
-    judge_all(&explanation);
+    compute_verdicts(&explanation);
     describe_next(&explanation, &next);
     (void)json_object_set_new(slot, "nodes", show_nodes(&explanation));
     (void)json_object_set_new(slot, "next", json_string(buf_text(&next)));
@@ -208,9 +216,9 @@ static void explain_slot(const struct reconcile_context *scene,
     mem_free(explanation.verdicts);
 }
 
-static bool is_well(const struct held *held)
+static bool is_healthy(const struct pod_info *pod_info)
 {
-    return held->present && (held->ready || held_finished(held));
+    return pod_info->present && (pod_info->ready || pod_info_is_finished(pod_info));
 }
 
 static json_t *show_idle(uint32_t ordinal, const char *why)
@@ -219,34 +227,34 @@ static json_t *show_idle(uint32_t ordinal, const char *why)
 }
 
 /* Lists the slots, with those that are not ready first. */
-static json_t *list_slots(const struct reconcile_context *scene,
-                          const struct control_workload *workload, const struct spec_workload *spec,
-                          const struct workload_view *view)
+static json_t *list_slots(const struct reconcile_context *ctx,
+                          const struct control_workload *workload,
+                          const struct model_workload *spec, const struct workload_view *view)
 {
     json_t *slots = json_array();
-    struct slot_wish *wishes = controller_wishes(workload->controller, view);
-    for (int well = 0; well < 2; well++)
+    struct slot_action *actions = controller_actions(workload->controller, view);
+    for (int healthy = 0; healthy < 2; healthy++)
         for (uint32_t i = 0; i < view->slots_count && json_array_size(slots) < SLOTS_SHOWN_MAX;
              i++) {
-            const struct held *held = &view->slots[i].best;
-            const char *idle = held->present ? NULL : wishes[i].idle;
-            if ((is_well(held) || idle != NULL) != (well == 1))
+            const struct pod_info *pod_info = &view->slots[i].best;
+            const char *idle = pod_info->present ? NULL : actions[i].idle;
+            if ((is_healthy(pod_info) || idle != NULL) != (healthy == 1))
                 continue;
             json_t *slot = idle != NULL
                                ? show_idle(i, idle)
-                               : show_slot(scene, workload, held, view->nodes != NULL ? 0 : i);
+                               : show_slot(ctx, workload, pod_info, view->nodes != NULL ? 0 : i);
             if (json_array_size(slots) == 0 && idle == NULL)
-                explain_slot(scene, workload, spec, held, view->nodes != NULL ? 0 : i, slot);
+                explain_slot(ctx, workload, spec, pod_info, view->nodes != NULL ? 0 : i, slot);
             (void)json_array_append_new(slots, slot);
         }
-    mem_free(wishes);
+    mem_free(actions);
     return slots;
 }
 
 json_t *control_explain(struct control *control, const struct control_view *view,
-                        const uint8_t workload_uid[static 16], const struct wire_claim *pod)
+                        const uint8_t workload_uid[static 16], const struct wire_assignment *pod)
 {
-    const struct reconcile_context scene = {.control = control, .view = view};
+    const struct reconcile_context ctx = {.control = control, .view = view};
     const struct control_workload *workload = workload_find(control, workload_uid);
     struct version version = {.spec = NULL};
     struct workload_view workload_view;
@@ -256,16 +264,16 @@ json_t *control_explain(struct control *control, const struct control_view *view
     workload_view_init(control, view, workload, version.spec, &workload_view);
     uint32_t ordinal = pod != NULL ? pod->slot.ordinal : 0;
     if (pod == NULL) {
-        slots = list_slots(&scene, workload, version.spec, &workload_view);
+        slots = list_slots(&ctx, workload, version.spec, &workload_view);
     } else {
-        struct held held = {.present = true,
-                            .ready = pod->ready,
-                            .moves = pod->moves,
-                            .state = pod->state,
-                            .node = pod->node};
-        memcpy(held.pod_uid, pod->pod_uid, sizeof(held.pod_uid));
-        json_t *slot = show_slot(&scene, workload, &held, ordinal);
-        explain_slot(&scene, workload, version.spec, &held, ordinal, slot);
+        struct pod_info pod_info = {.present = true,
+                                    .ready = pod->ready,
+                                    .moves = pod->wants_move,
+                                    .state = pod->state,
+                                    .node = pod->node};
+        memcpy(pod_info.pod_uid, pod->pod_uid, sizeof(pod_info.pod_uid));
+        json_t *slot = show_slot(&ctx, workload, &pod_info, ordinal);
+        explain_slot(&ctx, workload, version.spec, &pod_info, ordinal, slot);
         slots = json_pack("[o]", slot);
     }
     workload_view_fini(&workload_view);

@@ -1,15 +1,15 @@
 /* Cleans up failed pods. A Deployment's pod fails permanently only when it is evicted. As in
  * Kubernetes, its slot becomes free, and its assignment stays for a while so that users can see
- * what happened. A controller opts out with `failed_holds`. */
+ * what happened. A controller opts out with `failed_keeps_slot`. */
 #include "control_internal.h"
 
 /* Long enough for an on-call operator to find the pod, but short enough to keep old problems out of
  * `status`. */
-#define FAILED_KEPT_MS (15 * 60 * 1000)
+#define FAILED_RETENTION_MS (15 * 60 * 1000)
 
-bool slot_outlives(const struct control_workload *workload, enum wire_claim_state state)
+bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state)
 {
-    return state == WIRE_CLAIM_STATE_FAILED && !workload->controller->failed_holds;
+    return state == WIRE_ASSIGNMENT_STATE_FAILED && !workload->controller->failed_keeps_slot;
 }
 
 /* Returns true if a later pod of the same slot also failed on this node. */
@@ -23,21 +23,22 @@ static bool is_superseded(const struct control_workload *workload, const struct 
     return false;
 }
 
-void failed_retire(const struct reconcile_context *scene, struct control_workload *workload)
+void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     struct control_pod *pod = workload_pods_first(workload);
     while (pod != NULL) {
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
-        boot_ms_t until_boot_ms = pod->finished_boot_ms + FAILED_KEPT_MS;
-        bool failed = pod->finished && !pod->stopping && !workload->controller->failed_holds;
+        boot_ms_t until_boot_ms = pod->finished_boot_ms + FAILED_RETENTION_MS;
+        bool failed = pod->finished && !pod->stopping && !workload->controller->failed_keeps_slot;
         /* The next pod of the slot may need the name. */
-        bool over = (scene->view->now.boot_ms >= until_boot_ms && !workload->controller->ends) ||
-                    workload->controller->names_fixed;
+        bool over = (ctx->view->now.boot_ms >= until_boot_ms &&
+                     !workload->controller->runs_to_completion) ||
+                    workload->controller->has_stable_names;
         if (failed && (over || is_superseded(workload, pod)))
-            pod_stop(scene, pod, "cleaning up the failed pod", false);
-        else if (failed && !workload->controller->ends)
-            workload_due(scene->control, workload, until_boot_ms);
+            pod_stop(ctx, pod, "cleaning up the failed pod", false);
+        else if (failed && !workload->controller->runs_to_completion)
+            workload_schedule(ctx->control, workload, until_boot_ms);
         pod = workload_pods_after(workload, uid);
     }
 }

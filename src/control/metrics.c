@@ -22,17 +22,17 @@ struct counting {
     struct scaling_load load;
 };
 
-static bool count_pod(void *context, const struct store_claim_brief *claim)
+static bool count_pod(void *context, const struct store_assignment_brief *assignment)
 {
     struct counting *counting = context;
-    const struct held held = held_of(claim);
-    struct wire_pod_use use;
-    if (held_finished(&held) || claim->state == WIRE_CLAIM_STATE_STOPPING)
+    const struct pod_info pod_info = pod_info_of(assignment);
+    struct wire_pod_usage use;
+    if (pod_info_is_finished(&pod_info) || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return true;
-    if (!claim->ready) {
+    if (!assignment->ready) {
         counting->load.unready_count++;
-    } else if (!autoscalers_use_of(counting->view->autoscalers, claim->pod_uid,
-                                   counting->view->now.boot_ms, &use)) {
+    } else if (!autoscalers_usage_of(counting->view->autoscalers, assignment->pod_uid,
+                                     counting->view->now.boot_ms, &use)) {
         counting->load.missing_count++;
     } else {
         counting->load.measured_count++;
@@ -52,10 +52,10 @@ static uint64_t target_of_pod(const json_t *target, bool is_memory, uint64_t req
         return amount > 0 || requested == 0 ? amount : 1;
     }
     if (is_memory) {
-        (void)spec_quantity_parse_whole(value, &amount);
+        (void)model_quantity_parse_whole(value, &amount);
         amount >>= 10;
     } else {
-        (void)spec_quantity_parse_milli(value, &amount);
+        (void)model_quantity_parse_milli(value, &amount);
     }
     return amount > 0 ? amount : 1;
 }
@@ -79,17 +79,17 @@ static json_t *shown_resource(const char *name, const struct counting *counting,
                      current);
 }
 
-void metric_of_pods(const struct metric_scene *scene, const json_t *metric,
+void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
                     struct metric_value *ret_value)
 {
     const json_t *resource = json_object_get(metric, "resource");
-    const struct spec_workload *workload = scene->workload;
+    const struct model_workload *workload = ctx->workload;
     const char *name = json_text(json_object_get(resource, "name"));
-    struct counting counting = {.view = scene->view, .is_memory = strcmp(name, "memory") == 0};
+    struct counting counting = {.view = ctx->view, .is_memory = strcmp(name, "memory") == 0};
     struct scaling_load *load = &counting.load;
     uint64_t requested =
         counting.is_memory ? workload->requests.memory_bytes >> 10 : workload->requests.cpu_milli;
-    store_each_claim_brief_of(scene->view->store, scene->target->uid, count_pod, &counting);
+    store_each_assignment_brief_of(ctx->view->store, ctx->target->uid, count_pod, &counting);
     load->target =
         target_of_pod(json_object_get(resource, "target"), counting.is_memory, requested);
     load->assumed = load->target > requested ? load->target : requested;
@@ -117,17 +117,17 @@ static json_t *shown_requests(const json_t *object, bool average, bool heard, ui
 
 /* As in Kubernetes, a `value` target applies to the total request rate, so each pod is treated as
  * receiving all requests. */
-void metric_of_requests(const struct metric_scene *scene, const json_t *metric,
+void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
                         const struct store_object *counted, struct metric_value *ret_value)
 {
     const json_t *object = json_object_get(metric, "object");
     const json_t *target = json_object_get(object, "target");
     const char *average = json_string_value(json_object_get(target, "averageValue"));
     const char *value = json_text(json_object_get(target, "value"));
-    uint64_t milli = 0, wanted = 0, pods = scene->replicas > 0 ? scene->replicas : 1;
-    bool heard = counted != NULL && autoscalers_rate_of(scene->view->autoscalers, counted->uid,
-                                                        scene->view->now.boot_ms, &milli);
-    (void)spec_quantity_parse_milli(average != NULL ? average : value, &wanted);
+    uint64_t milli = 0, wanted = 0, pods = ctx->replicas > 0 ? ctx->replicas : 1;
+    bool heard = counted != NULL && autoscalers_rate_of(ctx->view->autoscalers, counted->uid,
+                                                        ctx->view->now.boot_ms, &milli);
+    (void)model_quantity_parse_milli(average != NULL ? average : value, &wanted);
     *ret_value =
         (struct metric_value){.load = {.used = average != NULL ? milli : milli * pods,
                                        .measured_count = heard ? (uint32_t)pods : 0,

@@ -9,10 +9,10 @@
 #include "scaling.h"
 #include "spec/workload.h"
 
-struct metric_scene {
+struct metric_context {
     const struct object_view *view;
     const struct store_object *target; /* The scaled workload. */
-    const struct spec_workload *workload;
+    const struct model_workload *workload;
     uint32_t replicas; /* The current replica count. */
 };
 
@@ -23,11 +23,11 @@ struct metric_value {
 };
 
 /* Evaluates a "Resource" metric: the CPU or memory usage of the pods. */
-void metric_of_pods(const struct metric_scene *scene, const json_t *metric,
+void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
                     struct metric_value *ret_value);
 /* Evaluates an "Object" metric: the request rate that the ingress proxies forward for `counted`, an
  * Ingress or a Service. `counted` is NULL if the object does not exist. */
-void metric_of_requests(const struct metric_scene *scene, const json_t *metric,
+void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
                         const struct store_object *counted, struct metric_value *ret_value);
 
 #endif

@@ -68,19 +68,19 @@ struct object_controller {
 /* Returns a new reference to a Job's progress, or NULL if there is none yet. It has "started" and
  * "ended" (ms), "result" ("" while running, "Complete", or the failure reason), and the last pod's
  * "message" and "images". */
-json_t *job_progress(const struct store *store, const struct spec_key *job,
+json_t *job_progress(const struct store *store, const struct model_key *job,
                      const uint8_t uid[static 16]);
 
 /* Like `job_progress`, but returns the status of a PipelineRun. */
-json_t *pipelinerun_progress(const struct store *store, const struct spec_key *run,
+json_t *pipelinerun_progress(const struct store *store, const struct model_key *run,
                              const uint8_t uid[static 16]);
 
 /* Adds "message" and "images" to a Job's progress (endings.c). */
-void ending_write(const struct store *store, const uint8_t workload_uid[static 16], bool succeeded,
-                  json_t *document);
+void termination_write_last(const struct store *store, const uint8_t workload_uid[static 16],
+                            bool succeeded, json_t *document);
 /* Adds "messages": the termination messages of all indexes that have succeeded so far. */
-void endings_write(const struct store *store, const struct spec_key *job,
-                   const uint8_t uid[static 16], json_t *document);
+void termination_write_all(const struct store *store, const struct model_key *job,
+                           const uint8_t uid[static 16], json_t *document);
 
 extern const struct object_controller object_controller_garbage, object_controller_revisions,
     object_controller_autoscaler, object_controller_job, object_controller_cronjob,
@@ -90,7 +90,7 @@ extern const struct object_controller object_controller_garbage, object_controll
 
 /* Visits the keys of the StatefulSets, existing or not, that could have created this PVC. "a-b-c-0"
  * is template "a" of set "b-c", or template "a-b" of set "c". */
-void claim_templates_each_set(const char *claim_key, void (*visit)(void *context, const char *key),
+void claim_templates_each_set(const char *pvc_key, void (*visit)(void *context, const char *key),
                               void *context);
 
 #endif

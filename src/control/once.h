@@ -35,17 +35,17 @@ struct once_pod {
 
 /* Hands the permit over, records the pod's end, and gives up on an unreachable holder. Returns true
  * if no new pod may take the slot. */
-bool once_tend(const struct reconcile_context *scene, struct control_workload *workload);
+bool once_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
 /* Removes from the slot's desired action anything that would start the Pod again. */
-void once_restrain(const struct reconcile_context *scene, const struct slot_claims *slot,
-                   bool is_closed, struct slot_wish *wish);
+void once_restrict_action(const struct reconcile_context *ctx, const struct slot_assignments *slot,
+                          bool is_closed, struct slot_action *action);
 /* Returns true if the pod may start now. Otherwise schedules the workload for a retry. */
-bool once_may_start(const struct reconcile_context *scene, struct control_workload *workload,
+bool once_may_start(const struct reconcile_context *ctx, struct control_workload *workload,
                     struct control_pod *pod);
 /* Returns true if the slot waits for its pod on the unreachable `node`. */
 bool once_awaits(const struct control_view *view, const struct control_workload *workload,
                  uint64_t node);
-void once_note_status(struct control_pod *pod, const struct wire_claim *status);
+void once_note_status(struct control_pod *pod, const struct wire_assignment *status);
 void once_note_gone(const struct control_pod *pod);
 /* Returns how many unused permits this node holds. O(workloads). */
 size_t once_permits_held(const struct control *control);
@@ -53,11 +53,12 @@ size_t once_permits_held(const struct control *control);
 /* ---- once_status.c */
 
 /* Marks the assignment of a pod that did not survive this node's restart as failed. */
-void once_fail_lost(struct wire_claim *claim);
+void once_fail_lost(struct wire_assignment *assignment);
 /* Returns true if the holder of the permit has been forgotten. The Pod then counts as failed. */
 bool once_is_abandoned(const struct control_view *view, const struct permit *permit);
 /* Both return a new final Pod status, with the additional member "nodeName". */
-json_t *once_status_of_claim(const struct control_view *view, const struct wire_claim *claim);
+json_t *once_status_of_assignment(const struct control_view *view,
+                                  const struct wire_assignment *assignment);
 json_t *once_status_failed(const struct control_view *view, uint64_t node, const char *reason,
                            const char *message);
 /* Fills in `status` if the permit or verdict has more information than an assignment would. */

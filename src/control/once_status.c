@@ -13,9 +13,9 @@ static json_t *text_json(struct bytes text)
 
 static void set_time(json_t *json, const char *name, wall_ms_t wall_ms)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (wall_ms > 0)
-        (void)json_object_set_new(json, name, json_string(when_format(wall_ms, text)));
+        (void)json_object_set_new(json, name, json_string(timestamp_format(wall_ms, text)));
 }
 
 static json_t *status_new(const struct control_view *view, uint64_t node, const char *phase,
@@ -58,35 +58,38 @@ static void add_container(json_t *status, const struct wire_container_status *co
                   "state", "terminated", terminated));
 }
 
-json_t *once_status_of_claim(const struct control_view *view, const struct wire_claim *claim)
+json_t *once_status_of_assignment(const struct control_view *view,
+                                  const struct wire_assignment *assignment)
 {
-    json_t *status = status_new(
-        view, claim->node, claim->state == WIRE_CLAIM_STATE_SUCCEEDED ? "Succeeded" : "Failed",
-        claim->state == WIRE_CLAIM_STATE_STOPPING ? text_bytes("Evicted") : claim->reason,
-        claim->message);
-    set_time(status, "startTime", claim->created_wall_ms);
-    for (size_t i = 0; i < claim->containers_count; i++)
-        if (claim->containers[i].state == WIRE_CONTAINER_STATE_TERMINATED &&
-            claim->containers[i].ephemeral.size_bytes == 0)
-            add_container(status, &claim->containers[i]);
+    json_t *status =
+        status_new(view, assignment->node,
+                   assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ? "Succeeded" : "Failed",
+                   assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ? text_bytes("Evicted")
+                                                                       : assignment->reason,
+                   assignment->message);
+    set_time(status, "startTime", assignment->created_wall_ms);
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].state == WIRE_CONTAINER_STATE_TERMINATED &&
+            assignment->containers[i].ephemeral.size_bytes == 0)
+            add_container(status, &assignment->containers[i]);
     return status;
 }
 
-void once_fail_lost(struct wire_claim *claim)
+void once_fail_lost(struct wire_assignment *assignment)
 {
-    claim->state = WIRE_CLAIM_STATE_FAILED;
-    claim->reason = text_bytes("ContainerStatusUnknown");
-    claim->message = text_bytes("the node restarted, and the pod may already have run");
-    claim->ready = false;
-    claim->ready_wall_ms = 0;
-    claim->ip = (struct bytes){.data = NULL};
-    claim->containers_count = 0;
+    assignment->state = WIRE_ASSIGNMENT_STATE_FAILED;
+    assignment->reason = text_bytes("ContainerStatusUnknown");
+    assignment->message = text_bytes("the node restarted, and the pod may already have run");
+    assignment->ready = false;
+    assignment->ready_wall_ms = 0;
+    assignment->ip = (struct bytes){.data = NULL};
+    assignment->containers_count = 0;
 }
 
 bool once_is_abandoned(const struct control_view *view, const struct permit *permit)
 {
     return view->may_heal && (permit->is_recorded || !view->has_old_members) &&
-           absences_find_node(view, permit->holder).presence == CONTROL_NODE_FORGOTTEN;
+           unreachable_find_node(view, permit->holder).presence == CONTROL_NODE_FORGOTTEN;
 }
 
 /* Returns the status of a Pod whose permit holder is absent and that has no recorded status. */
@@ -94,14 +97,14 @@ static json_t *status_of_absent(const struct control_view *view,
                                 const struct control_workload *workload,
                                 const struct permit *permit)
 {
-    enum control_presence presence = absences_find_node(view, permit->holder).presence;
+    enum control_presence presence = unreachable_find_node(view, permit->holder).presence;
     if (once_is_abandoned(view, permit))
         return once_status_failed(view, permit->holder, STORE_REASON_NODE_LOST,
                                   "the node is no longer in the cluster");
     if (presence == CONTROL_NODE_PRESENT || !permit->is_used)
         return NULL;
     struct buf message = BUF_INIT;
-    absences_describe(view, workload, permit->holder, &message);
+    unreachable_describe(view, workload, permit->holder, &message);
     json_t *status = status_new(view, permit->holder, "Unknown", text_bytes(STORE_REASON_NODE_LOST),
                                 text_bytes(buf_text(&message)));
     buf_fini(&message);

@@ -42,7 +42,7 @@ static void resize(struct control_run *run, uint32_t slots_count)
 
 struct merging {
     struct control_run *run;
-    const struct spec_run *spec;
+    const struct model_job *spec;
     const struct store *store;
     boot_ms_t now_boot_ms;
     bool node_is_dead; /* The visited assignments are on dead nodes, and failover is allowed. */
@@ -79,16 +79,16 @@ static void merge_failures(struct merging *merging, json_t *failures)
 static void merge_object(struct merging *merging, const struct control_workload *workload)
 {
     struct control_run *run = workload->run;
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    if (!spec_key_parse(workload->key, &key))
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_key_parse(workload->key, &key))
         return;
-    spec_progress_key(&key, SPEC_KIND_JOBPROGRESS, workload->uid);
-    const struct store_object *object = store_object(merging->store, spec_key_format(&key, text));
+    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, workload->uid);
+    const struct store_object *object = store_object(merging->store, model_key_format(&key, text));
     if (object == NULL || object->version.hlc == run->progress_hlc)
         return;
     run->progress_hlc = object->version.hlc;
-    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     const char *result = json_string_value(json_object_get(json, "result"));
     const char *succeeded = json_string_value(json_object_get(json, "succeeded"));
     run->progress.started_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "started"));
@@ -103,21 +103,21 @@ static void merge_object(struct merging *merging, const struct control_workload 
 
 /* ---- from assignments */
 
-bool claim_is_evicted(const struct wire_claim *claim)
+bool assignment_is_evicted(const struct wire_assignment *assignment)
 {
-    return is_text(claim->reason, "Evicted");
+    return is_text(assignment->reason, "Evicted");
 }
 
 /* Returns true if the pod's node lost power and reported the pod after restarting. */
-static bool was_lost(const struct wire_claim *claim)
+static bool was_lost(const struct wire_assignment *assignment)
 {
-    for (size_t i = 0; i < claim->containers_count; i++)
-        if (is_text(claim->containers[i].reason, "ContainerStatusUnknown"))
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (is_text(assignment->containers[i].reason, "ContainerStatusUnknown"))
             return true;
     return false;
 }
 
-static bool is_listed(const struct spec_failure_rule *rule, int64_t code)
+static bool is_listed(const struct model_failure_rule *rule, int64_t code)
 {
     for (size_t i = 0; i < rule->codes_count; i++)
         if (rule->codes[i] == code)
@@ -125,12 +125,12 @@ static bool is_listed(const struct spec_failure_rule *rule, int64_t code)
     return false;
 }
 
-static bool fits(const struct spec_failure_rule *rule, const struct wire_claim *claim)
+static bool fits(const struct model_failure_rule *rule, const struct wire_assignment *assignment)
 {
     if (rule->on_disruption)
-        return claim_is_evicted(claim);
-    for (size_t i = 0; i < claim->containers_count; i++) {
-        const struct wire_container_status *container = &claim->containers[i];
+        return assignment_is_evicted(assignment);
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct wire_container_status *container = &assignment->containers[i];
         bool meant = rule->container[0] == '\0' || is_text(container->name, rule->container);
         if (meant && container->exit_code != 0 &&
             is_listed(rule, container->exit_code) != rule->others)
@@ -139,82 +139,84 @@ static bool fits(const struct spec_failure_rule *rule, const struct wire_claim *
     return false;
 }
 
-static enum spec_failure_action failure_action(const struct spec_run *spec,
-                                               const struct wire_claim *claim)
+static enum model_failure_action failure_action(const struct model_job *spec,
+                                                const struct wire_assignment *assignment)
 {
     for (size_t i = 0; i < spec->rules_count; i++)
-        if (fits(&spec->rules[i], claim))
+        if (fits(&spec->rules[i], assignment))
             return spec->rules[i].action;
-    return SPEC_FAILURE_COUNT;
+    return MODEL_FAILURE_COUNT;
 }
 
 /* A disrupted pod does not count as failed unless a rule says so (docs/adr/0049). */
-static enum spec_failure_action disruption_action(const struct spec_run *spec)
+static enum model_failure_action disruption_action(const struct model_job *spec)
 {
     for (size_t i = 0; i < spec->rules_count; i++)
         if (spec->rules[i].on_disruption)
             return spec->rules[i].action;
-    return SPEC_FAILURE_IGNORE;
+    return MODEL_FAILURE_IGNORE;
 }
 
-static bool is_disrupted(const struct merging *merging, const struct wire_claim *claim)
+static bool is_disrupted(const struct merging *merging, const struct wire_assignment *assignment)
 {
-    if (claim->state == WIRE_CLAIM_STATE_FAILED)
-        return was_lost(claim);
-    if (claim->state == WIRE_CLAIM_STATE_STOPPING)
-        return is_text(claim->reason, REASON_DISRUPTED);
-    return merging->node_is_dead && claim->state != WIRE_CLAIM_STATE_INTENT;
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
+        return was_lost(assignment);
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return is_text(assignment->reason, REASON_DISRUPTED);
+    return merging->node_is_dead && assignment->state != WIRE_ASSIGNMENT_STATE_INTENT;
 }
 
-static void note_failure(const struct merging *merging, const struct store_claim_brief *claim,
-                         enum spec_failure_action action)
+static void note_failure(const struct merging *merging,
+                         const struct store_assignment_brief *assignment,
+                         enum model_failure_action action)
 {
-    struct slot_outcome *slot = &merging->run->slots[claim->ordinal];
-    ASSERT(claim->created_wall_ms > slot->failed_wall_ms); /* Each pod counts once. */
-    slot->failed_wall_ms = claim->created_wall_ms;
+    struct slot_outcome *slot = &merging->run->slots[assignment->ordinal];
+    ASSERT(assignment->created_wall_ms > slot->failed_wall_ms); /* Each pod counts once. */
+    slot->failed_wall_ms = assignment->created_wall_ms;
     slot->failed_boot_ms = merging->now_boot_ms;
-    slot->failures += action != SPEC_FAILURE_IGNORE;
-    slot->ignored += action == SPEC_FAILURE_IGNORE;
-    slot->given_up = slot->given_up || action == SPEC_FAILURE_END_INDEX;
-    merging->run->progress.given_up |= action == SPEC_FAILURE_END_JOB;
+    slot->failures += action != MODEL_FAILURE_IGNORE;
+    slot->ignored += action == MODEL_FAILURE_IGNORE;
+    slot->given_up = slot->given_up || action == MODEL_FAILURE_FAIL_INDEX;
+    merging->run->progress.given_up |= action == MODEL_FAILURE_FAIL_JOB;
 }
 
-static bool note_claim(void *context, const struct store_claim_brief *brief)
+static bool note_assignment(void *context, const struct store_assignment_brief *brief)
 {
     const struct merging *merging = context;
     if (brief->ordinal >= merging->run->slots_count)
         return true;
     struct slot_outcome *slot = &merging->run->slots[brief->ordinal];
-    slot->succeeded = slot->succeeded || brief->state == WIRE_CLAIM_STATE_SUCCEEDED;
-    enum spec_failure_action on_disruption = disruption_action(merging->spec);
-    bool failed = brief->state == WIRE_CLAIM_STATE_FAILED;
-    bool disruption_counts = on_disruption != SPEC_FAILURE_IGNORE && !slot->succeeded;
+    slot->succeeded = slot->succeeded || brief->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED;
+    enum model_failure_action on_disruption = disruption_action(merging->spec);
+    bool failed = brief->state == WIRE_ASSIGNMENT_STATE_FAILED;
+    bool disruption_counts = on_disruption != MODEL_FAILURE_IGNORE && !slot->succeeded;
     if ((!failed && !disruption_counts) || brief->created_wall_ms <= slot->failed_wall_ms)
         return true;
-    const struct wire_claim *claim = store_claim(merging->store, brief->node, brief->pod_uid);
-    if (claim == NULL)
+    const struct wire_assignment *assignment =
+        store_assignment(merging->store, brief->node, brief->pod_uid);
+    if (assignment == NULL)
         return true;
-    bool disrupted = is_disrupted(merging, claim);
+    bool disrupted = is_disrupted(merging, assignment);
     if (disrupted && disruption_counts)
         note_failure(merging, brief, on_disruption);
     else if (failed && !disrupted)
-        note_failure(merging, brief, failure_action(merging->spec, claim));
+        note_failure(merging, brief, failure_action(merging->spec, assignment));
     return true;
 }
 
-static bool count_restarts(void *context, const struct wire_claim *claim)
+static bool count_restarts(void *context, const struct wire_assignment *assignment)
 {
     struct control_run *run = context;
-    bool ended =
-        claim->state == WIRE_CLAIM_STATE_SUCCEEDED || claim->state == WIRE_CLAIM_STATE_FAILED;
-    for (size_t i = 0; i < claim->containers_count && !ended; i++)
-        run->restarts += claim->containers[i].restarts;
+    bool ended = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+                 assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
+    for (size_t i = 0; i < assignment->containers_count && !ended; i++)
+        run->restarts += assignment->containers[i].restarts;
     return true;
 }
 
 void run_refresh(const struct control_view *view, struct control_workload *workload)
 {
-    if (!workload->controller->ends || workload->spec == NULL)
+    if (!workload->controller->runs_to_completion || workload->spec == NULL)
         return;
     if (workload->run == NULL)
         workload->run = MEM_NEW(struct control_run);
@@ -224,12 +226,12 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
                               .now_boot_ms = view->now.boot_ms};
     resize(workload->run, workload->slots_count);
     merge_object(&merging, workload);
-    store_each_claim_brief_of(view->store, workload->uid, note_claim, &merging);
+    store_each_assignment_brief_of(view->store, workload->uid, note_assignment, &merging);
     merging.node_is_dead = view->may_heal;
-    store_each_void_claim_brief_of(view->store, workload->uid, note_claim, &merging);
+    store_each_stale_assignment_brief_of(view->store, workload->uid, note_assignment, &merging);
     workload->run->restarts = 0;
-    if (workload->spec->restart_policy == SPEC_RESTART_ON_FAILURE)
-        store_each_claim_of(view->store, workload->uid, count_restarts, workload->run);
+    if (workload->spec->restart_policy == MODEL_RESTART_ON_FAILURE)
+        store_each_assignment_of(view->store, workload->uid, count_restarts, workload->run);
 }
 
 void run_show(const struct control_workload *workload, struct workload_view *view)

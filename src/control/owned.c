@@ -50,7 +50,7 @@ static void drop(struct object_tasks *tasks, struct object_owned *owned)
 
 void owned_note(struct object_tasks *tasks, const char *key, const struct store_object *object)
 {
-    struct spec_owner owners[SPEC_OWNERS_MAX];
+    struct model_owner owners[MODEL_OWNERS_MAX];
     struct object_owned first = {.owner = "", .child = key};
     struct object_owned *owned = RB_NFIND(owned_by_child, &tasks->by_child, &first);
     while (owned != NULL && strcmp(owned->child, key) == 0) {
@@ -58,7 +58,7 @@ void owned_note(struct object_tasks *tasks, const char *key, const struct store_
         drop(tasks, owned);
         owned = next;
     }
-    size_t count = object != NULL ? spec_owners_of(object->body, owners) : 0;
+    size_t count = object != NULL ? model_owners_of(object->body, owners) : 0;
     for (size_t i = 0; i < count; i++)
         add(tasks, owners[i].key, key);
 }

@@ -11,88 +11,89 @@
 #include "base/memory.h"
 #include "control_internal.h"
 
-#define PASTS_MIN 1
+#define HISTORIES_MIN 1
 
-struct control_past slot_past(const struct control_workload *workload, uint32_t ordinal)
+struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal)
 {
-    uint32_t number = workload->slots[ordinal].past;
-    return number == 0 ? (struct control_past){.generation = 0} : workload->pasts[number - 1];
+    uint32_t number = workload->slots[ordinal].history;
+    return number == 0 ? (struct slot_history){.generation = 0} : workload->histories[number - 1];
 }
 
 /* Drops unreferenced versions and resizes the list to twice the remaining count. */
-static void make_room(struct control_workload *workload)
+static void compact(struct control_workload *workload)
 {
-    uint32_t *numbers = MEM_NEW_ARRAY(uint32_t, workload->pasts_count + 1);
+    uint32_t *numbers = MEM_NEW_ARRAY(uint32_t, workload->histories_count + 1);
     uint32_t kept_count = 0;
-    for (uint32_t i = 0; i < workload->slots_made_count; i++)
-        numbers[workload->slots[i].past] = 1;
+    for (uint32_t i = 0; i < workload->slots_allocated_count; i++)
+        numbers[workload->slots[i].history] = 1;
     numbers[0] = 0;
-    for (uint32_t i = 1; i <= workload->pasts_count; i++) {
+    for (uint32_t i = 1; i <= workload->histories_count; i++) {
         if (numbers[i] == 0)
             continue;
-        workload->pasts[kept_count] = workload->pasts[i - 1];
+        workload->histories[kept_count] = workload->histories[i - 1];
         numbers[i] = ++kept_count;
     }
-    for (uint32_t i = 0; i < workload->slots_made_count; i++)
-        workload->slots[i].past = (uint16_t)numbers[workload->slots[i].past];
+    for (uint32_t i = 0; i < workload->slots_allocated_count; i++)
+        workload->slots[i].history = (uint16_t)numbers[workload->slots[i].history];
     mem_free(numbers);
-    workload->pasts_count = kept_count;
-    workload->pasts_capacity = kept_count * 2 < PASTS_MIN ? PASTS_MIN : kept_count * 2;
-    workload->pasts =
-        mem_realloc(workload->pasts, workload->pasts_capacity, sizeof(workload->pasts[0]));
+    workload->histories_count = kept_count;
+    workload->histories_capacity = kept_count * 2 < HISTORIES_MIN ? HISTORIES_MIN : kept_count * 2;
+    workload->histories = mem_realloc(workload->histories, workload->histories_capacity,
+                                      sizeof(workload->histories[0]));
 }
 
-void slot_set_past(struct control_workload *workload, uint32_t ordinal, struct control_past past)
+void slot_set_history(struct control_workload *workload, uint32_t ordinal,
+                      struct slot_history history)
 {
-    uint32_t number = workload->pasts_count;
-    struct control_past before = slot_past(workload, ordinal);
-    if (before.generation == past.generation && before.template_hash == past.template_hash)
+    uint32_t number = workload->histories_count;
+    struct slot_history before = slot_history(workload, ordinal);
+    if (before.generation == history.generation && before.template_hash == history.template_hash)
         return;
-    while (number > 0 && (workload->pasts[number - 1].generation != past.generation ||
-                          workload->pasts[number - 1].template_hash != past.template_hash))
+    while (number > 0 && (workload->histories[number - 1].generation != history.generation ||
+                          workload->histories[number - 1].template_hash != history.template_hash))
         number--;
     if (number == 0) {
-        if (workload->pasts_count == workload->pasts_capacity)
-            make_room(workload);
-        workload->pasts[workload->pasts_count++] = past;
-        number = workload->pasts_count;
+        if (workload->histories_count == workload->histories_capacity)
+            compact(workload);
+        workload->histories[workload->histories_count++] = history;
+        number = workload->histories_count;
     }
     ASSERT(number <= 2 * SLOTS_MAX); /* Guaranteed by `compact`. */
-    workload->slots[ordinal].past = (uint16_t)number;
+    workload->slots[ordinal].history = (uint16_t)number;
 }
 
-void past_keep(const struct reconcile_context *scene, struct control_workload *workload,
-               const struct wire_claim *claim)
+void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
+                     const struct wire_assignment *assignment)
 {
-    uint32_t ordinal = claim->slot.ordinal;
-    if (workload->deleted || ordinal >= workload->slots_made_count)
+    uint32_t ordinal = assignment->slot.ordinal;
+    if (workload->deleted || ordinal >= workload->slots_allocated_count)
         return;
-    const struct control_past known = slot_past(workload, ordinal);
-    struct wire_claim past = {
-        .slot = claim->slot,
-        .object_generation = claim->object_generation,
-        .template_hash = claim->template_hash,
-        .node = claim->node,
-        .node_generation = claim->node_generation,
-        .seq = claim->seq,
-        .workload_key = claim->workload_key,
-        .pod_name = claim->pod_name,
-        .state = WIRE_CLAIM_STATE_RELEASED,
+    const struct slot_history known = slot_history(workload, ordinal);
+    struct wire_assignment history = {
+        .slot = assignment->slot,
+        .object_generation = assignment->object_generation,
+        .template_hash = assignment->template_hash,
+        .node = assignment->node,
+        .node_generation = assignment->node_generation,
+        .seq = assignment->seq,
+        .workload_key = assignment->workload_key,
+        .pod_name = assignment->pod_name,
+        .state = WIRE_ASSIGNMENT_STATE_RELEASED,
     };
-    memcpy(past.pod_uid, claim->pod_uid, sizeof(past.pod_uid));
-    if (known.generation > past.object_generation) {
-        past.object_generation = known.generation;
-        past.template_hash = known.template_hash;
+    memcpy(history.pod_uid, assignment->pod_uid, sizeof(history.pod_uid));
+    if (known.generation > history.object_generation) {
+        history.object_generation = known.generation;
+        history.template_hash = known.template_hash;
     }
-    workload->slots[ordinal].past_kept = true;
-    scene->output->keep_past(scene->output->context, &past.slot, &past);
+    workload->slots[ordinal].history_persisted = true;
+    ctx->output->persist_history(ctx->output->context, &history.slot, &history);
 }
 
-void pasts_forget(const struct reconcile_context *scene, const struct control_workload *workload)
+void history_delete(const struct reconcile_context *ctx, const struct control_workload *workload)
 {
     struct wire_slot slot = {.ordinal = 0};
     memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
-    for (; slot.ordinal < workload->slots_made_count; slot.ordinal++)
-        if (workload->slots[slot.ordinal].past_kept)
-            scene->output->keep_past(scene->output->context, &slot, NULL);
+    for (; slot.ordinal < workload->slots_allocated_count; slot.ordinal++)
+        if (workload->slots[slot.ordinal].history_persisted)
+            ctx->output->persist_history(ctx->output->context, &slot, NULL);
 }

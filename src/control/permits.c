@@ -15,29 +15,29 @@
 
 /* "NAME.UID" for the permit, "NAME.UID.SLOT" for a verdict. */
 static bool key_of(const struct control_workload *workload, uint32_t ordinal,
-                   struct spec_key *ret_key)
+                   struct model_key *ret_key)
 {
-    if (!spec_key_parse(workload->key, ret_key))
+    if (!model_key_parse(workload->key, ret_key))
         return false;
     ret_key->name[NAME_CHARS_MAX] = '\0';
-    spec_progress_key(ret_key, SPEC_KIND_JOBPROGRESS, workload->uid);
+    model_progress_key(ret_key, MODEL_KIND_JOBPROGRESS, workload->uid);
     size_t chars = strlen(ret_key->name);
     if (ordinal != NO_SLOT)
         (void)snprintf(ret_key->name + chars, sizeof(ret_key->name) - chars, ".%" PRIu32, ordinal);
     return true;
 }
 
-static void write_record(const struct reconcile_context *scene,
+static void write_record(const struct reconcile_context *ctx,
                          const struct control_workload *workload, uint32_t ordinal, json_t *fields)
 {
-    const struct store_object *owner = store_object_by_uid(scene->view->store, workload->uid);
-    struct spec_key key;
+    const struct store_object *owner = store_object_by_uid(ctx->view->store, workload->uid);
+    struct model_key key;
     if (owner != NULL && key_of(workload, ordinal, &key)) {
         json_t *document =
             json_pack("{s:s, s:s, s:{s:s, s:s}}", "apiVersion", "shoal.dev/v1", "kind",
                       "JobProgress", "metadata", "name", key.name, "namespace", key.namespace_name);
         (void)json_object_update(document, fields);
-        object_make(scene, owner, document);
+        object_create_owned(ctx, owner, document);
     }
     json_decref(fields);
 }
@@ -45,17 +45,17 @@ static void write_record(const struct reconcile_context *scene,
 json_t *verdict_read(const struct store *store, const struct control_workload *workload,
                      uint32_t ordinal)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
     const struct store_object *object =
-        key_of(workload, ordinal, &key) ? store_object(store, spec_key_format(&key, text)) : NULL;
-    return object != NULL ? spec_stored_parse(object->body.data, object->body.size_bytes) : NULL;
+        key_of(workload, ordinal, &key) ? store_object(store, model_key_format(&key, text)) : NULL;
+    return object != NULL ? model_stored_parse(object->body.data, object->body.size_bytes) : NULL;
 }
 
-void verdict_write(const struct reconcile_context *scene, const struct control_workload *workload,
+void verdict_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                    uint32_t ordinal, json_t *fields)
 {
-    write_record(scene, workload, ordinal, fields);
+    write_record(ctx, workload, ordinal, fields);
 }
 
 /* ---- permits */
@@ -91,7 +91,7 @@ static bool note_version(void *context, const struct store_object *object)
     struct versions *versions = context;
     MEM_GROW(versions->items, versions->count, versions->capacity);
     versions->items[versions->count++] = (struct permit_version){
-        spec_stored_parse(object->body.data, object->body.size_bytes), object->version.node};
+        model_stored_parse(object->body.data, object->body.size_bytes), object->version.node};
     return true;
 }
 
@@ -124,7 +124,7 @@ static struct permit choose_version(const struct versions *versions)
                                  .holder = node_in(json, "holder"),
                                  .next = node_in(json, "next"),
                                  .status = json_incref(json_object_get(json, "status"))};
-        permit.is_used = spec_uid_parse(field_text(json, "pod"), permit.pod_uid);
+        permit.is_used = model_uid_parse(field_text(json, "pod"), permit.pod_uid);
     }
     return permit;
 }
@@ -153,12 +153,12 @@ static uint64_t creator_of(const struct store *store, const struct control_workl
 
 struct permit permit_read(const struct store *store, const struct control_workload *workload)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
     struct permit permit = {.is_recorded = false};
     if (!key_of(workload, NO_SLOT, &key))
         return permit;
-    const struct store_object *object = store_object(store, spec_key_format(&key, text));
+    const struct store_object *object = store_object(store, model_key_format(&key, text));
     if (object != NULL) {
         struct versions versions = {.items = NULL};
         (void)note_version(&versions, object);
@@ -174,24 +174,24 @@ struct permit permit_read(const struct store *store, const struct control_worklo
     return permit;
 }
 
-bool permit_write(const struct reconcile_context *scene, const struct control_workload *workload,
+bool permit_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                   struct permit *permit)
 {
-    char uid[SPEC_UID_TEXT_BYTES];
+    char uid[MODEL_UID_TEXT_BYTES];
     json_t *fields =
         json_pack("{s:I, s:o, s:s}", "step", (json_int_t)(permit->step + 1), "holder",
                   node_json(permit->holder), "result", field_text(permit->status, "phase"));
     (void)json_object_set_new(fields, "incarnation",
-                              json_integer((json_int_t)scene->control->config.generation));
+                              json_integer((json_int_t)ctx->control->config.generation));
     if (permit->next != 0)
         (void)json_object_set_new(fields, "next", node_json(permit->next));
     if (permit->is_used)
         (void)json_object_set_new(fields, "pod",
-                                  json_string(spec_uid_format(permit->pod_uid, uid)));
+                                  json_string(model_uid_format(permit->pod_uid, uid)));
     if (permit->status != NULL)
         (void)json_object_set(fields, "status", permit->status);
-    write_record(scene, workload, NO_SLOT, fields);
-    struct permit written = permit_read(scene->view->store, workload);
+    write_record(ctx, workload, NO_SLOT, fields);
+    struct permit written = permit_read(ctx->view->store, workload);
     bool is_written = written.step == permit->step + 1;
     permit_fini(&written);
     permit->step += is_written;

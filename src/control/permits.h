@@ -28,7 +28,7 @@ struct permit {
 /* Free the result with permit_fini. O(log objects). */
 struct permit permit_read(const struct store *store, const struct control_workload *workload);
 /* Writes the next step. Returns false, and leaves `step` as it was, if the store rejects it. */
-bool permit_write(const struct reconcile_context *scene, const struct control_workload *workload,
+bool permit_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                   struct permit *permit);
 void permit_fini(struct permit *permit);
 
@@ -36,7 +36,7 @@ void permit_fini(struct permit *permit);
 json_t *verdict_read(const struct store *store, const struct control_workload *workload,
                      uint32_t ordinal);
 /* Takes ownership of `fields`. The write may be rejected; verdict_read shows the result. */
-void verdict_write(const struct reconcile_context *scene, const struct control_workload *workload,
+void verdict_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                    uint32_t ordinal, json_t *fields);
 
 #endif

@@ -12,19 +12,19 @@
 #define PODS_SHOWN_MAX 1000
 
 struct planning {
-    const struct reconcile_context *scene;
+    const struct reconcile_context *ctx;
     struct control_workload *workload; /* A temporary workload that is not registered. */
     json_t *pods;
 };
 
-static void tell(const struct planning *planning, uint32_t ordinal, const char *action,
-                 uint64_t node, const char *reason)
+static void add_entry(const struct planning *planning, uint32_t ordinal, const char *action,
+                      uint64_t node, const char *reason)
 {
     struct buf name = BUF_INIT;
     if (json_array_size(planning->pods) >= PODS_SHOWN_MAX)
         return;
     if (node != 0)
-        why_name_node(planning->scene->view, node, &name);
+        why_name_node(planning->ctx->view, node, &name);
     (void)json_array_append_new(
         planning->pods, json_pack("{s:I, s:s, s:s, s:s}", "slot", (json_int_t)ordinal, "action",
                                   action, "node", buf_text(&name), "reason", reason));
@@ -32,80 +32,80 @@ static void tell(const struct planning *planning, uint32_t ordinal, const char *
 }
 
 /* Adds a "waits" entry with the reason. */
-static void tell_waiting(const struct planning *planning, const struct candidates *candidates,
-                         uint32_t ordinal)
+static void add_waiting(const struct planning *planning, const struct candidates *candidates,
+                        uint32_t ordinal)
 {
-    const struct control_view *view = planning->scene->view;
+    const struct control_view *view = planning->ctx->view;
     char reason[PLACE_REASON_BYTES] = "no node has enough free capacity";
     struct buf why = BUF_INIT;
     if (volumes_why(view, planning->workload->spec, ordinal, &why)) {
-        tell(planning, ordinal, "waits", 0, buf_text(&why));
+        add_entry(planning, ordinal, "waits", 0, buf_text(&why));
         buf_fini(&why);
         return;
     }
     for (size_t i = 0; i < view->members_count; i++)
         if (place_explain(planning->workload->spec, view->members[i].record, reason) !=
                 PLACE_ELIGIBLE ||
-            neighbours_explain(&candidates->neighbours, i, reason))
+            affinity_explain(&candidates->affinity, i, reason))
             break;
         else
             (void)snprintf(reason, sizeof(reason), "no node has enough free capacity");
-    tell(planning, ordinal, "waits", 0, reason);
+    add_entry(planning, ordinal, "waits", 0, reason);
 }
 
-static bool tell_surplus(void *context, const struct store_claim_brief *claim)
+static bool add_surplus(void *context, const struct store_assignment_brief *assignment)
 {
     const struct planning *planning = context;
-    if (claim->ordinal >= planning->workload->slots_count &&
-        claim->state != WIRE_CLAIM_STATE_STOPPING)
-        tell(planning, claim->ordinal, "stops", claim->node, "");
+    if (assignment->ordinal >= planning->workload->slots_count &&
+        assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING)
+        add_entry(planning, assignment->ordinal, "stops", assignment->node, "");
     return true;
 }
 
 /* Returns true if the slot would get a pod. Replicas that start in order eventually run together,
  * but the queued pods of a Job do not. */
 static bool is_to_start(const struct control_workload *workload, uint32_t ordinal,
-                        const struct slot_wish *wish)
+                        const struct slot_action *action)
 {
     const struct controller *controller = workload->controller;
-    return wish->idle == NULL ||
-           (!controller->ends && controller_wants(controller, workload->spec, ordinal));
+    return action->idle == NULL || (!controller->runs_to_completion &&
+                                    controller_wants(controller, workload->spec, ordinal));
 }
 
 static void plan_pods(const struct planning *planning, const struct workload_view *view)
 {
     struct control_workload *workload = planning->workload;
     struct candidates candidates = {.found = false};
-    struct slot_wish *wishes = controller_wishes(workload->controller, view);
+    struct slot_action *actions = controller_actions(workload->controller, view);
     bool *vacant = MEM_NEW_ARRAY(bool, view->slots_count + 1);
     uint64_t *nodes = MEM_NEW_ARRAY(uint64_t, view->slots_count + 1);
     for (uint32_t i = 0; i < view->slots_count; i++)
-        vacant[i] = view->slots[i].running == 0 && is_to_start(workload, i, &wishes[i]);
-    candidates_find(planning->scene, workload, workload->spec, &candidates);
+        vacant[i] = view->slots[i].running == 0 && is_to_start(workload, i, &actions[i]);
+    candidates_find(planning->ctx, workload, workload->spec, &candidates);
     if (view->nodes != NULL)
         memcpy(nodes, view->nodes, view->slots_count * sizeof(*nodes));
     else
-        offers_foresee(planning->scene, workload, &candidates, vacant, nodes);
+        offers_predict(planning->ctx, workload, &candidates, vacant, nodes);
     for (uint32_t i = 0; i < view->slots_count; i++) {
-        const struct held *held = &view->slots[i].best;
+        const struct pod_info *pod_info = &view->slots[i].best;
         if (vacant[i] && nodes[i] != 0)
-            tell(planning, i, "starts", nodes[i], "");
+            add_entry(planning, i, "starts", nodes[i], "");
         else if (vacant[i])
-            tell_waiting(planning, &candidates, i);
+            add_waiting(planning, &candidates, i);
         else if (view->slots[i].running == 0)
-            tell(planning, i, "is not due", 0, wishes[i].idle);
-        else if (workload->spec->run.suspended && !held_finished(held))
-            tell(planning, i, "stops", held->node, "");
+            add_entry(planning, i, "is not due", 0, actions[i].idle);
+        else if (workload->spec->run.suspended && !pod_info_is_finished(pod_info))
+            add_entry(planning, i, "stops", pod_info->node, "");
         else
-            tell(planning, i,
-                 held->template_hash == workload->template_hash ? "stays" : "is replaced",
-                 held->node, "");
+            add_entry(planning, i,
+                      pod_info->template_hash == workload->template_hash ? "stays" : "is replaced",
+                      pod_info->node, "");
     }
     if (view->nodes == NULL)
-        store_each_claim_brief_of(planning->scene->view->store, workload->uid, tell_surplus,
-                                  (void *)(uintptr_t)planning);
+        store_each_assignment_brief_of(planning->ctx->view->store, workload->uid, add_surplus,
+                                       (void *)(uintptr_t)planning);
     candidates_fini(&candidates);
-    mem_free(wishes);
+    mem_free(actions);
     mem_free(vacant);
     mem_free(nodes);
 }
@@ -125,13 +125,13 @@ json_t *control_plan(struct control *control, const struct control_view *view, c
 {
     struct control_view foreseen = *view;
     foreseen.is_plan = true;
-    const struct reconcile_context scene = {.control = control, .view = &foreseen};
-    struct spec_workload spec;
+    const struct reconcile_context ctx = {.control = control, .view = &foreseen};
+    struct model_workload spec;
     struct error ignored = ERROR_INIT;
     json_t *pods = json_array();
-    if (spec_workload_decode(body, &spec, &ignored) < 0)
+    if (model_workload_decode(body, &spec, &ignored) < 0)
         return pods;
-    workload_join_decision(view->store, key, &spec);
+    workload_apply_autoscaling(view->store, key, &spec);
     struct control_workload workload = {.key = mem_strdup(key),
                                         .controller = controller_of(key),
                                         .spec = &spec,
@@ -140,11 +140,11 @@ json_t *control_plan(struct control *control, const struct control_view *view, c
                                         .template_hash = spec.template_hash,
                                         .labels = spec.template_labels};
     struct workload_view workload_view;
-    const struct planning planning = {.scene = &scene, .workload = &workload, .pods = pods};
+    const struct planning planning = {.ctx = &ctx, .workload = &workload, .pods = pods};
     take_uid(view, key, workload.uid);
     uint32_t slots_count = workload.controller->slots(&spec);
     workload.slots_count = slots_count < SLOTS_MAX ? slots_count : SLOTS_MAX;
-    workload_make_slots(&workload, workload.slots_count);
+    workload_allocate_slots(&workload, workload.slots_count);
     run_refresh(view, &workload);
     workload_view_init(control, view, &workload, &spec, &workload_view);
     plan_pods(&planning, &workload_view);
@@ -152,6 +152,6 @@ json_t *control_plan(struct control *control, const struct control_view *view, c
     run_free(&workload);
     mem_free(workload.slots);
     mem_free(workload.key);
-    spec_workload_fini(&spec);
+    model_workload_fini(&spec);
     return pods;
 }

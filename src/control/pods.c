@@ -69,10 +69,10 @@ bool workload_has_pods(const struct control_workload *workload)
 /* ---- creating pods */
 
 /* Generates a unique UID from the node ID, the node's generation, a counter and random bits. */
-static void make_uid(struct control *control, uint8_t ret_uid[static 16])
+static void generate_uid(struct control *control, uint8_t ret_uid[static 16])
 {
     const uint64_t words[] = {control->config.node, control->config.generation,
-                              control->pods_made_count++, prng_next(&control->prng)};
+                              control->pods_created_count++, prng_next(&control->prng)};
     uint64_t halves[2] = {hash64(words, sizeof(words), 1), hash64(words, sizeof(words), 2)};
     for (int i = 0; i < 16; i++)
         ret_uid[i] = (uint8_t)(halves[i / 8] >> (56 - 8 * (i % 8)));
@@ -81,12 +81,12 @@ static void make_uid(struct control *control, uint8_t ret_uid[static 16])
 }
 
 struct control_pod *pod_new(struct control *control, struct control_workload *workload,
-                            const struct wire_claim *claim)
+                            const struct wire_assignment *assignment)
 {
     struct control_pod *pod = MEM_NEW(struct control_pod);
-    memcpy(pod->uid, claim->pod_uid, sizeof(pod->uid));
+    memcpy(pod->uid, assignment->pod_uid, sizeof(pod->uid));
     pod->workload = workload;
-    pod->ordinal = claim->slot.ordinal;
+    pod->ordinal = assignment->slot.ordinal;
     pod->intent_until_boot_ms = pod->drained_boot_ms = BOOT_MS_NEVER;
     RB_INSERT(control_pods, &control->pods, pod);
     RB_INSERT(control_workload_pods, &workload->pods, pod);
@@ -97,32 +97,32 @@ struct control_pod *pod_new(struct control *control, struct control_workload *wo
 static void pod_free(struct control *control, struct control_pod *pod)
 {
     pod_forget_disk(control, pod);
-    lease_leave(control, pod);
+    lease_detach(control, pod);
     RB_REMOVE(control_pods, &control->pods, pod);
     RB_REMOVE(control_workload_pods, &pod->workload->pods, pod);
     control->pods_count--;
     mem_free(pod);
 }
 
-static void unbook(struct control *control, const uint8_t pod_uid[static 16])
+static void release_resources(struct control *control, const uint8_t pod_uid[static 16])
 {
-    if (!place_ledger_holds(&control->ledger, pod_uid))
+    if (!place_allocator_holds(&control->allocator, pod_uid))
         return;
-    place_ledger_release(&control->ledger, pod_uid);
-    control->ledger_changed = true;
-    control->room_made = true;
+    place_allocator_release(&control->allocator, pod_uid);
+    control->allocator_changed = true;
+    control->capacity_freed = true;
 }
 
-uint64_t pod_publish(const struct reconcile_context *scene, struct wire_claim *claim,
-                     const uint64_t *tell_first, size_t tell_first_count)
+uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment *assignment,
+                     const uint64_t *notify_first, size_t notify_first_count)
 {
-    return scene->output->publish_claim(scene->output->context, claim, tell_first,
-                                        tell_first_count);
+    return ctx->output->publish_assignment(ctx->output->context, assignment, notify_first,
+                                           notify_first_count);
 }
 
 /* Returns the resources that the allocator reserves for a pod. `devices` holds PLACE_DEVICES_MAX
  * entries. */
-static struct wire_resources requests_of(const struct spec_workload *spec,
+static struct wire_resources requests_of(const struct model_workload *spec,
                                          struct wire_device_count *devices)
 {
     struct wire_resources requests = {
@@ -133,7 +133,7 @@ static struct wire_resources requests_of(const struct spec_workload *spec,
         .devices = devices,
     };
     for (size_t i = 0; i < spec->requests.extended_count && i < PLACE_DEVICES_MAX; i++) {
-        const struct spec_resource *extended = &spec->requests.extended[i];
+        const struct model_resource *extended = &spec->requests.extended[i];
         uint32_t count = extended->count < UINT32_MAX ? (uint32_t)extended->count : UINT32_MAX;
         devices[requests.devices_count++] =
             (struct wire_device_count){.name = text_bytes(extended->name), .count = count};
@@ -142,92 +142,94 @@ static struct wire_resources requests_of(const struct spec_workload *spec,
 }
 
 /* Reserves resources for a pod. Returns false, with a reason, if this node cannot accept it. */
-static bool book(const struct reconcile_context *scene, const struct spec_workload *spec,
-                 const uint8_t pod_uid[static 16], bool force,
-                 char ret_reason[static PLACE_REASON_BYTES])
+static bool reserve(const struct reconcile_context *ctx, const struct model_workload *spec,
+                    const uint8_t pod_uid[static 16], bool force,
+                    char ret_reason[static PLACE_REASON_BYTES])
 {
-    struct control *control = scene->control;
-    if (disk_is_stuck(scene)) {
+    struct control *control = ctx->control;
+    if (disk_is_stuck(ctx)) {
         (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", DISK_STUCK_REASON);
         return false;
     }
-    if (scene->view->pressure != NULL) {
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", scene->view->pressure);
+    if (ctx->view->pressure != NULL) {
+        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", ctx->view->pressure);
         return false;
     }
-    if (!place_ledger_admit(&control->ledger, pod_uid, spec, force, ret_reason))
+    if (!place_allocator_admit(&control->allocator, pod_uid, spec, force, ret_reason))
         return false;
-    control->ledger_changed = true;
+    control->allocator_changed = true;
     return true;
 }
 
 /* Returns false if the data of the pod's PVCs is on another node. */
-static bool has_volumes(const struct reconcile_context *scene, const struct spec_workload *spec,
+static bool has_volumes(const struct reconcile_context *ctx, const struct model_workload *spec,
                         uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
 {
-    const struct control_member *self = member_of(scene->view, scene->control->config.node);
-    struct volumes_place place;
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    struct volume_constraints place;
     if (spec->claims_count == 0 || self == NULL)
         return true;
-    volumes_place(scene->view, spec, ordinal, &place);
-    scene->control->run_bytes += place.read_bytes;
+    volume_constraints(ctx->view, spec, ordinal, &place);
+    ctx->control->run_bytes += place.read_bytes;
     return volumes_allow(&place, self->record, ret_reason);
 }
 
-bool pod_claim(const struct reconcile_context *scene, struct control_workload *workload,
-               const struct version *version, uint32_t ordinal, const struct claim_terms *terms)
+bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
+                const struct version *version, uint32_t ordinal,
+                const struct assign_options *options)
 {
-    struct control *control = scene->control;
-    const struct spec_workload *spec = version->spec;
+    struct control *control = ctx->control;
+    const struct model_workload *spec = version->spec;
     struct wire_device_count devices[PLACE_DEVICES_MAX];
-    const struct control_member *self = member_of(scene->view, control->config.node);
-    struct wire_claim claim = {
+    const struct control_member *self = member_of(ctx->view, control->config.node);
+    struct wire_assignment assignment = {
         .slot.ordinal = ordinal,
         .object_generation = version->generation,
         .template_hash = spec->template_hash,
-        .created_wall_ms = scene->view->now.wall_ms,
+        .created_wall_ms = ctx->view->now.wall_ms,
         .workload_key = text_bytes(workload->key),
-        .rank = terms->rank,
-        .instead = terms->instead,
-        .deaths = deaths_known(workload, scene->view->now.boot_ms),
-        .site = self != NULL ? moves_site(self->record) : 0,
-        .state = WIRE_CLAIM_STATE_INTENT,
-        .message = text_bytes(terms->preempts  ? "waiting for lower-priority pods to be preempted"
-                              : spec->run.gang ? "waiting for all pods of the gang to be scheduled"
-                                               : ""),
+        .rank = options->rank,
+        .replaces_stopped = options->stop_first,
+        .node_deaths = deaths_known(workload, ctx->view->now.boot_ms),
+        .labels_hash = self != NULL ? node_labels_hash(self->record) : 0,
+        .state = WIRE_ASSIGNMENT_STATE_INTENT,
+        .message = text_bytes(options->preempts ? "waiting for lower-priority pods to be preempted"
+                              : spec->run.gang  ? "waiting for all pods of the gang to be scheduled"
+                                                : ""),
         .has_requests = true,
         .requests = requests_of(spec, devices),
     };
     char reason[PLACE_REASON_BYTES];
-    memcpy(claim.slot.workload_uid, workload->uid, sizeof(claim.slot.workload_uid));
-    make_uid(control, claim.pod_uid);
+    memcpy(assignment.slot.workload_uid, workload->uid, sizeof(assignment.slot.workload_uid));
+    generate_uid(control, assignment.pod_uid);
     control->run_bytes += workload->attempt_bytes;
-    if (!has_volumes(scene, spec, ordinal, reason) ||
-        !book(scene, spec, claim.pod_uid, terms->preempts, reason)) {
-        if (terms->decline_if_full)
-            decline_make(scene, workload, ordinal, reason, DECLINE_HOLD_MS);
+    if (!has_volumes(ctx, spec, ordinal, reason) ||
+        !reserve(ctx, spec, assignment.pod_uid, options->preempts, reason)) {
+        if (options->decline_if_full)
+            decline_slot(ctx, workload, ordinal, reason, DECLINE_HOLD_MS);
         return false;
     }
     struct buf name = BUF_INIT;
-    workload->controller->name_pod(spec, ordinal, claim.pod_uid, &name);
-    claim.pod_name = text_bytes(buf_text(&name));
-    struct control_pod *pod = pod_new(control, workload, &claim);
+    workload->controller->name_pod(spec, ordinal, assignment.pod_uid, &name);
+    assignment.pod_name = text_bytes(buf_text(&name));
+    struct control_pod *pod = pod_new(control, workload, &assignment);
     pod->grace_ms = (uint64_t)spec->grace_seconds * 1000;
-    pod->preempts = terms->preempts;
-    pod->intent_until_boot_ms = scene->view->now.boot_ms + (terms->round ? CLAIM_ROUND_MS : 0);
-    pod_await_disk(control, pod,
-                   pod_publish(scene, &claim, terms->tell_first, terms->tell_first_count));
+    pod->preempts = options->preempts;
+    pod->intent_until_boot_ms = ctx->view->now.boot_ms + (options->round ? INTENT_ROUND_MS : 0);
+    pod_await_disk(
+        control, pod,
+        pod_publish(ctx, &assignment, options->notify_first, options->notify_first_count));
     buf_fini(&name);
-    workload_due(control, workload, pod->intent_until_boot_ms);
+    workload_schedule(control, workload, pod->intent_until_boot_ms);
     return true;
 }
 
-bool pod_claim_current(const struct reconcile_context *scene, struct control_workload *workload,
-                       uint32_t ordinal, const struct claim_terms *terms)
+bool pod_assign_current(const struct reconcile_context *ctx, struct control_workload *workload,
+                        uint32_t ordinal, const struct assign_options *options)
 {
     struct version version;
-    return version_current(scene->view, workload, &version) &&
-           pod_claim(scene, workload, &version, ordinal, terms);
+    return version_current(ctx->view, workload, &version) &&
+           pod_assign(ctx, workload, &version, ordinal, options);
 }
 
 /* ---- pod lifecycle */
@@ -235,205 +237,209 @@ bool pod_claim_current(const struct reconcile_context *scene, struct control_wor
 /* The cost of publishing and starting one pod; see RUN_BYTES_MAX. */
 #define START_BYTES 8192
 
-void pod_start(const struct reconcile_context *scene, struct control_workload *workload,
+void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
                struct control_pod *pod)
 {
-    const struct wire_claim *now =
-        store_claim(scene->view->store, scene->control->config.node, pod->uid);
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
     struct version version;
-    if (now == NULL || store_object_by_uid(scene->view->store, workload->uid) == NULL)
+    if (now == NULL || store_object_by_uid(ctx->view->store, workload->uid) == NULL)
         return; /* Reconciled again when the object arrives. */
-    if (!version_of(scene->view, workload, now->object_generation, now->template_hash, &version)) {
-        pod_stop(scene, pod, "the pod's template is no longer in the history", true);
+    if (!version_of(ctx->view, workload, now->object_generation, now->template_hash, &version)) {
+        pod_stop(ctx, pod, "the pod's template is no longer in the history", true);
         return;
     }
-    if (!volumes_ready(scene, workload, pod, version.spec)) {
+    if (!volumes_ready(ctx, workload, pod, version.spec)) {
         version_fini(&version);
         return;
     }
     /* The PVCs are bound now. A volume on this node makes a lease unnecessary. */
-    workload->leased = workload->leased || (workload->controller->leased &&
-                                            !volumes_hold(scene->view, version.spec, pod->ordinal));
-    if (!lease_allows(scene, pod) || !once_may_start(scene, workload, pod)) {
+    workload->leased =
+        workload->leased ||
+        (workload->controller->leased && !volumes_pin_pod(ctx->view, version.spec, pod->ordinal));
+    if (!lease_allows(ctx, pod) || !once_may_start(ctx, workload, pod)) {
         version_fini(&version);
         return;
     }
-    now = store_claim(scene->view->store, scene->control->config.node, pod->uid);
-    struct wire_claim claim = *now;
-    claim.state = WIRE_CLAIM_STATE_STARTING;
+    now = store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    struct wire_assignment assignment = *now;
+    assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
     pod->intent_until_boot_ms = BOOT_MS_NEVER;
     struct buf tag = BUF_INIT;
     struct buf key = BUF_INIT;
-    buf_printf(&key, "%s/%.*s", version.spec->namespace_name, (int)claim.pod_name.size_bytes,
-               (const char *)claim.pod_name.data);
-    wire_claim_encode(&claim, &tag);
+    buf_printf(&key, "%s/%.*s", version.spec->namespace_name, (int)assignment.pod_name.size_bytes,
+               (const char *)assignment.pod_name.data);
+    wire_assignment_encode(&assignment, &tag);
     struct buf name = BUF_INIT, own = BUF_INIT;
-    buf_append(&name, claim.pod_name.data, claim.pod_name.size_bytes);
-    const struct spec_pod_place place = {.name = buf_text(&name), .ordinal = pod->ordinal};
-    scene->control->run_bytes += START_BYTES + version.body.size_bytes;
-    bool individual = spec_pod_individualize(version.body, &place, &own);
-    effects_pod_start(scene->output->effects, pod->uid, buf_text(&key),
+    buf_append(&name, assignment.pod_name.data, assignment.pod_name.size_bytes);
+    const struct model_pod_identity place = {.name = buf_text(&name), .ordinal = pod->ordinal};
+    ctx->control->run_bytes += START_BYTES + version.body.size_bytes;
+    bool individual = model_pod_individualize(version.body, &place, &own);
+    effects_pod_start(ctx->output->effects, pod->uid, buf_text(&key),
                       (struct bytes){.data = tag.data, .size_bytes = tag.size_bytes},
                       individual ? (struct bytes){own.data, own.size_bytes} : version.body);
     buf_fini(&name);
     buf_fini(&own);
     version_fini(&version);
-    pod_publish(scene, &claim, NULL, 0);
+    pod_publish(ctx, &assignment, NULL, 0);
     buf_fini(&tag);
     buf_fini(&key);
 }
 
 /* Releases the slot and resources of a pod that has been removed. */
-static void pod_gone(const struct reconcile_context *scene, struct control_pod *pod)
+static void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod)
 {
-    struct control *control = scene->control;
-    const struct wire_claim *now = store_claim(scene->view->store, control->config.node, pod->uid);
+    struct control *control = ctx->control;
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, control->config.node, pod->uid);
     struct control_workload *workload = pod->workload;
-    unbook(control, pod->uid);
+    release_resources(control, pod->uid);
     once_note_gone(pod);
     if (now != NULL) {
-        struct wire_claim claim = *now;
-        past_keep(scene, workload, now);
-        claim.state = WIRE_CLAIM_STATE_RELEASED;
-        claim.ready = false;
-        claim.containers = NULL;
-        claim.containers_count = 0;
-        pod_publish(scene, &claim, NULL, 0);
+        struct wire_assignment assignment = *now;
+        history_persist(ctx, workload, now);
+        assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+        assignment.ready = false;
+        assignment.containers = NULL;
+        assignment.containers_count = 0;
+        pod_publish(ctx, &assignment, NULL, 0);
     }
     bool again = pod->replace && !workload->deleted && workload->spec_valid &&
-                 pod->ordinal < workload->slots_count && !scene->view->leaving;
+                 pod->ordinal < workload->slots_count && !ctx->view->leaving;
     uint32_t ordinal = pod->ordinal;
     pod_free(control, pod);
     if (again)
-        (void)pod_claim_current(scene, workload, ordinal,
-                                &(struct claim_terms){.decline_if_full = true, .instead = true});
+        (void)pod_assign_current(
+            ctx, workload, ordinal,
+            &(struct assign_options){.decline_if_full = true, .stop_first = true});
 }
 
-void pod_stop(const struct reconcile_context *scene, struct control_pod *pod, const char *reason,
+void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason,
               bool replace)
 {
     if (pod->stopping)
         return;
     pod->stopping = true;
     pod->replace = replace;
-    const struct wire_claim *now =
-        store_claim(scene->view->store, scene->control->config.node, pod->uid);
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
     if (pod->intent_until_boot_ms != BOOT_MS_NEVER || now == NULL) {
-        pod_gone(scene, pod);
+        pod_gone(ctx, pod);
         return;
     }
-    struct wire_claim claim = *now;
-    claim.state = WIRE_CLAIM_STATE_STOPPING;
-    claim.ready = false;
-    claim.reason = text_bytes(pod->disrupted ? REASON_DISRUPTED : "Stopping");
-    claim.message = text_bytes(reason);
-    pod_drain(scene, pod, &claim);
+    struct wire_assignment assignment = *now;
+    assignment.state = WIRE_ASSIGNMENT_STATE_STOPPING;
+    assignment.ready = false;
+    assignment.reason = text_bytes(pod->disrupted ? REASON_DISRUPTED : "Stopping");
+    assignment.message = text_bytes(reason);
+    pod_drain(ctx, pod, &assignment);
 }
 
-void pod_disrupt(const struct reconcile_context *scene, struct control_pod *pod, const char *reason)
+void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason)
 {
     pod->disrupted = !pod->finished;
-    pod_stop(scene, pod, reason, false);
+    pod_stop(ctx, pod, reason, false);
 }
 
-void pod_apply_status(const struct reconcile_context *scene, struct control_pod *pod,
-                      struct wire_claim *claim, const struct wire_claim *status)
+void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *pod,
+                      struct wire_assignment *assignment, const struct wire_assignment *status)
 {
-    claim->ready = status->ready && !pod->stopping;
+    assignment->ready = status->ready && !pod->stopping;
     if (!pod->stopping)
-        claim->state = status->state;
-    if (claim->ready && claim->ready_wall_ms == 0)
-        claim->ready_wall_ms = scene->view->now.wall_ms;
+        assignment->state = status->state;
+    if (assignment->ready && assignment->ready_wall_ms == 0)
+        assignment->ready_wall_ms = ctx->view->now.wall_ms;
     else if (!status->ready) /* A terminating pod is not Ready, but keeps serving briefly. */
-        claim->ready_wall_ms = 0;
-    claim->ip = status->ip;
+        assignment->ready_wall_ms = 0;
+    assignment->ip = status->ip;
     if (!pod->stopping) {
-        claim->reason = status->reason;
-        claim->message = status->message;
+        assignment->reason = status->reason;
+        assignment->message = status->message;
     }
-    claim->containers = status->containers;
-    claim->containers_count = status->containers_count;
+    assignment->containers = status->containers;
+    assignment->containers_count = status->containers_count;
 }
 
-void pod_finish(const struct reconcile_context *scene, struct control_pod *pod)
+void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     if (pod->finished)
         return;
     pod->finished = true;
-    pod->finished_boot_ms = scene->view->now.boot_ms;
-    unbook(scene->control, pod->uid);
-    lease_leave(scene->control, pod);
+    pod->finished_boot_ms = ctx->view->now.boot_ms;
+    release_resources(ctx->control, pod->uid);
+    lease_detach(ctx->control, pod);
 }
 
-static bool has_images(const struct wire_claim *claim)
+static bool has_images(const struct wire_assignment *assignment)
 {
-    for (size_t i = 0; i < claim->containers_count; i++)
-        if (claim->containers[i].image_id.size_bytes == 0)
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].image_id.size_bytes == 0)
             return false;
-    return claim->containers_count > 0;
+    return assignment->containers_count > 0;
 }
 
 /* Lets the revision history record the pod's image IDs (controllers/revisions.c). */
-static void tell_images(const struct reconcile_context *scene, const struct control_pod *pod)
+static void record_images(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
-    const struct store_object *object = store_object_by_uid(scene->view->store, pod->workload->uid);
+    const struct store_object *object = store_object_by_uid(ctx->view->store, pod->workload->uid);
     if (object != NULL)
-        control_object_written(scene->control, scene->view->store, object->key, false,
-                               scene->view->now);
+        control_object_written(ctx->control, ctx->view->store, object->key, false, ctx->view->now);
 }
 
 /* A long-running pod can fail only by eviction. */
-static bool was_evicted(const struct control_pod *pod, const struct wire_claim *status)
+static bool was_evicted(const struct control_pod *pod, const struct wire_assignment *status)
 {
-    return !pod->workload->controller->ends || claim_is_evicted(status);
+    return !pod->workload->controller->runs_to_completion || assignment_is_evicted(status);
 }
 
 void control_pod_status(struct control *control, const struct control_view *view,
-                        const struct wire_claim *status, bool refused,
+                        const struct wire_assignment *status, bool rejected,
                         const struct control_output *output)
 {
-    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct control_pod *pod = pod_find(control, status->pod_uid);
     if (pod == NULL) {
-        if (status->state != WIRE_CLAIM_STATE_RELEASED)
+        if (status->state != WIRE_ASSIGNMENT_STATE_RELEASED)
             effects_pod_stop(output->effects, status->pod_uid, 0,
                              "the pod is not assigned to this node");
         return;
     }
     once_note_status(pod, status);
     if (!pod->stopping)
-        refusal_note(&scene, pod, status, refused);
-    if (status->state == WIRE_CLAIM_STATE_RELEASED) {
-        pod_gone(&scene, pod);
+        rejection_note(&ctx, pod, status, rejected);
+    if (status->state == WIRE_ASSIGNMENT_STATE_RELEASED) {
+        pod_gone(&ctx, pod);
         return;
     }
-    const struct wire_claim *now = store_claim(view->store, control->config.node, pod->uid);
+    const struct wire_assignment *now =
+        store_assignment(view->store, control->config.node, pod->uid);
     if (now == NULL)
         return;
-    struct wire_claim claim = *now;
-    pod_apply_status(&scene, pod, &claim, status);
-    if (claim.state == WIRE_CLAIM_STATE_FAILED && !pod->finished &&
-        slot_outlives(pod->workload, claim.state) && was_evicted(pod, status))
-        decline_because(&scene, pod->workload, pod->ordinal, status->message, FAILED_HOLD_MS);
-    if (claim.state == WIRE_CLAIM_STATE_SUCCEEDED || claim.state == WIRE_CLAIM_STATE_FAILED)
-        pod_finish(&scene, pod);
-    if (wire_claim_equal(&claim, now))
+    struct wire_assignment assignment = *now;
+    pod_apply_status(&ctx, pod, &assignment, status);
+    if (assignment.state == WIRE_ASSIGNMENT_STATE_FAILED && !pod->finished &&
+        slot_is_released(pod->workload, assignment.state) && was_evicted(pod, status))
+        decline_with_message(&ctx, pod->workload, pod->ordinal, status->message, FAILED_HOLD_MS);
+    if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+        assignment.state == WIRE_ASSIGNMENT_STATE_FAILED)
+        pod_finish(&ctx, pod);
+    if (wire_assignment_equal(&assignment, now))
         return;
-    bool has_new_images = has_images(&claim) && !has_images(now);
-    pod_publish(&scene, &claim, NULL, 0);
+    bool has_new_images = has_images(&assignment) && !has_images(now);
+    pod_publish(&ctx, &assignment, NULL, 0);
     if (has_new_images)
-        tell_images(&scene, pod);
+        record_images(&ctx, pod);
 }
 
-void pods_status_flush(const struct reconcile_context *scene)
+void pods_status_flush(const struct reconcile_context *ctx)
 {
-    if (!scene->control->ledger_changed)
+    if (!ctx->control->allocator_changed)
         return;
-    scene->control->ledger_changed = false;
+    ctx->control->allocator_changed = false;
     struct wire_resources allocated;
     struct wire_device_count devices[PLACE_DEVICES_MAX];
-    place_ledger_allocated(&scene->control->ledger, &allocated, devices);
-    scene->output->publish_status(scene->output->context, &allocated);
+    place_allocator_allocated(&ctx->control->allocator, &allocated, devices);
+    ctx->output->publish_status(ctx->output->context, &allocated);
 }
 
 size_t control_pods_count(const struct control *control)
@@ -453,12 +459,12 @@ size_t control_running(const struct control *control)
 void control_stop_all(struct control *control, const struct control_view *view,
                       const struct control_output *output)
 {
-    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct control_pod *pod = pods_first(control);
     while (pod != NULL) {
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
-        pod_disrupt(&scene, pod, "the node is leaving the cluster");
+        pod_disrupt(&ctx, pod, "the node is leaving the cluster");
         pod = pods_after(control, uid);
     }
 }
@@ -469,8 +475,8 @@ void pods_validate(const struct control *control, const struct control_view *vie
     for (struct control_pod *pod = pods_first(control); pod != NULL;
          pod = RB_NEXT(control_pods, NULL, pod)) {
         count++;
-        ASSERT(pod->finished || place_ledger_holds(&control->ledger, pod->uid));
-        ASSERT(store_claim(view->store, control->config.node, pod->uid) != NULL);
+        ASSERT(pod->finished || place_allocator_holds(&control->allocator, pod->uid));
+        ASSERT(store_assignment(view->store, control->config.node, pod->uid) != NULL);
         ASSERT(workload_find(control, pod->workload->uid) == pod->workload);
         struct control_workload_pods pods = pod->workload->pods;
         ASSERT(RB_FIND(control_workload_pods, &pods, pod) == pod);

@@ -4,7 +4,8 @@
 
 #include "controller.h"
 
-typedef bool (*ranges_test)(const struct workload_view *workload, const struct slot_claims *slot);
+typedef bool (*ranges_test)(const struct workload_view *workload,
+                            const struct slot_assignments *slot);
 /* Appends the slots for which `is_in` returns true. */
 void ranges_write(const struct workload_view *workload, ranges_test is_in, struct buf *text);
 /* Calls `visit` for each number in `text`. Stops at invalid syntax or a number that is not below

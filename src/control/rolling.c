@@ -24,7 +24,7 @@ struct rollout {
     uint32_t doubled;  /* Outdated slots with two pods, even if both are old. */
 };
 
-static bool is_doubled(const struct slot_claims *slot)
+static bool is_doubled(const struct slot_assignments *slot)
 {
     return !slot->done && slot->running > 1;
 }
@@ -32,8 +32,8 @@ static bool is_doubled(const struct slot_claims *slot)
 static struct rollout rollout_of(const struct workload_view *workload)
 {
     struct rollout rollout = {.starting = 0};
-    spec_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &rollout.surge,
-                          &rollout.unavailable);
+    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &rollout.surge,
+                           &rollout.unavailable);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         rollout.starting += workload->slots[i].current && !workload->slots[i].done;
         rollout.missing += !workload->slots[i].serves;
@@ -45,13 +45,13 @@ static struct rollout rollout_of(const struct workload_view *workload)
 /* Returns true if the serving old pod and the new pod are on the same node. That node knows of both
  * and keeps the old pod until the new one serves. Otherwise the old pod's node may not know of the
  * new pod yet. */
-static bool stands_beside(const struct slot_claims *slot)
+static bool stands_beside(const struct slot_assignments *slot)
 {
     return slot->current && slot->current_node != NODES_DIFFER &&
            slot->current_node == slot->old_node;
 }
 
-bool slot_has_failed(const struct slot_claims *slot)
+bool slot_has_failed(const struct slot_assignments *slot)
 {
     return slot->idle_count > 0 && (slot->old_node != 0 || slot->idle_last > slot->idle_first);
 }
@@ -73,15 +73,15 @@ static bool waits_for_old(const struct workload_view *workload)
 }
 
 /* `renew` means that a slot that is not serving may get the current template now. */
-static enum slot_fill fill_of(const struct workload_view *workload, const struct slot_claims *slot,
-                              bool renew)
+static enum slot_fill fill_of(const struct workload_view *workload,
+                              const struct slot_assignments *slot, bool renew)
 {
     bool ran_other =
-        slot->past_template != 0 && slot->past_template != workload->spec->template_hash;
-    return ran_other && !renew ? SLOT_FILL_PAST : SLOT_FILL;
+        slot->history_template != 0 && slot->history_template != workload->spec->template_hash;
+    return ran_other && !renew ? SLOT_FILL_HISTORY : SLOT_FILL;
 }
 
-boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_wish *wishes)
+boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_action *actions)
 {
     const struct rollout rollout = rollout_of(workload);
     bool paused = workload->spec->paused, waits = waits_for_old(workload);
@@ -91,22 +91,22 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_wish 
     uint32_t broken_before = 0;
     uint32_t doubled_behind = rollout.doubled;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_claims *slot = &workload->slots[i];
-        struct slot_wish *wish = &wishes[i];
+        const struct slot_assignments *slot = &workload->slots[i];
+        struct slot_action *action = &actions[i];
         bool renew =
             !paused && rollout.starting + broken_before < rollout.surge + rollout.unavailable;
-        wish->fill = waits ? SLOT_FILL_WAIT : fill_of(workload, slot, renew);
+        action->fill = waits ? SLOT_FILL_WAIT : fill_of(workload, slot, renew);
         if (slot->done) {
             place += slot->running > 1; /* The old pod's node does not know yet. */
             continue;
         }
-        wish->tidy = !paused && slot_has_failed(slot);
+        action->prune = !paused && slot_has_failed(slot);
         doubled_behind -= is_doubled(slot);
-        wish->beside =
+        action->start_first =
             !paused && slot->serves && !is_doubled(slot) && place + doubled_behind < rollout.surge;
-        wish->instead = slot->serves
-                            ? !paused && rollout.missing + serving_before < rollout.unavailable
-                            : renew;
+        action->stop_first = slot->serves
+                                 ? !paused && rollout.missing + serving_before < rollout.unavailable
+                                 : renew;
         place++;
         serving_before += slot->serves && !stands_beside(slot);
         broken_before += !slot->serves && !slot->current;

@@ -17,9 +17,9 @@
 /* Limits the look-ahead, so that a clock change is noticed. */
 #define AHEAD_MINUTES 10
 /* Active runs are polled, because their deletion raises no event. */
-#define ACTIVE_LOOK_MS 10000
+#define ACTIVE_POLL_MS 10000
 /* How often a run that is due checks whether the majority is back. */
-#define MAJORITY_LOOK_MS 1000
+#define MAJORITY_POLL_MS 1000
 
 /* ---- runs */
 
@@ -33,7 +33,7 @@ struct scheduled_run {
 
 struct scheduled {
     const struct schedule_kind *kind;
-    struct spec_key key;
+    struct model_key key;
     uint8_t uid[16];
     const struct store *store;
     struct scheduled_run *runs; /* Newest first. */
@@ -59,7 +59,7 @@ static bool read_minute(const char *name, const char *owner, uint64_t *ret_minut
 }
 
 /* Returns `minute`, or 0 if it is in the future and would stall the schedule. */
-static uint64_t past_minute(struct scheduled *scheduled, uint64_t minute)
+static uint64_t history_minute(struct scheduled *scheduled, uint64_t minute)
 {
     bool is_future = hlc_is_future(minute * MINUTE_MS, scheduled->now_wall_ms);
     scheduled->was_ahead = scheduled->was_ahead || is_future;
@@ -69,16 +69,16 @@ static uint64_t past_minute(struct scheduled *scheduled, uint64_t minute)
 static void note_run(void *context, const char *text)
 {
     struct scheduled *scheduled = context;
-    struct spec_owner owners[SPEC_OWNERS_MAX];
+    struct model_owner owners[MODEL_OWNERS_MAX];
     struct scheduled_run run = {.end = {.state = SCHEDULE_ACTIVE}};
-    struct spec_key key;
+    struct model_key key;
     const struct store_object *object = store_object(scheduled->store, text);
-    if (object == NULL || !spec_key_parse(text, &key) || key.kind != scheduled->kind->makes ||
+    if (object == NULL || !model_key_parse(text, &key) || key.kind != scheduled->kind->run_kind ||
         !read_minute(key.name, scheduled->key.name, &run.minute) ||
-        spec_owners_of(object->body, owners) == 0 ||
+        model_owners_of(object->body, owners) == 0 ||
         memcmp(owners[0].uid, scheduled->uid, sizeof(scheduled->uid)) != 0)
         return;
-    run.minute = past_minute(scheduled, run.minute);
+    run.minute = history_minute(scheduled, run.minute);
     memcpy(run.uid, object->uid, sizeof(run.uid));
     scheduled->kind->read_end(scheduled->store, &key, run.uid, &run.end);
     run.key = mem_strdup(text);
@@ -130,21 +130,22 @@ static wall_ms_t time_in(const json_t *status, const char *key)
 {
     const char *text = json_string_value(json_object_get(status, key));
     wall_ms_t wall_ms = 0;
-    return text != NULL && when_parse(text, &wall_ms) ? wall_ms : 0;
+    return text != NULL && timestamp_parse(text, &wall_ms) ? wall_ms : 0;
 }
 
 static void read_progress(struct scheduled *scheduled)
 {
-    struct spec_key key = scheduled->key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    spec_progress_key(&key, SPEC_KIND_CRONJOBPROGRESS, scheduled->uid);
-    const struct store_object *object = store_object(scheduled->store, spec_key_format(&key, text));
+    struct model_key key = scheduled->key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    model_progress_key(&key, MODEL_KIND_CRONJOBPROGRESS, scheduled->uid);
+    const struct store_object *object =
+        store_object(scheduled->store, model_key_format(&key, text));
     if (object == NULL)
         return;
-    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     const json_t *status = json_object_get(json, "status");
     scheduled->last_minute =
-        past_minute(scheduled, time_in(status, "lastScheduleTime") / MINUTE_MS);
+        history_minute(scheduled, time_in(status, "lastScheduleTime") / MINUTE_MS);
     scheduled->succeeded_wall_ms = time_in(status, "lastSuccessfulTime");
     if (hlc_is_future(scheduled->succeeded_wall_ms, scheduled->now_wall_ms))
         scheduled->succeeded_wall_ms = 0;
@@ -153,29 +154,29 @@ static void read_progress(struct scheduled *scheduled)
 
 static void set_time(json_t *status, const char *key, wall_ms_t wall_ms)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (wall_ms > 0)
-        (void)json_object_set_new(status, key, json_string(when_format(wall_ms, text)));
+        (void)json_object_set_new(status, key, json_string(timestamp_format(wall_ms, text)));
 }
 
 /* Writes the status that users see. */
 static void write_progress(const struct scheduled *scheduled, const struct object_writer *writer)
 {
-    const struct spec_kind_info *made = spec_kind_info(scheduled->kind->makes);
-    struct spec_key progress = scheduled->key, key;
-    char uid[SPEC_UID_TEXT_BYTES];
+    const struct model_kind_info *created = model_kind_info(scheduled->kind->run_kind);
+    struct model_key progress = scheduled->key, key;
+    char uid[MODEL_UID_TEXT_BYTES];
     if (scheduled->last_minute == 0)
         return;
     json_t *status = json_object(), *active = json_array();
-    spec_progress_key(&progress, SPEC_KIND_CRONJOBPROGRESS, scheduled->uid);
+    model_progress_key(&progress, MODEL_KIND_CRONJOBPROGRESS, scheduled->uid);
     for (size_t i = 0; i < scheduled->runs_count; i++)
         if (scheduled->runs[i].end.state == SCHEDULE_ACTIVE &&
-            spec_key_parse(scheduled->runs[i].key, &key))
-            (void)json_array_append_new(active,
-                                        json_pack("{s:s, s:s, s:s, s:s, s:s}", "apiVersion",
-                                                  made->api_version, "kind", made->name, "name",
-                                                  key.name, "namespace", key.namespace_name, "uid",
-                                                  spec_uid_format(scheduled->runs[i].uid, uid)));
+            model_key_parse(scheduled->runs[i].key, &key))
+            (void)json_array_append_new(
+                active,
+                json_pack("{s:s, s:s, s:s, s:s, s:s}", "apiVersion", created->api_version, "kind",
+                          created->name, "name", key.name, "namespace", key.namespace_name, "uid",
+                          model_uid_format(scheduled->runs[i].uid, uid)));
     if (json_array_size(active) > 0)
         (void)json_object_set(status, "active", active);
     json_decref(active);
@@ -190,14 +191,14 @@ static void write_progress(const struct scheduled *scheduled, const struct objec
 
 /* ---- starting runs */
 
-static void make_run(const struct scheduled *scheduled, const struct object_writer *writer,
-                     const json_t *object, uint64_t minute)
+static void create_run(const struct scheduled *scheduled, const struct object_writer *writer,
+                       const json_t *object, uint64_t minute)
 {
-    char name[SPEC_NAME_CHARS_MAX + 1], time[WHEN_TEXT_BYTES_MAX];
+    char name[MODEL_NAME_CHARS_MAX + 1], time[TIMESTAMP_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
     (void)snprintf(name, sizeof(name), "%.200s-%" PRIu64, scheduled->key.name, minute);
     json_t *run =
-        scheduled->kind->make(object, name, when_format(minute * MINUTE_MS, time), &error);
+        scheduled->kind->build(object, name, timestamp_format(minute * MINUTE_MS, time), &error);
     if (run != NULL)
         object_write(writer, run, true);
     else
@@ -207,7 +208,7 @@ static void make_run(const struct scheduled *scheduled, const struct object_writ
 /* Returns the latest due time that has had no run, or 0. Earlier missed times are skipped, as in
  * Kubernetes. */
 static uint64_t due_minute(const struct object_view *view, const struct scheduled *scheduled,
-                           const struct spec_schedule *schedule, const json_t *spec)
+                           const struct model_schedule *schedule, const json_t *spec)
 {
     const json_t *deadline = json_object_get(spec, "startingDeadlineSeconds");
     uint64_t after = view->object->created_wall_ms / MINUTE_MS;
@@ -216,7 +217,7 @@ static uint64_t due_minute(const struct object_view *view, const struct schedule
         after = view->now.wall_ms / MINUTE_MS - 1;
     if (scheduled->last_minute > after)
         after = scheduled->last_minute;
-    uint64_t minute = spec_schedule_last(schedule, after, view->now.wall_ms / MINUTE_MS);
+    uint64_t minute = model_schedule_last(schedule, after, view->now.wall_ms / MINUTE_MS);
     if (deadline != NULL &&
         minute * MINUTE_MS + (uint64_t)json_integer_value(deadline) * 1000 < view->now.wall_ms)
         return 0;
@@ -237,7 +238,7 @@ static void start(struct scheduled *scheduled, const struct object_writer *write
     for (size_t i = 0; i < scheduled->runs_count; i++)
         if (replaces && scheduled->runs[i].end.state == SCHEDULE_ACTIVE)
             object_delete(writer, scheduled->runs[i].key);
-    make_run(scheduled, writer, object, minute);
+    create_run(scheduled, writer, object, minute);
     find_runs(scheduled, writer); /* If the write failed, this time is still due. */
 }
 
@@ -253,23 +254,23 @@ static void delete_old(const struct scheduled *scheduled, const struct object_wr
 
 /* ---- reconciliation */
 
-static boot_ms_t next_look(const struct scheduled *scheduled, const struct spec_schedule *schedule,
-                           struct instant now)
+static boot_ms_t next_check(const struct scheduled *scheduled,
+                            const struct model_schedule *schedule, struct instant now)
 {
     uint64_t minute = now.wall_ms / MINUTE_MS, until = minute + AHEAD_MINUTES;
-    uint64_t next = spec_schedule_first(schedule, minute, until);
+    uint64_t next = model_schedule_first(schedule, minute, until);
     uint64_t wait_ms = (next > 0 ? next : until) * MINUTE_MS - now.wall_ms;
     return now.boot_ms +
-           (is_active(scheduled) && wait_ms > ACTIVE_LOOK_MS ? ACTIVE_LOOK_MS : wait_ms);
+           (is_active(scheduled) && wait_ms > ACTIVE_POLL_MS ? ACTIVE_POLL_MS : wait_ms);
 }
 
-static int read_schedule(const json_t *spec, struct spec_schedule *ret_schedule,
+static int read_schedule(const json_t *spec, struct model_schedule *ret_schedule,
                          struct error *error)
 {
     const char *text = json_string_value(json_object_get(spec, "schedule"));
     const char *zone = json_string_value(json_object_get(spec, "timeZone"));
-    int result = spec_schedule_parse(text != NULL ? text : "", ret_schedule, error);
-    return result == 0 ? spec_schedule_set_zone(ret_schedule, zone != NULL ? zone : "", error)
+    int result = model_schedule_parse(text != NULL ? text : "", ret_schedule, error);
+    return result == 0 ? model_schedule_set_zone(ret_schedule, zone != NULL ? zone : "", error)
                        : result;
 }
 
@@ -278,16 +279,16 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
 {
     struct scheduled scheduled = {
         .kind = kind, .store = view->store, .now_wall_ms = view->now.wall_ms};
-    struct spec_schedule schedule;
+    struct model_schedule schedule;
     struct error error = ERROR_INIT;
-    json_t *json = spec_stored_parse(view->object->body.data, view->object->body.size_bytes);
+    json_t *json = model_stored_parse(view->object->body.data, view->object->body.size_bytes);
     const json_t *spec = json_object_get(json, "spec");
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
     if (json_object_get(spec, "schedule") == NULL) { /* The object runs only on demand. */
         json_decref(json);
         return BOOT_MS_NEVER;
     }
-    if (!spec_key_parse(view->object->key, &scheduled.key) ||
+    if (!model_key_parse(view->object->key, &scheduled.key) ||
         read_schedule(spec, &schedule, &error) < 0) {
         object_report(writer, error.message); /* A newer version of Shoal may know the time zone. */
     } else {
@@ -305,8 +306,8 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
                    json_object_get(spec, kind->succeeded_limit));
         delete_old(&scheduled, writer, SCHEDULE_FAILED, json_object_get(spec, kind->failed_limit));
         write_progress(&scheduled, writer);
-        next_boot_ms = waits ? view->now.boot_ms + MAJORITY_LOOK_MS
-                             : next_look(&scheduled, &schedule, view->now);
+        next_boot_ms = waits ? view->now.boot_ms + MAJORITY_POLL_MS
+                             : next_check(&scheduled, &schedule, view->now);
     }
     forget_runs(&scheduled);
     mem_free(scheduled.runs);

@@ -16,15 +16,15 @@ struct schedule_end {
 };
 
 struct schedule_kind {
-    enum spec_kind makes;
+    enum model_kind run_kind;
     bool is_leased; /* With concurrencyPolicy Forbid, no run is created without a majority. */
     /* Names of the `spec` fields that limit the run history. */
     const char *succeeded_limit, *failed_limit;
     /* Returns a new reference to the run of `object` for a scheduled time, or NULL with `error`
      * set. */
-    json_t *(*make)(const json_t *object, const char *name, const char *time, struct error *error);
+    json_t *(*build)(const json_t *object, const char *name, const char *time, struct error *error);
     /* Reads a run's result. `ret_end` is preset to SCHEDULE_ACTIVE. */
-    void (*read_end)(const struct store *store, const struct spec_key *run,
+    void (*read_end)(const struct store *store, const struct model_key *run,
                      const uint8_t uid[static 16], struct schedule_end *ret_end);
 };
 

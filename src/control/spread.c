@@ -24,7 +24,7 @@ static uint8_t zone_of(struct candidates *candidates, struct bytes zone)
     return (uint8_t)number;
 }
 
-uint64_t member_load_ppm(const struct control_member *member, const struct spec_requests *requests,
+uint64_t member_load_ppm(const struct control_member *member, const struct model_requests *requests,
                          uint64_t extra)
 {
     const struct wire_resources *used = &member->allocated;
@@ -44,7 +44,7 @@ uint64_t member_load_ppm(const struct control_member *member, const struct spec_
     return worst_ppm;
 }
 
-static void add_members(const struct control_view *view, const struct spec_workload *spec,
+static void add_members(const struct control_view *view, const struct model_workload *spec,
                         bool avoided, struct candidates *candidates)
 {
     for (size_t i = 0; i < view->members_count; i++) {
@@ -73,34 +73,34 @@ struct replicas {
 };
 
 /* Assignments are visited by slot and node, so two pods of one slot on one node count once. */
-static bool count_replica(void *context, const struct store_claim_brief *claim)
+static bool count_replica(void *context, const struct store_assignment_brief *assignment)
 {
     struct replicas *replicas = context;
-    bool again = claim->node == replicas->node && claim->ordinal == replicas->ordinal;
-    if (again || claim->state == WIRE_CLAIM_STATE_STOPPING)
+    bool again = assignment->node == replicas->node && assignment->ordinal == replicas->ordinal;
+    if (again || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return true;
-    replicas->node = claim->node;
-    replicas->ordinal = claim->ordinal;
-    candidates_add_replica(replicas->candidates, claim->node);
+    replicas->node = assignment->node;
+    replicas->ordinal = assignment->ordinal;
+    candidates_add_replica(replicas->candidates, assignment->node);
     return true;
 }
 
-void candidates_find(const struct reconcile_context *scene, const struct control_workload *workload,
-                     const struct spec_workload *spec, struct candidates *candidates)
+void candidates_find(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     const struct model_workload *spec, struct candidates *candidates)
 {
     struct replicas replicas = {.candidates = candidates};
     if (candidates->found)
         return;
     candidates->found = true;
     candidates->packs = spec->packs;
-    candidates->nodes = MEM_NEW_ARRAY(struct place_candidate, scene->view->members_count + 1);
-    candidates->zones = MEM_NEW_ARRAY(uint8_t, scene->view->members_count + 1);
-    candidates->members = MEM_NEW_ARRAY(uint32_t, scene->view->members_count + 1);
-    add_members(scene->view, spec, false, candidates);
+    candidates->nodes = MEM_NEW_ARRAY(struct place_candidate, ctx->view->members_count + 1);
+    candidates->zones = MEM_NEW_ARRAY(uint8_t, ctx->view->members_count + 1);
+    candidates->members = MEM_NEW_ARRAY(uint32_t, ctx->view->members_count + 1);
+    add_members(ctx->view, spec, false, candidates);
     candidates->preferred_count = candidates->count;
-    add_members(scene->view, spec, true, candidates);
-    store_each_claim_brief_of(scene->view->store, workload->uid, count_replica, &replicas);
-    neighbours_find(scene->control, scene->view, workload, spec, &candidates->neighbours);
+    add_members(ctx->view, spec, true, candidates);
+    store_each_assignment_brief_of(ctx->view->store, workload->uid, count_replica, &replicas);
+    affinity_find(ctx->control, ctx->view, workload, spec, &candidates->affinity);
 }
 
 /* Binary search. The preferred nodes and the others are each sorted by node ID. */
@@ -126,23 +126,23 @@ void candidates_add_replica(struct candidates *candidates, uint64_t node)
         return;
     candidates->nodes[index].replicas++;
     candidates->zone_replicas[candidates->zones[index]]++;
-    neighbours_add(&candidates->neighbours, candidates->members[index]);
+    affinity_add(&candidates->affinity, candidates->members[index]);
 }
 
-bool candidates_allow_self(const struct reconcile_context *scene,
+bool candidates_allow_self(const struct reconcile_context *ctx,
                            const struct control_workload *workload, struct candidates *candidates,
                            uint32_t ordinal)
 {
-    const struct control *control = scene->control;
+    const struct control *control = ctx->control;
     bool allow = true;
-    if (TAILQ_EMPTY(&control->ruled))
+    if (TAILQ_EMPTY(&control->with_rules))
         return true; /* Avoids computing the candidates. */
-    candidates_find(scene, workload, workload->spec, candidates);
-    neighbours_leave_out(scene->view, workload, ordinal, &candidates->neighbours);
+    candidates_find(ctx, workload, workload->spec, candidates);
+    affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
     for (size_t i = 0; i < candidates->count; i++)
         if (candidates->nodes[i].node == control->config.node)
-            allow = neighbours_allow(&candidates->neighbours, candidates->members[i]);
-    neighbours_put_back(&candidates->neighbours);
+            allow = affinity_allows(&candidates->affinity, candidates->members[i]);
+    affinity_restore(&candidates->affinity);
     return allow;
 }
 
@@ -150,7 +150,7 @@ struct place_candidate candidate_at(const struct candidates *candidates, size_t 
 {
     struct place_candidate candidate = candidates->nodes[index];
     candidate.zone_replicas = candidates->zone_replicas[candidates->zones[index]];
-    int64_t points = neighbours_points(&candidates->neighbours, candidates->members[index]);
+    int64_t points = affinity_points(&candidates->affinity, candidates->members[index]);
     candidate.points +=
         candidates->packs ? points * PACK_PREFERENCE + candidate.replicas * PACK_REPLICA : points;
     return candidate;
@@ -161,6 +161,6 @@ void candidates_fini(struct candidates *candidates)
     mem_free(candidates->nodes);
     mem_free(candidates->zones);
     mem_free(candidates->members);
-    neighbours_fini(&candidates->neighbours);
+    affinity_fini(&candidates->affinity);
     *candidates = (struct candidates){.found = false};
 }

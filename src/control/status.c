@@ -19,10 +19,10 @@ void status_condition(json_t *status, const char *type, bool is_true, const char
                                                       "reason", reason, "message", message));
 }
 
-static bool is_pending(const struct slot_claims *slot, const struct slot_wish *wish)
+static bool is_pending(const struct slot_assignments *slot, const struct slot_action *action)
 {
-    return slot->best.present ? !slot->best.ready && !held_finished(&slot->best)
-                              : wish->idle == NULL;
+    return slot->best.present ? !slot->best.ready && !pod_info_is_finished(&slot->best)
+                              : action->idle == NULL;
 }
 
 /* Adds the slots without a Ready pod, each with a reason. "placed" means that the slot is
@@ -32,11 +32,11 @@ static void add_pending(const struct control *control, const struct control_view
                         const struct workload_view *workload_view, json_t *status)
 {
     json_t *pending = json_array();
-    struct slot_wish *wishes = controller_wishes(workload->controller, workload_view);
+    struct slot_action *actions = controller_actions(workload->controller, workload_view);
     char why[512];
     for (uint32_t i = 0;
          i < workload_view->slots_count && json_array_size(pending) < PENDING_SHOWN_MAX; i++)
-        if (is_pending(&workload_view->slots[i], &wishes[i]) &&
+        if (is_pending(&workload_view->slots[i], &actions[i]) &&
             controller_wants(workload->controller, workload_view->spec, i))
             (void)json_array_append_new(
                 pending,
@@ -50,7 +50,7 @@ static void add_pending(const struct control *control, const struct control_view
     if (json_array_size(pending) > 0)
         (void)json_object_set(status, "pendingSlots", pending);
     json_decref(pending);
-    mem_free(wishes);
+    mem_free(actions);
 }
 
 /* Adds zeroed status fields for a workload that has not been reconciled yet. */

@@ -25,7 +25,7 @@ struct object_tasks {
 
 void tasks_fini(struct object_tasks *tasks);
 /* Returns the object's coordinator, the node that runs its controllers first. O(members). */
-uint64_t task_first_node(const struct control_view *view, const struct store_object *object);
+uint64_t object_coordinator(const struct control_view *view, const struct store_object *object);
 boot_ms_t tasks_deadline(const struct object_tasks *tasks);
 
 #endif

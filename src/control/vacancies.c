@@ -11,7 +11,7 @@ boot_ms_t slot_vacant_since(const struct control_workload *workload, uint32_t or
 
 static void forget(struct control_workload *workload, uint32_t first)
 {
-    for (uint32_t i = first; i < workload->slots_made_count; i++)
+    for (uint32_t i = first; i < workload->slots_allocated_count; i++)
         workload->vacant_since_boot_ms[i] = BOOT_MS_NEVER;
 }
 
@@ -20,23 +20,24 @@ void slot_set_vacant_since(struct control_workload *workload, uint32_t ordinal, 
     if (workload->vacant_since_boot_ms == NULL) {
         if (boot_ms == BOOT_MS_NEVER)
             return;
-        workload->vacant_since_boot_ms = MEM_NEW_ARRAY(boot_ms_t, workload->slots_made_count);
+        workload->vacant_since_boot_ms = MEM_NEW_ARRAY(boot_ms_t, workload->slots_allocated_count);
         forget(workload, 0);
     }
     workload->vacant_since_boot_ms[ordinal] = boot_ms;
 }
 
-void vacancies_resize(struct control_workload *workload, uint32_t slots_made_before)
+void vacancies_resize(struct control_workload *workload, uint32_t slots_allocated_before)
 {
-    if (workload->vacant_since_boot_ms == NULL || slots_made_before == workload->slots_made_count)
+    if (workload->vacant_since_boot_ms == NULL ||
+        slots_allocated_before == workload->slots_allocated_count)
         return;
     workload->vacant_since_boot_ms =
-        mem_realloc(workload->vacant_since_boot_ms, workload->slots_made_count,
+        mem_realloc(workload->vacant_since_boot_ms, workload->slots_allocated_count,
                     sizeof(*workload->vacant_since_boot_ms));
-    forget(workload, slots_made_before);
+    forget(workload, slots_allocated_before);
 }
 
-bool vacancies_tidy(struct control_workload *workload)
+bool vacancies_trim(struct control_workload *workload)
 {
     for (uint32_t i = 0; i < workload->slots_count; i++)
         if (slot_vacant_since(workload, i) != BOOT_MS_NEVER)

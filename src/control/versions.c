@@ -27,7 +27,7 @@ static bool may_be_meant(const struct version_search *search, const struct store
 static bool decode(const struct store_object *object, struct version *version)
 {
     struct error error = ERROR_INIT;
-    if (spec_workload_decode(object->body, &version->decoded, &error) < 0)
+    if (model_workload_decode(object->body, &version->decoded, &error) < 0)
         return false;
     version->generation = object->version.hlc;
     version->spec = &version->decoded;
@@ -64,7 +64,7 @@ bool version_current(const struct control_view *view, const struct control_workl
         return true;
     bool valid = decode(object, ret_version);
     if (valid)
-        workload_join_decision(view->store, workload->key, &ret_version->decoded);
+        workload_apply_autoscaling(view->store, workload->key, &ret_version->decoded);
     return valid;
 }
 
@@ -102,14 +102,14 @@ bool version_newest_of(const struct control_view *view, const struct control_wor
     return find(view, workload, generation, template_hash, true, ret_version);
 }
 
-struct bytes control_claim_body(const struct control *control, const struct control_view *view,
-                                const struct wire_claim *claim)
+struct bytes control_assignment_body(const struct control *control, const struct control_view *view,
+                                     const struct wire_assignment *assignment)
 {
-    const struct control_workload *workload = workload_find(control, claim->slot.workload_uid);
+    const struct control_workload *workload = workload_find(control, assignment->slot.workload_uid);
     struct version version = {.spec = NULL};
     struct bytes body = {.data = NULL};
-    if (workload != NULL &&
-        version_newest_of(view, workload, claim->object_generation, claim->template_hash, &version))
+    if (workload != NULL && version_newest_of(view, workload, assignment->object_generation,
+                                              assignment->template_hash, &version))
         body = version.body;
     version_fini(&version);
     return body;
@@ -118,6 +118,6 @@ struct bytes control_claim_body(const struct control *control, const struct cont
 void version_fini(struct version *version)
 {
     if (version->spec == &version->decoded)
-        spec_workload_fini(&version->decoded);
+        model_workload_fini(&version->decoded);
     *version = (struct version){.spec = NULL};
 }

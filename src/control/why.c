@@ -30,23 +30,24 @@ static void tally_add(struct tally *tally, const char reason[static PLACE_REASON
 struct search {
     const struct control_workload *workload;
     uint64_t template_hash;
-    struct held best;
+    struct pod_info best;
     bool ready;
 };
 
-static bool find_best(void *context, const struct store_claim_brief *claim)
+static bool find_best(void *context, const struct store_assignment_brief *assignment)
 {
     struct search *search = context;
-    struct held held = held_of(claim);
-    if (slot_outlives(search->workload, claim->state))
+    struct pod_info pod_info = pod_info_of(assignment);
+    if (slot_is_released(search->workload, assignment->state))
         return true;
-    if (!search->best.present || held_better(&held, &search->best, search->template_hash))
-        search->best = held;
-    search->ready = search->ready || claim->ready;
+    if (!search->best.present ||
+        pod_info_is_better(&pod_info, &search->best, search->template_hash))
+        search->best = pod_info;
+    search->ready = search->ready || assignment->ready;
     return true;
 }
 
-struct answers {
+struct decline_search {
     const struct control_workload *workload;
     uint64_t node;
     struct bytes reason;
@@ -54,34 +55,34 @@ struct answers {
 
 static bool find_decline(void *context, const struct wire_decline *decline, boot_ms_t until_boot_ms)
 {
-    struct answers *answers = context;
+    struct decline_search *decline_search = context;
     (void)until_boot_ms;
-    if (decline->node != answers->node ||
-        decline->object_generation != answers->workload->generation)
+    if (decline->node != decline_search->node ||
+        decline->object_generation != decline_search->workload->generation)
         return true;
-    answers->reason = decline->reason;
+    decline_search->reason = decline->reason;
     return false;
 }
 
 struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
                           const struct wire_slot *slot, uint64_t node)
 {
-    struct answers answers = {.workload = workload, .node = node};
-    store_each_decline_of_slot(view->store, view->now, slot, find_decline, &answers);
-    return answers.reason;
+    struct decline_search decline_search = {.workload = workload, .node = node};
+    store_each_decline_of_slot(view->store, view->now, slot, find_decline, &decline_search);
+    return decline_search.reason;
 }
 
 /* Checks the node's member record, then the pods that run there, then its own decline. */
 bool why_not(const struct control_view *view, const struct control_workload *workload,
-             const struct spec_workload *spec, const struct neighbours *neighbours,
+             const struct model_workload *spec, const struct affinity *affinity,
              const struct wire_slot *slot, const struct control_member *member,
              char ret_reason[static PLACE_REASON_BYTES])
 {
-    struct volumes_place place;
-    volumes_place(view, spec, slot->ordinal, &place);
+    struct volume_constraints place;
+    volume_constraints(view, spec, slot->ordinal, &place);
     if (place_explain(spec, member->record, ret_reason) != PLACE_ELIGIBLE ||
         !volumes_allow(&place, member->record, ret_reason) ||
-        neighbours_explain(neighbours, (size_t)(member - view->members), ret_reason))
+        affinity_explain(affinity, (size_t)(member - view->members), ret_reason))
         return true;
     struct bytes reason = why_declined(view, workload, slot, member->node);
     (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reason.size_bytes,
@@ -90,11 +91,11 @@ bool why_not(const struct control_view *view, const struct control_workload *wor
 }
 
 static void explain_member(const struct control_view *view, const struct control_workload *workload,
-                           const struct spec_workload *spec, const struct neighbours *neighbours,
+                           const struct model_workload *spec, const struct affinity *affinity,
                            const struct wire_slot *slot, const struct control_member *member,
                            char ret_reason[static PLACE_REASON_BYTES])
 {
-    if (!why_not(view, workload, spec, neighbours, slot, member, ret_reason))
+    if (!why_not(view, workload, spec, affinity, slot, member, ret_reason))
         (void)snprintf(ret_reason, PLACE_REASON_BYTES, "has not responded yet");
 }
 
@@ -103,37 +104,38 @@ static void describe_nodes(const struct control *control, const struct control_v
                            struct tally *tally)
 {
     struct version version;
-    struct neighbours neighbours;
+    struct affinity affinity;
     if (!version_current(view, workload, &version))
         return;
-    neighbours_find(control, view, workload, version.spec, &neighbours);
+    affinity_find(control, view, workload, version.spec, &affinity);
     for (size_t i = 0; i < view->members_count; i++) {
         char reason[PLACE_REASON_BYTES];
-        explain_member(view, workload, version.spec, &neighbours, slot, &view->members[i], reason);
+        explain_member(view, workload, version.spec, &affinity, slot, &view->members[i], reason);
         tally_add(tally, reason);
     }
-    neighbours_fini(&neighbours);
+    affinity_fini(&affinity);
     version_fini(&version);
 }
 
 void why_name_node(const struct control_view *view, uint64_t node, struct buf *text)
 {
-    const struct bytes name = absences_find_node(view, node).name;
+    const struct bytes name = unreachable_find_node(view, node).name;
     if (name.size_bytes > 0)
         buf_append(text, name.data, name.size_bytes);
     else
         buf_printf(text, "node %016llx", (unsigned long long)node);
 }
 
-static void describe_claim(const struct control_view *view, const struct held *held,
-                           struct buf *why)
+static void describe_assignment(const struct control_view *view, const struct pod_info *pod_info,
+                                struct buf *why)
 {
-    const struct wire_claim *claim = store_claim(view->store, held->node, held->pod_uid);
-    buf_printf(why, "%s on ", wire_claim_state_name(held->state));
-    why_name_node(view, held->node, why);
-    if (claim != NULL && claim->message.size_bytes > 0)
-        buf_printf(why, ": %.*s", (int)claim->message.size_bytes,
-                   (const char *)claim->message.data);
+    const struct wire_assignment *assignment =
+        store_assignment(view->store, pod_info->node, pod_info->pod_uid);
+    buf_printf(why, "%s on ", wire_assignment_state_name(pod_info->state));
+    why_name_node(view, pod_info->node, why);
+    if (assignment != NULL && assignment->message.size_bytes > 0)
+        buf_printf(why, ": %.*s", (int)assignment->message.size_bytes,
+                   (const char *)assignment->message.data);
 }
 
 static void describe_vacancy(const struct control *control, const struct control_view *view,
@@ -142,7 +144,7 @@ static void describe_vacancy(const struct control *control, const struct control
 {
     struct tally tally = {.reasons_count = 0};
     uint64_t node = workload_predecessor_holder(control, view, workload);
-    if (node != 0 && workload->controller->names_fixed) {
+    if (node != 0 && workload->controller->has_stable_names) {
         buf_append_text(why, "the deleted pod of the same name is still terminating on ");
         why_name_node(view, node, why);
         return;
@@ -175,7 +177,7 @@ static void describe_vacancy(const struct control *control, const struct control
 }
 
 const char *why_node(const struct control *control, const struct control_view *view,
-                     const struct control_workload *workload, const struct held *held,
+                     const struct control_workload *workload, const struct pod_info *pod_info,
                      uint64_t node, char *text, size_t text_bytes_max)
 {
     struct buf why = BUF_INIT;
@@ -183,14 +185,14 @@ const char *why_node(const struct control *control, const struct control_view *v
     const struct control_member *member = member_of(view, node);
     struct version version = {.spec = NULL};
     memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
-    if (held->present) {
-        describe_claim(view, held, &why);
+    if (pod_info->present) {
+        describe_assignment(view, pod_info, &why);
     } else if (member != NULL && version_current(view, workload, &version)) {
         char reason[PLACE_REASON_BYTES];
-        struct neighbours neighbours;
-        neighbours_find(control, view, workload, version.spec, &neighbours);
-        explain_member(view, workload, version.spec, &neighbours, &slot, member, reason);
-        neighbours_fini(&neighbours);
+        struct affinity affinity;
+        affinity_find(control, view, workload, version.spec, &affinity);
+        explain_member(view, workload, version.spec, &affinity, &slot, member, reason);
+        affinity_fini(&affinity);
         why_name_node(view, node, &why);
         buf_printf(&why, ": %s", reason);
     }
@@ -214,13 +216,13 @@ const char *control_why(const struct control *control, const struct control_view
         buf_append_text(&why, "the workload is unknown on this node");
     } else {
         struct search search = {.workload = workload, .template_hash = workload->template_hash};
-        store_each_claim_brief_of_slot(view->store, &slot, find_best, &search);
+        store_each_assignment_brief_of_slot(view->store, &slot, find_best, &search);
         if (!search.best.present)
             describe_vacancy(control, view, workload, &slot, &why);
         else if (search.best.awaited)
-            absences_describe(view, workload, search.best.node, &why);
+            unreachable_describe(view, workload, search.best.node, &why);
         else if (!search.ready)
-            describe_claim(view, &search.best, &why);
+            describe_assignment(view, &search.best, &why);
     }
     (void)snprintf(text, text_bytes_max, "%s", buf_text(&why));
     buf_fini(&why);

@@ -9,7 +9,7 @@
 #include "where.h"
 
 /* Multiplied by the first byte of the UID, which spreads workloads over a second. */
-#define RULED_SPREAD_MS 4
+#define WITH_RULES_SPREAD_MS 4
 /* Trying a pod compares its selectors, ports and tolerations, which grow with the object. That
  * costs about 1/ATTEMPT_SHARE of decoding it, plus the resulting assignment or decline. */
 #define ATTEMPT_SHARE     32
@@ -46,7 +46,8 @@ struct control_workload *workload_find(const struct control *control, const uint
     return RB_FIND(control_workloads, &workloads, &key);
 }
 
-void workload_due(struct control *control, struct control_workload *workload, boot_ms_t boot_ms)
+void workload_schedule(struct control *control, struct control_workload *workload,
+                       boot_ms_t boot_ms)
 {
     if (boot_ms >= workload->due_boot_ms)
         return;
@@ -55,16 +56,16 @@ void workload_due(struct control *control, struct control_workload *workload, bo
     RB_INSERT(control_due, &control->due, workload);
 }
 
-bool workload_must_pause(const struct reconcile_context *scene, struct control_workload *workload,
+bool workload_must_pause(const struct reconcile_context *ctx, struct control_workload *workload,
                          size_t run_bytes_before)
 {
-    if (scene->control->run_bytes - run_bytes_before <= RUN_BYTES_MAX)
+    if (ctx->control->run_bytes - run_bytes_before <= RUN_BYTES_MAX)
         return false;
-    workload_due(scene->control, workload, scene->view->now.boot_ms + SLOTS_PAUSE_MS);
+    workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + SLOTS_PAUSE_MS);
     return true;
 }
 
-void workload_postpone(struct control *control, struct control_workload *workload)
+void workload_unschedule(struct control *control, struct control_workload *workload)
 {
     RB_REMOVE(control_due, &control->due, workload);
     workload->due_boot_ms = BOOT_MS_NEVER;
@@ -88,15 +89,15 @@ uint64_t workloads_unsettled_slots(const struct control *control)
     return count;
 }
 
-void workloads_unsettled_due(struct control *control, boot_ms_t boot_ms)
+void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms)
 {
     struct control_workload *workload = NULL;
     RB_FOREACH (workload, control_workloads, &control->workloads)
         if (!workload->settled)
-            workload_due(control, workload, boot_ms);
-        else if (workload->is_ruled) /* Not urgent, so spread these out. */
-            workload_due(control, workload,
-                         boot_ms + (boot_ms_t)RULED_SPREAD_MS * workload->uid[0]);
+            workload_schedule(control, workload, boot_ms);
+        else if (workload->has_rules) /* Not urgent, so spread these out. */
+            workload_schedule(control, workload,
+                              boot_ms + (boot_ms_t)WITH_RULES_SPREAD_MS * workload->uid[0]);
 }
 
 /* Returns the first workload with this key, in UID order. */
@@ -108,12 +109,12 @@ static struct control_workload *first_of_name(const struct control *control, con
     return RB_NFIND(control_names, &names, &first);
 }
 
-void workloads_name_due(struct control *control, const char *key, boot_ms_t boot_ms)
+void workloads_schedule_by_key(struct control *control, const char *key, boot_ms_t boot_ms)
 {
     struct control_workload *workload = first_of_name(control, key);
     for (; workload != NULL && strcmp(workload->key, key) == 0;
          workload = RB_NEXT(control_names, &control->names, workload))
-        workload_due(control, workload, boot_ms);
+        workload_schedule(control, workload, boot_ms);
 }
 
 struct control_workload *workloads_first(const struct control *control)
@@ -133,19 +134,19 @@ struct holder_search {
     uint64_t node; /* 0 if none was found. */
 };
 
-static bool find_holder(void *context, const struct store_claim_brief *claim)
+static bool find_holder(void *context, const struct store_assignment_brief *assignment)
 {
     struct holder_search *search = context;
-    const struct held held = held_of(claim);
-    if (!held_finished(&held))
-        search->node = claim->node;
+    const struct pod_info pod_info = pod_info_of(assignment);
+    if (!pod_info_is_finished(&pod_info))
+        search->node = assignment->node;
     return search->node == 0;
 }
 
 uint64_t workload_holder(const struct control_view *view, const struct control_workload *workload)
 {
     struct holder_search search = {.node = 0};
-    store_each_claim_brief_of(view->store, workload->uid, find_holder, &search);
+    store_each_assignment_brief_of(view->store, workload->uid, find_holder, &search);
     return search.node;
 }
 
@@ -161,12 +162,12 @@ uint64_t workload_predecessor_holder(const struct control *control, const struct
     return node;
 }
 
-void workloads_room_made(struct control *control, boot_ms_t boot_ms)
+void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms)
 {
     struct control_workload *workload = NULL;
     RB_FOREACH (workload, control_workloads, &control->workloads)
-        if (vacancies_tidy(workload) || (!workload->settled && workload_has_pods(workload)))
-            workload_due(control, workload, boot_ms);
+        if (vacancies_trim(workload) || (!workload->settled && workload_has_pods(workload)))
+            workload_schedule(control, workload, boot_ms);
 }
 
 struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
@@ -188,22 +189,22 @@ struct control_workload *workload_ensure(struct control *control, const uint8_t 
     return workload;
 }
 
-static void wake(struct control *control, struct control_workload *workload)
+static void remove_from_idle(struct control *control, struct control_workload *workload)
 {
-    if (!workload->is_resting)
+    if (!workload->is_idle)
         return;
-    TAILQ_REMOVE(&control->resting, workload, resting);
-    control->resting_count--;
-    workload->is_resting = false;
+    TAILQ_REMOVE(&control->idle, workload, idle);
+    control->idle_count--;
+    workload->is_idle = false;
 }
 
-static void spec_let_go(struct control *control, struct control_workload *workload)
+static void free_spec(struct control *control, struct control_workload *workload)
 {
-    wake(control, workload);
-    neighbours_note_spec(control, workload, NULL);
+    remove_from_idle(control, workload);
+    affinity_note_spec(control, workload, NULL);
     if (workload->spec == NULL)
         return;
-    spec_workload_fini(workload->spec);
+    model_workload_fini(workload->spec);
     mem_free(workload->spec);
     workload->spec = NULL;
 }
@@ -214,59 +215,60 @@ void workload_free(struct control *control, struct control_workload *workload)
     RB_REMOVE(control_workloads, &control->workloads, workload);
     RB_REMOVE(control_names, &control->names, workload);
     RB_REMOVE(control_due, &control->due, workload);
-    spec_let_go(control, workload);
+    free_spec(control, workload);
     run_free(workload);
-    neighbours_free_labels(workload);
+    affinity_free_labels(workload);
     mem_free(workload->slots);
     mem_free(workload->vacant_since_boot_ms);
-    mem_free(workload->pasts);
+    mem_free(workload->histories);
     mem_free(workload->offers);
     mem_free(workload->cron_lease);
     mem_free(workload->key);
     mem_free(workload);
 }
 
-void workload_make_slots(struct control_workload *workload, uint32_t count)
+void workload_allocate_slots(struct control_workload *workload, uint32_t count)
 {
-    uint32_t made_before = workload->slots_made_count;
+    uint32_t allocated_before = workload->slots_allocated_count;
     ASSERT(count <= SLOTS_MAX);
-    if (count <= made_before)
+    if (count <= allocated_before)
         return;
     workload->slots = mem_realloc(workload->slots, count, sizeof(*workload->slots));
-    for (uint32_t i = made_before; i < count; i++)
-        workload->slots[i] = (struct control_slot){.past = 0};
-    workload->slots_made_count = count;
-    vacancies_resize(workload, made_before);
+    for (uint32_t i = allocated_before; i < count; i++)
+        workload->slots[i] = (struct control_slot){.history = 0};
+    workload->slots_allocated_count = count;
+    vacancies_resize(workload, allocated_before);
 }
 
 /* A slot that is removed and added again forgets its template but keeps its generation, so that it
  * never reverts. */
 static void resize_slots(struct control_workload *workload, uint32_t slots_count)
 {
-    workload_make_slots(workload, slots_count);
+    workload_allocate_slots(workload, slots_count);
     for (uint32_t i = workload->slots_count; i < slots_count; i++) {
         slot_set_vacant_since(workload, i, BOOT_MS_NEVER);
-        workload->slots[i].was_claimed = false;
-        slot_set_past(workload, i,
-                      (struct control_past){.generation = slot_past(workload, i).generation});
+        workload->slots[i].was_assigned = false;
+        slot_set_history(workload, i,
+                         (struct slot_history){.generation = slot_history(workload, i).generation});
     }
     workload->slots_count = slots_count;
 }
 
-static bool note_ordinal(void *context, const struct store_claim_brief *claim)
+static bool note_ordinal(void *context, const struct store_assignment_brief *assignment)
 {
     uint32_t *slots_count = context;
-    if (claim->ordinal >= *slots_count && claim->ordinal < SLOTS_MAX)
-        *slots_count = claim->ordinal + 1;
+    if (assignment->ordinal >= *slots_count && assignment->ordinal < SLOTS_MAX)
+        *slots_count = assignment->ordinal + 1;
     return true;
 }
 
-void workload_cover_claims(const struct reconcile_context *scene, struct control_workload *workload)
+void workload_update_slot_count(const struct reconcile_context *ctx,
+                                struct control_workload *workload)
 {
-    bool ends = workload->spec->ends;
-    uint32_t slots_count = ends ? 0 : workload->controller->slots(workload->spec);
-    if (workload->controller->wants != NULL && !ends)
-        store_each_claim_brief_of(scene->view->store, workload->uid, note_ordinal, &slots_count);
+    bool runs_to_completion = workload->spec->terminating;
+    uint32_t slots_count = runs_to_completion ? 0 : workload->controller->slots(workload->spec);
+    if (workload->controller->wants != NULL && !runs_to_completion)
+        store_each_assignment_brief_of(ctx->view->store, workload->uid, note_ordinal, &slots_count);
     if (slots_count > SLOTS_MAX)
         slots_count = SLOTS_MAX;
     if (slots_count == workload->slots_count)
@@ -275,46 +277,47 @@ void workload_cover_claims(const struct reconcile_context *scene, struct control
     resize_slots(workload, slots_count);
 }
 
-void workload_join_decision(const struct store *store, const char *key, struct spec_workload *spec)
+void workload_apply_autoscaling(const struct store *store, const char *key,
+                                struct model_workload *spec)
 {
-    char decision[SPEC_KEY_TEXT_BYTES_MAX];
+    char decision[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object =
-        spec_decision_key(key, decision) ? store_object(store, decision) : NULL;
+        model_decision_key(key, decision) ? store_object(store, decision) : NULL;
     if (object != NULL)
-        spec->replicas = spec_decided_replicas(object->body, spec->replicas);
+        spec->replicas = model_decided_replicas(object->body, spec->replicas);
 }
 
-void workloads_redecided(struct control *control, const char *key, boot_ms_t boot_ms)
+void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms)
 {
     struct control_workload *workload = first_of_name(control, key);
     for (; workload != NULL && strcmp(workload->key, key) == 0;
          workload = RB_NEXT(control_names, &control->names, workload)) {
-        workload->redecided = true;
-        workload_due(control, workload, boot_ms);
+        workload->rescaled = true;
+        workload_schedule(control, workload, boot_ms);
     }
 }
 
-static void decode_spec(const struct reconcile_context *scene, struct control_workload *workload,
+static void decode_spec(const struct reconcile_context *ctx, struct control_workload *workload,
                         struct bytes body)
 {
     struct error error = ERROR_INIT;
-    struct spec_workload spec;
-    spec_let_go(scene->control, workload);
-    scene->control->run_bytes += body.size_bytes;
+    struct model_workload spec;
+    free_spec(ctx->control, workload);
+    ctx->control->run_bytes += body.size_bytes;
     workload->attempt_bytes = (uint32_t)(ATTEMPT_BYTES_MIN + body.size_bytes / ATTEMPT_SHARE);
-    workload->spec_valid = spec_workload_decode(body, &spec, &error) == 0;
+    workload->spec_valid = model_workload_decode(body, &spec, &error) == 0;
     if (!workload->spec_valid)
         return;
-    workload->spec = MEM_NEW(struct spec_workload);
+    workload->spec = MEM_NEW(struct model_workload);
     *workload->spec = spec;
-    workload_join_decision(scene->view->store, workload->key, workload->spec);
+    workload_apply_autoscaling(ctx->view->store, workload->key, workload->spec);
     workload->template_hash = spec.template_hash;
     workload->once.applies =
-        workload->controller->runs_once && spec.restart_policy == SPEC_RESTART_NEVER;
-    absences_note_spec(scene->control, workload);
-    leases_note_spec(scene, workload, body);
-    neighbours_note_spec(scene->control, workload, workload->spec);
-    priority_take(scene->control, scene->view->store, workload);
+        workload->controller->runs_once && spec.restart_policy == MODEL_RESTART_NEVER;
+    unreachable_note_spec(ctx->control, workload);
+    leases_note_spec(ctx, workload, body);
+    affinity_note_spec(ctx->control, workload, workload->spec);
+    priority_take(ctx->control, ctx->view->store, workload);
 }
 
 /* Concurrent writes can have the same HLC, so the writer is part of the version. */
@@ -323,21 +326,21 @@ static bool is_known(const struct control_workload *workload, const struct wire_
     return version->hlc == workload->hlc && version->node == workload->writer;
 }
 
-static void take_version(const struct reconcile_context *scene, struct control_workload *workload,
+static void take_version(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct store_object *object)
 {
-    decode_spec(scene, workload, object->body);
-    workload->redecided = false;
+    decode_spec(ctx, workload, object->body);
+    workload->rescaled = false;
     workload->hlc = object->version.hlc;
     workload->writer = object->version.node;
     workload->written_wall_ms =
-        store_written_wall_ms(scene->view->store, scene->view->now, object->version.hlc);
+        store_written_wall_ms(ctx->view->store, ctx->view->now, object->version.hlc);
     /* Use the version's HLC, not metadata.generation. Of two concurrent edits the winner may have
      * the smaller count, and a slot must only move forward (docs/adr/0006). */
     workload->generation = object->version.hlc;
     if (!workload->spec_valid)
         return;
-    workload_cover_claims(scene, workload);
+    workload_update_slot_count(ctx, workload);
     offers_forget(workload, NULL);
 }
 
@@ -345,26 +348,26 @@ static void take_version(const struct reconcile_context *scene, struct control_w
  * workload would shrink. Quarantining either object therefore freezes the workload. */
 static bool is_frozen(const struct store *store, const struct control_workload *workload)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
     const struct store_object *object =
         store_has_quarantines(store) ? store_raw_object(store, workload->key) : NULL;
     if (object == NULL || memcmp(object->uid, workload->uid, sizeof(workload->uid)) != 0 ||
-        !spec_key_parse(workload->key, &key))
+        !model_key_parse(workload->key, &key))
         return false;
-    spec_progress_key(&key, SPEC_KIND_JOBPROGRESS, workload->uid);
+    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, workload->uid);
     return store_is_quarantined(store, &object->version) ||
-           store_quarantined_object(store, spec_key_format(&key, text)) != NULL ||
-           (spec_decision_key(workload->key, text) &&
+           store_quarantined_object(store, model_key_format(&key, text)) != NULL ||
+           (model_decision_key(workload->key, text) &&
             store_quarantined_object(store, text) != NULL);
 }
 
 /* If the name is known but this UID is not current, the workload was deleted or lost the name to
  * another. If the name is unknown too, because the disk was lost, its pods keep running. */
-void workload_refresh(const struct reconcile_context *scene, struct control_workload *workload)
+void workload_refresh(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    struct control *control = scene->control;
-    const struct store *store = scene->view->store;
+    struct control *control = ctx->control;
+    const struct store *store = ctx->view->store;
     workload->frozen = is_frozen(store, workload);
     const struct store_object *object =
         workload->frozen ? NULL : store_object_by_uid(store, workload->uid);
@@ -373,36 +376,36 @@ void workload_refresh(const struct reconcile_context *scene, struct control_work
                         (was_known || store_name_known(store, workload->key));
     store_enter(store, workload->key);
     if (object == NULL) {
-        spec_let_go(control, workload);
+        free_spec(control, workload);
         workload->spec_valid = false;
         workload->hlc = 0; /* Reload the version if the object returns. */
-    } else if (!is_known(workload, &object->version) || workload->redecided) {
-        take_version(scene, workload, object);
+    } else if (!is_known(workload, &object->version) || workload->rescaled) {
+        take_version(ctx, workload, object);
     } else if (workload->spec == NULL && workload->spec_valid) {
-        decode_spec(scene, workload, object->body);
+        decode_spec(ctx, workload, object->body);
     }
     store_leave(store);
-    wake(control, workload);
+    remove_from_idle(control, workload);
 }
 
-void workload_rest(struct control *control, struct control_workload *workload)
+void workload_release_spec(struct control *control, struct control_workload *workload)
 {
-    if (!workload->settled || workload->spec == NULL || workload->is_ruled)
+    if (!workload->settled || workload->spec == NULL || workload->has_rules)
         return;
-    wake(control, workload);
-    TAILQ_INSERT_TAIL(&control->resting, workload, resting);
-    workload->is_resting = true;
-    if (++control->resting_count > SPECS_RESTING_MAX)
-        spec_let_go(control, TAILQ_FIRST(&control->resting));
+    remove_from_idle(control, workload);
+    TAILQ_INSERT_TAIL(&control->idle, workload, idle);
+    workload->is_idle = true;
+    if (++control->idle_count > SPECS_IDLE_MAX)
+        free_spec(control, TAILQ_FIRST(&control->idle));
 }
 
 void workloads_validate(const struct control *control)
 {
     size_t count = 0;
     const struct control_workload *workload = NULL;
-    TAILQ_FOREACH (workload, &control->resting, resting) {
-        ASSERT(workload->is_resting && workload->settled && workload->spec != NULL);
+    TAILQ_FOREACH (workload, &control->idle, idle) {
+        ASSERT(workload->is_idle && workload->settled && workload->spec != NULL);
         count++;
     }
-    ASSERT(count == control->resting_count && count <= SPECS_RESTING_MAX);
+    ASSERT(count == control->idle_count && count <= SPECS_IDLE_MAX);
 }

@@ -80,10 +80,10 @@ static int add_mount(struct device_table *table, struct device_edits *edits, con
         char *dir = mem_strndup(source, (size_t)(strrchr(source, '/') - source));
         char *stem =
             mem_strndup(source + strlen(dir) + 1, (size_t)(library - source) - strlen(dir) - 1);
-        bool there = device_edits_library(table, edits, root, dir, stem);
+        bool found_library = device_edits_library(table, edits, root, dir, stem);
         mem_free(stem);
         mem_free(dir);
-        if (there)
+        if (found_library)
             return 0;
     }
     (void)snprintf(path, sizeof(path), "%s%s", root, source);
@@ -166,12 +166,12 @@ static int add_devices(struct device_table *table, const char *root, const json_
         return error_set(error, ERROR_INVALID, "kind: \"%s\" is not VENDOR/CLASS", name);
     /* Prefer direct discovery, because the spec may be older than the driver. */
     const struct device_kind *known = device_table_get(table, name);
-    if (known != NULL && !known->described)
+    if (known != NULL && !known->is_from_cdi)
         return 0;
     struct device_kind *kind = device_kind_add(table, name);
     if (kind == NULL)
         return error_set(error, ERROR_LIMIT, "more than %d kinds of devices", DEVICE_KINDS_MAX);
-    kind->described = true;
+    kind->is_from_cdi = true;
     int result =
         add_edits(table, &kind->common, root, json_object_get(json, "containerEdits"), error);
     json_array_foreach(json_object_get(json, "devices"), index, item)
@@ -190,8 +190,8 @@ static int add_devices(struct device_table *table, const char *root, const json_
 static int read_file(struct device_table *table, const char *root, const char *path,
                      struct error *error)
 {
-    struct spec_limits limits = SPEC_LIMITS_DEFAULT;
-    struct spec_documents documents = {.items = NULL};
+    struct model_limits limits = MODEL_LIMITS_DEFAULT;
+    struct model_documents documents = {.items = NULL};
     char *text = mem_alloc(1, FILE_BYTES_MAX);
     FILE *file = fopen(path, "re");
     size_t size_bytes = file != NULL ? fread(text, 1, FILE_BYTES_MAX, file) : 0;
@@ -201,10 +201,10 @@ static int read_file(struct device_table *table, const char *root, const char *p
     if (result == 0 && size_bytes == FILE_BYTES_MAX)
         result = error_set(error, ERROR_LIMIT, "the file is larger than %zu bytes", FILE_BYTES_MAX);
     if (result == 0)
-        result = spec_documents_parse(text, size_bytes, &limits, &documents, error);
+        result = model_documents_parse(text, size_bytes, &limits, &documents, error);
     for (size_t i = 0; i < documents.count && result == 0; i++)
         result = add_devices(table, root, documents.items[i].json, error);
-    spec_documents_fini(&documents);
+    model_documents_fini(&documents);
     mem_free(text);
     return result;
 }
@@ -229,7 +229,7 @@ void device_find_cdi(struct device_table *table, const char *root)
             struct error error = ERROR_INIT;
             (void)snprintf(path, sizeof(path), "%s%s/%s", root, dirs[i], entries[j]->d_name);
             if (j < FILES_MAX && read_file(table, root, path, &error) < 0)
-                buf_printf(&table->troubles, "%s: %s\n", path, error.message);
+                buf_printf(&table->problems, "%s: %s\n", path, error.message);
             free(entries[j]);
         }
         free(entries);

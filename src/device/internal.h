@@ -5,7 +5,7 @@
 
 #define DEVICE_PATH_BYTES_MAX 4096
 
-const char *device_keep(struct device_table *table, const char *text);
+const char *device_copy_string(struct device_table *table, const char *text);
 /* Finds or adds a kind. Returns NULL if the table is full. */
 struct device_kind *device_kind_add(struct device_table *table, const char *name);
 struct device *device_add(struct device_table *table, struct device_kind *kind, const char *name);

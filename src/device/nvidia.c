@@ -108,7 +108,7 @@ static void add_shared_nodes(struct device_table *table, struct device_kind *kin
     add_node(table, &kind->common, "/dev/nvidiactl", major, MINOR_CONTROL);
     add_node(table, &kind->common, "/dev/nvidia-modeset", major, MINOR_MODESET);
     if (memory_major == NO_MAJOR) {
-        buf_append_text(&table->troubles,
+        buf_append_text(&table->problems,
                         "CUDA requires the nvidia-uvm kernel module; run `modprobe nvidia-uvm`\n");
         return;
     }
@@ -187,12 +187,12 @@ static void add_libraries(struct device_table *table, struct device_kind *kind, 
     read_version(root, version);
     const char *dir = find_libraries(root, version, &fits);
     if (dir == NULL) {
-        buf_append_text(&table->troubles, "the NVIDIA libraries (libcuda.so.1) are not installed; "
+        buf_append_text(&table->problems, "the NVIDIA libraries (libcuda.so.1) are not installed; "
                                           "containers must bring their own\n");
         return;
     }
     if (!fits)
-        buf_printf(&table->troubles,
+        buf_printf(&table->problems,
                    "the libraries in %s do not match the running driver (%s); reboot to complete "
                    "the upgrade\n",
                    dir, version);

@@ -10,9 +10,9 @@
 #include "base/memory.h"
 #include "internal.h"
 
-#define TROUBLES_BYTES_MAX 4096
+#define PROBLEMS_BYTES_MAX 4096
 
-const char *device_keep(struct device_table *table, const char *text)
+const char *device_copy_string(struct device_table *table, const char *text)
 {
     return (const char *)arena_copy(&table->arena, text, strlen(text)).data;
 }
@@ -25,7 +25,7 @@ struct device_kind *device_kind_add(struct device_table *table, const char *name
     if (table->kinds_count == DEVICE_KINDS_MAX)
         return NULL;
     struct device_kind *kind = &table->kinds[table->kinds_count++];
-    *kind = (struct device_kind){.name = device_keep(table, name)};
+    *kind = (struct device_kind){.name = device_copy_string(table, name)};
     return kind;
 }
 
@@ -34,7 +34,7 @@ struct device *device_add(struct device_table *table, struct device_kind *kind, 
     ASSERT(kind->count < DEVICE_ITEMS_MAX);
     MEM_GROW(kind->items, kind->count, kind->capacity);
     struct device *device = &kind->items[kind->count++];
-    *device = (struct device){.name = device_keep(table, name)};
+    *device = (struct device){.name = device_copy_string(table, name)};
     return device;
 }
 
@@ -48,7 +48,7 @@ void device_edits_node(struct device_table *table, struct device_edits *edits,
         return;
     MEM_GROW(edits->nodes, edits->nodes_count, edits->nodes_capacity);
     edits->nodes[edits->nodes_count] = *node;
-    edits->nodes[edits->nodes_count++].path = device_keep(table, node->path);
+    edits->nodes[edits->nodes_count++].path = device_copy_string(table, node->path);
 }
 
 void device_edits_file(struct device_table *table, struct device_edits *edits,
@@ -62,8 +62,8 @@ void device_edits_file(struct device_table *table, struct device_edits *edits,
     MEM_GROW(edits->files, edits->files_count, edits->files_capacity);
     struct device_file *added = &edits->files[edits->files_count++];
     *added = *file;
-    added->source = device_keep(table, file->source);
-    added->target = device_keep(table, file->target);
+    added->source = device_copy_string(table, file->source);
+    added->target = device_copy_string(table, file->target);
 }
 
 void device_edits_variable(struct device_table *table, struct device_edits *edits, const char *name,
@@ -73,7 +73,7 @@ void device_edits_variable(struct device_table *table, struct device_edits *edit
         return;
     MEM_GROW(edits->variables, edits->variables_count, edits->variables_capacity);
     edits->variables[edits->variables_count++] = (struct device_variable){
-        .name = device_keep(table, name), .value = device_keep(table, value)};
+        .name = device_copy_string(table, name), .value = device_copy_string(table, value)};
 }
 
 bool device_edits_library(struct device_table *table, struct device_edits *edits, const char *root,
@@ -113,7 +113,7 @@ void device_table_find(const char *root, struct device_table *ret_table)
 {
     *ret_table = (struct device_table){.kinds_count = 0};
     arena_init(&ret_table->arena, 0);
-    buf_init(&ret_table->troubles, TROUBLES_BYTES_MAX);
+    buf_init(&ret_table->problems, PROBLEMS_BYTES_MAX);
     device_find_nvidia(ret_table, root);
     device_find_cdi(ret_table, root);
 }
@@ -128,7 +128,7 @@ void device_table_fini(struct device_table *table)
         mem_free(kind->items);
     }
     table->kinds_count = 0;
-    buf_fini(&table->troubles);
+    buf_fini(&table->problems);
     arena_fini(&table->arena);
 }
 

@@ -16,17 +16,17 @@
 
 #define PIECE_BYTES ((size_t)1 << 20)
 /* Free space is checked after this much has been written. */
-#define LOOK_BYTES ((uint64_t)64 << 20)
+#define CHECK_BYTES ((uint64_t)64 << 20)
 /* Limits of the kernel (limits.h: XATTR_LIST_MAX, XATTR_SIZE_MAX). */
 #define NAMES_BYTES_MAX ((size_t)64 << 10)
 #define VALUE_BYTES_MAX ((size_t)64 << 10)
 
 struct copy {
-    const struct dirtree_copying *copying;
-    int to_fd;             /* The current destination directory. */
-    char *piece;           /* A buffer of PIECE_BYTES. */
-    uint64_t unseen_bytes; /* Written since the last free space check. */
-    int errnum;            /* The first error, or 0. */
+    const struct dirtree_copy_options *options;
+    int to_fd;                /* The current destination directory. */
+    char *piece;              /* A buffer of PIECE_BYTES. */
+    uint64_t unchecked_bytes; /* Written since the last free space check. */
+    int errnum;               /* The first error, or 0. */
 };
 
 static bool fail(struct copy *copy)
@@ -62,22 +62,22 @@ static bool copy_meta(struct copy *copy, int from_fd, int to_fd, const struct st
 
 /* ---- file contents */
 
-static bool has_room(struct copy *copy, size_t more_bytes)
+static bool has_space(struct copy *copy, size_t more_bytes)
 {
     struct statvfs disk;
-    copy->unseen_bytes += more_bytes;
-    if (copy->unseen_bytes < LOOK_BYTES)
+    copy->unchecked_bytes += more_bytes;
+    if (copy->unchecked_bytes < CHECK_BYTES)
         return true;
-    copy->unseen_bytes = 0;
+    copy->unchecked_bytes = 0;
     if (fstatvfs(copy->to_fd, &disk) < 0)
         return fail(copy);
     errno = ENOSPC;
-    return disk.f_bavail >= disk.f_blocks / 100 * copy->copying->free_percent_min || fail(copy);
+    return disk.f_bavail >= disk.f_blocks / 100 * copy->options->free_percent_min || fail(copy);
 }
 
 static bool is_cancelled(const struct copy *copy)
 {
-    return copy->copying->cancelled != NULL && atomic_load(copy->copying->cancelled);
+    return copy->options->cancelled != NULL && atomic_load(copy->options->cancelled);
 }
 
 static bool write_piece(struct copy *copy, int to_fd, size_t size_bytes, off_t at)
@@ -103,7 +103,7 @@ static bool copy_extent(struct copy *copy, int from_fd, int to_fd, off_t at, off
             return fail(copy);
         if (count == 0)
             return true; /* The file was truncated meanwhile. */
-        if (!has_room(copy, (size_t)count) || !write_piece(copy, to_fd, (size_t)count, at))
+        if (!has_space(copy, (size_t)count) || !write_piece(copy, to_fd, (size_t)count, at))
             return false;
         at += count;
     }
@@ -158,9 +158,9 @@ static bool copy_node(struct copy *copy, int dir_fd, const char *name, const str
         /* The link was replaced meanwhile. */
         return errno == ENOENT || errno == EINVAL || fail(copy);
     copy->piece[length] = '\0';
-    int made = is_link ? symlinkat(copy->piece, copy->to_fd, name)
-                       : mknodat(copy->to_fd, name, status->st_mode, status->st_rdev);
-    return (made == 0 &&
+    int result = is_link ? symlinkat(copy->piece, copy->to_fd, name)
+                         : mknodat(copy->to_fd, name, status->st_mode, status->st_rdev);
+    return (result == 0 &&
             fchownat(copy->to_fd, name, status->st_uid, status->st_gid, AT_SYMLINK_NOFOLLOW) == 0 &&
             (is_link || fchmodat(copy->to_fd, name, status->st_mode & 07777, 0) == 0) &&
             utimensat(copy->to_fd, name, times, AT_SYMLINK_NOFOLLOW) == 0) ||
@@ -189,13 +189,13 @@ static bool visit(void *context, int dir_fd, const char *name, const struct stat
         return mkdirat(copy->to_fd, name, 0700) == 0 || fail(copy);
     if (linked)
         name_link(dir_fd, name, status, link);
-    if (linked && linkat(copy->copying->links_fd, link, copy->to_fd, name, 0) == 0)
+    if (linked && linkat(copy->options->links_fd, link, copy->to_fd, name, 0) == 0)
         return true;
     if (S_ISREG(status->st_mode) ? !copy_file(copy, dir_fd, name)
                                  : !copy_node(copy, dir_fd, name, status))
         return false;
     if (linked) /* If this fails because of too many links, the next name gets its own copy. */
-        (void)!linkat(copy->to_fd, name, copy->copying->links_fd, link, 0);
+        (void)!linkat(copy->to_fd, name, copy->options->links_fd, link, 0);
     return true;
 }
 
@@ -224,22 +224,22 @@ static void enter(void *context, const char *name)
     move_to(context, name);
 }
 
-int dirtree_copy(const struct dirtree_copying *copying)
+int dirtree_copy(const struct dirtree_copy_options *options)
 {
-    struct copy copy = {.copying = copying,
-                        .to_fd = fcntl(copying->to_fd, F_DUPFD_CLOEXEC, 0),
-                        .unseen_bytes = LOOK_BYTES};
+    struct copy copy = {.options = options,
+                        .to_fd = fcntl(options->to_fd, F_DUPFD_CLOEXEC, 0),
+                        .unchecked_bytes = CHECK_BYTES};
     const struct tree_visitor visitor = {
         .visit = visit, .enter = enter, .leave = leave, .context = &copy};
     struct stat status;
-    int fd = fcntl(copying->from_fd, F_DUPFD_CLOEXEC, 0);
+    int fd = fcntl(options->from_fd, F_DUPFD_CLOEXEC, 0);
     if (copy.to_fd < 0 || fd < 0 || fstat(fd, &status) < 0)
         return -1;
     copy.piece = mem_alloc(1, PIECE_BYTES);
     if (!tree_walk(fd, UINT64_MAX, &visitor) && copy.errnum == 0)
         copy.errnum = EBUSY;
     if (copy.errnum == 0)
-        (void)copy_meta(&copy, copying->from_fd, copying->to_fd, &status);
+        (void)copy_meta(&copy, options->from_fd, options->to_fd, &status);
     (void)close(copy.to_fd);
     mem_free(copy.piece);
     errno = copy.errnum;

@@ -16,7 +16,7 @@
 #define INODE_BYTES 4096 /* Space charged for each entry. */
 
 struct receiver {
-    const struct dirtree_receiving *receiving;
+    const struct dirtree_receive_options *options;
     struct error *error;
     struct bytes piece; /* The unread part of the last piece. */
     int dir_fd;
@@ -43,11 +43,10 @@ static int fail(struct receiver *receiver, const char *action)
 
 static int get(struct receiver *receiver, void *data, size_t size_bytes)
 {
-    const struct dirtree_receiving *receiving = receiver->receiving;
+    const struct dirtree_receive_options *options = receiver->options;
     struct bytes *piece = &receiver->piece;
     for (size_t at = 0; at < size_bytes;) {
-        if (piece->size_bytes == 0 &&
-            receiving->read(receiving->context, piece, receiver->error) < 0)
+        if (piece->size_bytes == 0 && options->read(options->context, piece, receiver->error) < 0)
             return -1;
         if (piece->size_bytes == 0)
             return error_set(receiver->error, ERROR_CORRUPT, "the data is incomplete");
@@ -78,7 +77,7 @@ static int get_record(struct receiver *receiver)
 static int check_space(struct receiver *receiver, uint64_t more_bytes)
 {
     struct statvfs disk;
-    uint32_t percent = receiver->receiving->free_percent_min;
+    uint32_t percent = receiver->options->free_percent_min;
     receiver->unchecked_bytes += more_bytes;
     if (receiver->unchecked_bytes < CHECK_BYTES)
         return 0;
@@ -162,7 +161,7 @@ static int take_link(struct receiver *receiver)
     char from[17];
     if (take_name(receiver) < 0)
         return -1;
-    if (linkat(receiver->receiving->links_fd, link_name(receiver->record.numbers[0], from),
+    if (linkat(receiver->options->links_fd, link_name(receiver->record.numbers[0], from),
                receiver->dir_fd, receiver->name, 0) < 0)
         return fail(receiver, "create the hard link");
     end_entry(receiver);
@@ -225,7 +224,7 @@ static int take_finish(struct receiver *receiver)
         return fail(receiver, "set the times of");
     if (is_in_directory(receiver))
         return --receiver->depth > 0 ? change_directory(receiver, "..") : 0;
-    if (numbers[4] != 0 && linkat(receiver->dir_fd, receiver->name, receiver->receiving->links_fd,
+    if (numbers[4] != 0 && linkat(receiver->dir_fd, receiver->name, receiver->options->links_fd,
                                   link_name(numbers[4], link), 0) < 0)
         return fail(receiver, "create a hard link to");
     end_entry(receiver);
@@ -258,13 +257,13 @@ static int take_all(struct receiver *receiver)
     return receiver->record.type == RECORD_END ? 0 : malformed(receiver);
 }
 
-int dirtree_receive(const struct dirtree_receiving *receiving, uint64_t *ret_digest,
+int dirtree_receive(const struct dirtree_receive_options *options, uint64_t *ret_digest,
                     struct error *error)
 {
     struct receiver *receiver = MEM_NEW(struct receiver);
-    receiver->receiving = receiving;
+    receiver->options = options;
     receiver->error = error;
-    receiver->dir_fd = fcntl(receiving->to_fd, F_DUPFD_CLOEXEC, 0);
+    receiver->dir_fd = fcntl(options->to_fd, F_DUPFD_CLOEXEC, 0);
     receiver->file_fd = -1;
     receiver->depth = 1;
     receiver->unchecked_bytes = CHECK_BYTES;

@@ -20,7 +20,7 @@
 
 /* chattr(1) flags that block removal. Immutable and append-only prevent unlinking, and project
  * inheritance prevents renaming into the directory (EXDEV). */
-#define FLAGS_IN_THE_WAY (FS_IMMUTABLE_FL | FS_APPEND_FL | FS_PROJINHERIT_FL)
+#define BLOCKING_FLAGS (FS_IMMUTABLE_FL | FS_APPEND_FL | FS_PROJINHERIT_FL)
 /* Size of a name that is a decimal number. */
 #define NUMBER_BYTES 24
 
@@ -56,9 +56,9 @@ static void close_keeping_errno(int fd)
 static void clear_flags(int fd)
 {
     unsigned flags = 0;
-    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) < 0 || (flags & FLAGS_IN_THE_WAY) == 0)
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) < 0 || (flags & BLOCKING_FLAGS) == 0)
         return;
-    flags &= ~(unsigned)FLAGS_IN_THE_WAY;
+    flags &= ~(unsigned)BLOCKING_FLAGS;
     (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
 }
 
@@ -101,7 +101,7 @@ static int remove_one(int dir_fd, const char *name)
  * are skipped. */
 static int move_to_top(struct removal *removal, int dir_fd, const char *name)
 {
-    for (int refused_count = 0; refused_count < 2;) {
+    for (int rejected_count = 0; rejected_count < 2;) {
         char number[NUMBER_BYTES];
         (void)snprintf(number, sizeof(number), "%" PRIu64, removal->next_moved);
         if (renameat(dir_fd, name, removal->top_fd, number) == 0) {
@@ -114,7 +114,7 @@ static int move_to_top(struct removal *removal, int dir_fd, const char *name)
             if (errno != EPERM)
                 return -1;
             clear_flags_of(dir_fd, name);
-            refused_count++;
+            rejected_count++;
         }
     }
     return -1;

@@ -13,7 +13,7 @@
 /* Each level takes a disk block, so this depth needs 256 MiB on most file systems. */
 #define LEVELS_MAX 65536
 /* Entries between two reads of the clock. */
-#define ENTRIES_PER_LOOK 64
+#define ENTRIES_PER_CHECK 64
 
 struct level {
     dev_t device;
@@ -106,7 +106,7 @@ static bool go_up(struct walk *walk)
 }
 
 /* Returns false if the visitor stops the walk. */
-static bool look_at(struct walk *walk, const char *name)
+static bool visit_entry(struct walk *walk, const char *name)
 {
     struct stat status;
     if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
@@ -134,8 +134,8 @@ bool tree_walk(int fd, uint64_t end_ms, const struct tree_visitor *visitor)
             note_failure(&walk);
         if (entry == NULL && !go_up(&walk))
             break;
-        bool ends = entry != NULL && !look_at(&walk, entry->d_name);
-        if (ends || (++walk.entries_count % ENTRIES_PER_LOOK == 0 && monotonic_ms() >= end_ms)) {
+        bool ends = entry != NULL && !visit_entry(&walk, entry->d_name);
+        if (ends || (++walk.entries_count % ENTRIES_PER_CHECK == 0 && monotonic_ms() >= end_ms)) {
             walk.is_incomplete = true;
             break;
         }

@@ -16,7 +16,7 @@ struct header {
 struct disk_batch {
     struct buf changes;
     size_t count;
-    const char *refusal; /* Why the first dropped change was rejected, or NULL. */
+    const char *rejection; /* Why the first dropped change was rejected, or NULL. */
 };
 
 struct disk_batch *disk_batch_new(void)
@@ -43,7 +43,7 @@ void disk_batch_clear(struct disk_batch *batch)
         buf_fini(&batch->changes);
     buf_clear(&batch->changes);
     batch->count = 0;
-    batch->refusal = NULL;
+    batch->rejection = NULL;
 }
 
 size_t disk_batch_count(const struct disk_batch *batch)
@@ -56,15 +56,15 @@ size_t disk_batch_bytes(const struct disk_batch *batch)
     return batch->changes.size_bytes;
 }
 
-static const char *limit_broken(const struct disk_batch *batch, struct bytes key,
-                                struct bytes value)
+static const char *exceeded_limit(const struct disk_batch *batch, struct bytes key,
+                                  struct bytes value)
 {
     if (key.size_bytes == 0 || key.size_bytes > DISK_KEY_BYTES_MAX)
         return "a key is empty or too long";
     if (value.size_bytes > DISK_VALUE_BYTES_MAX)
         return "a value is too large";
-    size_t room_bytes = DISK_BATCH_BYTES_MAX - batch->changes.size_bytes;
-    if (room_bytes < sizeof(struct header) + key.size_bytes + value.size_bytes)
+    size_t free_bytes = DISK_BATCH_BYTES_MAX - batch->changes.size_bytes;
+    if (free_bytes < sizeof(struct header) + key.size_bytes + value.size_bytes)
         return "the batch is too large";
     return NULL;
 }
@@ -73,9 +73,9 @@ static void append(struct disk_batch *batch, enum disk_table table, bool is_dele
                    struct bytes key, struct bytes value)
 {
     ASSERT(table < DISK_TABLES_COUNT);
-    if (batch->refusal == NULL)
-        batch->refusal = limit_broken(batch, key, value);
-    if (batch->refusal != NULL)
+    if (batch->rejection == NULL)
+        batch->rejection = exceeded_limit(batch, key, value);
+    if (batch->rejection != NULL)
         return;
     struct header header = {.value_bytes = (uint32_t)value.size_bytes,
                             .key_bytes = (uint16_t)key.size_bytes,
@@ -116,9 +116,9 @@ bool batch_next(const struct disk_batch *batch, size_t *offset, struct change *r
     return true;
 }
 
-const char *batch_refusal(const struct disk_batch *batch)
+const char *batch_error(const struct disk_batch *batch)
 {
-    return batch->refusal;
+    return batch->rejection;
 }
 
 static void append_change(struct disk_batch *batch, const struct change *change)
@@ -131,8 +131,8 @@ void disk_batch_absorb(struct disk_batch *batch, struct disk_batch *later)
     struct change change;
     for (size_t offset = 0; batch_next(later, &offset, &change);)
         append_change(batch, &change);
-    if (batch->refusal == NULL)
-        batch->refusal = later->refusal;
+    if (batch->rejection == NULL)
+        batch->rejection = later->rejection;
     disk_batch_clear(later);
 }
 
@@ -169,7 +169,7 @@ static bool deletes_nothing(struct disk *disk, const struct change *change)
 void disk_batch_compact(struct disk_batch *batch, struct disk *disk)
 {
     struct disk_batch old = *batch;
-    if (old.count == 0 || old.refusal != NULL)
+    if (old.count == 0 || old.rejection != NULL)
         return;
     struct change *changes = MEM_NEW_ARRAY(struct change, old.count);
     for (size_t i = 0, offset = 0; i < old.count; i++)

@@ -47,9 +47,9 @@ static int commit_failed(const struct disk *disk, const struct disk_batch *batch
 
 int disk_commit(struct disk *disk, const struct disk_batch *batch, struct error *error)
 {
-    if (batch_refusal(batch) != NULL)
+    if (batch_error(batch) != NULL)
         return error_set(error, ERROR_LIMIT, "cannot write to %s: %s", disk->path,
-                         batch_refusal(batch));
+                         batch_error(batch));
     MDB_txn *txn = NULL;
     int status = mdb_txn_begin(disk->env, NULL, 0, &txn);
     if (status != 0)

@@ -14,7 +14,7 @@
 const char *disk_table_name(enum disk_table table)
 {
     static const char *const names[DISK_TABLES_COUNT] = {
-        [DISK_META] = "meta",           [DISK_OBJECTS] = "objects", [DISK_CLAIMS] = "claims",
+        [DISK_META] = "meta",           [DISK_OBJECTS] = "objects", [DISK_ASSIGNMENTS] = "claims",
         [DISK_MEMBERS] = "members",     [DISK_PODS] = "pods",       [DISK_HISTORY] = "history",
         [DISK_REGISTERS] = "registers",
     };

@@ -70,7 +70,7 @@ struct change {
 /* Reads the change at `*offset` and advances the offset. Returns false at the end. */
 bool batch_next(const struct disk_batch *batch, size_t *offset, struct change *ret_change);
 /* Returns why the batch cannot be committed, or NULL. */
-const char *batch_refusal(const struct disk_batch *batch);
+const char *batch_error(const struct disk_batch *batch);
 
 /* disk.c, for restore.c */
 int prepare_directory(const char *directory, struct error *error);

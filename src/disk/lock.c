@@ -11,8 +11,8 @@
 #include "disk_internal.h"
 
 /* How long to wait for an exiting owner, whose threads may block on a busy disk for seconds. */
-#define ENDING_MS_MAX  10000
-#define ENDING_STEP_MS 10
+#define EXIT_WAIT_MS_MAX  10000
+#define EXIT_WAIT_STEP_MS 10
 
 /* Returns the PID in the lock file, or 0 if it is unknown. */
 static long read_owner(int fd)
@@ -23,7 +23,7 @@ static long read_owner(int fd)
 }
 
 /* Returns true if the process is gone or a zombie (proc(5), /proc/[pid]/stat). */
-static bool has_ended(long pid)
+static bool has_exited(long pid)
 {
     char path[64], state = 'X';
     (void)snprintf(path, sizeof(path), "/proc/%ld/stat", pid);
@@ -39,11 +39,11 @@ static bool has_ended(long pid)
  * is blocked on the disk, or while a child that it just forked has not called exec. */
 static int lock(int fd)
 {
-    const struct timespec pause = {.tv_nsec = ENDING_STEP_MS * 1000000L};
-    for (int waited_ms = 0; flock(fd, LOCK_EX | LOCK_NB) != 0; waited_ms += ENDING_STEP_MS) {
+    const struct timespec pause = {.tv_nsec = EXIT_WAIT_STEP_MS * 1000000L};
+    for (int waited_ms = 0; flock(fd, LOCK_EX | LOCK_NB) != 0; waited_ms += EXIT_WAIT_STEP_MS) {
         int errnum = errno;
         long owner = errnum == EWOULDBLOCK ? read_owner(fd) : 0;
-        if (owner == 0 || !has_ended(owner) || waited_ms >= ENDING_MS_MAX)
+        if (owner == 0 || !has_exited(owner) || waited_ms >= EXIT_WAIT_MS_MAX)
             return errnum;
         (void)nanosleep(&pause, NULL);
     }

@@ -79,7 +79,7 @@ int state_edit(const char *draft, const struct disk_edit *edit, struct error *er
 }
 
 /* Installs the draft as the state, and keeps the old state under another name. */
-static int take_place(const struct paths *paths, bool existed, struct error *error)
+static int install_draft(const struct paths *paths, bool existed, struct error *error)
 {
     if (!existed && rename(paths->draft, paths->state) != 0)
         return error_set_errno(error, errno, "cannot create %s", paths->state);
@@ -112,7 +112,7 @@ static int restore_locked(const char *directory, const struct disk_restore *rest
     if (result == 0) /* Edit the draft, so that the state appears in its final form. */
         result = state_edit(paths.draft, &restore->edit, error);
     if (result == 0)
-        result = take_place(&paths, existed, error);
+        result = install_draft(&paths, existed, error);
     (void)unlink(paths.draft);
     (void)unlink(paths.draft_lock);
     return result == 0 ? sync_directory(directory, error) : -1;

@@ -113,7 +113,7 @@ static int walk_tables(const struct walk *walk)
 }
 
 /* Handles an LMDB assertion. The default handler would print to stderr. */
-static void give_up(MDB_env *env, const char *what)
+static void on_lmdb_assert(MDB_env *env, const char *what)
 {
     (void)env;
     (void)what;
@@ -134,7 +134,7 @@ static int walk_file(const char *state_path, struct error *error)
     if (status == 0)
         status = mdb_env_set_maxdbs(env, DISK_TABLES_COUNT + 1);
     if (status == 0)
-        status = mdb_env_set_assert(env, give_up);
+        status = mdb_env_set_assert(env, on_lmdb_assert);
     if (status == 0)
         status = mdb_env_open(env, state_path, MDB_RDONLY | MDB_NOLOCK | MDB_NOSUBDIR, 0600);
     if (status == 0)

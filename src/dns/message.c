@@ -5,13 +5,13 @@
 #include "base/assert.h"
 
 /* Header flags (RFC 1035 4.1.1). */
-#define FLAG_ANSWER        0x8000
-#define FLAG_AUTHORITATIVE 0x0400
-#define FLAG_TRUNCATED     0x0200
-#define FLAG_WANTED        0x0100 /* Recursion desired. */
-#define FLAG_AVAILABLE     0x0080
-#define FLAG_UNCHECKED     0x0010 /* RFC 4035 3.2.2: copied to the reply */
-#define OPCODE(flags)      ((flags) >> 11 & 15)
+#define FLAG_RESPONSE            0x8000
+#define FLAG_AUTHORITATIVE       0x0400
+#define FLAG_TRUNCATED           0x0200
+#define FLAG_RECURSION_DESIRED   0x0100 /* Recursion desired. */
+#define FLAG_RECURSION_AVAILABLE 0x0080
+#define FLAG_CHECKING_DISABLED   0x0010 /* RFC 4035 3.2.2: copied to the reply */
+#define OPCODE(flags)            ((flags) >> 11 & 15)
 
 /* Compression pointers per name, which has at most this many labels. Without a limit, every record
  * of a packet could follow the same chain of thousands. */
@@ -128,17 +128,17 @@ static bool read_additional(struct bytes packet, struct dns_query *query)
     return true;
 }
 
-enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, bool *ret_answer)
+enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, bool *ret_is_query)
 {
     *ret_query = (struct dns_query){.reply_bytes_max = DNS_DATAGRAM_BYTES};
-    *ret_answer = false;
+    *ret_is_query = false;
     if (packet.size_bytes < DNS_HEADER_BYTES || packet.size_bytes > DNS_MESSAGE_BYTES_MAX)
         return DNS_CODE_MALFORMED;
     ret_query->id = read_u16(packet.data);
     ret_query->flags = read_u16(packet.data + 2);
-    if ((ret_query->flags & FLAG_ANSWER) != 0)
+    if ((ret_query->flags & FLAG_RESPONSE) != 0)
         return DNS_CODE_MALFORMED;
-    *ret_answer = true;
+    *ret_is_query = true;
     if (OPCODE(ret_query->flags) != 0)
         return DNS_CODE_NOT_IMPLEMENTED;
     if (read_u16(packet.data + 4) != 1 || !read_question(packet, ret_query) ||
@@ -159,7 +159,7 @@ bool dns_reader_init(struct dns_reader *reader, struct bytes packet)
         return false;
     uint16_t flags = read_u16(packet.data + 2);
     size_t end = read_name(packet, DNS_HEADER_BYTES, false, &name);
-    if ((flags & FLAG_ANSWER) == 0 || end == 0 || end + 4 > packet.size_bytes)
+    if ((flags & FLAG_RESPONSE) == 0 || end == 0 || end + 4 > packet.size_bytes)
         return false;
     unsigned answers_count = read_u16(packet.data + 6);
     *reader = (struct dns_reader){.packet = packet,
@@ -249,8 +249,9 @@ void dns_reply_end(struct dns_reply *reply, enum dns_code code, bool authoritati
     }
     ASSERT(!reply->out->overflowed);
     uint8_t *header = reply->out->data + reply->start;
-    uint16_t flags = (uint16_t)(query->flags & (0x7800 | FLAG_WANTED | FLAG_UNCHECKED));
-    flags |= FLAG_ANSWER | FLAG_AVAILABLE | (uint16_t)code;
+    uint16_t flags =
+        (uint16_t)(query->flags & (0x7800 | FLAG_RECURSION_DESIRED | FLAG_CHECKING_DISABLED));
+    flags |= FLAG_RESPONSE | FLAG_RECURSION_AVAILABLE | (uint16_t)code;
     if (authoritative)
         flags |= FLAG_AUTHORITATIVE;
     if (reply->truncated)

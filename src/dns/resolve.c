@@ -49,7 +49,7 @@ static void add_soa(struct dns_reply *reply, const struct dns_domains *domains)
                   (struct bytes){data, size_bytes});
 }
 
-void dns_refuse(const struct dns_query *query, enum dns_code code, struct buf *out)
+void dns_reply_error(const struct dns_query *query, enum dns_code code, struct buf *out)
 {
     struct dns_reply reply;
     dns_reply_begin(&reply, query, out, DNS_DATAGRAM_BYTES);
@@ -130,8 +130,9 @@ static bool next_alias(const struct dns_zone *zone, const struct dns_name *name,
 }
 
 /* Returns true if the name's alias chain ends outside the cluster's domain. */
-static bool leads_outside(const struct dns_zone *zone, const struct dns_domains *domains,
-                          const struct dns_name *name, uint16_t wanted, struct dns_name *ret_target)
+static bool is_external_alias(const struct dns_zone *zone, const struct dns_domains *domains,
+                              const struct dns_name *name, uint16_t wanted,
+                              struct dns_name *ret_target)
 {
     struct dns_name at = *name;
     for (int i = 0; i < ALIASES_MAX && next_alias(zone, &at, wanted, ret_target); i++) {
@@ -176,15 +177,15 @@ static bool find(const struct dns_zone *zone, const struct dns_domains *domains,
 }
 
 /* Answers for `name`, which `find` must know. `query` may be for an alias of it. */
-static bool answer_here(const struct dns_zone *zone, const struct dns_domains *domains,
-                        const struct dns_query *query, const struct dns_name *name,
-                        size_t bytes_max, struct buf *out, struct dns_plan *ret_plan)
+static bool answer_locally(const struct dns_zone *zone, const struct dns_domains *domains,
+                           const struct dns_query *query, const struct dns_name *name,
+                           size_t bytes_max, struct buf *out, struct dns_plan *ret_plan)
 {
     struct dns_reply reply;
     struct dns_name at = *name, target;
     struct bytes records = {0};
     struct pod_record pod;
-    if (leads_outside(zone, domains, name, query->type, &target)) {
+    if (is_external_alias(zone, domains, name, query->type, &target)) {
         *ret_plan = (struct dns_plan){.kind = DNS_PLAN_ALIAS, .names[0] = target, .names_count = 1};
         return false;
     }
@@ -248,15 +249,15 @@ static bool is_last_try(const struct dns_domains *domains, const struct dns_quer
 
 /* Plans queries for the name's first `labels` labels in the host's domains and then, if
  * `as_absolute`, on their own. */
-static bool search_outside(const struct dns_domains *domains, const struct dns_query *query,
-                           size_t labels, bool as_it_is, size_t bytes_max, struct buf *out,
-                           struct dns_plan *ret_plan)
+static bool search_upstream(const struct dns_domains *domains, const struct dns_query *query,
+                            size_t labels, bool as_absolute, size_t bytes_max, struct buf *out,
+                            struct dns_plan *ret_plan)
 {
     struct dns_plan plan = {.kind = DNS_PLAN_SEARCH};
     struct dns_name *name = plan.names;
     for (size_t i = 0; i < domains->searches_count; i++)
         name += dns_name_join(&query->name, labels, &domains->searches[i], name);
-    if (as_it_is && dns_name_join(&query->name, labels, &root, name) &&
+    if (as_absolute && dns_name_join(&query->name, labels, &root, name) &&
         !dns_name_is_below(name, &domains->cluster))
         name++;
     plan.names_count = (size_t)(name - plan.names);
@@ -272,16 +273,16 @@ static bool search(const struct dns_zone *zone, const struct dns_domains *domain
                    const struct dns_query *query, size_t labels, size_t bytes_max, struct buf *out,
                    struct dns_plan *ret_plan)
 {
-    const struct dns_name *const here[] = {&domains->services, &domains->cluster, &root};
+    const struct dns_name *const local_domains[] = {&domains->services, &domains->cluster, &root};
     struct dns_name name;
     struct bytes ignored;
     struct pod_record pod;
-    for (size_t i = 0; i < sizeof(here) / sizeof(here[0]); i++)
-        if (dns_name_join(&query->name, labels, here[i], &name) &&
+    for (size_t i = 0; i < sizeof(local_domains) / sizeof(local_domains[0]); i++)
+        if (dns_name_join(&query->name, labels, local_domains[i], &name) &&
             dns_name_is_below(&name, &domains->cluster) &&
             find(zone, domains, &name, &pod, &ignored))
-            return answer_here(zone, domains, query, &name, bytes_max, out, ret_plan);
-    return search_outside(domains, query, labels, true, bytes_max, out, ret_plan);
+            return answer_locally(zone, domains, query, &name, bytes_max, out, ret_plan);
+    return search_upstream(domains, query, labels, true, bytes_max, out, ret_plan);
 }
 
 bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
@@ -294,7 +295,7 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
     bool is_ours = dns_name_is_below(&query->name, &domains->cluster);
     /* Ancestors of our names, such as "arpa", are also in the zone but have no records. */
     if (find(zone, domains, &query->name, &pod, &records) && (is_ours || records.size_bytes > 0))
-        return answer_here(zone, domains, query, &query->name, bytes_max, out, ret_plan);
+        return answer_locally(zone, domains, query, &query->name, bytes_max, out, ret_plan);
     if (!is_ours) {
         *ret_plan =
             (struct dns_plan){.kind = DNS_PLAN_RELAY, .names[0] = query->name, .names_count = 1};
@@ -303,7 +304,7 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
     if (is_first_try(zone, domains, query, &labels))
         return search(zone, domains, query, labels, bytes_max, out, ret_plan);
     if (is_last_try(domains, query, &labels))
-        return search_outside(domains, query, labels, false, bytes_max, out, ret_plan);
+        return search_upstream(domains, query, labels, false, bytes_max, out, ret_plan);
     answer_no_name(domains, query, bytes_max, out);
     return true;
 }
@@ -366,13 +367,13 @@ bool dns_resume(const struct dns_domains *domains, const struct dns_query *query
         if (++plan->next < plan->names_count)
             return false;
         if (plan->failed)
-            dns_refuse(query, DNS_CODE_SERVER_FAILED, out);
+            dns_reply_error(query, DNS_CODE_SERVER_FAILED, out);
         else
             answer_no_name(domains, query, bytes_max, out);
         return true;
     }
     if (!answered) {
-        dns_refuse(query, DNS_CODE_SERVER_FAILED, out);
+        dns_reply_error(query, DNS_CODE_SERVER_FAILED, out);
         return true;
     }
     dns_reply_begin(&reply, query, out, bytes_max);

@@ -79,7 +79,7 @@ static void grow(struct dns_zone *zone)
 }
 
 /* Returns the name's node, creating it if needed. The caller adds its ancestors. */
-static struct node *obtain(struct dns_zone *zone, const struct dns_name *name)
+static struct node *find_or_add(struct dns_zone *zone, const struct dns_name *name)
 {
     uint64_t hash;
     struct node **at = locate(zone, name, &hash);
@@ -129,7 +129,7 @@ static void add_ancestors(struct dns_zone *zone, const struct dns_name *name)
         uint64_t hash;
         dns_name_parent(&current, 1, &current);
         is_new = *locate(zone, &current, &hash) == NULL;
-        obtain(zone, &current)->below_count++;
+        find_or_add(zone, &current)->below_count++;
     }
 }
 
@@ -153,7 +153,7 @@ bool dns_zone_set(struct dns_zone *zone, const struct dns_name *name, struct byt
     bool is_new = *locate(zone, name, &hash) == NULL;
     if (is_new && records.size_bytes == 0)
         return true;
-    struct node *node = obtain(zone, name);
+    struct node *node = find_or_add(zone, name);
     if (is_new)
         add_ancestors(zone, name);
     zone->names_count += records.size_bytes > 0;

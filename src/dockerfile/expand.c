@@ -16,7 +16,7 @@ struct expansion {
     const struct dockerfile_values *values;
     const char *at;
     unsigned int depth;
-    bool is_document; /* Quotes are literal. */
+    bool is_heredoc; /* Quotes are literal. */
 };
 
 static int expand_until(struct expansion *expansion, char end, struct buf *out,
@@ -38,8 +38,8 @@ static size_t name_length(const char *text)
     return length;
 }
 
-static int look_up(const struct expansion *expansion, const char *name, size_t length,
-                   const char **ret_value, struct error *error)
+static int lookup_variable(const struct expansion *expansion, const char *name, size_t length,
+                           const char **ret_value, struct error *error)
 {
     char copy[NAME_BYTES_MAX];
     if (length >= sizeof(copy))
@@ -51,7 +51,8 @@ static int look_up(const struct expansion *expansion, const char *name, size_t l
 }
 
 /* Appends `value` without its shortest or longest prefix or suffix that matches `pattern`. */
-static void cut(const char *value, const char *pattern, bool at_end, bool longest, struct buf *out)
+static void strip_match(const char *value, const char *pattern, bool at_end, bool longest,
+                        struct buf *out)
 {
     size_t length = strlen(value);
     char *part = mem_strdup(value);
@@ -92,7 +93,7 @@ static int apply_operator(struct expansion *expansion, const char *name, size_t 
         result = error_set(error, ERROR_INVALID, "%.*s: %s", (int)name_bytes, name,
                            word.size_bytes > 0 ? buf_text(&word) : "variable is not set");
     else if (action == '#' || action == '%')
-        cut(value != NULL ? value : "", buf_text(&word), action == '%', doubled, out);
+        strip_match(value != NULL ? value : "", buf_text(&word), action == '%', doubled, out);
     else if (action == '+')
         buf_append_text(out, set ? buf_text(&word) : "");
     else
@@ -108,7 +109,7 @@ static int expand_braces(struct expansion *expansion, struct buf *out, struct er
     size_t length = name_length(name);
     if (length == 0 || name[length] == '\0')
         return error_set(error, ERROR_INVALID, "missing variable name or } after ${");
-    if (look_up(expansion, name, length, &value, error) < 0)
+    if (lookup_variable(expansion, name, length, &value, error) < 0)
         return -1;
     expansion->at = name + length;
     if (*expansion->at != '}')
@@ -129,7 +130,7 @@ static int expand_variable(struct expansion *expansion, struct buf *out, struct 
         buf_append_byte(out, (uint8_t)*expansion->at++);
         return 0;
     }
-    if (look_up(expansion, expansion->at + 1, length, &value, error) < 0)
+    if (lookup_variable(expansion, expansion->at + 1, length, &value, error) < 0)
         return -1;
     expansion->at += 1 + length;
     buf_append_text(out, value != NULL ? value : "");
@@ -181,12 +182,12 @@ static int expand_next(struct expansion *expansion, struct buf *out, struct erro
     char c = *expansion->at;
     if (c == '$')
         return expand_variable(expansion, out, error);
-    if (c == '\'' && !expansion->is_document)
+    if (c == '\'' && !expansion->is_heredoc)
         return expand_single_quotes(expansion, out, error);
-    if (c == '"' && !expansion->is_document)
+    if (c == '"' && !expansion->is_heredoc)
         return expand_double_quotes(expansion, out, error);
     if (c == expansion->values->escape)
-        take_escaped(expansion, expansion->is_document ? "$" : NULL, out);
+        take_escaped(expansion, expansion->is_heredoc ? "$" : NULL, out);
     else
         buf_append_byte(out, (uint8_t)*expansion->at++);
     return 0;
@@ -219,9 +220,9 @@ int dockerfile_expand(const char *word, const struct dockerfile_values *values, 
     return expand_until(&expansion, '\0', out, error);
 }
 
-int dockerfile_expand_document(const char *text, const struct dockerfile_values *values,
-                               struct buf *out, struct error *error)
+int dockerfile_expand_heredoc(const char *text, const struct dockerfile_values *values,
+                              struct buf *out, struct error *error)
 {
-    struct expansion expansion = {.values = values, .at = text, .is_document = true};
+    struct expansion expansion = {.values = values, .at = text, .is_heredoc = true};
     return expand_until(&expansion, '\0', out, error);
 }

@@ -196,14 +196,14 @@ int dockerfile_ignore_parse(const char *text, size_t size_bytes, struct arena *a
 
 static bool matches_or_is_below(const char *pattern, const char *path)
 {
-    char folder[PATH_BYTES_MAX];
+    char directory[PATH_BYTES_MAX];
     for (const char *slash = strchr(path, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         size_t length = (size_t)(slash - path);
-        if (length >= sizeof(folder))
+        if (length >= sizeof(directory))
             return false;
-        memcpy(folder, path, length);
-        folder[length] = '\0';
-        if (dockerfile_matches(pattern, folder))
+        memcpy(directory, path, length);
+        directory[length] = '\0';
+        if (dockerfile_matches(pattern, directory))
             return true;
     }
     return dockerfile_matches(pattern, path);

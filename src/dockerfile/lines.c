@@ -4,8 +4,8 @@
 #include "base/buf.h"
 #include "parser.h"
 
-#define SPACE         " \t"
-#define DOCUMENTS_MAX 16
+#define SPACE        " \t"
+#define HEREDOCS_MAX 16
 
 struct line {
     const char *text;
@@ -88,7 +88,7 @@ int reader_begin(struct reader *reader, const char *text, size_t size_bytes, str
 
 /* Removes a trailing line continuation and returns true if there was one. A doubled escape
  * character is literal. */
-static bool goes_on(char escape, struct line *line)
+static bool strip_continuation(char escape, struct line *line)
 {
     struct line trimmed = trim_right(*line);
     size_t last = trimmed.size_bytes;
@@ -115,7 +115,7 @@ const char *reader_next(struct reader *reader, unsigned int *ret_line)
             line = trimmed;
             *ret_line = number;
         }
-        more = goes_on(reader->escape, &line);
+        more = strip_continuation(reader->escape, &line);
         buf_append(&text, line.text, line.size_bytes);
     }
     struct line whole = trim_right((struct line){buf_text(&text), text.size_bytes});
@@ -128,8 +128,8 @@ const char *reader_next(struct reader *reader, unsigned int *ret_line)
 /* ---- Heredocs */
 
 /* Returns true if `word` starts a heredoc: "<<NAME", "<<-NAME", "<<'NAME'" or "3<<NAME". */
-static bool announces(struct arena *arena, const char *word, struct dockerfile_document *document,
-                      bool *ret_tabs)
+static bool parse_heredoc_start(struct arena *arena, const char *word,
+                                struct dockerfile_heredoc *heredoc, bool *ret_tabs)
 {
     word += strspn(word, "0123456789");
     if (strncmp(word, "<<", 2) != 0 || word[2] == '<')
@@ -138,28 +138,28 @@ static bool announces(struct arena *arena, const char *word, struct dockerfile_d
     *ret_tabs = *word == '-';
     word += *ret_tabs;
     size_t length = strlen(word);
-    document->is_literal = length > 2 && strchr("'\"", *word) != NULL && word[length - 1] == *word;
-    if (document->is_literal) {
+    heredoc->is_literal = length > 2 && strchr("'\"", *word) != NULL && word[length - 1] == *word;
+    if (heredoc->is_literal) {
         word++;
         length -= 2;
     }
-    document->name = words_copy(arena, word, length);
-    return length > 0 && strpbrk(document->name, "'\"$") == NULL;
+    heredoc->name = words_copy(arena, word, length);
+    return length > 0 && strpbrk(heredoc->name, "'\"$") == NULL;
 }
 
-static int read_document(struct reader *reader, bool without_tabs,
-                         struct dockerfile_document *document, struct error *error)
+static int read_heredoc(struct reader *reader, bool without_tabs,
+                        struct dockerfile_heredoc *heredoc, struct error *error)
 {
     struct line line;
     struct buf text = BUF_INIT;
-    size_t name_bytes = strlen(document->name);
+    size_t name_bytes = strlen(heredoc->name);
     while (next_line(reader, &line)) {
         while (without_tabs && line.size_bytes > 0 && *line.text == '\t') {
             line.text++;
             line.size_bytes--;
         }
-        if (line.size_bytes == name_bytes && memcmp(line.text, document->name, name_bytes) == 0) {
-            document->text = words_copy(reader->arena, buf_text(&text), text.size_bytes);
+        if (line.size_bytes == name_bytes && memcmp(line.text, heredoc->name, name_bytes) == 0) {
+            heredoc->text = words_copy(reader->arena, buf_text(&text), text.size_bytes);
             buf_fini(&text);
             return 0;
         }
@@ -168,28 +168,28 @@ static int read_document(struct reader *reader, bool without_tabs,
     }
     buf_fini(&text);
     return error_set(error, ERROR_INVALID, "unterminated heredoc <<%s: expected a line with %s",
-                     document->name, document->name);
+                     heredoc->name, heredoc->name);
 }
 
-int reader_documents(struct reader *reader, const char *line,
-                     struct dockerfile_instruction *instruction, struct error *error)
+int reader_heredocs(struct reader *reader, const char *line,
+                    struct dockerfile_instruction *instruction, struct error *error)
 {
     struct words words;
-    struct dockerfile_document *documents = NULL;
+    struct dockerfile_heredoc *heredocs = NULL;
     words_split_quoted(reader->arena, reader->escape, line, &words);
     for (size_t i = 0; i < words.count; i++) {
-        struct dockerfile_document document = {.name = NULL};
+        struct dockerfile_heredoc heredoc = {.name = NULL};
         bool without_tabs = false;
-        if (!announces(reader->arena, words.items[i], &document, &without_tabs))
+        if (!parse_heredoc_start(reader->arena, words.items[i], &heredoc, &without_tabs))
             continue;
-        if (documents == NULL)
-            documents = arena_alloc(reader->arena, DOCUMENTS_MAX, sizeof(documents[0]));
-        if (instruction->documents_count == DOCUMENTS_MAX)
-            return error_set(error, ERROR_LIMIT, "more than %d heredocs", DOCUMENTS_MAX);
-        if (read_document(reader, without_tabs, &document, error) < 0)
+        if (heredocs == NULL)
+            heredocs = arena_alloc(reader->arena, HEREDOCS_MAX, sizeof(heredocs[0]));
+        if (instruction->heredocs_count == HEREDOCS_MAX)
+            return error_set(error, ERROR_LIMIT, "more than %d heredocs", HEREDOCS_MAX);
+        if (read_heredoc(reader, without_tabs, &heredoc, error) < 0)
             return -1;
-        documents[instruction->documents_count++] = document;
+        heredocs[instruction->heredocs_count++] = heredoc;
     }
-    instruction->documents = documents;
+    instruction->heredocs = heredocs;
     return 0;
 }

@@ -22,7 +22,7 @@ enum form {
 static const struct verb {
     const char *name;
     enum form form;
-    bool has_documents;
+    bool has_heredocs;
     bool is_expanded; /* The builder expands variables in its words. */
     size_t words_min;
     const char *usage;
@@ -91,7 +91,7 @@ static int find_verb(const char *text, size_t length, enum dockerfile_verb *ret_
                      length > 40 ? 40 : (int)length, text);
 }
 
-static int refuse_flag(const struct verb *verb, const char *flag, struct error *error)
+static int reject_flag(const struct verb *verb, const char *flag, struct error *error)
 {
     struct buf known = BUF_INIT;
     for (size_t i = 0; verb->flags[i] != NULL; i++)
@@ -123,7 +123,7 @@ static int parse_flags(struct arena *arena, const struct verb *verb, const char 
         while (verb->flags[known] != NULL && strcmp(verb->flags[known], flag.name) != 0)
             known++;
         if (verb->flags[known] == NULL)
-            return refuse_flag(verb, flag.name, error);
+            return reject_flag(verb, flag.name, error);
         if (strcmp(flag.name, "mount") != 0 && dockerfile_flag(instruction, flag.name) != NULL)
             return error_set(error, ERROR_INVALID, "duplicate flag --%s", flag.name);
         if (instruction->flags_count == FLAGS_GIVEN_MAX)
@@ -174,14 +174,14 @@ static int parse_shell(struct arena *arena, const char *rest,
         return error_set(
             error, ERROR_INVALID,
             "invalid JSON array of strings: use double quotes and separate items with commas");
-    if (instruction->documents_count == 1 && strpbrk(rest, SPACE) == NULL) {
+    if (instruction->heredocs_count == 1 && strpbrk(rest, SPACE) == NULL) {
         /* In RUN <<END, the heredoc is the script. */
-        buf_append_text(&text, instruction->documents[0].text);
+        buf_append_text(&text, instruction->heredocs[0].text);
     } else {
         buf_append_text(&text, rest);
-        for (size_t i = 0; i < instruction->documents_count; i++)
-            buf_printf(&text, "\n%s%s", instruction->documents[i].text,
-                       instruction->documents[i].name);
+        for (size_t i = 0; i < instruction->heredocs_count; i++)
+            buf_printf(&text, "\n%s%s", instruction->heredocs[i].text,
+                       instruction->heredocs[i].name);
     }
     *ret_words = (struct words){.items = arena_alloc(arena, 1, sizeof(const char *))};
     if (text.size_bytes > 0)
@@ -281,7 +281,7 @@ static int parse_instruction(struct reader *reader, const char *line,
     const char *rest = line + length + strspn(line + length, SPACE);
     if (parse_flags(reader->arena, verb, &rest, instruction, error) < 0)
         return -1;
-    if (verb->has_documents && reader_documents(reader, rest, instruction, error) < 0)
+    if (verb->has_heredocs && reader_heredocs(reader, rest, instruction, error) < 0)
         return -1;
     int result = instruction->verb == DOCKERFILE_HEALTHCHECK
                      ? take_healthcheck(reader, rest, instruction, error)
@@ -330,7 +330,8 @@ static const char *lower_case(struct arena *arena, const char *text)
     return copy;
 }
 
-static void make_stages(struct arena *arena, const struct list *list, struct dockerfile *dockerfile)
+static void build_stages(struct arena *arena, const struct list *list,
+                         struct dockerfile *dockerfile)
 {
     size_t i = 0;
     dockerfile->arguments = list->items;
@@ -366,7 +367,7 @@ int dockerfile_parse(const char *text, size_t size_bytes, struct arena *arena,
         parse_all(&reader, &list, error) < 0)
         return -1;
     dockerfile.escape = reader.escape;
-    make_stages(arena, &list, &dockerfile);
+    build_stages(arena, &list, &dockerfile);
     *ret_dockerfile = dockerfile;
     return 0;
 }

@@ -19,8 +19,8 @@ int reader_begin(struct reader *reader, const char *text, size_t size_bytes, str
  * receives its first line number. */
 const char *reader_next(struct reader *reader, unsigned int *ret_line);
 /* Reads the heredocs that the "<<NAME" words in `line` introduce. */
-int reader_documents(struct reader *reader, const char *line,
-                     struct dockerfile_instruction *instruction, struct error *error);
+int reader_heredocs(struct reader *reader, const char *line,
+                    struct dockerfile_instruction *instruction, struct error *error);
 
 /* A list of words in the arena. */
 struct words {

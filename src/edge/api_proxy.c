@@ -47,12 +47,12 @@ static int socket_at(int fd)
 static void set_certificate(struct api_proxy *proxy, struct bytes texts)
 {
     struct buf value = BUF_INIT;
-    edge_put_u64(&value, 0);
-    edge_put_text(&value, ""); /* No owner, so it is the default for every name. */
+    ingress_put_u64(&value, 0);
+    ingress_put_string(&value, ""); /* No owner, so it is the default for every name. */
     buf_append(&value, texts.data, texts.size_bytes);
     certificates_set(proxy->http->certificates, (struct bytes){(const uint8_t *)"api", 3},
                      (struct bytes){value.data, value.size_bytes});
-    certificates_settle(proxy->http->certificates);
+    certificates_reindex(proxy->http->certificates);
     buf_fini(&value);
     http_start(proxy->http);
 }
@@ -90,7 +90,7 @@ static void on_control(uv_poll_t *poll, int status, int events)
     (void)events;
     if (status < 0)
         uv_stop(&proxy->loop);
-    for (int i = 0; i < API_PROXY_ASKS_MAX && take_message(proxy); i++)
+    for (int i = 0; i < API_PROXY_REQUESTS_MAX && take_message(proxy); i++)
         continue;
 }
 

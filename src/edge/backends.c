@@ -16,7 +16,7 @@
 /* Servers close idle connections after 2 to 75 s. */
 #define IDLE_MS_MAX    10000
 #define IDLE_COUNT_MAX 64 /* Per pod. */
-#define REST_MS        5000
+#define PENALTY_MS     5000
 
 struct idle {
     TAILQ_ENTRY(idle) entry; /* Most recent first. */
@@ -161,7 +161,7 @@ void backends_sweep(struct backends *backends)
 
 /* ---- pods */
 
-static struct pod *obtain_pod(struct backends *backends, uint32_t ip, uint16_t port)
+static struct pod *find_or_add_pod(struct backends *backends, uint32_t ip, uint16_t port)
 {
     struct pod key = {.ip = ip, .port = port};
     struct pod *pod = RB_FIND(pods, &backends->pods, &key);
@@ -193,16 +193,16 @@ void pod_leave(struct backends *backends, struct pod *pod)
     drop_unneeded(backends, pod);
 }
 
-void pod_refused(struct backends *backends, struct pod *pod)
+void pod_connect_failed(struct backends *backends, struct pod *pod)
 {
-    pod->balance.rests_until_boot_ms = uv_now(backends->loop) + REST_MS;
+    pod->balance.avoid_until_boot_ms = uv_now(backends->loop) + PENALTY_MS;
     close_idle(pod);
 }
 
 /* ---- backends */
 
-static struct backend *obtain_backend(struct backends *backends, const char *name,
-                                      size_t name_bytes)
+static struct backend *find_or_add_backend(struct backends *backends, const char *name,
+                                           size_t name_bytes)
 {
     struct backend key = {.key = mem_strndup(name, name_bytes)};
     struct backend *backend = RB_FIND(backend_tree, &backends->all, &key);
@@ -229,13 +229,13 @@ static void drop_backend(struct backends *backends, struct backend *backend)
 /* Adds the pods in the value. Returns false if it is malformed. */
 static bool list_pods(struct backends *backends, struct backend *backend, struct bytes value)
 {
-    struct edge_reader reader = {value.data, value.data + value.size_bytes, false};
+    struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
     size_t listed_capacity = 0, capacity = 0;
-    while (edge_more(&reader)) {
-        uint32_t ip = (uint32_t)edge_take_number(&reader, 4);
-        uint16_t port = (uint16_t)edge_take_number(&reader, 2);
-        bool takes = edge_take_number(&reader, 1) != 0;
-        struct pod *pod = obtain_pod(backends, ip, port);
+    while (ingress_has_more(&reader)) {
+        uint32_t ip = (uint32_t)ingress_take_number(&reader, 4);
+        uint16_t port = (uint16_t)ingress_take_number(&reader, 2);
+        bool takes = ingress_take_number(&reader, 1) != 0;
+        struct pod *pod = find_or_add_pod(backends, ip, port);
         pod->listed_count++;
         pod->taking_count += takes;
         MEM_GROW(backend->listed, backend->listed_count, listed_capacity);
@@ -250,7 +250,7 @@ static bool list_pods(struct backends *backends, struct backend *backend, struct
 
 bool backends_set(struct backends *backends, struct bytes key, struct bytes value)
 {
-    struct backend *backend = obtain_backend(backends, (const char *)key.data, key.size_bytes);
+    struct backend *backend = find_or_add_backend(backends, (const char *)key.data, key.size_bytes);
     struct balance_pod **old_pods = backend->pods;
     struct pod **old = backend->listed;
     size_t old_pods_count = backend->pods_count, old_count = backend->listed_count;
@@ -270,14 +270,14 @@ bool backends_set(struct backends *backends, struct bytes key, struct bytes valu
     return good;
 }
 
-bool pod_has_ended(const struct pod *pod)
+bool pod_is_removed(const struct pod *pod)
 {
     return pod->listed_count == 0;
 }
 
 struct backend *backends_hold(struct backends *backends, const char *key)
 {
-    struct backend *backend = obtain_backend(backends, key, strlen(key));
+    struct backend *backend = find_or_add_backend(backends, key, strlen(key));
     backend->held_count++;
     return backend;
 }

@@ -30,9 +30,9 @@ size_t backend_pods_count(const struct backend *backend);
 struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request);
 void pod_leave(struct backends *backends, struct pod *pod);
 /* Returns true if the pod is no longer in the table. */
-bool pod_has_ended(const struct pod *pod);
+bool pod_is_removed(const struct pod *pod);
 /* Deprioritizes the pod for a few seconds after a failed connection attempt. */
-void pod_refused(struct backends *backends, struct pod *pod);
+void pod_connect_failed(struct backends *backends, struct pod *pod);
 
 /* Returns a connection that has been idle for at most `idle_ms_max`, or NULL. */
 struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_t idle_ms_max);

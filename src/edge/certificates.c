@@ -236,12 +236,12 @@ void certificates_set(struct certificates *certificates, struct bytes key, struc
         drop(certificates, certificate);
         return;
     }
-    struct edge_reader reader = {value.data, value.data + value.size_bytes, false};
-    certificate->order = edge_take_number(&reader, 8);
+    struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
+    certificate->order = ingress_take_number(&reader, 8);
     mem_free(certificate->owner);
-    certificate->owner = mem_strdup(edge_take_text(&reader));
-    const char *chain = edge_take_text(&reader);
-    const char *private_key = edge_take_text(&reader);
+    certificate->owner = mem_strdup(ingress_take_string(&reader));
+    const char *chain = ingress_take_string(&reader);
+    const char *private_key = ingress_take_string(&reader);
     mem_free(certificate->hosts);
     certificate->hosts_bytes = (size_t)(reader.end - reader.at);
     certificate->hosts = mem_dup(reader.at, certificate->hosts_bytes);
@@ -258,7 +258,7 @@ static void add_name(struct certificates *certificates, size_t *capacity, struct
     certificates->names[certificates->names_count++] = name;
 }
 
-void certificates_settle(struct certificates *certificates)
+void certificates_reindex(struct certificates *certificates)
 {
     struct certificate *certificate;
     size_t capacity = 0;
@@ -268,10 +268,11 @@ void certificates_settle(struct certificates *certificates)
     certificates->names_count = 0;
     certificates->oldest = NULL;
     RB_FOREACH (certificate, certificate_tree, &certificates->all) {
-        struct edge_reader hosts = {certificate->hosts,
-                                    certificate->hosts + certificate->hosts_bytes, false};
-        while (edge_more(&hosts))
-            add_name(certificates, &capacity, (struct name){edge_take_text(&hosts), certificate});
+        struct ingress_reader hosts = {certificate->hosts,
+                                       certificate->hosts + certificate->hosts_bytes, false};
+        while (ingress_has_more(&hosts))
+            add_name(certificates, &capacity,
+                     (struct name){ingress_take_string(&hosts), certificate});
         add_name(certificates, &capacity, (struct name){DEFAULT_HOST, certificate});
         if (certificate->context != NULL &&
             (certificates->oldest == NULL || compare_ranks(certificate, certificates->oldest) < 0))

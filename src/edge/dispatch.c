@@ -34,7 +34,7 @@ struct dispatch {
     struct anon_pool pool;
     size_t connections_count;
     struct request_queue authenticated, pooled; /* Requests waiting for a channel. */
-    size_t asks_count;                          /* Channel requests without a reply. */
+    size_t pending_count;                       /* Channel requests without a reply. */
     size_t unverified_count;                    /* Requests from `pooled` that are at the agent. */
     bool pooled_is_next;
     struct target target; /* Used only for its limits; the agent enforces its own. */
@@ -47,7 +47,7 @@ struct dispatch *dispatch_new(struct http *http, int control_fd)
     dispatch->http = http;
     dispatch->control_fd = control_fd;
     dispatch->target.body_bytes_max = UINT64_MAX;
-    dispatch->target.silence_ms_max = UINT64_MAX / 2; /* A watch may be silent for days. */
+    dispatch->target.timeout_ms = UINT64_MAX / 2; /* A watch may be silent for days. */
     anon_pool_init(&dispatch->pool, half < POOL_WEIGHT_MAX ? half : POOL_WEIGHT_MAX, http->seed);
     TAILQ_INIT(&dispatch->authenticated.clients);
     TAILQ_INIT(&dispatch->pooled.clients);
@@ -72,7 +72,7 @@ static void on_closed(struct stream_owner *owner)
 
 static void on_sent(struct stream_owner *owner)
 {
-    ((struct connection *)(void *)owner)->member.has_greeted = true;
+    ((struct connection *)(void *)owner)->member.sent_hello = true;
 }
 
 static void evict(struct anon_pool_member *member)
@@ -108,16 +108,17 @@ size_t dispatch_connections_count(const struct dispatch *dispatch)
 
 /* ---- requests */
 
-static void ask_for_channels(struct dispatch *dispatch)
+static void request_channels(struct dispatch *dispatch)
 {
-    static const uint8_t ask = API_PROXY_ASK;
+    static const uint8_t message = API_PROXY_REQUEST;
     size_t free_count = POOLED_REQUESTS_MAX - dispatch->unverified_count;
     size_t wanted_count =
         dispatch->authenticated.count +
         (dispatch->pooled.count < free_count ? dispatch->pooled.count : free_count);
-    while (dispatch->asks_count < wanted_count && dispatch->asks_count < API_PROXY_ASKS_MAX &&
-           write(dispatch->control_fd, &ask, 1) == 1)
-        dispatch->asks_count++;
+    while (dispatch->pending_count < wanted_count &&
+           dispatch->pending_count < API_PROXY_REQUESTS_MAX &&
+           write(dispatch->control_fd, &message, 1) == 1)
+        dispatch->pending_count++;
 }
 
 static void leave_queue(struct downstream *client)
@@ -136,7 +137,7 @@ static void leave_slot(struct downstream *client)
         return;
     client->holds_slot = false;
     dispatch->unverified_count--;
-    ask_for_channels(dispatch);
+    request_channels(dispatch);
 }
 
 void dispatch_begin(struct downstream *client)
@@ -155,7 +156,7 @@ void dispatch_begin(struct downstream *client)
     client->queue = pooled ? &dispatch->pooled : &dispatch->authenticated;
     TAILQ_INSERT_TAIL(&client->queue->clients, client, in_queue);
     client->queue->count++;
-    ask_for_channels(dispatch);
+    request_channels(dispatch);
 }
 
 /* Alternates between the queues, so that busy authenticated clients do not starve new ones. */
@@ -173,20 +174,20 @@ static struct downstream *next_request(struct dispatch *dispatch)
 void dispatch_take_channel(struct dispatch *dispatch, int fd)
 {
     struct downstream *client = next_request(dispatch);
-    ASSERT(dispatch->asks_count > 0);
-    dispatch->asks_count--;
+    ASSERT(dispatch->pending_count > 0);
+    dispatch->pending_count--;
     if (client == NULL && fd >= 0) {
         close(fd);
     } else if (client != NULL && fd < 0) {
         client->closes = true;
-        downstream_answer(client, 503, "The agent has too many open requests. Try again later.");
+        downstream_respond(client, 503, "The agent has too many open requests. Try again later.");
     } else if (client != NULL) {
         client->holds_slot = client->queue == &dispatch->pooled;
         dispatch->unverified_count += client->holds_slot;
         leave_queue(client);
         exchange_attach(client, fd);
     }
-    ask_for_channels(dispatch);
+    request_channels(dispatch);
 }
 
 void dispatch_verified(struct downstream *client, bool authenticated)
@@ -216,5 +217,5 @@ void dispatch_sweep(struct dispatch *dispatch)
     struct anon_pool_member *victim;
     while ((victim = anon_pool_surplus(&dispatch->pool, uv_now(dispatch->http->loop))) != NULL)
         evict(victim);
-    ask_for_channels(dispatch);
+    request_channels(dispatch);
 }

@@ -54,30 +54,30 @@ static void finish(struct downstream *client)
     downstream_free(client);
 }
 
-void downstream_answer(struct downstream *client, unsigned status, const char *text)
+void downstream_respond(struct downstream *client, unsigned status, const char *text)
 {
-    struct buf answer = BUF_INIT;
+    struct buf response = BUF_INIT;
     /* Close the connection if the rest of the body would be parsed as the next request. */
     client->closes = client->closes || !client->request_body.done || client->http->stopping;
     client->status = status;
     if (client->http->dispatch != NULL && status == 502)
         text = "The agent closed the connection without a valid response.";
-    http_answer(status, text, client->closes, !client->head_only, &answer);
-    stream_write(client->stream, (struct bytes){answer.data, answer.size_bytes});
-    buf_fini(&answer);
+    http1_write_response(status, text, client->closes, !client->head_only, &response);
+    stream_write(client->stream, (struct bytes){response.data, response.size_bytes});
+    buf_fini(&response);
     exchange_end(client, false);
     downstream_next(client);
 }
 
 /* ---- the head */
 
-static void refuse(struct downstream *client, unsigned status)
+static void reject(struct downstream *client, unsigned status)
 {
-    struct buf answer = BUF_INIT;
-    http_answer(status, status == 431 ? "The request headers are too large." : "", true, true,
-                &answer);
-    stream_write(client->stream, (struct bytes){answer.data, answer.size_bytes});
-    buf_fini(&answer);
+    struct buf response = BUF_INIT;
+    http1_write_response(status, status == 431 ? "The request headers are too large." : "", true,
+                         true, &response);
+    stream_write(client->stream, (struct bytes){response.data, response.size_bytes});
+    buf_fini(&response);
     finish(client);
 }
 
@@ -90,7 +90,7 @@ static const char *next_id(struct http *http, char text[static 33])
     return text;
 }
 
-uint32_t downstream_number(struct http *http)
+uint32_t downstream_next_number(struct http *http)
 {
     if (++http->requests_count == 0)
         http->requests_count++;
@@ -98,12 +98,12 @@ uint32_t downstream_number(struct http *http)
 }
 
 /* Returns true if the client used TLS, to this proxy or to a trusted one in front of it. */
-static bool is_secure(const struct downstream *client, const struct http_head *head)
+static bool is_secure(const struct downstream *client, const struct http1_head *head)
 {
     const struct http *http = client->http;
     struct address peer;
     struct error ignored = ERROR_INIT;
-    if (client->secure || http->trusted_count == 0 || !http_forwarded_as_https(head) ||
+    if (client->secure || http->trusted_count == 0 || !http1_forwarded_as_https(head) ||
         address_parse(client->address, 0, &peer, &ignored) < 0)
         return client->secure;
     for (size_t i = 0; i < http->trusted_count; i++)
@@ -113,18 +113,18 @@ static bool is_secure(const struct downstream *client, const struct http_head *h
 }
 
 /* `normal` is the normalized request target. Pods get the original one unless it is rewritten. */
-static void note_request(struct downstream *client, const struct http_head *head,
+static void note_request(struct downstream *client, const struct http1_head *head,
                          const struct route *route, struct bytes normal)
 {
     char id[33];
     struct buf target = BUF_INIT;
     const struct target *options = route != NULL ? route->target : NULL;
-    const struct http_client from = {.address = client->address,
-                                     .secure = is_secure(client, head),
-                                     .request_id = next_id(client->http, id)};
-    client->head_only = http_text_is(head->method, "HEAD");
-    client->safe = client->head_only || http_text_is(head->method, "GET") ||
-                   http_text_is(head->method, "OPTIONS");
+    const struct http1_client from = {.address = client->address,
+                                      .secure = is_secure(client, head),
+                                      .request_id = next_id(client->http, id)};
+    client->head_only = http1_equals_nocase(head->method, "HEAD");
+    client->safe = client->head_only || http1_equals_nocase(head->method, "GET") ||
+                   http1_equals_nocase(head->method, "OPTIONS");
     client->closes = head->closes;
     client->upgrades = head->upgrades;
     client->expects_continue = head->expects_continue;
@@ -132,40 +132,40 @@ static void note_request(struct downstream *client, const struct http_head *head
     client->request_bytes = 0;
     client->status = 0;
     client->tries = 0;
-    client->request = downstream_number(client->http);
+    client->request = downstream_next_number(client->http);
     client->started_ms = now_ms(client);
-    http_framing_init(&client->request_body, head);
+    http1_framing_init(&client->request_body, head);
     buf_clear(&client->sent);
     buf_clear(&client->response);
-    client->sent_is_whole = true;
+    client->sent_is_complete = true;
     if (options != NULL && options->replacement != NULL)
         routes_rewrite(route, options->replacement, options->replaces_all, normal, &target);
-    http_forward_request(head, &from,
-                         target.size_bytes > 0 ? (struct bytes){target.data, target.size_bytes}
-                                               : head->target,
-                         &client->sent);
+    http1_forward_request(head, &from,
+                          target.size_bytes > 0 ? (struct bytes){target.data, target.size_bytes}
+                                                : head->target,
+                          &client->sent);
     buf_fini(&target);
 }
 
 /* Uses status 308, which preserves the method, as ingress-nginx does. */
-static void redirect(struct downstream *client, const struct http_head *head)
+static void redirect(struct downstream *client, const struct http1_head *head)
 {
-    struct buf answer = BUF_INIT;
+    struct buf response = BUF_INIT;
     client->closes = client->closes || !client->request_body.done;
     client->status = 308;
-    http_redirect(head, client->closes, &answer);
-    stream_write(client->stream, (struct bytes){answer.data, answer.size_bytes});
-    buf_fini(&answer);
+    http1_redirect(head, client->closes, &response);
+    stream_write(client->stream, (struct bytes){response.data, response.size_bytes});
+    buf_fini(&response);
     exchange_end(client, false);
     downstream_next(client);
 }
 
 static struct target *choose_version(struct downstream *client, const struct route *route,
-                                     const struct http_head *head)
+                                     const struct http1_head *head)
 {
     const struct route *canary = route->canary;
     uint64_t draw = hash64_pair(client->request, client->http->seed);
-    if (canary == NULL || !canary_takes(canary->rules, head, draw))
+    if (canary == NULL || !canary_selects(canary->rules, head, draw))
         return route->target;
     if (!canary->rules->mirrors)
         return canary->target;
@@ -175,19 +175,19 @@ static struct target *choose_version(struct downstream *client, const struct rou
 }
 
 static bool needs_https(const struct downstream *client, const struct route *route,
-                        const struct http_head *head)
+                        const struct http1_head *head)
 {
     const struct target *target = route->target;
-    if (target->redirect == EDGE_REDIRECT_NONE || is_secure(client, head) ||
+    if (target->redirect == INGRESS_REDIRECT_NONE || is_secure(client, head) ||
         routes_is_acme_challenge(head->target))
         return false;
-    return target->redirect == EDGE_REDIRECT_ALL ||
+    return target->redirect == INGRESS_REDIRECT_ALL ||
            certificates_cover(client->http->certificates, route->owner, head->host,
                               route->host[0] == '\0');
 }
 
 static void follow_route(struct downstream *client, const struct route *route,
-                         const struct http_head *head)
+                         const struct http1_head *head)
 {
     struct target *target = route->target;
     bool redirects = needs_https(client, route, head);
@@ -197,7 +197,7 @@ static void follow_route(struct downstream *client, const struct route *route,
     if (redirects)
         redirect(client, head);
     else if (head->body_bytes > target->body_bytes_max)
-        downstream_answer(client, 413, "The request body is larger than the Ingress allows.");
+        downstream_respond(client, 413, "The request body is larger than the Ingress allows.");
     else
         exchange_begin(client);
 }
@@ -213,7 +213,7 @@ static bool begins_h2(const struct downstream *client)
 
 void downstream_take_request(struct downstream *client)
 {
-    static struct http_head head; /* Static because it is large; never used reentrantly. */
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
     struct http *http = client->http;
     unsigned status = 0;
     /* Some old clients send an empty line after a body (RFC 9112 2.2). */
@@ -228,11 +228,11 @@ void downstream_take_request(struct downstream *client)
             h2_open(client);
         return;
     }
-    enum http_verdict verdict = http_read_request(
+    enum http1_verdict verdict = http1_read_request(
         (struct bytes){client->input.data, client->input.size_bytes}, &head, &status);
-    if (verdict == HTTP_REFUSED)
-        refuse(client, status);
-    if (verdict != HTTP_COMPLETE)
+    if (verdict == HTTP1_REJECTED)
+        reject(client, status);
+    if (verdict != HTTP1_COMPLETE)
         return;
     set_idle(client, false);
     stream_note_progress(client->connection);
@@ -251,7 +251,7 @@ void downstream_take_request(struct downstream *client)
     else if (route != NULL)
         follow_route(client, route, &head);
     else
-        downstream_answer(client, 404, "No Ingress has a route for this host and path.");
+        downstream_respond(client, 404, "No Ingress has a route for this host and path.");
     buf_fini(&input);
 }
 
@@ -281,7 +281,7 @@ void downstream_next(struct downstream *client)
 /* ---- the connection */
 
 /* Buffers the data. Returns false if the buffer overflowed and the client was freed. */
-static bool keep(struct downstream *client, struct bytes data)
+static bool buffer_input(struct downstream *client, struct bytes data)
 {
     buf_append(&client->input, data.data, data.size_bytes);
     if (client->input.overflowed) {
@@ -300,15 +300,15 @@ static void on_received(void *user, struct bytes data)
     case CLIENT_HEAD:
         if (client->input.size_bytes == 0)
             client->deadline_ms = now_ms(client) + HEAD_MS;
-        if (keep(client, data) && !client->is_ready)
+        if (buffer_input(client, data) && !client->is_ready)
             downstream_take_request(client);
         return;
     case CLIENT_CONNECT:
-        (void)keep(client, data);
+        (void)buffer_input(client, data);
         return;
     case CLIENT_EXCHANGE:
         if (client->request_body.done || client->unverified)
-            (void)keep(client, data);
+            (void)buffer_input(client, data);
         else
             exchange_send(client, data);
         return;
@@ -388,7 +388,7 @@ void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
 
 static bool is_late(const struct downstream *client, uint64_t time_ms)
 {
-    if (client->state == CLIENT_EXCHANGE && exchange_trickles(client))
+    if (client->state == CLIENT_EXCHANGE && exchange_is_too_slow(client))
         return true;
     if (client->http->stopping && client->is_idle && client->request != 0 &&
         client->input.size_bytes == 0)
@@ -406,7 +406,7 @@ void downstream_check_time(struct downstream *client, uint64_t time_ms)
     if (client->state != CLIENT_HEAD)
         exchange_check_time(client);
     else if (client->input.size_bytes > 0)
-        refuse(client, 408);
+        reject(client, 408);
     else
         finish(client);
 }

@@ -14,7 +14,7 @@
 #define UNSAFE_IDLE_MS_MAX 1000
 /* Timeout for a pod that has left the table, because a dead node closes no connections. Any final
  * data arrives well within it. */
-#define ENDED_SILENCE_MS 1000
+#define ENDED_IDLE_MS 1000
 /* A body of known size gets BODY_MS, plus a second for every BODY_BYTES_PER_SECOND_MIN received.
  * These are the defaults of Apache's mod_reqtimeout. Bodies of unknown size are exempt. */
 #define BODY_MS                   20000
@@ -31,7 +31,7 @@ static uint64_t now_ms(const struct downstream *client)
 
 static void renew_deadline(struct downstream *client)
 {
-    client->deadline_ms = now_ms(client) + client->target->silence_ms_max;
+    client->deadline_ms = now_ms(client) + client->target->timeout_ms;
 }
 
 static void leave_pod(struct downstream *client, bool reusable)
@@ -68,7 +68,7 @@ static void mirror(struct downstream *client)
     if (shadow == NULL)
         return;
     client->shadow = NULL;
-    if (client->tries > 0 && client->request_body.done && client->sent_is_whole &&
+    if (client->tries > 0 && client->request_body.done && client->sent_is_complete &&
         !client->upgrades)
         mirror_request(client, shadow);
     target_release(client->http, shadow);
@@ -97,11 +97,11 @@ static struct stream_events events_of(struct downstream *client);
 static void give_up(struct downstream *client)
 {
     if (client->tries > 0)
-        downstream_answer(client, 502, "No pod of the Service accepts connections.");
+        downstream_respond(client, 502, "No pod of the Service accepts connections.");
     else if (backend_pods_count(client->backend) == 0)
-        downstream_answer(client, 503, "No pod of the Service is ready.");
+        downstream_respond(client, 503, "No pod of the Service is ready.");
     else
-        downstream_answer(client, 503, "All pods of the Service are busy.");
+        downstream_respond(client, 503, "All pods of the Service are busy.");
 }
 
 /* Sends the part of the body that is buffered. */
@@ -118,15 +118,16 @@ static void forget_sent(struct downstream *client)
 {
     if (client->shadow != NULL || (client->safe && !client->responded))
         return;
-    client->sent_is_whole = false;
+    client->sent_is_complete = false;
     buf_fini(&client->sent);
 }
 
 static void send_body(struct downstream *client)
 {
-    static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
+    static const char continue_line[] = "HTTP/1.1 100 Continue\r\n\r\n";
     if (client->expects_continue)
-        stream_write(client->stream, (struct bytes){(const uint8_t *)go_on, sizeof(go_on) - 1});
+        stream_write(client->stream,
+                     (struct bytes){(const uint8_t *)continue_line, sizeof(continue_line) - 1});
     client->expects_continue = false;
     downstream_resume(client);
     if (!client->request_body.done && client->input.size_bytes > 0)
@@ -196,9 +197,9 @@ void exchange_attach(struct downstream *client, int fd)
 /* Keeps a copy of the forwarded data, up to SENT_BYTES_MAX. */
 static void remember(struct downstream *client, struct bytes data)
 {
-    client->sent_is_whole =
-        client->sent_is_whole && client->sent.size_bytes + data.size_bytes <= SENT_BYTES_MAX;
-    if (client->sent_is_whole)
+    client->sent_is_complete =
+        client->sent_is_complete && client->sent.size_bytes + data.size_bytes <= SENT_BYTES_MAX;
+    if (client->sent_is_complete)
         buf_append(&client->sent, data.data, data.size_bytes);
     else
         buf_fini(&client->sent);
@@ -209,14 +210,14 @@ static void abort_request(struct downstream *client, unsigned status, const char
     if (client->responded)
         downstream_free(client);
     else
-        downstream_answer(client, status, text);
+        downstream_respond(client, status, text);
 }
 
 void exchange_send(struct downstream *client, struct bytes data)
 {
     size_t size_bytes = data.size_bytes;
     if (client->state == CLIENT_EXCHANGE) {
-        if (!http_framing_take(&client->request_body, data, &size_bytes)) {
+        if (!http1_framing_take(&client->request_body, data, &size_bytes)) {
             client->closes = true;
             abort_request(client, 400, "The chunked request body is malformed.");
             return;
@@ -255,7 +256,7 @@ void exchange_drained(struct downstream *client)
 
 /* ---- from the pod */
 
-static void pass_on(struct downstream *client, struct bytes data)
+static void forward(struct downstream *client, struct bytes data)
 {
     stream_note_progress(client->connection);
     stream_write(client->stream, data);
@@ -267,11 +268,11 @@ static void pass_body(struct downstream *client, struct bytes data)
 {
     size_t size_bytes;
     renew_deadline(client);
-    if (!http_framing_take(&client->response_body, data, &size_bytes)) {
+    if (!http1_framing_take(&client->response_body, data, &size_bytes)) {
         downstream_free(client); /* Close, so that the client sees the response as incomplete. */
         return;
     }
-    pass_on(client, (struct bytes){data.data, size_bytes});
+    forward(client, (struct bytes){data.data, size_bytes});
     if (!client->response_body.done)
         return;
     /* Do not reuse a connection that has bytes after the response. */
@@ -292,18 +293,18 @@ static void begin_tunnel(struct downstream *client)
 }
 
 /* Parses the head in `response`. Returns false if it is incomplete or the exchange has ended. */
-static bool read_response(struct downstream *client, struct http_head *head)
+static bool read_response(struct downstream *client, struct http1_head *head)
 {
     static const uint8_t methods[] = "HEADGET";
     struct bytes method = {methods + (client->head_only ? 0 : 4), client->head_only ? 4 : 3};
     for (;;) {
-        enum http_verdict verdict = http_read_response(
+        enum http1_verdict verdict = http1_read_response(
             (struct bytes){client->response.data, client->response.size_bytes}, method, head);
-        if (verdict == HTTP_MORE)
+        if (verdict == HTTP1_MORE)
             return false;
-        if (verdict == HTTP_REFUSED ||
+        if (verdict == HTTP1_REJECTED ||
             (head->upgrades && (!client->upgrades || !client->request_body.done))) {
-            downstream_answer(client, 502, "The pod's response is not valid HTTP/1.1.");
+            downstream_respond(client, 502, "The pod's response is not valid HTTP/1.1.");
             return false;
         }
         if (head->status >= 200 || head->upgrades)
@@ -314,7 +315,7 @@ static bool read_response(struct downstream *client, struct http_head *head)
 
 static void take_response(struct downstream *client)
 {
-    static struct http_head head; /* Static because it is large; never used reentrantly. */
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
     struct buf out = BUF_INIT, response;
     if (!read_response(client, &head))
         return;
@@ -323,16 +324,16 @@ static void take_response(struct downstream *client)
     client->status = head.status;
     client->pod_closes = head.closes;
     client->closes = client->closes || client->http->stopping || !client->request_body.done ||
-                     head.body == HTTP_BODY_TO_END;
-    http_framing_init(&client->response_body, &head);
-    http_forward_response(&head, client->closes, &out);
+                     head.body == HTTP1_BODY_TO_END;
+    http1_framing_init(&client->response_body, &head);
+    http1_forward_response(&head, client->closes, &out);
     stream_write(client->stream, (struct bytes){out.data, out.size_bytes});
     buf_fini(&out);
     response = client->response;
     client->response = BUF_INIT;
     struct bytes rest = {response.data + head.size_bytes, response.size_bytes - head.size_bytes};
     if (head.upgrades) {
-        pass_on(client, rest);
+        forward(client, rest);
         begin_tunnel(client);
     } else {
         pass_body(client, rest);
@@ -343,13 +344,13 @@ static void take_response(struct downstream *client)
 /* Reads the agent's first response, which is 100 if it accepted the credentials. */
 static void take_verdict(struct downstream *client)
 {
-    static struct http_head head; /* Static because it is large; never used reentrantly. */
-    enum http_verdict verdict =
-        http_read_response((struct bytes){client->response.data, client->response.size_bytes},
-                           (struct bytes){0}, &head);
-    if (verdict == HTTP_MORE)
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
+    enum http1_verdict verdict =
+        http1_read_response((struct bytes){client->response.data, client->response.size_bytes},
+                            (struct bytes){0}, &head);
+    if (verdict == HTTP1_MORE)
         return;
-    client->unverified = verdict != HTTP_COMPLETE || head.status != 100;
+    client->unverified = verdict != HTTP1_COMPLETE || head.status != 100;
     dispatch_verified(client, !client->unverified);
     if (!client->unverified)
         buf_consume(&client->response, head.size_bytes);
@@ -368,7 +369,7 @@ static void on_received(void *user, struct bytes data)
 {
     struct downstream *client = user;
     if (client->state == CLIENT_TUNNEL) {
-        pass_on(client, data);
+        forward(client, data);
     } else if (client->responded) {
         pass_body(client, data);
     } else {
@@ -382,10 +383,10 @@ static void on_received(void *user, struct bytes data)
 
 /* ---- failures */
 
-static void try_another(struct downstream *client, bool refused)
+static void try_another(struct downstream *client, bool connect_failed)
 {
-    if (refused)
-        pod_refused(client->http->backends, client->pod);
+    if (connect_failed)
+        pod_connect_failed(client->http->backends, client->pod);
     leave_pod(client, false);
     try_pod(client);
 }
@@ -399,15 +400,15 @@ static void on_ended(void *user)
         client->closes = true;
         exchange_end(client, false);
         downstream_next(client);
-    } else if (client->responded && client->response_body.body == HTTP_BODY_TO_END) {
+    } else if (client->responded && client->response_body.body == HTTP1_BODY_TO_END) {
         exchange_end(client, false);
         downstream_next(client);
     } else if (client->responded) {
         downstream_free(client);
-    } else if (client->safe && client->sent_is_whole && client->response.size_bytes == 0) {
+    } else if (client->safe && client->sent_is_complete && client->response.size_bytes == 0) {
         try_another(client, !client->reused);
     } else {
-        downstream_answer(client, 502, "The pod closed the connection without a response.");
+        downstream_respond(client, 502, "The pod closed the connection without a response.");
     }
 }
 
@@ -420,24 +421,24 @@ static struct stream_events events_of(struct downstream *client)
                                   .ended = on_ended};
 }
 
-bool exchange_trickles(const struct downstream *client)
+bool exchange_is_too_slow(const struct downstream *client)
 {
     ASSERT(client->state == CLIENT_EXCHANGE);
-    if (client->request_body.done || client->request_body.body != HTTP_BODY_SIZED ||
+    if (client->request_body.done || client->request_body.body != HTTP1_BODY_SIZED ||
         client->responded || stream_is_full(client->upstream))
         return false;
-    uint64_t silence_ms = client->target->silence_ms_max;
-    uint64_t allowed_ms = (silence_ms < BODY_MS ? silence_ms : BODY_MS) +
+    uint64_t timeout_ms = client->target->timeout_ms;
+    uint64_t allowed_ms = (timeout_ms < BODY_MS ? timeout_ms : BODY_MS) +
                           client->request_bytes / BODY_BYTES_PER_SECOND_MIN * 1000;
     return now_ms(client) - client->started_ms > allowed_ms;
 }
 
 void exchange_check_pod(struct downstream *client)
 {
-    uint64_t heard_ms = client->deadline_ms - client->target->silence_ms_max;
+    uint64_t heard_ms = client->deadline_ms - client->target->timeout_ms;
     ASSERT(client->state == CLIENT_EXCHANGE);
-    if (client->pod == NULL || !pod_has_ended(client->pod) ||
-        now_ms(client) < heard_ms + ENDED_SILENCE_MS)
+    if (client->pod == NULL || !pod_is_removed(client->pod) ||
+        now_ms(client) < heard_ms + ENDED_IDLE_MS)
         return;
     if (client->responded)
         downstream_free(client); /* Close, so that the client sees the response as incomplete. */
@@ -453,7 +454,7 @@ void exchange_check_time(struct downstream *client)
     else if (client->responded)
         downstream_free(client);
     else if (!client->request_body.done)
-        downstream_answer(client, 408, "Timed out waiting for the rest of the request.");
+        downstream_respond(client, 408, "Timed out waiting for the rest of the request.");
     else
-        downstream_answer(client, 504, "The pod did not respond in time.");
+        downstream_respond(client, 504, "The pod did not respond in time.");
 }

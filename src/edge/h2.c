@@ -37,19 +37,19 @@ struct request {
     int32_t id;
     struct stream *stream; /* NULL once downstream.c has released it. */
     bool gone;             /* nghttp2 has closed the stream. */
-    uint64_t moved_ms;     /* When the client last read data. */
+    uint64_t progress_ms;  /* When the client last read data. */
 
     /* From the client: */
     struct buf method, target, host, cookies, fields;
     size_t head_bytes;
-    bool has_length, chunked, paused, all_came;
+    bool has_length, chunked, paused, body_is_complete;
     struct buf waiting; /* Body data not yet delivered. */
 
     /* To the client: */
-    struct buf answer;   /* The response head, until it is complete. */
-    size_t answer_bytes; /* Size of the head, which nghttp2 may have copied. */
-    struct http_framing body;
-    bool answered, ended, was_full;
+    struct buf response;   /* The response head, until it is complete. */
+    size_t response_bytes; /* Size of the head, which nghttp2 may have copied. */
+    struct http1_framing body;
+    bool responded, ended, was_full;
     struct buf out, trailers;
 };
 LIST_HEAD(request_list, request);
@@ -79,9 +79,9 @@ static void on_later(uv_timer_t *timer);
 static void request_free(struct request *request)
 {
     struct h2 *h2 = request->h2;
-    struct buf *const all[] = {&request->method,  &request->target, &request->host,
-                               &request->cookies, &request->fields, &request->waiting,
-                               &request->answer,  &request->out,    &request->trailers};
+    struct buf *const all[] = {&request->method,   &request->target, &request->host,
+                               &request->cookies,  &request->fields, &request->waiting,
+                               &request->response, &request->out,    &request->trailers};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         buf_fini(all[i]);
     h2->heads_bytes -= request->head_bytes;
@@ -93,10 +93,10 @@ static void request_free(struct request *request)
 
 static size_t request_bytes(const struct request *request)
 {
-    const struct buf *const all[] = {&request->method,  &request->target, &request->host,
-                                     &request->cookies, &request->fields, &request->waiting,
-                                     &request->answer,  &request->out,    &request->trailers};
-    size_t size_bytes = sizeof(*request) + STREAM_BYTES + request->answer_bytes;
+    const struct buf *const all[] = {&request->method,   &request->target, &request->host,
+                                     &request->cookies,  &request->fields, &request->waiting,
+                                     &request->response, &request->out,    &request->trailers};
+    size_t size_bytes = sizeof(*request) + STREAM_BYTES + request->response_bytes;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         size_bytes += all[i]->capacity_bytes;
     return size_bytes;
@@ -142,10 +142,10 @@ static void flush(struct h2 *h2)
 
 /* ---- the virtual stream that downstream.c uses */
 
-static void let_go(struct request *request)
+static void release(struct request *request)
 {
     request->stream = NULL;
-    request->moved_ms = now_ms(request->h2);
+    request->progress_ms = now_ms(request->h2);
     if (request->gone)
         request_free(request);
 }
@@ -173,8 +173,8 @@ static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, siz
     buf_consume(&request->out, count);
     if (request->out.size_bytes == 0)
         buf_fini(&request->out);
-    request->answer_bytes = 0;
-    request->moved_ms = now_ms(request->h2);
+    request->response_bytes = 0;
+    request->progress_ms = now_ms(request->h2);
     if (request->ended && request->out.size_bytes == 0) {
         *ret_flags |= NGHTTP2_DATA_FLAG_EOF;
         if (request->trailers.size_bytes > 0) {
@@ -190,7 +190,7 @@ static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, siz
     return (ssize_t)count;
 }
 
-static void submit(struct request *request, const struct http_head *head)
+static void submit(struct request *request, const struct http1_head *head)
 {
     struct h2_fields fields = {.count = 0};
     char status[4];
@@ -198,9 +198,9 @@ static void submit(struct request *request, const struct http_head *head)
     (void)snprintf(status, sizeof(status), "%03u", head->status % 1000);
     h2_add_field(&fields, H2_TEXT(":status"), (struct bytes){(const uint8_t *)status, 3});
     h2_add_head(&fields, head);
-    http_framing_init(&request->body, head);
-    request->answered = true;
-    request->answer_bytes = head->size_bytes;
+    http1_framing_init(&request->body, head);
+    request->responded = true;
+    request->response_bytes = head->size_bytes;
     request->ended = request->body.done;
     (void)nghttp2_submit_response(request->h2->session, request->id, fields.all, fields.count,
                                   request->ended ? NULL : &provider);
@@ -218,18 +218,18 @@ static void submit_continue(struct request *request)
 /* Parses and submits the response head. Returns false if it is incomplete. */
 static bool take_head(struct request *request)
 {
-    static struct http_head head; /* large, and used by one at a time */
-    struct buf *answer = &request->answer;
+    static struct http1_head head; /* large, and used by one at a time */
+    struct buf *response = &request->response;
     struct bytes method = {request->method.data, request->method.size_bytes};
     do {
-        if (http_read_response((struct bytes){answer->data, answer->size_bytes}, method, &head) !=
-            HTTP_COMPLETE)
+        if (http1_read_response((struct bytes){response->data, response->size_bytes}, method,
+                                &head) != HTTP1_COMPLETE)
             return false; /* The proxy's own output always parses. */
         if (head.status >= 200)
             submit(request, &head);
         else if (head.status == 100)
             submit_continue(request);
-        buf_consume(answer, head.size_bytes);
+        buf_consume(response, head.size_bytes);
     } while (head.status < 200);
     return true;
 }
@@ -237,7 +237,8 @@ static bool take_head(struct request *request)
 static void put_body(struct request *request, struct bytes data)
 {
     size_t size_bytes;
-    (void)http_framing_decode(&request->body, data, &request->out, &request->trailers, &size_bytes);
+    (void)http1_framing_decode(&request->body, data, &request->out, &request->trailers,
+                               &size_bytes);
     request->ended = request->ended || request->body.done;
     request->was_full = request->was_full || request->out.size_bytes > OUT_BYTES_MAX;
     (void)nghttp2_session_resume_data(request->h2->session, request->id);
@@ -248,17 +249,17 @@ static void on_write(void *user, struct bytes data)
     struct request *request = user;
     if (request->gone)
         return;
-    if (request->answered) {
+    if (request->responded) {
         put_body(request, data);
     } else {
-        buf_append(&request->answer, data.data, data.size_bytes);
+        buf_append(&request->response, data.data, data.size_bytes);
         if (!take_head(request)) {
             flush(request->h2); /* An interim response. */
             return;
         }
-        if (request->answer.size_bytes > 0)
-            put_body(request, (struct bytes){request->answer.data, request->answer.size_bytes});
-        buf_fini(&request->answer);
+        if (request->response.size_bytes > 0)
+            put_body(request, (struct bytes){request->response.data, request->response.size_bytes});
+        buf_fini(&request->response);
     }
     flush(request->h2);
 }
@@ -289,14 +290,14 @@ static void on_close(void *user)
     if (!request->gone && !request->ended)
         (void)nghttp2_submit_rst_stream(h2->session, NGHTTP2_FLAG_NONE, request->id,
                                         NGHTTP2_INTERNAL_ERROR);
-    let_go(request);
+    release(request);
     flush(h2);
 }
 
 static void on_finish(void *user)
 {
     struct request *request = user;
-    if (!request->gone && request->answered && request->body.body == HTTP_BODY_TO_END) {
+    if (!request->gone && request->responded && request->body.body == HTTP1_BODY_TO_END) {
         request->ended = true;
         (void)nghttp2_session_resume_data(request->h2->session, request->id);
     }
@@ -340,7 +341,7 @@ static void deliver_waiting(struct request *request)
         (void)nghttp2_session_consume_stream(request->h2->session, request->id, waiting.size_bytes);
     deliver(request, (struct bytes){waiting.data, waiting.size_bytes});
     buf_fini(&waiting);
-    if (request->all_came && request->chunked && request->stream != NULL) {
+    if (request->body_is_complete && request->chunked && request->stream != NULL) {
         request->chunked = false;
         stream_part_received(request->stream, (struct bytes){(const uint8_t *)"0\r\n\r\n", 5});
     }
@@ -391,7 +392,7 @@ static void begin(struct request *request, bool has_body)
 {
     struct h2 *h2 = request->h2;
     struct buf head = BUF_INIT;
-    request->all_came = !has_body;
+    request->body_is_complete = !has_body;
     request->stream = stream_new_part(h2->http->loop, &part, request);
     stream_set_owner(request->stream, stream_owner(h2->stream));
     struct downstream *client =
@@ -421,7 +422,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     stream_note_traffic(sizeof(*request) + STREAM_BYTES);
     request->h2 = h2;
     request->id = frame->hd.stream_id;
-    request->moved_ms = now_ms(h2); /* The rest of the head may arrive in later packets. */
+    request->progress_ms = now_ms(h2); /* The rest of the head may arrive in later packets. */
     LIST_INSERT_HEAD(&h2->requests, request, entry);
     (void)nghttp2_session_set_stream_user_data(session, request->id, request);
     return 0;
@@ -429,18 +430,18 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
 
 static void take_field(struct request *request, struct bytes name, struct bytes value)
 {
-    if (http_text_is(name, ":method")) {
+    if (http1_equals_nocase(name, ":method")) {
         put(&request->method, value);
-    } else if (http_text_is(name, ":path")) {
+    } else if (http1_equals_nocase(name, ":path")) {
         put(&request->target, value);
-    } else if (http_text_is(name, ":authority") ||
-               (http_text_is(name, "host") && request->host.size_bytes == 0)) {
+    } else if (http1_equals_nocase(name, ":authority") ||
+               (http1_equals_nocase(name, "host") && request->host.size_bytes == 0)) {
         put(&request->host, value);
-    } else if (http_text_is(name, "cookie")) { /* RFC 9113 8.2.3 */
+    } else if (http1_equals_nocase(name, "cookie")) { /* RFC 9113 8.2.3 */
         buf_append_text(&request->cookies, request->cookies.size_bytes > 0 ? "; " : "");
         put(&request->cookies, value);
-    } else if (name.data[0] != ':' && !http_text_is(name, "host")) {
-        request->has_length |= http_text_is(name, "content-length");
+    } else if (name.data[0] != ':' && !http1_equals_nocase(name, "host")) {
+        request->has_length |= http1_equals_nocase(name, "content-length");
         put(&request->fields, name);
         buf_append_text(&request->fields, ": ");
         put(&request->fields, value);
@@ -465,7 +466,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (h2->heads_bytes > HEADS_BYTES_MAX)
         (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, request->id,
                                         NGHTTP2_REFUSED_STREAM);
-    if (request->head_bytes > HTTP_HEAD_BYTES_MAX || h2->heads_bytes > HEADS_BYTES_MAX)
+    if (request->head_bytes > HTTP1_HEAD_BYTES_MAX || h2->heads_bytes > HEADS_BYTES_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     take_field(request, (struct bytes){name, name_bytes}, (struct bytes){value, value_bytes});
     return 0;
@@ -481,7 +482,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
         begin(request, !ends);
     } else if (ends) {
-        request->all_came = true;
+        request->body_is_complete = true;
         if (!request->paused)
             deliver_waiting(request);
     }
@@ -524,7 +525,7 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
 /* ---- the connection */
 
 /* Flushes output. Returns false if the connection has ended. */
-static bool go_on(struct h2 *h2)
+static bool flush_or_close(struct h2 *h2)
 {
     flush(h2);
     if (nghttp2_session_want_read(h2->session) != 0 || nghttp2_session_want_write(h2->session) != 0)
@@ -535,7 +536,7 @@ static bool go_on(struct h2 *h2)
     return false;
 }
 
-static void end(struct h2 *h2)
+static void close_connection(struct h2 *h2)
 {
     struct stream *stream = h2->stream;
     h2_free(h2);
@@ -549,19 +550,19 @@ static void on_received(void *user, struct bytes data)
     ssize_t taken_bytes = nghttp2_session_mem_recv(h2->session, data.data, data.size_bytes);
     h2->receiving = false;
     if (taken_bytes < 0 || h2->provoked_count > RESETS_BURST)
-        end(h2);
+        close_connection(h2);
     else
-        (void)go_on(h2);
+        (void)flush_or_close(h2);
 }
 
 static void on_drained(void *user)
 {
-    (void)go_on(user);
+    (void)flush_or_close(user);
 }
 
 static void on_ended(void *user)
 {
-    end(user);
+    close_connection(user);
 }
 
 static nghttp2_session *session_new(struct h2 *h2)
@@ -584,7 +585,7 @@ static nghttp2_session *session_new(struct h2 *h2)
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, REQUESTS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW_BYTES},
-        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP_HEAD_BYTES_MAX}};
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP1_HEAD_BYTES_MAX}};
     (void)nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings,
                                   sizeof(settings) / sizeof(settings[0]));
     return session;
@@ -622,7 +623,7 @@ static void stop(struct h2 *h2)
     (void)nghttp2_submit_goaway(h2->session, NGHTTP2_FLAG_NONE,
                                 nghttp2_session_get_last_proc_stream_id(h2->session),
                                 NGHTTP2_NO_ERROR, NULL, 0);
-    (void)go_on(h2);
+    (void)flush_or_close(h2);
 }
 
 static void check_time(struct h2 *h2, uint64_t time_ms)
@@ -631,13 +632,13 @@ static void check_time(struct h2 *h2, uint64_t time_ms)
     h2->provoked_count -=
         h2->provoked_count < RESETS_PER_SECOND ? h2->provoked_count : RESETS_PER_SECOND;
     LIST_FOREACH (request, &h2->requests, entry)
-        if (request->stream == NULL && !request->gone && time_ms > request->moved_ms + UNREAD_MS)
+        if (request->stream == NULL && !request->gone && time_ms > request->progress_ms + UNREAD_MS)
             (void)nghttp2_submit_rst_stream(h2->session, NGHTTP2_FLAG_NONE, request->id,
                                             NGHTTP2_CANCEL);
     if (LIST_EMPTY(&h2->requests) && time_ms > h2->idle_since_ms + IDLE_MS)
         stop(h2);
     else
-        (void)go_on(h2);
+        (void)flush_or_close(h2);
 }
 
 void h2_check_time(struct http *http)

@@ -22,13 +22,13 @@ struct call {
     struct h2_pod *pod;
     int32_t id;            /* 0 until the request head is complete. */
     struct stream *stream; /* NULL once exchange.c has released it. */
-    bool told;             /* The stream was notified that it is connected. */
+    bool connect_notified; /* The stream was notified that it is connected. */
     bool gone;             /* nghttp2 has closed the stream. */
 
     /* To the pod: */
     struct buf head;
     size_t head_bytes; /* Size of the copy that nghttp2 may hold. */
-    struct http_framing body;
+    struct http1_framing body;
     bool ended, was_full;
     struct buf out;
 
@@ -53,7 +53,7 @@ struct h2_pod {
 static void on_later(uv_timer_t *timer);
 static void on_ended(void *user);
 
-static void soon(struct h2_pod *pod)
+static void schedule(struct h2_pod *pod)
 {
     (void)uv_timer_start(&pod->later, on_later, 0, 0);
 }
@@ -148,7 +148,7 @@ static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, siz
     return (ssize_t)count;
 }
 
-static void submit(struct call *call, const struct http_head *head)
+static void submit(struct call *call, const struct http1_head *head)
 {
     struct h2_fields fields = {.count = 0};
     nghttp2_data_provider provider = {.source.ptr = call, .read_callback = read_out};
@@ -158,7 +158,7 @@ static void submit(struct call *call, const struct http_head *head)
     h2_add_field(&fields, H2_TEXT(":path"), head->target);
     h2_add_field(&fields, H2_TEXT("te"), H2_TEXT("trailers")); /* Required by gRPC. */
     h2_add_head(&fields, head);
-    http_framing_init(&call->body, head);
+    http1_framing_init(&call->body, head);
     call->ended = call->body.done;
     call->head_bytes = head->size_bytes;
     call->id = nghttp2_submit_request(call->pod->session, NULL, fields.all, fields.count,
@@ -167,14 +167,14 @@ static void submit(struct call *call, const struct http_head *head)
         call->id = 0;
         call->gone = true;
         retire(call->pod);
-        soon(call->pod);
+        schedule(call->pod);
     }
 }
 
 static void put_body(struct call *call, struct bytes data)
 {
     size_t size_bytes;
-    (void)http_framing_decode(&call->body, data, &call->out, NULL, &size_bytes);
+    (void)http1_framing_decode(&call->body, data, &call->out, NULL, &size_bytes);
     call->ended = call->ended || call->body.done;
     call->was_full = call->was_full || call->out.size_bytes > OUT_BYTES_MAX;
     (void)nghttp2_session_resume_data(call->pod->session, call->id);
@@ -182,7 +182,7 @@ static void put_body(struct call *call, struct bytes data)
 
 static void on_write(void *user, struct bytes data)
 {
-    static struct http_head head; /* large, and used by one at a time */
+    static struct http1_head head; /* large, and used by one at a time */
     struct call *call = user;
     unsigned status;
     if (call->gone)
@@ -191,8 +191,8 @@ static void on_write(void *user, struct bytes data)
         put_body(call, data);
     } else {
         buf_append(&call->head, data.data, data.size_bytes);
-        if (http_read_request((struct bytes){call->head.data, call->head.size_bytes}, &head,
-                              &status) != HTTP_COMPLETE)
+        if (http1_read_request((struct bytes){call->head.data, call->head.size_bytes}, &head,
+                               &status) != HTTP1_COMPLETE)
             return;
         submit(call, &head);
         size_t rest_bytes = call->head.size_bytes - head.size_bytes;
@@ -217,7 +217,7 @@ static void on_resume(void *user)
 {
     struct call *call = user;
     call->paused = false;
-    soon(call->pod);
+    schedule(call->pod);
 }
 
 static void on_close(void *user)
@@ -230,7 +230,7 @@ static void on_close(void *user)
     else /* The call is freed when nghttp2 closes the stream. */
         (void)nghttp2_submit_rst_stream(pod->session, NGHTTP2_FLAG_NONE, call->id, NGHTTP2_CANCEL);
     flush(pod);
-    soon(pod); /* This may have been the last call. */
+    schedule(pod); /* This may have been the last call. */
 }
 
 static size_t buffered_bytes(const void *user)
@@ -282,20 +282,20 @@ static void on_later(uv_timer_t *timer)
     struct call *call, *next;
     LIST_FOREACH_SAFE(call, &pod->calls, entry, next)
     {
-        if (call->stream != NULL && pod->connected && !call->told) {
-            call->told = true;
+        if (call->stream != NULL && pod->connected && !call->connect_notified) {
+            call->connect_notified = true;
             stream_part_connected(call->stream);
-            soon(pod); /* Handle any consequences in the next loop iteration. */
+            schedule(pod); /* Handle any consequences in the next loop iteration. */
             return;
         }
         if (call->stream != NULL && !call->paused && call->waiting.size_bytes > 0) {
             deliver(call);
-            soon(pod);
+            schedule(pod);
             return;
         }
         if (call->stream != NULL && call->gone && call->waiting.size_bytes == 0) {
             stream_part_ended(call->stream);
-            soon(pod);
+            schedule(pod);
             return;
         }
     }
@@ -332,13 +332,13 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     (void)user;
     if (call == NULL)
         return 0;
-    if (call->fields.size_bytes + name_bytes + value_bytes > HTTP_HEAD_BYTES_MAX)
+    if (call->fields.size_bytes + name_bytes + value_bytes > HTTP1_HEAD_BYTES_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     if (name[0] == ':') { /* ":status", which has three digits. */
         (void)snprintf(call->status, sizeof(call->status), "%.*s", (int)value_bytes, value);
         return 0;
     }
-    call->has_length |= http_text_is((struct bytes){name, name_bytes}, "content-length");
+    call->has_length |= http1_equals_nocase((struct bytes){name, name_bytes}, "content-length");
     buf_append(&call->fields, name, name_bytes);
     buf_append_text(&call->fields, ": ");
     buf_append(&call->fields, value, value_bytes);
@@ -428,7 +428,7 @@ static void on_connected(void *user)
 {
     struct h2_pod *pod = user;
     pod->connected = true;
-    soon(pod);
+    schedule(pod);
 }
 
 static void on_ended(void *user)
@@ -445,7 +445,7 @@ static void on_ended(void *user)
         if (call->stream == NULL)
             call_free(call);
     }
-    soon(pod);
+    schedule(pod);
 }
 
 static void on_received(void *user, struct bytes data)
@@ -513,6 +513,6 @@ struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip
     stream_set_events(call->stream, events);
     LIST_INSERT_HEAD(&pod->calls, call, entry);
     if (pod->connected)
-        soon(pod);
+        schedule(pod);
     return call->stream;
 }

@@ -12,11 +12,12 @@ void h2_add_field(struct h2_fields *fields, struct bytes name, struct bytes valu
 }
 
 /* Connection-specific fields (RFC 9113 8.2.2). */
-static bool is_of_connection(struct bytes name)
+static bool is_connection_specific(struct bytes name)
 {
-    return http_text_is(name, "connection") || http_text_is(name, "transfer-encoding") ||
-           http_text_is(name, "keep-alive") || http_text_is(name, "upgrade") ||
-           http_text_is(name, "proxy-connection") || http_text_is(name, "host");
+    return http1_equals_nocase(name, "connection") ||
+           http1_equals_nocase(name, "transfer-encoding") ||
+           http1_equals_nocase(name, "keep-alive") || http1_equals_nocase(name, "upgrade") ||
+           http1_equals_nocase(name, "proxy-connection") || http1_equals_nocase(name, "host");
 }
 
 static void add_lower(struct h2_fields *fields, struct bytes name, struct bytes value)
@@ -27,10 +28,10 @@ static void add_lower(struct h2_fields *fields, struct bytes name, struct bytes 
     h2_add_field(fields, name, value);
 }
 
-void h2_add_head(struct h2_fields *fields, const struct http_head *head)
+void h2_add_head(struct h2_fields *fields, const struct http1_head *head)
 {
     for (size_t i = 0; i < head->fields_count; i++)
-        if (!is_of_connection(head->fields[i].name))
+        if (!is_connection_specific(head->fields[i].name))
             add_lower(fields, head->fields[i].name, head->fields[i].value);
 }
 

@@ -9,7 +9,7 @@
 #include "proxy/head.h"
 
 /* The fields of a head plus those that HTTP/2 adds. */
-#define H2_FIELDS_MAX (HTTP_FIELDS_MAX + 8)
+#define H2_FIELDS_MAX (HTTP1_FIELDS_MAX + 8)
 
 struct h2_fields {
     nghttp2_nv all[H2_FIELDS_MAX]; /* Points into the added data. */
@@ -20,7 +20,7 @@ struct h2_fields {
 
 void h2_add_field(struct h2_fields *fields, struct bytes name, struct bytes value);
 /* Adds all fields except Host and the hop-by-hop ones. Lowercases their names in place. */
-void h2_add_head(struct h2_fields *fields, const struct http_head *head);
+void h2_add_head(struct h2_fields *fields, const struct http1_head *head);
 /* Adds CRLF-terminated "name: value" lines, as in chunked trailers. Lowercases the names in
  * place. */
 void h2_add_lines(struct h2_fields *fields, struct buf *lines);

@@ -10,7 +10,7 @@
 #define SWEEP_MS 1000
 /* Accepting this many connections takes a few milliseconds. Existing connections are then
  * served. */
-#define ACCEPTS_PER_TURN_MAX 64
+#define ACCEPT_BATCH_MAX 64
 /* Descriptors reserved for other uses. Each client may need two. */
 #define FILES_KEPT 256
 /* Keeps the sweep short. Memory has its own budget (shed.c). */
@@ -82,7 +82,7 @@ static void on_connection(uv_stream_t *tcp, int status)
     struct listener *listener = (struct listener *)(void *)tcp;
     if (status < 0)
         return;
-    if (++listener->accepted_count % ACCEPTS_PER_TURN_MAX == 0)
+    if (++listener->accepted_count % ACCEPT_BATCH_MAX == 0)
         (void)uv_idle_start(&listener->deferred, accept_deferred);
     else
         accept_client(listener);

@@ -19,7 +19,7 @@ bool http_set_routes(void *http, struct bytes key, struct bytes value);
 bool http_set_certificate(void *http, struct bytes key, struct bytes value);
 bool http_set_trusted_proxies(void *http, struct bytes key, struct bytes value);
 /* Puts the changes into effect for subsequent requests. */
-void http_settle(struct http *http);
+void http_commit(struct http *http);
 
 /* Appends the request counters of routes (INGRESS_COUNTS): all of them, or those that changed since
  * the last call. */

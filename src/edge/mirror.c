@@ -63,9 +63,9 @@ void mirror_request(const struct downstream *client, struct target *version)
     copy->closes = true;
     copy->safe = client->safe;
     copy->head_only = client->head_only;
-    copy->request = downstream_number(http);
+    copy->request = downstream_next_number(http);
     copy->started_ms = uv_now(http->loop);
-    copy->sent_is_whole = true;
+    copy->sent_is_complete = true;
     buf_append(&copy->sent, client->sent.data, client->sent.size_bytes);
     version->references++;
     copy->target = version;

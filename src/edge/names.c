@@ -15,7 +15,7 @@
 /* Datagrams per loop iteration, so that other work is not starved. */
 #define DATAGRAMS_MAX 64
 
-struct names {
+struct dns_server {
     uv_loop_t *loop;
     struct dns_zone *zone;
     struct dns_domains domains;
@@ -25,38 +25,38 @@ struct names {
     uv_poll_t poll;
     int udp_fd, tcp_fd; /* -1 if disabled. */
     bool started;
-    struct names_tcp *tcp;
+    struct dns_tcp *tcp;
     struct buf reply; /* The reply to the current query. */
     size_t waiting_count;
-    struct names_counts counts;
+    struct dns_server_counts counts;
 };
 
 /* A query that is waiting for upstream servers. */
 struct waiting {
-    struct names *names;
-    struct names_asker asker;
+    struct dns_server *dns_server;
+    struct dns_requester requester;
     struct dns_query query;
     struct dns_plan plan;
     size_t bytes_max;
 };
 
-static void send_reply(struct names *names, const struct names_asker *asker)
+static void send_reply(struct dns_server *dns_server, const struct dns_requester *requester)
 {
-    const struct buf *reply = &names->reply;
-    if (asker->client != NULL)
-        names_tcp_reply(asker->client, (struct bytes){reply->data, reply->size_bytes});
-    else if (asker->fd >= 0) /* If the send buffer is full, the reply is dropped. */
-        (void)sendto(asker->fd, reply->data, reply->size_bytes, MSG_DONTWAIT,
-                     (const struct sockaddr *)&asker->address, asker->address_bytes);
+    const struct buf *reply = &dns_server->reply;
+    if (requester->client != NULL)
+        dns_tcp_reply(requester->client, (struct bytes){reply->data, reply->size_bytes});
+    else if (requester->fd >= 0) /* If the send buffer is full, the reply is dropped. */
+        (void)sendto(requester->fd, reply->data, reply->size_bytes, MSG_DONTWAIT,
+                     (const struct sockaddr *)&requester->address, requester->address_bytes);
 }
 
 static void finish(struct waiting *waiting)
 {
-    struct names *names = waiting->names;
-    send_reply(names, &waiting->asker);
-    if (waiting->asker.client != NULL)
-        names_tcp_forget(waiting->asker.client);
-    names->waiting_count--;
+    struct dns_server *dns_server = waiting->dns_server;
+    send_reply(dns_server, &waiting->requester);
+    if (waiting->requester.client != NULL)
+        dns_tcp_release(waiting->requester.client);
+    dns_server->waiting_count--;
     mem_free(waiting);
 }
 
@@ -65,22 +65,23 @@ static void on_answer(void *user, struct bytes answer);
 /* Follows the plan until it has an answer or must query an upstream server. */
 static void follow(struct waiting *waiting)
 {
-    struct names *names = waiting->names;
+    struct dns_server *dns_server = waiting->dns_server;
     struct buf kept = BUF_INIT;
     for (;;) {
         const struct dns_name *name = &waiting->plan.names[waiting->plan.next];
         buf_clear(&kept);
-        if (!dns_cache_get(names->cache, name, waiting->query.type, uv_now(names->loop), &kept)) {
+        if (!dns_cache_get(dns_server->cache, name, waiting->query.type, uv_now(dns_server->loop),
+                           &kept)) {
             buf_fini(&kept);
-            names->counts.forwarded++;
-            upstream_ask(names->upstream, name, waiting->query.type, on_answer, waiting);
+            dns_server->counts.forwarded++;
+            upstream_query(dns_server->upstream, name, waiting->query.type, on_answer, waiting);
             return;
         }
-        buf_clear(&names->reply);
-        names->counts.from_cache++;
-        if (dns_resume(&names->domains, &waiting->query, &waiting->plan,
+        buf_clear(&dns_server->reply);
+        dns_server->counts.from_cache++;
+        if (dns_resume(&dns_server->domains, &waiting->query, &waiting->plan,
                        (struct bytes){kept.data, kept.size_bytes}, waiting->bytes_max,
-                       &names->reply))
+                       &dns_server->reply))
             break;
     }
     buf_fini(&kept);
@@ -90,135 +91,138 @@ static void follow(struct waiting *waiting)
 static void on_answer(void *user, struct bytes answer)
 {
     struct waiting *waiting = user;
-    struct names *names = waiting->names;
+    struct dns_server *dns_server = waiting->dns_server;
     const struct dns_name *name = &waiting->plan.names[waiting->plan.next];
-    dns_cache_put(names->cache, name, waiting->query.type, uv_now(names->loop), answer);
-    names->counts.failed += answer.size_bytes == 0;
-    buf_clear(&names->reply);
-    if (dns_resume(&names->domains, &waiting->query, &waiting->plan, answer, waiting->bytes_max,
-                   &names->reply))
+    dns_cache_put(dns_server->cache, name, waiting->query.type, uv_now(dns_server->loop), answer);
+    dns_server->counts.failed += answer.size_bytes == 0;
+    buf_clear(&dns_server->reply);
+    if (dns_resume(&dns_server->domains, &waiting->query, &waiting->plan, answer,
+                   waiting->bytes_max, &dns_server->reply))
         finish(waiting);
     else
         follow(waiting);
 }
 
-static void wait_for_others(struct names *names, const struct names_asker *asker,
-                            const struct dns_query *query, const struct dns_plan *plan,
-                            size_t bytes_max)
+static void forward_query(struct dns_server *dns_server, const struct dns_requester *requester,
+                          const struct dns_query *query, const struct dns_plan *plan,
+                          size_t bytes_max)
 {
     struct waiting *waiting = MEM_NEW(struct waiting);
-    *waiting = (struct waiting){names, *asker, *query, *plan, bytes_max};
-    if (asker->client != NULL)
-        names_tcp_remember(asker->client);
-    names->waiting_count++;
+    *waiting = (struct waiting){dns_server, *requester, *query, *plan, bytes_max};
+    if (requester->client != NULL)
+        dns_tcp_retain(requester->client);
+    dns_server->waiting_count++;
     follow(waiting);
 }
 
-static void take_query(void *context, const struct names_asker *asker, struct bytes packet)
+static void take_query(void *context, const struct dns_requester *requester, struct bytes packet)
 {
-    struct names *names = context;
+    struct dns_server *dns_server = context;
     struct dns_query query;
     struct dns_plan plan;
     bool is_query;
     enum dns_code code = dns_query_read(packet, &query, &is_query);
     if (!is_query)
         return;
-    names->counts.queries++;
-    buf_clear(&names->reply);
-    size_t bytes_max = asker->client != NULL ? DNS_MESSAGE_BYTES_MAX : query.reply_bytes_max;
-    if (code == DNS_CODE_OK && !names->has_domain)
+    dns_server->counts.queries++;
+    buf_clear(&dns_server->reply);
+    size_t bytes_max = requester->client != NULL ? DNS_MESSAGE_BYTES_MAX : query.reply_bytes_max;
+    if (code == DNS_CODE_OK && !dns_server->has_domain)
         code = DNS_CODE_SERVER_FAILED;
     if (code != DNS_CODE_OK) {
-        dns_refuse(&query, code, &names->reply);
-        send_reply(names, asker);
+        dns_reply_error(&query, code, &dns_server->reply);
+        send_reply(dns_server, requester);
         return;
     }
-    if (dns_resolve(names->zone, &names->domains, &query, bytes_max, &names->reply, &plan)) {
-        names->counts.from_zone++;
-        send_reply(names, asker);
+    if (dns_resolve(dns_server->zone, &dns_server->domains, &query, bytes_max, &dns_server->reply,
+                    &plan)) {
+        dns_server->counts.from_zone++;
+        send_reply(dns_server, requester);
     } else {
-        wait_for_others(names, asker, &query, &plan, bytes_max);
+        forward_query(dns_server, requester, &query, &plan, bytes_max);
     }
 }
 
 static void on_datagrams(uv_poll_t *poll, int status, int events)
 {
-    struct names *names = poll->data;
+    struct dns_server *dns_server = poll->data;
     uint8_t packet[DNS_DATAGRAM_BYTES_MAX + 1];
     (void)status;
     (void)events;
     for (int i = 0; i < DATAGRAMS_MAX; i++) {
-        struct names_asker asker = {.fd = names->udp_fd, .address_bytes = sizeof(asker.address)};
-        ssize_t count = recvfrom(names->udp_fd, packet, sizeof(packet), MSG_DONTWAIT,
-                                 (struct sockaddr *)&asker.address, &asker.address_bytes);
+        struct dns_requester requester = {.fd = dns_server->udp_fd,
+                                          .address_bytes = sizeof(requester.address)};
+        ssize_t count = recvfrom(dns_server->udp_fd, packet, sizeof(packet), MSG_DONTWAIT,
+                                 (struct sockaddr *)&requester.address, &requester.address_bytes);
         if (count < 0)
             return;
-        take_query(names, &asker, (struct bytes){packet, (size_t)count});
+        take_query(dns_server, &requester, (struct bytes){packet, (size_t)count});
     }
 }
 
-struct names *names_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint64_t seed)
+struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint64_t seed)
 {
-    struct names *names = MEM_NEW(struct names);
-    *names = (struct names){.loop = loop,
-                            .zone = dns_zone_new(seed),
-                            .cache = dns_cache_new(seed),
-                            .upstream = upstream_new(loop),
-                            .udp_fd = udp_fd,
-                            .tcp_fd = tcp_fd};
-    buf_init(&names->reply, DNS_MESSAGE_BYTES_MAX + DNS_DATAGRAM_BYTES);
+    struct dns_server *dns_server = MEM_NEW(struct dns_server);
+    *dns_server = (struct dns_server){.loop = loop,
+                                      .zone = dns_zone_new(seed),
+                                      .cache = dns_cache_new(seed),
+                                      .upstream = upstream_new(loop),
+                                      .udp_fd = udp_fd,
+                                      .tcp_fd = tcp_fd};
+    buf_init(&dns_server->reply, DNS_MESSAGE_BYTES_MAX + DNS_DATAGRAM_BYTES);
     if (udp_fd >= 0)
-        ASSERT(uv_poll_init(loop, &names->poll, udp_fd) == 0);
-    names->poll.data = names;
-    return names;
+        ASSERT(uv_poll_init(loop, &dns_server->poll, udp_fd) == 0);
+    dns_server->poll.data = dns_server;
+    return dns_server;
 }
 
-void names_start(struct names *names)
+void dns_server_start(struct dns_server *dns_server)
 {
-    if (names->started)
+    if (dns_server->started)
         return;
-    names->started = true;
-    if (names->udp_fd >= 0)
-        ASSERT(uv_poll_start(&names->poll, UV_READABLE, on_datagrams) == 0);
-    if (names->tcp_fd >= 0)
-        names->tcp = names_tcp_new(names->loop, names->tcp_fd, take_query, names);
+    dns_server->started = true;
+    if (dns_server->udp_fd >= 0)
+        ASSERT(uv_poll_start(&dns_server->poll, UV_READABLE, on_datagrams) == 0);
+    if (dns_server->tcp_fd >= 0)
+        dns_server->tcp = dns_tcp_new(dns_server->loop, dns_server->tcp_fd, take_query, dns_server);
 }
 
-void names_set_domain(struct names *names, const char *domain)
+void dns_server_set_domain(struct dns_server *dns_server, const char *domain)
 {
     static const struct dns_name svc = {.size_bytes = 5, .data = "\3svc"};
-    names->has_domain = dns_name_parse(domain, &names->domains.cluster) &&
-                        dns_name_join(&svc, 1, &names->domains.cluster, &names->domains.services);
+    dns_server->has_domain =
+        dns_name_parse(domain, &dns_server->domains.cluster) &&
+        dns_name_join(&svc, 1, &dns_server->domains.cluster, &dns_server->domains.services);
 }
 
-void names_set_resolver(struct names *names, struct bytes text)
+void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text)
 {
     struct dns_config config;
     dns_config_parse(text, &config);
-    upstream_configure(names->upstream, &config);
-    memcpy(names->domains.searches, config.searches, sizeof(config.searches));
-    names->domains.searches_count = config.searches_count;
+    upstream_configure(dns_server->upstream, &config);
+    memcpy(dns_server->domains.searches, config.searches, sizeof(config.searches));
+    dns_server->domains.searches_count = config.searches_count;
 }
 
-struct dns_zone *names_zone(struct names *names)
+struct dns_zone *dns_server_zone(struct dns_server *dns_server)
 {
-    return names->zone;
+    return dns_server->zone;
 }
 
-void names_stop(struct names *names)
+void dns_server_stop(struct dns_server *dns_server)
 {
-    if (names->udp_fd >= 0)
-        (void)uv_poll_stop(&names->poll); /* Replies are still sent on the socket. */
-    if (names->tcp != NULL)
-        names_tcp_stop(names->tcp);
+    if (dns_server->udp_fd >= 0)
+        (void)uv_poll_stop(&dns_server->poll); /* Replies are still sent on the socket. */
+    if (dns_server->tcp != NULL)
+        dns_tcp_stop(dns_server->tcp);
 }
 
-size_t names_waiting_count(const struct names *names)
+size_t dns_server_pending_count(const struct dns_server *dns_server)
 {
-    return names->waiting_count;
+    return dns_server->waiting_count;
 }
 
-const struct names_counts *names_counts(const struct names *names)
+const struct dns_server_counts *dns_server_counts(const struct dns_server *dns_server)
 {
-    return &names->counts;
+    return &dns_server->counts;
 }

@@ -20,9 +20,9 @@
 /* Kernel send buffer per client; the default can grow to megabytes. */
 #define KERNEL_BYTES (32 << 10)
 
-struct names_client {
-    TAILQ_ENTRY(names_client) entry; /* Most recently active last. */
-    struct names_tcp *tcp;
+struct dns_tcp_client {
+    TAILQ_ENTRY(dns_tcp_client) entry; /* Most recently active last. */
+    struct dns_tcp *tcp;
     uv_tcp_t stream;
     uint64_t heard_ms;
     size_t references; /* One for the connection and one per pending query. */
@@ -31,15 +31,15 @@ struct names_client {
     uint8_t input[2 + QUERY_BYTES_MAX];
 };
 
-TAILQ_HEAD(client_queue, names_client);
+TAILQ_HEAD(client_queue, dns_tcp_client);
 
-struct names_tcp {
+struct dns_tcp {
     uv_loop_t *loop;
     uv_tcp_t listener;
     uv_timer_t sweep;
     struct client_queue clients;
     size_t clients_count, unread_bytes; /* Totals for the open connections. */
-    names_query_fn *on_query;
+    dns_query_fn *on_query;
     void *context;
 };
 
@@ -49,12 +49,12 @@ struct write {
     uint8_t data[];
 };
 
-void names_tcp_remember(struct names_client *client)
+void dns_tcp_retain(struct dns_tcp_client *client)
 {
     client->references++;
 }
 
-void names_tcp_forget(struct names_client *client)
+void dns_tcp_release(struct dns_tcp_client *client)
 {
     if (--client->references == 0)
         mem_free(client);
@@ -62,10 +62,10 @@ void names_tcp_forget(struct names_client *client)
 
 static void on_closed(uv_handle_t *handle)
 {
-    names_tcp_forget(handle->data);
+    dns_tcp_release(handle->data);
 }
 
-static void close_client(struct names_client *client)
+static void close_client(struct dns_tcp_client *client)
 {
     if (client->closed)
         return;
@@ -78,7 +78,7 @@ static void close_client(struct names_client *client)
 
 static void on_written(uv_write_t *request, int status)
 {
-    struct names_client *client = request->handle->data;
+    struct dns_tcp_client *client = request->handle->data;
     struct write *write = request->data;
     (void)status; /* The read callback detects a broken connection. */
     if (!client->closed) {
@@ -89,7 +89,7 @@ static void on_written(uv_write_t *request, int status)
 }
 
 /* The reset makes the kernel drop its buffers too. */
-static void reset_client(struct names_client *client)
+static void reset_client(struct dns_tcp_client *client)
 {
     static const struct linger reset = {.l_onoff = 1};
     int fd;
@@ -98,18 +98,18 @@ static void reset_client(struct names_client *client)
     close_client(client);
 }
 
-static void reset_slowest(struct names_tcp *tcp)
+static void reset_slowest(struct dns_tcp *tcp)
 {
-    struct names_client *client, *slowest = TAILQ_FIRST(&tcp->clients);
+    struct dns_tcp_client *client, *slowest = TAILQ_FIRST(&tcp->clients);
     TAILQ_FOREACH (client, &tcp->clients, entry)
         if (client->unread_bytes > slowest->unread_bytes)
             slowest = client;
     reset_client(slowest);
 }
 
-void names_tcp_reply(struct names_client *client, struct bytes packet)
+void dns_tcp_reply(struct dns_tcp_client *client, struct bytes packet)
 {
-    struct names_tcp *tcp = client->tcp;
+    struct dns_tcp *tcp = client->tcp;
     uv_stream_t *stream = (uv_stream_t *)&client->stream;
     if (client->unread_bytes > UNREAD_BYTES_MAX)
         reset_client(client);
@@ -138,15 +138,15 @@ void names_tcp_reply(struct names_client *client, struct bytes packet)
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
-    struct names_client *client = handle->data;
+    struct dns_tcp_client *client = handle->data;
     (void)suggested_bytes;
     *ret_buffer = uv_buf_init((char *)client->input + client->input_bytes,
                               (unsigned)(sizeof(client->input) - client->input_bytes));
 }
 
-static void take_queries(struct names_client *client)
+static void take_queries(struct dns_tcp_client *client)
 {
-    const struct names_asker asker = {.client = client, .fd = -1};
+    const struct dns_requester requester = {.client = client, .fd = -1};
     size_t at = 0;
     while (!client->closed && client->input_bytes - at >= 2) {
         const uint8_t *data = client->input + at;
@@ -157,7 +157,8 @@ static void take_queries(struct names_client *client)
         }
         if (client->input_bytes - at < 2 + size_bytes)
             break;
-        client->tcp->on_query(client->tcp->context, &asker, (struct bytes){data + 2, size_bytes});
+        client->tcp->on_query(client->tcp->context, &requester,
+                              (struct bytes){data + 2, size_bytes});
         at += 2 + size_bytes;
     }
     client->input_bytes -= at;
@@ -166,7 +167,7 @@ static void take_queries(struct names_client *client)
 
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
-    struct names_client *client = stream->data;
+    struct dns_tcp_client *client = stream->data;
     (void)buffer;
     if (count < 0) {
         close_client(client);
@@ -176,15 +177,15 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     TAILQ_REMOVE(&client->tcp->clients, client, entry);
     TAILQ_INSERT_TAIL(&client->tcp->clients, client, entry);
     client->input_bytes += (size_t)count;
-    names_tcp_remember(client);
+    dns_tcp_retain(client);
     take_queries(client);
-    names_tcp_forget(client);
+    dns_tcp_release(client);
 }
 
 static void on_sweep(uv_timer_t *timer)
 {
-    struct names_tcp *tcp = timer->data;
-    struct names_client *client;
+    struct dns_tcp *tcp = timer->data;
+    struct dns_tcp_client *client;
     while ((client = TAILQ_FIRST(&tcp->clients)) != NULL &&
            client->heard_ms + IDLE_MS <= uv_now(tcp->loop))
         close_client(client);
@@ -194,12 +195,12 @@ static void on_sweep(uv_timer_t *timer)
 
 static void on_connection(uv_stream_t *listener, int status)
 {
-    struct names_tcp *tcp = listener->data;
+    struct dns_tcp *tcp = listener->data;
     if (status < 0)
         return;
     if (tcp->clients_count >= CLIENTS_MAX)
         close_client(TAILQ_FIRST(&tcp->clients));
-    struct names_client *client = MEM_NEW(struct names_client);
+    struct dns_tcp_client *client = MEM_NEW(struct dns_tcp_client);
     client->tcp = tcp;
     client->references = 1;
     client->heard_ms = uv_now(tcp->loop);
@@ -213,10 +214,10 @@ static void on_connection(uv_stream_t *listener, int status)
         close_client(client);
 }
 
-struct names_tcp *names_tcp_new(uv_loop_t *loop, int fd, names_query_fn *on_query, void *context)
+struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, dns_query_fn *on_query, void *context)
 {
-    struct names_tcp *tcp = MEM_NEW(struct names_tcp);
-    *tcp = (struct names_tcp){.loop = loop, .on_query = on_query, .context = context};
+    struct dns_tcp *tcp = MEM_NEW(struct dns_tcp);
+    *tcp = (struct dns_tcp){.loop = loop, .on_query = on_query, .context = context};
     TAILQ_INIT(&tcp->clients);
     ASSERT(uv_tcp_init(loop, &tcp->listener) == 0 && uv_timer_init(loop, &tcp->sweep) == 0);
     tcp->listener.data = tcp->sweep.data = tcp;
@@ -227,7 +228,7 @@ struct names_tcp *names_tcp_new(uv_loop_t *loop, int fd, names_query_fn *on_quer
     return tcp;
 }
 
-void names_tcp_stop(struct names_tcp *tcp)
+void dns_tcp_stop(struct dns_tcp *tcp)
 {
     uv_close((uv_handle_t *)&tcp->listener, NULL);
 }

@@ -8,26 +8,27 @@
 
 #include "base/buf.h"
 
-struct names_client;
+struct dns_tcp_client;
 
 /* The destination of a reply: a TCP connection or, if `client` is NULL, a UDP address. */
-struct names_asker {
-    struct names_client *client;
+struct dns_requester {
+    struct dns_tcp_client *client;
     int fd;
     struct sockaddr_storage address;
     socklen_t address_bytes;
 };
-typedef void names_query_fn(void *context, const struct names_asker *asker, struct bytes packet);
+typedef void dns_query_fn(void *context, const struct dns_requester *requester,
+                          struct bytes packet);
 
-struct names_tcp;
+struct dns_tcp;
 
-struct names_tcp *names_tcp_new(uv_loop_t *loop, int fd, names_query_fn *on_query, void *context);
-void names_tcp_stop(struct names_tcp *tcp);
+struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, dns_query_fn *on_query, void *context);
+void dns_tcp_stop(struct dns_tcp *tcp);
 
 /* Sends a reply. Does nothing if the client has disconnected. */
-void names_tcp_reply(struct names_client *client, struct bytes packet);
+void dns_tcp_reply(struct dns_tcp_client *client, struct bytes packet);
 /* These take and release a reference to the client. */
-void names_tcp_remember(struct names_client *client);
-void names_tcp_forget(struct names_client *client);
+void dns_tcp_retain(struct dns_tcp_client *client);
+void dns_tcp_release(struct dns_tcp_client *client);
 
 #endif

@@ -21,8 +21,8 @@
 enum { FD_TABLE = 3, FD_DNS_UDP, FD_DNS_TCP, FD_HTTP, FD_HTTPS };
 
 /* How long a replaced process may take to finish its requests. */
-#define DRAIN_MS_MAX  ((uint64_t)3600 * 1000)
-#define DRAIN_LOOK_MS 100
+#define DRAIN_MS_MAX   ((uint64_t)3600 * 1000)
+#define DRAIN_CHECK_MS 100
 /* Interval between reports of the request counters. */
 #define REPORT_MS 1000
 
@@ -30,13 +30,13 @@ enum { FD_TABLE = 3, FD_DNS_UDP, FD_DNS_TCP, FD_HTTP, FD_HTTPS };
  * clients and the table. */
 static const struct sandbox sandbox = {.uid = 64207, .memory_bytes_max = (size_t)1 << 30};
 
-struct edge {
+struct ingress {
     uv_loop_t loop;
     uv_signal_t sigterm;
     uv_timer_t drain;
     uint64_t drained_ms; /* Deadline for draining. */
     uv_timer_t report;
-    struct names *names;
+    struct dns_server *dns_server;
     struct http *http;
     struct table *table;
 };
@@ -51,121 +51,123 @@ static int socket_at(int fd)
 
 static bool set_domain(void *context, struct bytes key, struct bytes value)
 {
-    struct edge *edge = context;
-    struct edge_reader reader = {value.data, value.data + value.size_bytes, false};
+    struct ingress *ingress = context;
+    struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
     (void)key;
     if (value.size_bytes > 0)
-        names_set_domain(edge->names, edge_take_text(&reader));
+        dns_server_set_domain(ingress->dns_server, ingress_take_string(&reader));
     return !reader.bad;
 }
 
 static bool set_resolver(void *context, struct bytes key, struct bytes value)
 {
-    struct edge *edge = context;
+    struct ingress *ingress = context;
     (void)key;
-    names_set_resolver(edge->names, value);
+    dns_server_set_resolver(ingress->dns_server, value);
     return true;
 }
 
 static bool set_name(void *context, struct bytes key, struct bytes value)
 {
-    struct edge *edge = context;
+    struct ingress *ingress = context;
     struct dns_name name = {.size_bytes = (uint8_t)key.size_bytes};
     if (key.size_bytes == 0 || key.size_bytes > DNS_NAME_BYTES_MAX ||
         key.data[key.size_bytes - 1] != 0)
         return false;
     memcpy(name.data, key.data, key.size_bytes);
-    return dns_zone_set(names_zone(edge->names), &name, value);
+    return dns_zone_set(dns_server_zone(ingress->dns_server), &name, value);
 }
 
-static void on_settled(void *context)
+static void on_applied(void *context)
 {
-    http_settle(((struct edge *)context)->http);
+    http_commit(((struct ingress *)context)->http);
 }
 
-static void tell_counts(struct edge *edge, bool all)
+static void report_counts(struct ingress *ingress, bool all)
 {
     struct buf frames = BUF_INIT;
-    http_counts(edge->http, all, &frames);
-    table_tell(edge->table, (struct bytes){frames.data, frames.size_bytes});
+    http_counts(ingress->http, all, &frames);
+    table_send(ingress->table, (struct bytes){frames.data, frames.size_bytes});
     buf_fini(&frames);
 }
 
-static void on_whole(void *context)
+static void on_full_table(void *context)
 {
-    struct edge *edge = context;
-    names_start(edge->names);
-    http_start(edge->http);
-    tell_counts(edge, true); /* The table may be from a new agent. */
+    struct ingress *ingress = context;
+    dns_server_start(ingress->dns_server);
+    http_start(ingress->http);
+    report_counts(ingress, true); /* The table may be from a new agent. */
 }
 
 static void on_report(uv_timer_t *timer)
 {
-    tell_counts(timer->data, false);
+    report_counts(timer->data, false);
 }
 
 /* ---- draining; a new process shares the sockets */
 
 static void on_drain(uv_timer_t *timer)
 {
-    struct edge *edge = timer->data;
-    if ((names_waiting_count(edge->names) == 0 && http_clients_count(edge->http) == 0 &&
-         stream_sending_count() == 0) ||
-        uv_now(&edge->loop) >= edge->drained_ms)
-        uv_stop(&edge->loop);
+    struct ingress *ingress = timer->data;
+    if ((dns_server_pending_count(ingress->dns_server) == 0 &&
+         http_clients_count(ingress->http) == 0 && stream_sending_count() == 0) ||
+        uv_now(&ingress->loop) >= ingress->drained_ms)
+        uv_stop(&ingress->loop);
 }
 
 static void on_sigterm(uv_signal_t *signal, int number)
 {
-    struct edge *edge = signal->data;
+    struct ingress *ingress = signal->data;
     (void)number;
-    if (edge->drained_ms != 0)
+    if (ingress->drained_ms != 0)
         return;
-    edge->drained_ms = uv_now(&edge->loop) + DRAIN_MS_MAX;
-    table_stop(edge->table);
-    names_stop(edge->names);
-    http_stop(edge->http);
-    ASSERT(uv_timer_start(&edge->drain, on_drain, 0, DRAIN_LOOK_MS) == 0);
+    ingress->drained_ms = uv_now(&ingress->loop) + DRAIN_MS_MAX;
+    table_stop(ingress->table);
+    dns_server_stop(ingress->dns_server);
+    http_stop(ingress->http);
+    ASSERT(uv_timer_start(&ingress->drain, on_drain, 0, DRAIN_CHECK_MS) == 0);
 }
 
 /* ---- startup */
 
-static void open_edge(struct edge *edge, size_t files_max)
+static void open_ingress(struct ingress *ingress, size_t files_max)
 {
     uint64_t seed = 0;
     ASSERT(getrandom(&seed, sizeof(seed), 0) == (ssize_t)sizeof(seed));
-    ASSERT(uv_loop_init(&edge->loop) == 0);
-    ASSERT(uv_signal_init(&edge->loop, &edge->sigterm) == 0);
-    ASSERT(uv_timer_init(&edge->loop, &edge->drain) == 0);
-    ASSERT(uv_timer_init(&edge->loop, &edge->report) == 0);
-    edge->sigterm.data = edge->drain.data = edge->report.data = edge;
-    ASSERT(uv_timer_start(&edge->report, on_report, REPORT_MS, REPORT_MS) == 0);
-    ASSERT(uv_signal_start(&edge->sigterm, on_sigterm, SIGTERM) == 0);
-    edge->names = names_new(&edge->loop, socket_at(FD_DNS_UDP), socket_at(FD_DNS_TCP), seed);
-    edge->http = http_new(&edge->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS), files_max, seed);
+    ASSERT(uv_loop_init(&ingress->loop) == 0);
+    ASSERT(uv_signal_init(&ingress->loop, &ingress->sigterm) == 0);
+    ASSERT(uv_timer_init(&ingress->loop, &ingress->drain) == 0);
+    ASSERT(uv_timer_init(&ingress->loop, &ingress->report) == 0);
+    ingress->sigterm.data = ingress->drain.data = ingress->report.data = ingress;
+    ASSERT(uv_timer_start(&ingress->report, on_report, REPORT_MS, REPORT_MS) == 0);
+    ASSERT(uv_signal_start(&ingress->sigterm, on_sigterm, SIGTERM) == 0);
+    ingress->dns_server =
+        dns_server_new(&ingress->loop, socket_at(FD_DNS_UDP), socket_at(FD_DNS_TCP), seed);
+    ingress->http =
+        http_new(&ingress->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS), files_max, seed);
     const struct table_handlers handlers = {
-        .kinds = {[EDGE_DOMAIN] = {set_domain, edge},
-                  [EDGE_RESOLVER] = {set_resolver, edge},
-                  [EDGE_NAME] = {set_name, edge},
-                  [EDGE_BACKEND] = {http_set_backend, edge->http},
-                  [EDGE_TRUSTED_PROXIES] = {http_set_trusted_proxies, edge->http},
-                  [EDGE_ROUTES] = {http_set_routes, edge->http},
-                  [EDGE_CERTIFICATE] = {http_set_certificate, edge->http}},
-        .context = edge,
-        .settled = on_settled,
-        .whole = on_whole,
+        .kinds = {[INGRESS_DOMAIN] = {set_domain, ingress},
+                  [INGRESS_RESOLVER] = {set_resolver, ingress},
+                  [INGRESS_NAME] = {set_name, ingress},
+                  [INGRESS_BACKEND] = {http_set_backend, ingress->http},
+                  [INGRESS_TRUSTED_PROXIES] = {http_set_trusted_proxies, ingress->http},
+                  [INGRESS_ROUTES] = {http_set_routes, ingress->http},
+                  [INGRESS_CERTIFICATE] = {http_set_certificate, ingress->http}},
+        .context = ingress,
+        .applied = on_applied,
+        .full_table = on_full_table,
     };
-    edge->table = table_new(&edge->loop, FD_TABLE, &handlers);
+    ingress->table = table_new(&ingress->loop, FD_TABLE, &handlers);
 }
 
-bool edge_wanted(int argc, char **argv)
+bool ingress_wanted(int argc, char **argv)
 {
     return argc == 2 && strcmp(argv[1], "edge") == 0 && socket_at(FD_TABLE) >= 0;
 }
 
-int edge_main(void)
+int ingress_main(void)
 {
-    static struct edge edge;
+    static struct ingress ingress;
     struct error error = ERROR_INIT;
     size_t files_max = 0;
     sigset_t term; /* Blocked until its handler is installed (src/runtime/keeper/edge.c). */
@@ -179,8 +181,8 @@ int edge_main(void)
         return 1;
     }
     tls_memory_init();
-    open_edge(&edge, files_max);
+    open_ingress(&ingress, files_max);
     (void)sigprocmask(SIG_UNBLOCK, &term, NULL);
-    (void)uv_run(&edge.loop, UV_RUN_DEFAULT);
+    (void)uv_run(&ingress.loop, UV_RUN_DEFAULT);
     return 0;
 }

@@ -65,7 +65,7 @@ static int hide_files(struct error *error)
     return hidden ? 0 : error_set_errno(error, errnum, "cannot change to an empty root directory");
 }
 
-static int give_up_root(uint32_t uid, struct error *error)
+static int drop_root(uint32_t uid, struct error *error)
 {
     if (geteuid() != 0)
         return 0;
@@ -200,7 +200,7 @@ static int filter_calls(const struct sandbox *sandbox, struct error *error)
 int sandbox_enter(const struct sandbox *sandbox, size_t *ret_files_max, struct error *error)
 {
     set_oom_score();
-    if (give_up_root(sandbox->uid, error) < 0 || limit_resources(ret_files_max, error) < 0)
+    if (drop_root(sandbox->uid, error) < 0 || limit_resources(ret_files_max, error) < 0)
         return -1;
     /* Die with the parent, since nothing else would stop this process. Changing the user clears
      * this setting, so it must come afterward. */

@@ -15,8 +15,8 @@
 #include "base/memory.h"
 #include "tls_memory.h"
 
-#define READ_BYTES         ((size_t)64 << 10)
-#define THRIFTY_READ_BYTES ((size_t)8 << 10)
+#define READ_BYTES       ((size_t)64 << 10)
+#define SMALL_READ_BYTES ((size_t)8 << 10)
 /* The kernel's buffer keeps the link busy, so the proxy needs very little of its own. */
 #define FULL_BYTES ((size_t)4 << 10)
 /* Limits what the kernel holds beyond the bytes in flight (TCP_NOTSENT_LOWAT). */
@@ -35,7 +35,7 @@
 /* Keepalive probes repeat at this interval. The peer is considered dead after UNACKED_MS
  * (tcp(7)). */
 #define KEEPALIVE_INTERVAL_S 10
-#define UNHEARD_MS           30000
+#define UNACKED_MS           30000
 
 struct stream {
     uv_tcp_t tcp;
@@ -71,7 +71,7 @@ static size_t sending_count; /* Streams with unsent bytes. */
 
 static LIST_HEAD(, stream) accepted;
 static size_t accepted_count;
-static bool is_thrifty;
+static bool uses_small_reads;
 static struct {
     size_t left_bytes;
     void (*due)(void *context); /* NULL if no callback is pending. */
@@ -228,12 +228,12 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
     const struct stream *stream = handle->data;
     size_t size_bytes = stream->read_bytes_max > 0 ? stream->read_bytes_max : READ_BYTES;
     (void)suggested_bytes;
-    if (is_thrifty && size_bytes > THRIFTY_READ_BYTES)
-        size_bytes = THRIFTY_READ_BYTES;
+    if (uses_small_reads && size_bytes > SMALL_READ_BYTES)
+        size_bytes = SMALL_READ_BYTES;
     *ret_buffer = uv_buf_init(read_bytes, (unsigned)size_bytes);
 }
 
-static void tell_end(struct stream *stream)
+static void notify_end(struct stream *stream)
 {
     if (stream->finishing)
         stream_close(stream);
@@ -241,7 +241,7 @@ static void tell_end(struct stream *stream)
         stream->events.ended(stream->events.user);
 }
 
-static void tell_data(struct stream *stream, const void *data, size_t size_bytes)
+static void notify_data(struct stream *stream, const void *data, size_t size_bytes)
 {
     stream_note_traffic(size_bytes);
     if (stream->events.received != NULL)
@@ -257,7 +257,7 @@ static void receive_tls(struct stream *stream, const char *data, size_t size_byt
     (void)BIO_write(SSL_get_rbio(stream->ssl), data, (int)size_bytes);
     while (SSL_read_ex(stream->ssl, plain, sizeof(plain), &plain_bytes) == 1) {
         charge_tls(stream, before_bytes);
-        tell_data(stream, plain, plain_bytes);
+        notify_data(stream, plain, plain_bytes);
         if (stream->closed)
             return;
         before_bytes = tls_memory_bytes();
@@ -268,7 +268,7 @@ static void receive_tls(struct stream *stream, const char *data, size_t size_byt
         SSL_set0_rbio(stream->ssl, bio_new());
     charge_tls(stream, before_bytes);
     if (reason != SSL_ERROR_WANT_READ && reason != SSL_ERROR_WANT_WRITE)
-        tell_end(stream);
+        notify_end(stream);
 }
 
 static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
@@ -278,11 +278,11 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
         return;
     if (count < 0) {
         (void)uv_read_stop(handle);
-        tell_end(stream);
+        notify_end(stream);
     } else if (stream->ssl != NULL) {
         receive_tls(stream, buffer->base, (size_t)count);
     } else {
-        tell_data(stream, buffer->base, (size_t)count);
+        notify_data(stream, buffer->base, (size_t)count);
     }
     void (*due)(void *context) = traffic.due;
     if (due != NULL && traffic.left_bytes == 0) {
@@ -372,7 +372,7 @@ static void set_options(struct stream *stream)
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof(unsent_bytes));
     }
-    stream_set_timeout(stream, UNHEARD_MS);
+    stream_set_timeout(stream, UNACKED_MS);
 }
 
 /* Hashes only the /64 of an IPv6 client, which controls that whole prefix. */
@@ -416,7 +416,7 @@ static void on_connected(uv_connect_t *request, int status)
     if (stream->closed)
         return;
     if (status < 0) {
-        tell_end(stream);
+        notify_end(stream);
         return;
     }
     set_options(stream);
@@ -427,7 +427,7 @@ static void on_connected(uv_connect_t *request, int status)
 
 static void on_failed(uv_timer_t *timer)
 {
-    tell_end(timer->data);
+    notify_end(timer->data);
 }
 
 struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
@@ -490,7 +490,7 @@ void stream_part_connected(struct stream *stream)
 void stream_part_received(struct stream *stream, struct bytes data)
 {
     if (!stream->closed)
-        tell_data(stream, data.data, data.size_bytes);
+        notify_data(stream, data.data, data.size_bytes);
 }
 
 void stream_part_drained(struct stream *stream)
@@ -502,7 +502,7 @@ void stream_part_drained(struct stream *stream)
 void stream_part_ended(struct stream *stream)
 {
     if (!stream->closed)
-        tell_end(stream);
+        notify_end(stream);
 }
 
 /* ---- memory */
@@ -530,9 +530,9 @@ void stream_limit_reads(struct stream *stream, size_t size_bytes)
     stream->read_bytes_max = size_bytes;
 }
 
-void stream_set_thrifty(bool thrifty)
+void stream_set_small_reads(bool small_reads)
 {
-    is_thrifty = thrifty;
+    uses_small_reads = small_reads;
 }
 
 void stream_note_progress(struct stream *stream)
@@ -587,7 +587,7 @@ void stream_abort(struct stream *stream)
         return;
     if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
         (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
-    tell_end(stream);
+    notify_end(stream);
     /* Free the session now. The stream is freed only after this loop iteration, which may read much
      * more. */
     if (stream->closed) {

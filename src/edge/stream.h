@@ -88,7 +88,7 @@ size_t stream_buffered_bytes(const struct stream *stream);
 /* Limits each read from this stream to `size_bytes`. 0 restores the default. */
 void stream_limit_reads(struct stream *stream, size_t size_bytes);
 /* While set, all streams use small reads. */
-void stream_set_thrifty(bool thrifty);
+void stream_set_small_reads(bool small_reads);
 /* Records that an accepted stream has transferred part of a request or response. Accepts NULL. */
 void stream_note_progress(struct stream *stream);
 /* Calls `due` once, between two reads, after streams have carried another `size_bytes`. */

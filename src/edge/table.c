@@ -44,11 +44,11 @@ struct table {
     struct buf input;
     struct entries entries;
     uint32_t round;
-    bool is_whole; /* A full table has arrived and is not yet reported. */
+    bool is_complete; /* A full table has arrived and is not yet reported. */
     char *read_bytes;
 };
 
-static struct entry *entry_new(const struct edge_frame *frame)
+static struct entry *entry_new(const struct ingress_frame *frame)
 {
     struct entry *entry = mem_alloc(1, sizeof(*entry) + frame->key.size_bytes);
     entry->kind = (uint8_t)frame->kind;
@@ -57,13 +57,13 @@ static struct entry *entry_new(const struct edge_frame *frame)
     return entry;
 }
 
-static bool tell(struct table *table, unsigned kind, struct bytes key, struct bytes value)
+static bool call_handler(struct table *table, unsigned kind, struct bytes key, struct bytes value)
 {
     table_set_fn *handler = table->handlers.kinds[kind].set;
     return handler == NULL || handler(table->handlers.kinds[kind].context, key, value);
 }
 
-static bool set(struct table *table, const struct edge_frame *frame)
+static bool set(struct table *table, const struct ingress_frame *frame)
 {
     struct entry *entry = entry_new(frame);
     struct entry *old = RB_INSERT(entries, &table->entries, entry);
@@ -76,7 +76,7 @@ static bool set(struct table *table, const struct edge_frame *frame)
         RB_REMOVE(entries, &table->entries, entry);
         mem_free(entry);
     }
-    return tell(table, frame->kind, frame->key, frame->value);
+    return call_handler(table, frame->kind, frame->key, frame->value);
 }
 
 /* Removes the entries that the latest full table did not contain. */
@@ -87,21 +87,21 @@ static void drop_old(struct table *table)
         if (entry->round == table->round)
             continue;
         RB_REMOVE(entries, &table->entries, entry);
-        (void)tell(table, entry->kind, (struct bytes){entry->key, entry->key_bytes},
-                   (struct bytes){0});
+        (void)call_handler(table, entry->kind, (struct bytes){entry->key, entry->key_bytes},
+                           (struct bytes){0});
         mem_free(entry);
     }
 }
 
-static bool take_frame(struct table *table, const struct edge_frame *frame)
+static bool take_frame(struct table *table, const struct ingress_frame *frame)
 {
-    if (frame->kind == EDGE_BEGIN)
+    if (frame->kind == INGRESS_BEGIN)
         table->round++;
-    else if (frame->kind != EDGE_END)
+    else if (frame->kind != INGRESS_END)
         return set(table, frame);
     else
         drop_old(table);
-    table->is_whole = table->is_whole || frame->kind == EDGE_END;
+    table->is_complete = table->is_complete || frame->kind == INGRESS_END;
     return true;
 }
 
@@ -110,7 +110,7 @@ static void on_closed(uv_handle_t *handle)
     mem_free(handle);
 }
 
-static void leave(struct table *table)
+static void disconnect(struct table *table)
 {
     if (table->agent != NULL)
         uv_close((uv_handle_t *)table->agent, on_closed);
@@ -123,22 +123,22 @@ static void take_input(struct table *table)
     size_t at = 0, size_bytes = 1;
     bool good = true;
     while (good && size_bytes > 0) {
-        struct edge_frame frame;
+        struct ingress_frame frame;
         struct bytes rest = {table->input.data + at, table->input.size_bytes - at};
-        good =
-            edge_take(rest, &frame, &size_bytes) && (size_bytes == 0 || take_frame(table, &frame));
+        good = ingress_take_frame(rest, &frame, &size_bytes) &&
+               (size_bytes == 0 || take_frame(table, &frame));
         at += size_bytes;
     }
     buf_consume(&table->input, at);
     if (table->input.size_bytes == 0)
         buf_fini(&table->input);
-    table->handlers.settled(table->handlers.context);
-    if (table->is_whole)
-        table->handlers.whole(table->handlers.context);
-    table->is_whole = false;
+    table->handlers.applied(table->handlers.context);
+    if (table->is_complete)
+        table->handlers.full_table(table->handlers.context);
+    table->is_complete = false;
     if (!good) {
         (void)fprintf(stderr, "ingress proxy: received a malformed table from the agent\n");
-        leave(table);
+        disconnect(table);
     }
 }
 
@@ -154,7 +154,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     struct table *table = stream->data;
     if (count < 0 || (uv_stream_t *)table->agent != stream) {
         if ((uv_stream_t *)table->agent == stream)
-            leave(table);
+            disconnect(table);
         return;
     }
     buf_append(&table->input, buffer->base, (size_t)count);
@@ -186,8 +186,8 @@ static void on_connection(uv_stream_t *listener, int status)
         uv_close((uv_handle_t *)pipe, on_closed);
         return;
     }
-    leave(table);
-    buf_init(&table->input, EDGE_FRAME_BYTES_MAX + READ_BYTES);
+    disconnect(table);
+    buf_init(&table->input, INGRESS_FRAME_BYTES_MAX + READ_BYTES);
     table->agent = pipe;
 }
 
@@ -212,7 +212,7 @@ void table_stop(struct table *table)
      * hangs up only when this process exits. A leaving node waits for that. */
     if (table->agent != NULL && uv_fileno((uv_handle_t *)table->agent, &fd) == 0 && dup(fd) >= 0)
         (void)shutdown(fd, SHUT_WR);
-    leave(table);
+    disconnect(table);
     uv_close((uv_handle_t *)&table->listener, NULL);
 }
 
@@ -227,7 +227,7 @@ static void on_written(uv_write_t *request, int status)
     mem_free(request->data);
 }
 
-void table_tell(struct table *table, struct bytes frames)
+void table_send(struct table *table, struct bytes frames)
 {
     uv_stream_t *agent = (uv_stream_t *)table->agent;
     if (agent == NULL || frames.size_bytes == 0 ||

@@ -15,10 +15,10 @@ struct table_handlers {
     struct {
         table_set_fn *set; /* NULL to ignore this kind. */
         void *context;
-    } kinds[EDGE_KINDS_COUNT];
+    } kinds[INGRESS_KINDS_COUNT];
     void *context;
-    void (*settled)(void *context); /* All received entries have been applied. */
-    void (*whole)(void *context);   /* A full table has been applied. */
+    void (*applied)(void *context);    /* All received entries have been applied. */
+    void (*full_table)(void *context); /* A full table has been applied. */
 };
 
 /* Takes ownership of the listening socket. One agent is connected at a time. */
@@ -26,6 +26,6 @@ struct table *table_new(uv_loop_t *loop, int listen_fd, const struct table_handl
 /* Disconnects the agent and stops listening. The current entries stay in effect. */
 void table_stop(struct table *table);
 /* Sends frames to the agent, if one is connected. */
-void table_tell(struct table *table, struct bytes frames);
+void table_send(struct table *table, struct bytes frames);
 
 #endif

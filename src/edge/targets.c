@@ -41,24 +41,25 @@ void targets_init(struct http *http)
 void target_count(struct target *target, unsigned status, uint64_t duration_ms)
 {
     size_t bucket = 0;
-    while (bucket < EDGE_BUCKETS_COUNT && duration_ms > edge_buckets_ms[bucket])
+    while (bucket < INGRESS_BUCKETS_COUNT && duration_ms > ingress_buckets_ms[bucket])
         bucket++;
-    target->codes[status / 100 < EDGE_CODES_COUNT ? status / 100 : 0]++;
+    target->codes[status / 100 < INGRESS_CODES_COUNT ? status / 100 : 0]++;
     target->buckets[bucket]++;
     target->duration_ms += duration_ms;
-    target->told = false;
+    target->reported = false;
 }
 
 static void put_counts(const struct target *target, struct buf *frames)
 {
     struct buf value = BUF_INIT;
-    for (size_t i = 0; i < EDGE_CODES_COUNT; i++)
-        edge_put_u64(&value, target->codes[i]);
-    for (size_t i = 0; i <= EDGE_BUCKETS_COUNT; i++)
-        edge_put_u64(&value, target->buckets[i]);
-    edge_put_u64(&value, target->duration_ms);
-    edge_put(frames, EDGE_COUNTS, (struct bytes){(const uint8_t *)target->key, strlen(target->key)},
-             (struct bytes){value.data, value.size_bytes});
+    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
+        ingress_put_u64(&value, target->codes[i]);
+    for (size_t i = 0; i <= INGRESS_BUCKETS_COUNT; i++)
+        ingress_put_u64(&value, target->buckets[i]);
+    ingress_put_u64(&value, target->duration_ms);
+    ingress_put_frame(frames, INGRESS_COUNTS,
+                      (struct bytes){(const uint8_t *)target->key, strlen(target->key)},
+                      (struct bytes){value.data, value.size_bytes});
     buf_fini(&value);
 }
 
@@ -68,17 +69,17 @@ void http_counts(struct http *http, bool all, struct buf *frames)
     buf_append(frames, http->dropped.data, http->dropped.size_bytes);
     buf_fini(&http->dropped);
     RB_FOREACH (target, targets, &http->targets) {
-        if (target->told && !all)
+        if (target->reported && !all)
             continue;
         put_counts(target, frames);
-        target->told = true;
+        target->reported = true;
     }
 }
 
 /* ---- the table */
 
-static struct target *obtain(struct http *http, const char *set, const struct route *route,
-                             const char *backend)
+static struct target *find_or_add(struct http *http, const char *set, const struct route *route,
+                                  const char *backend)
 {
     struct buf key = BUF_INIT;
     buf_printf(&key, "%s %s %s %s", set, route->host, route->path, backend);
@@ -97,34 +98,35 @@ void target_release(struct http *http, struct target *target)
     if (--target->references > 0)
         return;
     RB_REMOVE(targets, &http->targets, target);
-    edge_put(&http->dropped, EDGE_COUNTS,
-             (struct bytes){(const uint8_t *)target->key, strlen(target->key)}, (struct bytes){0});
+    ingress_put_frame(&http->dropped, INGRESS_COUNTS,
+                      (struct bytes){(const uint8_t *)target->key, strlen(target->key)},
+                      (struct bytes){0});
     backend_release(http->backends, target->backend);
     mem_free(target->replacement);
     mem_free(target);
 }
 
 static struct route take_route(struct http *http, const char *set, const struct target *options,
-                               struct edge_reader *reader)
+                               struct ingress_reader *reader)
 {
-    const char *host = edge_take_text(reader), *path = edge_take_text(reader);
-    bool exact = edge_take_number(reader, 1) != 0;
-    enum edge_redirect redirect = (enum edge_redirect)edge_take_number(reader, 1);
-    const char *backend_key = edge_take_text(reader);
+    const char *host = ingress_take_string(reader), *path = ingress_take_string(reader);
+    bool exact = ingress_take_number(reader, 1) != 0;
+    enum ingress_redirect redirect = (enum ingress_redirect)ingress_take_number(reader, 1);
+    const char *backend_key = ingress_take_string(reader);
     struct backend *backend = backends_hold(http->backends, backend_key);
-    const char *replacement = edge_take_text(reader);
+    const char *replacement = ingress_take_string(reader);
     struct target *target =
-        obtain(http, set, &(struct route){.host = host, .path = path}, backend_key);
+        find_or_add(http, set, &(struct route){.host = host, .path = path}, backend_key);
     if (target->backend != NULL)
         backend_release(http->backends, target->backend);
     mem_free(target->replacement);
     target->backend = backend;
     target->replacement = replacement[0] != '\0' ? mem_strdup(replacement) : NULL;
-    target->replaces_all = edge_take_number(reader, 1) != 0;
+    target->replaces_all = ingress_take_number(reader, 1) != 0;
     target->redirect = redirect;
     target->pods_speak_h2 = options->pods_speak_h2;
     target->body_bytes_max = options->body_bytes_max;
-    target->silence_ms_max = options->silence_ms_max;
+    target->timeout_ms = options->timeout_ms;
     target->references++;
     return (struct route){.host = host, .path = path, .exact = exact, .target = target};
 }
@@ -132,20 +134,20 @@ static struct route take_route(struct http *http, const char *set, const struct 
 static void take_set(struct http *http, struct route_set *set, struct route **routes, size_t *count,
                      size_t *capacity)
 {
-    struct edge_reader reader = {set->value, set->value + set->value_bytes, false};
-    uint64_t order = edge_take_number(&reader, 8);
+    struct ingress_reader reader = {set->value, set->value + set->value_bytes, false};
+    uint64_t order = ingress_take_number(&reader, 8);
     struct target options = {.references = 0};
-    options.pods_speak_h2 = edge_take_number(&reader, 1) != 0;
-    options.body_bytes_max = edge_take_number(&reader, 8);
-    options.silence_ms_max = edge_take_number(&reader, 8);
-    const char *owner = edge_take_text(&reader);
-    set->canary.weight_total = (uint32_t)edge_take_number(&reader, 4);
-    set->canary.weight = (uint32_t)edge_take_number(&reader, 4);
-    set->canary.mirrors = edge_take_number(&reader, 1) != 0;
-    set->canary.header = edge_take_text(&reader);
-    set->canary.header_value = edge_take_text(&reader);
-    set->canary.cookie = edge_take_text(&reader);
-    while (edge_more(&reader)) {
+    options.pods_speak_h2 = ingress_take_number(&reader, 1) != 0;
+    options.body_bytes_max = ingress_take_number(&reader, 8);
+    options.timeout_ms = ingress_take_number(&reader, 8);
+    const char *owner = ingress_take_string(&reader);
+    set->canary.weight_total = (uint32_t)ingress_take_number(&reader, 4);
+    set->canary.weight = (uint32_t)ingress_take_number(&reader, 4);
+    set->canary.mirrors = ingress_take_number(&reader, 1) != 0;
+    set->canary.header = ingress_take_string(&reader);
+    set->canary.header_value = ingress_take_string(&reader);
+    set->canary.cookie = ingress_take_string(&reader);
+    while (ingress_has_more(&reader)) {
         struct route route = take_route(http, set->key, &options, &reader);
         route.order = order;
         route.owner = owner;
@@ -178,12 +180,12 @@ bool http_set_routes(void *context, struct bytes key, struct bytes value)
     return true;
 }
 
-void http_settle(struct http *http)
+void http_commit(struct http *http)
 {
     struct route *old = http->routes;
     size_t old_count = http->routes_count, capacity = 0;
     struct route_set *set;
-    certificates_settle(http->certificates);
+    certificates_reindex(http->certificates);
     if (!http->routes_stale)
         return;
     http->routes_stale = false;

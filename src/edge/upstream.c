@@ -178,8 +178,8 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *an
                                                       : (struct bytes){0});
 }
 
-void upstream_ask(struct upstream *upstream, const struct dns_name *name, uint16_t type,
-                  upstream_fn *done, void *user)
+void upstream_query(struct upstream *upstream, const struct dns_name *name, uint16_t type,
+                    upstream_fn *done, void *user)
 {
     char text[DNS_NAME_TEXT_BYTES_MAX];
     if (upstream->channel == NULL || upstream->questions_count >= QUESTIONS_MAX ||

@@ -15,8 +15,8 @@ void upstream_free(struct upstream *upstream);
 /* Receives the answer, which is empty on failure. Called once, possibly from within
  * `upstream_query`. */
 typedef void upstream_fn(void *user, struct bytes answer);
-void upstream_ask(struct upstream *upstream, const struct dns_name *name, uint16_t type,
-                  upstream_fn *done, void *user);
+void upstream_query(struct upstream *upstream, const struct dns_name *name, uint16_t type,
+                    upstream_fn *done, void *user);
 
 /* Sets the servers. If they changed, pending queries fail. Must not be
  * called from an upstream_fn. */

@@ -8,13 +8,13 @@
 #include "base/memory.h"
 #include "queue.h"
 
-#define RUMOURS_MAX_DEFAULT  8192u
+#define UPDATES_MAX_DEFAULT  8192u
 #define BYTES_MAX_DEFAULT    ((size_t)16 << 20)
 #define COALESCE_MS_DEFAULT  10u /* Batches related changes, well below a noticeable delay. */
 #define ROUND_GAP_MS_DEFAULT 50u /* Outlasts a short burst of packet loss. */
 /* More than `STORM_UPDATES` state updates per window, or 100 per second, is a storm. */
 #define STORM_WINDOW_MS 250u
-#define STORM_NEWS      25u
+#define STORM_UPDATES   25u
 /* Full transmissions of an update in a storm, unless a duplicate arrives first. With three, one
  * member in twenty must request it, which minimizes the total cost. */
 #define STORM_FULL 3
@@ -28,8 +28,8 @@ struct gossip *gossip_new(const struct gossip_config *config)
 {
     struct gossip *gossip = MEM_NEW(struct gossip);
     gossip->config = *config;
-    if (gossip->config.rumours_max == 0)
-        gossip->config.rumours_max = RUMOURS_MAX_DEFAULT;
+    if (gossip->config.updates_max == 0)
+        gossip->config.updates_max = UPDATES_MAX_DEFAULT;
     if (gossip->config.bytes_max == 0)
         gossip->config.bytes_max = BYTES_MAX_DEFAULT;
     if (gossip->config.coalesce_ms == 0)
@@ -80,21 +80,21 @@ uint32_t gossip_transmissions(enum gossip_class class, size_t members_count)
 
 /* ---- Storms */
 
-static void watch_for_storms(struct gossip *gossip, boot_ms_t now_boot_ms, uint32_t news)
+static void watch_for_storms(struct gossip *gossip, boot_ms_t now_boot_ms, uint32_t entry)
 {
     struct storm *storm = &gossip->storm;
     if (now_boot_ms >= storm->since_boot_ms + STORM_WINDOW_MS) {
         bool next = now_boot_ms < storm->since_boot_ms + 2 * STORM_WINDOW_MS;
-        storm->news_before = next ? storm->news : 0;
-        storm->news = 0;
+        storm->updates_before = next ? storm->updates : 0;
+        storm->updates = 0;
         storm->since_boot_ms = now_boot_ms;
     }
-    storm->news += news;
+    storm->updates += entry;
 }
 
 static bool is_storm(const struct storm *storm)
 {
-    return storm->news > STORM_NEWS || storm->news_before > STORM_NEWS;
+    return storm->updates > STORM_UPDATES || storm->updates_before > STORM_UPDATES;
 }
 
 bool gossip_in_storm(const struct gossip *gossip, struct instant now)
@@ -104,27 +104,27 @@ bool gossip_in_storm(const struct gossip *gossip, struct instant now)
 }
 
 /* In a storm, duplicates dominate the traffic, so updates are reduced to hints. */
-static bool becomes_hint(const struct gossip *gossip, const struct rumour *rumour)
+static bool becomes_hint(const struct gossip *gossip, const struct update *update)
 {
-    return rumour->class == GOSSIP_STATE && rumour->may_hint && !rumour->hinted &&
-           rumour->size_bytes > HINT_BYTES && rumour->size_bytes <= GOSSIP_SMALL_BYTES_MAX &&
+    return update->class == GOSSIP_STATE && update->may_hint && !update->hinted &&
+           update->size_bytes > HINT_BYTES && update->size_bytes <= GOSSIP_SMALL_BYTES_MAX &&
            is_storm(&gossip->storm);
 }
 
-static bool has_room(const struct gossip *gossip, const struct lane *lane, size_t size_bytes)
+static bool has_capacity(const struct gossip *gossip, const struct lane *lane, size_t size_bytes)
 {
-    return lane->count + 1 <= gossip->config.rumours_max / GOSSIP_CLASS_COUNT &&
+    return lane->count + 1 <= gossip->config.updates_max / GOSSIP_CLASS_COUNT &&
            lane->bytes + size_bytes <= gossip->config.bytes_max / GOSSIP_CLASS_COUNT;
 }
 
 /* Drops lower-priority updates until the new one fits. Returns false if it has the lowest
  * priority. */
-static bool make_room(struct gossip *gossip, struct lane *lane, uint64_t origin, size_t size_bytes)
+static bool evict_for(struct gossip *gossip, struct lane *lane, uint64_t origin, size_t size_bytes)
 {
-    while (!has_room(gossip, lane, size_bytes)) {
-        struct rumour *worst = lane_worst(lane);
+    while (!has_capacity(gossip, lane, size_bytes)) {
+        struct update *worst = lane_worst(lane);
         if (worst == NULL ||
-            (worst->told == 0 && worst->tag <= lane_next_tag(lane, origin, size_bytes)))
+            (worst->sent == 0 && worst->tag <= lane_next_tag(lane, origin, size_bytes)))
             return false;
         lane_drop(lane, worst);
         gossip->stats.dropped++;
@@ -134,20 +134,21 @@ static bool make_room(struct gossip *gossip, struct lane *lane, uint64_t origin,
 
 static void supersede(struct gossip *gossip, struct lane *lane, uint64_t key, uint64_t variant)
 {
-    struct rumour *rumour = lane_first_of_key(lane, key);
-    while (rumour != NULL && rumour->key == key) {
-        struct rumour *next = RB_NEXT(gossip_by_key, &lane->by_key, rumour);
-        if (variant == 0 || rumour->variant == variant) {
-            lane_drop(lane, rumour);
+    struct update *update = lane_first_of_key(lane, key);
+    while (update != NULL && update->key == key) {
+        struct update *next = RB_NEXT(gossip_by_key, &lane->by_key, update);
+        if (variant == 0 || update->variant == variant) {
+            lane_drop(lane, update);
             gossip->stats.superseded++;
         }
-        rumour = next;
+        update = next;
     }
 }
 
 /* Sends the first update after a pause almost at once, so that three hops take under 30 ms. Later
  * updates are batched. */
-static boot_ms_t news_due(const struct gossip *gossip, struct instant now, enum gossip_class class)
+static boot_ms_t update_due(const struct gossip *gossip, struct instant now,
+                            enum gossip_class class)
 {
     bool storm = class == GOSSIP_STATE && is_storm(&gossip->storm);
     boot_ms_t soon = now.boot_ms + gossip->config.coalesce_ms / 5;
@@ -157,20 +158,20 @@ static boot_ms_t news_due(const struct gossip *gossip, struct instant now, enum 
 }
 
 enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
-                                   const struct gossip_news *news)
+                                   const struct gossip_entry *entry)
 {
-    ASSERT(news->class < GOSSIP_CLASS_COUNT && news->message.size_bytes > 0);
-    struct lane *lane = &gossip->lanes[news->class];
-    supersede(gossip, lane, news->key, news->variant);
-    if (!make_room(gossip, lane, news->origin, news->message.size_bytes)) {
+    ASSERT(entry->class < GOSSIP_CLASS_COUNT && entry->message.size_bytes > 0);
+    struct lane *lane = &gossip->lanes[entry->class];
+    supersede(gossip, lane, entry->key, entry->variant);
+    if (!evict_for(gossip, lane, entry->origin, entry->message.size_bytes)) {
         gossip->stats.dropped++;
         return GOSSIP_DROPPED;
     }
-    (void)lane_add(lane, ++gossip->sequence, news);
-    boot_ms_t due = news_due(gossip, now, news->class);
+    (void)lane_add(lane, ++gossip->sequence, entry);
+    boot_ms_t due = update_due(gossip, now, entry->class);
     if (due < gossip->due_boot_ms)
         gossip->due_boot_ms = due;
-    watch_for_storms(gossip, now.boot_ms, news->class == GOSSIP_STATE);
+    watch_for_storms(gossip, now.boot_ms, entry->class == GOSSIP_STATE);
     gossip->stats.queued++;
     return GOSSIP_QUEUED;
 }
@@ -182,42 +183,42 @@ void gossip_forget(struct gossip *gossip, enum gossip_class class, uint64_t key)
 
 /* ---- Sending */
 
-static void count_told(struct gossip *gossip, struct lane *lane, struct rumour *rumour,
+static void count_sent(struct gossip *gossip, struct lane *lane, struct update *update,
                        size_t members_count)
 {
-    gossip->stats.told++;
-    rumour->pass = gossip->pass;
-    lane_told(lane, rumour);
-    if (rumour->told >= gossip_transmissions(rumour->class, members_count)) {
-        lane_drop(lane, rumour);
+    gossip->stats.sent++;
+    update->pass = gossip->pass;
+    lane_sent(lane, update);
+    if (update->sent >= gossip_transmissions(update->class, members_count)) {
+        lane_drop(lane, update);
         gossip->stats.finished++;
-    } else if (rumour->told >= STORM_FULL && becomes_hint(gossip, rumour)) {
-        lane_hint(lane, rumour);
+    } else if (update->sent >= STORM_FULL && becomes_hint(gossip, update)) {
+        lane_hint(lane, update);
     }
 }
 
 void gossip_heard_again(struct gossip *gossip, enum gossip_class class, uint64_t key)
 {
     struct lane *lane = &gossip->lanes[class];
-    struct rumour *rumour = lane_first_of_key(lane, key);
-    if (rumour != NULL && becomes_hint(gossip, rumour))
-        lane_hint(lane, rumour);
+    struct update *update = lane_first_of_key(lane, key);
+    if (update != NULL && becomes_hint(gossip, update))
+        lane_hint(lane, update);
 }
 
 size_t gossip_hints(struct gossip *gossip, struct gossip_hint *ret_hints, size_t hints_max,
                     size_t members_count)
 {
     struct lane *lane = &gossip->lanes[GOSSIP_STATE];
-    struct rumour *rumour = RB_MIN(gossip_by_order, &lane->hints);
+    struct update *update = RB_MIN(gossip_by_order, &lane->hints);
     size_t count = 0;
     gossip->pass++;
-    while (rumour != NULL && count < hints_max) {
-        struct rumour *next = RB_NEXT(gossip_by_order, &lane->hints, rumour);
-        if (rumour->pass != gossip->pass) {
-            ret_hints[count++] = (struct gossip_hint){rumour->key, rumour->high, rumour->low};
-            count_told(gossip, lane, rumour, members_count);
+    while (update != NULL && count < hints_max) {
+        struct update *next = RB_NEXT(gossip_by_order, &lane->hints, update);
+        if (update->pass != gossip->pass) {
+            ret_hints[count++] = (struct gossip_hint){update->key, update->high, update->low};
+            count_sent(gossip, lane, update, members_count);
         }
-        rumour = next;
+        update = next;
     }
     gossip->stats.hinted += count;
     return count;
@@ -228,20 +229,20 @@ static size_t fill_from(struct gossip *gossip, enum gossip_class class, struct b
                         size_t limit_bytes, size_t members_count)
 {
     struct lane *lane = &gossip->lanes[class];
-    struct rumour *rumour = RB_MIN(gossip_by_order, &lane->small);
+    struct update *update = RB_MIN(gossip_by_order, &lane->small);
     size_t appended = 0, skipped = 0;
-    while (rumour != NULL && skipped < SKIP_MAX) {
-        struct rumour *next = RB_NEXT(gossip_by_order, &lane->small, rumour);
-        if (rumour->pass != gossip->pass) {
-            if (packet->size_bytes + rumour->size_bytes <= limit_bytes) {
-                buf_append(packet, rumour->message, rumour->size_bytes);
-                count_told(gossip, lane, rumour, members_count);
+    while (update != NULL && skipped < SKIP_MAX) {
+        struct update *next = RB_NEXT(gossip_by_order, &lane->small, update);
+        if (update->pass != gossip->pass) {
+            if (packet->size_bytes + update->size_bytes <= limit_bytes) {
+                buf_append(packet, update->message, update->size_bytes);
+                count_sent(gossip, lane, update, members_count);
                 appended++;
             } else {
                 skipped++;
             }
         }
-        rumour = next;
+        update = next;
     }
     return appended;
 }
@@ -266,13 +267,13 @@ bool gossip_take_large(struct gossip *gossip, struct buf *ret_message)
         enum gossip_class class = gossip->large_turn;
         gossip->large_turn = (enum gossip_class)((class + 1) % GOSSIP_CLASS_COUNT);
         struct lane *lane = &gossip->lanes[class];
-        struct rumour *rumour = RB_MIN(gossip_by_order, &lane->large);
-        if (rumour == NULL)
+        struct update *update = RB_MIN(gossip_by_order, &lane->large);
+        if (update == NULL)
             continue;
-        buf_append(ret_message, rumour->message, rumour->size_bytes);
-        lane_told(lane, rumour);
-        lane_drop(lane, rumour);
-        gossip->stats.told++;
+        buf_append(ret_message, update->message, update->size_bytes);
+        lane_sent(lane, update);
+        lane_drop(lane, update);
+        gossip->stats.sent++;
         gossip->stats.finished++;
         return true;
     }
@@ -305,7 +306,7 @@ void gossip_stats(const struct gossip *gossip, struct gossip_stats *ret_stats)
 {
     *ret_stats = gossip->stats;
     for (int class = 0; class < GOSSIP_CLASS_COUNT; class ++) {
-        ret_stats->rumours_count[class] = gossip->lanes[class].count;
+        ret_stats->updates_count[class] = gossip->lanes[class].count;
         ret_stats->bytes[class] = gossip->lanes[class].bytes;
     }
 }
@@ -317,7 +318,7 @@ void gossip_validate(const struct gossip *gossip)
     bool empty = true;
     for (int class = 0; class < GOSSIP_CLASS_COUNT; class ++) {
         struct lane *lane = &inside->lanes[class];
-        ASSERT(lane->count <= gossip->config.rumours_max / GOSSIP_CLASS_COUNT);
+        ASSERT(lane->count <= gossip->config.updates_max / GOSSIP_CLASS_COUNT);
         ASSERT(lane->bytes <= gossip->config.bytes_max / GOSSIP_CLASS_COUNT);
         lane_validate(lane, (enum gossip_class) class);
         empty = empty && lane->count == 0;

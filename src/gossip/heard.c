@@ -5,9 +5,9 @@
 
 /* Enough for 200 updates per second over `GOSSIP_HEARD_MS`. A hash collision overwrites the
  * entry. */
-#define PLACES_COUNT 1024u
+#define SLOTS_COUNT 1024u
 
-struct place {
+struct slot {
     uint64_t hash; /* Hash of the whole message; 0 if the slot is empty. */
     uint64_t key;
     uint32_t size_bytes;
@@ -17,7 +17,7 @@ struct place {
 
 struct gossip_heard {
     uint64_t seed;
-    struct place *places; /* Allocated on first use. */
+    struct slot *slots; /* Allocated on first use. */
 };
 
 struct gossip_heard *gossip_heard_new(uint64_t seed)
@@ -30,7 +30,7 @@ struct gossip_heard *gossip_heard_new(uint64_t seed)
 void gossip_heard_free(struct gossip_heard *heard)
 {
     if (heard != NULL)
-        mem_free(heard->places);
+        mem_free(heard->slots);
     mem_free(heard);
 }
 
@@ -42,15 +42,15 @@ static uint64_t hash_begin(const struct gossip_heard *heard, struct bytes in)
 size_t gossip_heard_size(const struct gossip_heard *heard, struct instant now, struct bytes in,
                          uint64_t *ret_key)
 {
-    if (heard->places == NULL || in.size_bytes < GOSSIP_HEARD_BEGIN_BYTES)
+    if (heard->slots == NULL || in.size_bytes < GOSSIP_HEARD_BEGIN_BYTES)
         return 0;
     uint64_t begin = hash_begin(heard, in);
-    const struct place *place = &heard->places[begin % PLACES_COUNT];
-    if (place->hash == 0 || place->begin_check != (uint32_t)(begin >> 32) ||
-        place->size_bytes > in.size_bytes || now.boot_ms > place->at_boot_ms + GOSSIP_HEARD_MS)
+    const struct slot *slot = &heard->slots[begin % SLOTS_COUNT];
+    if (slot->hash == 0 || slot->begin_check != (uint32_t)(begin >> 32) ||
+        slot->size_bytes > in.size_bytes || now.boot_ms > slot->at_boot_ms + GOSSIP_HEARD_MS)
         return 0;
-    *ret_key = place->key;
-    return hash64(in.data, place->size_bytes, heard->seed) == place->hash ? place->size_bytes : 0;
+    *ret_key = slot->key;
+    return hash64(in.data, slot->size_bytes, heard->seed) == slot->hash ? slot->size_bytes : 0;
 }
 
 void gossip_heard_note(struct gossip_heard *heard, struct instant now, struct bytes message,
@@ -58,13 +58,13 @@ void gossip_heard_note(struct gossip_heard *heard, struct instant now, struct by
 {
     if (message.size_bytes < GOSSIP_HEARD_BEGIN_BYTES || message.size_bytes > UINT32_MAX)
         return;
-    if (heard->places == NULL)
-        heard->places = MEM_NEW_ARRAY(struct place, PLACES_COUNT);
+    if (heard->slots == NULL)
+        heard->slots = MEM_NEW_ARRAY(struct slot, SLOTS_COUNT);
     uint64_t begin = hash_begin(heard, message);
-    heard->places[begin % PLACES_COUNT] =
-        (struct place){.hash = hash64(message.data, message.size_bytes, heard->seed),
-                       .key = key,
-                       .size_bytes = (uint32_t)message.size_bytes,
-                       .begin_check = (uint32_t)(begin >> 32),
-                       .at_boot_ms = now.boot_ms};
+    heard->slots[begin % SLOTS_COUNT] =
+        (struct slot){.hash = hash64(message.data, message.size_bytes, heard->seed),
+                      .key = key,
+                      .size_bytes = (uint32_t)message.size_bytes,
+                      .begin_check = (uint32_t)(begin >> 32),
+                      .at_boot_ms = now.boot_ms};
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 
 /* Per-message overhead in fair queueing, so that tiny messages are not free. */
-#define RUMOUR_COST_BYTES 16u
+#define UPDATE_COST_BYTES 16u
 
 static int compare_words(uint64_t a, uint64_t b)
 {
@@ -17,29 +17,29 @@ static int origin_compare(const struct origin *a, const struct origin *b)
     return compare_words(a->node, b->node);
 }
 
-static int rumour_compare_key(const struct rumour *a, const struct rumour *b)
+static int update_compare_key(const struct update *a, const struct update *b)
 {
     int order = compare_words(a->key, b->key);
     return order != 0 ? order : compare_words(a->variant, b->variant);
 }
 
-static int rumour_compare_order(const struct rumour *a, const struct rumour *b)
+static int update_compare_order(const struct update *a, const struct update *b)
 {
-    int order = compare_words(a->told, b->told);
+    int order = compare_words(a->sent, b->sent);
     if (order == 0)
         order = compare_words(a->tag, b->tag);
     return order != 0 ? order : compare_words(a->sequence, b->sequence);
 }
 
 RB_GENERATE(gossip_origins, origin, entry, origin_compare)
-RB_GENERATE(gossip_by_key, rumour, by_key, rumour_compare_key)
-RB_GENERATE(gossip_by_order, rumour, by_order, rumour_compare_order)
+RB_GENERATE(gossip_by_key, update, by_key, update_compare_key)
+RB_GENERATE(gossip_by_order, update, by_order, update_compare_order)
 
-struct gossip_by_order *rumour_order(struct lane *lane, const struct rumour *rumour)
+struct gossip_by_order *update_order(struct lane *lane, const struct update *update)
 {
-    if (rumour->hinted)
+    if (update->hinted)
         return &lane->hints;
-    return rumour->size_bytes > GOSSIP_SMALL_BYTES_MAX ? &lane->large : &lane->small;
+    return update->size_bytes > GOSSIP_SMALL_BYTES_MAX ? &lane->large : &lane->small;
 }
 
 static struct origin *origin_find(struct lane *lane, uint64_t node)
@@ -57,14 +57,14 @@ static struct origin *origin_enter(struct lane *lane, uint64_t node)
         origin->tag = lane->virtual_tag;
         RB_INSERT(gossip_origins, &lane->origins, origin);
     }
-    origin->rumours_count++;
+    origin->updates_count++;
     return origin;
 }
 
 static void origin_leave(struct lane *lane, struct origin *origin)
 {
-    ASSERT(origin->rumours_count > 0);
-    if (--origin->rumours_count > 0)
+    ASSERT(origin->updates_count > 0);
+    if (--origin->updates_count > 0)
         return;
     RB_REMOVE(gossip_origins, &lane->origins, origin);
     mem_free(origin);
@@ -76,106 +76,106 @@ uint64_t lane_next_tag(struct lane *lane, uint64_t node, size_t size_bytes)
     uint64_t start = lane->virtual_tag;
     if (origin != NULL && origin->tag > start)
         start = origin->tag;
-    return start + size_bytes + RUMOUR_COST_BYTES;
+    return start + size_bytes + UPDATE_COST_BYTES;
 }
 
-struct rumour *lane_add(struct lane *lane, uint64_t sequence, const struct gossip_news *news)
+struct update *lane_add(struct lane *lane, uint64_t sequence, const struct gossip_entry *entry)
 {
-    struct rumour *rumour = mem_alloc(1, sizeof(*rumour) + news->message.size_bytes);
-    rumour->class = news->class;
-    rumour->key = news->key;
-    rumour->variant = news->variant;
-    rumour->may_hint = news->may_hint;
-    rumour->high = news->high;
-    rumour->low = news->low;
-    rumour->sequence = sequence;
-    rumour->tag = lane_next_tag(lane, news->origin, news->message.size_bytes);
-    rumour->origin = origin_enter(lane, news->origin);
-    rumour->origin->tag = rumour->tag;
-    rumour->size_bytes = (uint32_t)news->message.size_bytes;
-    memcpy(rumour->message, news->message.data, news->message.size_bytes);
-    RB_INSERT(gossip_by_key, &lane->by_key, rumour);
-    RB_INSERT(gossip_by_order, rumour_order(lane, rumour), rumour);
+    struct update *update = mem_alloc(1, sizeof(*update) + entry->message.size_bytes);
+    update->class = entry->class;
+    update->key = entry->key;
+    update->variant = entry->variant;
+    update->may_hint = entry->may_hint;
+    update->high = entry->high;
+    update->low = entry->low;
+    update->sequence = sequence;
+    update->tag = lane_next_tag(lane, entry->origin, entry->message.size_bytes);
+    update->origin = origin_enter(lane, entry->origin);
+    update->origin->tag = update->tag;
+    update->size_bytes = (uint32_t)entry->message.size_bytes;
+    memcpy(update->message, entry->message.data, entry->message.size_bytes);
+    RB_INSERT(gossip_by_key, &lane->by_key, update);
+    RB_INSERT(gossip_by_order, update_order(lane, update), update);
     lane->count++;
-    lane->small_count += rumour->size_bytes <= GOSSIP_SMALL_BYTES_MAX;
-    lane->bytes += news->message.size_bytes;
-    return rumour;
+    lane->small_count += update->size_bytes <= GOSSIP_SMALL_BYTES_MAX;
+    lane->bytes += entry->message.size_bytes;
+    return update;
 }
 
-void lane_drop(struct lane *lane, struct rumour *rumour)
+void lane_drop(struct lane *lane, struct update *update)
 {
-    RB_REMOVE(gossip_by_key, &lane->by_key, rumour);
-    RB_REMOVE(gossip_by_order, rumour_order(lane, rumour), rumour);
-    origin_leave(lane, rumour->origin);
+    RB_REMOVE(gossip_by_key, &lane->by_key, update);
+    RB_REMOVE(gossip_by_order, update_order(lane, update), update);
+    origin_leave(lane, update->origin);
     lane->count--;
-    lane->small_count -= rumour->size_bytes <= GOSSIP_SMALL_BYTES_MAX;
-    lane->bytes -= rumour->size_bytes;
-    mem_free(rumour);
+    lane->small_count -= update->size_bytes <= GOSSIP_SMALL_BYTES_MAX;
+    lane->bytes -= update->size_bytes;
+    mem_free(update);
 }
 
-void lane_told(struct lane *lane, struct rumour *rumour)
+void lane_sent(struct lane *lane, struct update *update)
 {
-    struct gossip_by_order *order = rumour_order(lane, rumour);
-    RB_REMOVE(gossip_by_order, order, rumour);
-    if (rumour->told == 0 && rumour->tag > lane->virtual_tag)
-        lane->virtual_tag = rumour->tag;
-    rumour->told++;
-    RB_INSERT(gossip_by_order, order, rumour);
+    struct gossip_by_order *order = update_order(lane, update);
+    RB_REMOVE(gossip_by_order, order, update);
+    if (update->sent == 0 && update->tag > lane->virtual_tag)
+        lane->virtual_tag = update->tag;
+    update->sent++;
+    RB_INSERT(gossip_by_order, order, update);
 }
 
-void lane_hint(struct lane *lane, struct rumour *rumour)
+void lane_hint(struct lane *lane, struct update *update)
 {
-    RB_REMOVE(gossip_by_order, rumour_order(lane, rumour), rumour);
-    rumour->hinted = true;
-    RB_INSERT(gossip_by_order, rumour_order(lane, rumour), rumour);
+    RB_REMOVE(gossip_by_order, update_order(lane, update), update);
+    update->hinted = true;
+    RB_INSERT(gossip_by_order, update_order(lane, update), update);
 }
 
-static struct rumour *worse(struct rumour *a, struct rumour *b)
+static struct update *worse(struct update *a, struct update *b)
 {
     if (a == NULL || b == NULL)
         return a != NULL ? a : b;
-    return rumour_compare_order(a, b) > 0 ? a : b;
+    return update_compare_order(a, b) > 0 ? a : b;
 }
 
-struct rumour *lane_worst(struct lane *lane)
+struct update *lane_worst(struct lane *lane)
 {
-    struct rumour *told =
+    struct update *sent =
         worse(RB_MAX(gossip_by_order, &lane->small), RB_MAX(gossip_by_order, &lane->large));
-    return worse(told, RB_MAX(gossip_by_order, &lane->hints));
+    return worse(sent, RB_MAX(gossip_by_order, &lane->hints));
 }
 
-struct rumour *lane_first_of_key(struct lane *lane, uint64_t key)
+struct update *lane_first_of_key(struct lane *lane, uint64_t key)
 {
-    struct rumour least = {.key = key};
-    struct rumour *found = RB_NFIND(gossip_by_key, &lane->by_key, &least);
+    struct update least = {.key = key};
+    struct update *found = RB_NFIND(gossip_by_key, &lane->by_key, &least);
     return found != NULL && found->key == key ? found : NULL;
 }
 
 void lane_clear(struct lane *lane)
 {
-    struct rumour *rumour;
-    while ((rumour = RB_MIN(gossip_by_key, &lane->by_key)) != NULL)
-        lane_drop(lane, rumour);
+    struct update *update;
+    while ((update = RB_MIN(gossip_by_key, &lane->by_key)) != NULL)
+        lane_drop(lane, update);
 }
 
 void lane_validate(struct lane *lane, enum gossip_class class)
 {
     size_t count = 0, small_count = 0, bytes = 0, of_origins = 0;
-    struct rumour *rumour;
+    struct update *update;
     struct origin *origin;
-    RB_FOREACH (rumour, gossip_by_key, &lane->by_key) {
-        ASSERT(rumour->class == class && rumour->size_bytes > 0);
-        ASSERT(!rumour->hinted ||
-               (rumour->may_hint && rumour->size_bytes <= GOSSIP_SMALL_BYTES_MAX));
-        ASSERT(RB_FIND(gossip_by_order, rumour_order(lane, rumour), rumour) == rumour);
-        ASSERT(rumour->tag <= rumour->origin->tag);
+    RB_FOREACH (update, gossip_by_key, &lane->by_key) {
+        ASSERT(update->class == class && update->size_bytes > 0);
+        ASSERT(!update->hinted ||
+               (update->may_hint && update->size_bytes <= GOSSIP_SMALL_BYTES_MAX));
+        ASSERT(RB_FIND(gossip_by_order, update_order(lane, update), update) == update);
+        ASSERT(update->tag <= update->origin->tag);
         count++;
-        small_count += rumour->size_bytes <= GOSSIP_SMALL_BYTES_MAX;
-        bytes += rumour->size_bytes;
+        small_count += update->size_bytes <= GOSSIP_SMALL_BYTES_MAX;
+        bytes += update->size_bytes;
     }
     RB_FOREACH (origin, gossip_origins, &lane->origins) {
-        ASSERT(origin->rumours_count > 0);
-        of_origins += origin->rumours_count;
+        ASSERT(origin->updates_count > 0);
+        of_origins += origin->updates_count;
     }
     ASSERT(count == lane->count && of_origins == count && bytes == lane->bytes);
     ASSERT(small_count == lane->small_count);

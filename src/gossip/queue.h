@@ -11,14 +11,14 @@ struct origin {
     RB_ENTRY(origin) entry;
     uint64_t node;
     uint64_t tag;
-    size_t rumours_count;
+    size_t updates_count;
 };
 RB_HEAD(gossip_origins, origin);
 
 /* A queued update, indexed by key and by transmission order. */
-struct rumour {
-    RB_ENTRY(rumour) by_key;
-    RB_ENTRY(rumour) by_order;
+struct update {
+    RB_ENTRY(update) by_key;
+    RB_ENTRY(update) by_order;
     uint64_t key;
     uint64_t variant;
     uint64_t high, low; /* The version, for hints. */
@@ -28,12 +28,12 @@ struct rumour {
     struct origin *origin;
     enum gossip_class class;
     bool may_hint, hinted; /* If `hinted`, it is sent only as a hint. */
-    uint32_t told;
+    uint32_t sent;
     uint32_t size_bytes;
     uint8_t message[];
 };
-RB_HEAD(gossip_by_key, rumour);
-RB_HEAD(gossip_by_order, rumour);
+RB_HEAD(gossip_by_key, update);
+RB_HEAD(gossip_by_order, update);
 
 /* The queue of one class. Invariant: `by_key`, `count` and `bytes` cover `small`, `large` and
  * `hints`. */
@@ -52,7 +52,7 @@ struct lane {
 /* State updates in the current and previous windows. */
 struct storm {
     boot_ms_t since_boot_ms;
-    uint32_t news, news_before;
+    uint32_t updates, updates_before;
 };
 
 struct gossip {
@@ -68,25 +68,25 @@ struct gossip {
 };
 
 RB_PROTOTYPE(gossip_origins, origin, entry, origin_compare)
-RB_PROTOTYPE(gossip_by_key, rumour, by_key, rumour_compare_key)
-RB_PROTOTYPE(gossip_by_order, rumour, by_order, rumour_compare_order)
+RB_PROTOTYPE(gossip_by_key, update, by_key, update_compare_key)
+RB_PROTOTYPE(gossip_by_order, update, by_order, update_compare_order)
 
-struct gossip_by_order *rumour_order(struct lane *lane, const struct rumour *rumour);
+struct gossip_by_order *update_order(struct lane *lane, const struct update *update);
 /* Removes and frees an update. */
-void lane_drop(struct lane *lane, struct rumour *rumour);
+void lane_drop(struct lane *lane, struct update *update);
 /* Counts a transmission and moves the update back in the order. */
-void lane_told(struct lane *lane, struct rumour *rumour);
+void lane_sent(struct lane *lane, struct update *update);
 /* Sends the update only as a hint from now on. */
-void lane_hint(struct lane *lane, struct rumour *rumour);
+void lane_hint(struct lane *lane, struct update *update);
 /* Adds an update. The caller has ensured capacity. */
-struct rumour *lane_add(struct lane *lane, uint64_t sequence, const struct gossip_news *news);
+struct update *lane_add(struct lane *lane, uint64_t sequence, const struct gossip_entry *updates);
 /* Returns the tag that a new update from `origin` would get. */
 uint64_t lane_next_tag(struct lane *lane, uint64_t origin, size_t size_bytes);
 /* Returns the update to drop first, or NULL: the most transmitted, and then the one whose origin
  * most exceeds its share. */
-struct rumour *lane_worst(struct lane *lane);
+struct update *lane_worst(struct lane *lane);
 /* Returns the key's first variant, or NULL. Iterate with `RB_NEXT(gossip_by_key)`. */
-struct rumour *lane_first_of_key(struct lane *lane, uint64_t key);
+struct update *lane_first_of_key(struct lane *lane, uint64_t key);
 void lane_clear(struct lane *lane);
 void lane_validate(struct lane *lane, enum gossip_class class);
 

@@ -10,7 +10,7 @@
 
 /* Invariant: `piece` holds the body bytes that have been read but not yet returned. */
 struct http_exchange {
-    struct line line;
+    struct conn conn;
     struct http_response response;
     struct buf piece;
     bool ended; /* The connection has reached EOF. */
@@ -40,7 +40,7 @@ static int send_request(struct http_exchange *exchange, const struct http_reques
                                               : "application/x-www-form-urlencoded",
                    strlen(request->form));
     buf_printf(&text, "\r\n%s", request->form != NULL ? request->form : "");
-    int result = line_write(&exchange->line, text.data, text.size_bytes, error);
+    int result = conn_write(&exchange->conn, text.data, text.size_bytes, error);
     buf_fini(&text);
     return result;
 }
@@ -48,7 +48,7 @@ static int send_request(struct http_exchange *exchange, const struct http_reques
 /* Reads once from the connection and feeds the parser. */
 static int step(struct http_exchange *exchange, struct error *error)
 {
-    ssize_t size = line_read(&exchange->line, exchange->input, sizeof(exchange->input), error);
+    ssize_t size = conn_read(&exchange->conn, exchange->input, sizeof(exchange->input), error);
     if (size < 0)
         return -1;
     if (size > 0)
@@ -61,12 +61,12 @@ static int step(struct http_exchange *exchange, struct error *error)
 int http_begin(const struct http_request *request, struct http_exchange **ret_exchange,
                struct error *error)
 {
-    struct line line;
+    struct conn conn;
     char authority[HTTP_AUTHORITY_BYTES_MAX];
-    if (line_open(request, &line, error) < 0)
+    if (conn_open(request, &conn, error) < 0)
         return error_prefix(error, "%s", http_url_authority(request->url, authority));
     struct http_exchange *exchange = MEM_NEW(struct http_exchange);
-    exchange->line = line;
+    exchange->conn = conn;
     http_response_init(&exchange->response);
     exchange->response.on_body = on_body;
     exchange->response.context = exchange;
@@ -86,9 +86,9 @@ int http_status(const struct http_exchange *exchange)
     return exchange->response.status;
 }
 
-void http_set_silence(struct http_exchange *exchange, uint32_t silence_ms_max)
+void http_set_idle_timeout(struct http_exchange *exchange, uint32_t idle_timeout_ms)
 {
-    exchange->line.patience.silence_ms_max = silence_ms_max;
+    exchange->conn.wait_limits.idle_timeout_ms = idle_timeout_ms;
 }
 
 const char *http_header(const struct http_exchange *exchange, const char *name, size_t nth)
@@ -98,7 +98,7 @@ const char *http_header(const struct http_exchange *exchange, const char *name, 
 
 enum address_scope http_scope(const struct http_exchange *exchange)
 {
-    return address_scope_of(&exchange->line.address);
+    return address_scope_of(&exchange->conn.address);
 }
 
 /* Reads until `piece` has data or the body is complete. */
@@ -138,7 +138,7 @@ void http_end(struct http_exchange *exchange)
 {
     if (exchange == NULL)
         return;
-    line_close(&exchange->line);
+    conn_close(&exchange->conn);
     http_response_fini(&exchange->response);
     buf_fini(&exchange->piece);
     mem_free(exchange);

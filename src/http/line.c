@@ -26,12 +26,12 @@ static uint64_t now_ms(void)
     return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
 }
 
-int patience_wait(const struct patience *patience, int fd, short events, struct error *error)
+int wait_for_fd(const struct wait_limits *wait_limits, int fd, short events, struct error *error)
 {
-    uint64_t end_ms = now_ms() + patience->silence_ms_max;
+    uint64_t end_ms = now_ms() + wait_limits->idle_timeout_ms;
     while (true) {
         struct pollfd polled = {.fd = fd, .events = events};
-        if (patience->cancelled != NULL && atomic_load(patience->cancelled))
+        if (wait_limits->cancelled != NULL && atomic_load(wait_limits->cancelled))
             return error_set(error, ERROR_DENIED, "canceled");
         int ready = poll(&polled, 1, HTTP_CANCEL_MS);
         if (ready > 0)
@@ -40,7 +40,7 @@ int patience_wait(const struct patience *patience, int fd, short events, struct 
             return error_set_errno(error, errno, "poll");
         if (now_ms() >= end_ms)
             return error_set(error, ERROR_TIMEOUT, "no data received for %u s",
-                             patience->silence_ms_max / 1000);
+                             wait_limits->idle_timeout_ms / 1000);
     }
 }
 
@@ -64,33 +64,33 @@ static socklen_t sockaddr_of(const struct address *address, uint16_t port,
     return sizeof(*ipv6);
 }
 
-static int dial(struct line *line, const struct address *address, uint16_t port,
+static int dial(struct conn *conn, const struct address *address, uint16_t port,
                 struct error *error)
 {
     struct sockaddr_storage storage;
-    struct patience patience = line->patience;
+    struct wait_limits wait_limits = conn->wait_limits;
     socklen_t size_bytes = sockaddr_of(address, port, &storage);
     int errnum = 0;
     socklen_t errnum_bytes = sizeof(errnum);
-    if (patience.silence_ms_max > CONNECT_MS_MAX)
-        patience.silence_ms_max = CONNECT_MS_MAX;
-    line->fd = socket(storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (line->fd < 0)
+    if (wait_limits.idle_timeout_ms > CONNECT_MS_MAX)
+        wait_limits.idle_timeout_ms = CONNECT_MS_MAX;
+    conn->fd = socket(storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (conn->fd < 0)
         return error_set_errno(error, errno, "socket");
     int result = 0;
-    if (connect(line->fd, (struct sockaddr *)&storage, size_bytes) < 0) {
+    if (connect(conn->fd, (struct sockaddr *)&storage, size_bytes) < 0) {
         errnum = errno;
         if (errnum == EINPROGRESS) {
-            result = patience_wait(&patience, line->fd, POLLOUT, error);
-            (void)getsockopt(line->fd, SOL_SOCKET, SO_ERROR, &errnum, &errnum_bytes);
+            result = wait_for_fd(&wait_limits, conn->fd, POLLOUT, error);
+            (void)getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &errnum, &errnum_bytes);
         }
     }
     if (result == 0 && errnum != 0)
         result = error_set(error, ERROR_UNAVAILABLE, "%s", strerror(errnum));
     if (result == 0)
         return 0;
-    (void)close(line->fd);
-    line->fd = -1;
+    (void)close(conn->fd);
+    conn->fd = -1;
     return error->code == ERROR_TIMEOUT ? error_set(error, ERROR_TIMEOUT, "connection timed out")
                                         : -1;
 }
@@ -98,10 +98,11 @@ static int dial(struct line *line, const struct address *address, uint16_t port,
 int http_resolve(const struct http_url *url, const atomic_bool *cancelled,
                  struct address *ret_address, struct error *error)
 {
-    const struct patience patience = {.silence_ms_max = HTTP_SILENCE_MS, .cancelled = cancelled};
+    const struct wait_limits wait_limits = {.idle_timeout_ms = HTTP_IDLE_TIMEOUT_MS,
+                                            .cancelled = cancelled};
     struct address addresses[LOOKUP_ADDRESSES_MAX];
     size_t count = 0, i = 0;
-    if (lookup(url->host, &patience, addresses, &count, error) < 0)
+    if (lookup(url->host, &wait_limits, addresses, &count, error) < 0)
         return -1;
     while (i < count && !address_is_ipv4(&addresses[i]))
         i++;
@@ -110,14 +111,14 @@ int http_resolve(const struct http_url *url, const atomic_bool *cancelled,
     return 0;
 }
 
-static int connect_any(const struct http_request *request, struct line *line, struct error *error)
+static int connect_any(const struct http_request *request, struct conn *conn, struct error *error)
 {
     struct address addresses[LOOKUP_ADDRESSES_MAX];
     size_t count = 1;
     uint16_t port = request->address != NULL ? request->address->port : request->url->port;
     if (request->address != NULL)
         addresses[0] = *request->address;
-    else if (lookup(request->url->host, &line->patience, addresses, &count, error) < 0)
+    else if (lookup(request->url->host, &conn->wait_limits, addresses, &count, error) < 0)
         return -1;
     for (size_t i = 0; i < count; i++) {
         char text[ADDRESS_TEXT_BYTES_MAX];
@@ -127,12 +128,12 @@ static int connect_any(const struct http_request *request, struct line *line, st
             (void)error_set(
                 error, ERROR_DENIED,
                 "connecting to %s is not allowed: it is a loopback or link-local address", text);
-        } else if (dial(line, &addresses[i], port, error) == 0) {
-            line->address = addresses[i];
+        } else if (dial(conn, &addresses[i], port, error) == 0) {
+            conn->address = addresses[i];
             return 0;
         } else {
             (void)error_prefix(error, "%s", text);
-            if (line->patience.cancelled != NULL && atomic_load(line->patience.cancelled))
+            if (conn->wait_limits.cancelled != NULL && atomic_load(conn->wait_limits.cancelled))
                 return -1;
         }
     }
@@ -142,14 +143,14 @@ static int connect_any(const struct http_request *request, struct line *line, st
 /* ---- TLS */
 
 /* Waits until an SSL call can be retried. Returns -1 if the call has failed. */
-static int tls_wait(struct line *line, int result, struct error *error)
+static int tls_wait(struct conn *conn, int result, struct error *error)
 {
-    int kind = SSL_get_error(line->ssl, result);
+    int kind = SSL_get_error(conn->ssl, result);
     if (kind == SSL_ERROR_WANT_READ)
-        return patience_wait(&line->patience, line->fd, POLLIN, error);
+        return wait_for_fd(&conn->wait_limits, conn->fd, POLLIN, error);
     if (kind == SSL_ERROR_WANT_WRITE)
-        return patience_wait(&line->patience, line->fd, POLLOUT, error);
-    long verdict = SSL_get_verify_result(line->ssl);
+        return wait_for_fd(&conn->wait_limits, conn->fd, POLLOUT, error);
+    long verdict = SSL_get_verify_result(conn->ssl);
     const char *text = ERR_reason_error_string(ERR_peek_error());
     if (verdict != X509_V_OK)
         (void)error_set(error, ERROR_DENIED, "the server's certificate is not trusted: %s",
@@ -161,83 +162,83 @@ static int tls_wait(struct line *line, int result, struct error *error)
     return -1;
 }
 
-static int set_name(struct line *line, const char *host)
+static int set_name(struct conn *conn, const char *host)
 {
     struct address ignored_address;
     struct error ignored = ERROR_INIT;
     if (address_parse(host, 0, &ignored_address, &ignored) == 0)
-        return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(line->ssl), host);
+        return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(conn->ssl), host);
     /* Equivalent to SSL_set_tlsext_host_name(), whose cast drops const. The name is copied. */
-    return SSL_ctrl(line->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
+    return SSL_ctrl(conn->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
                     (void *)(uintptr_t)host) == 1 &&
-           SSL_set1_host(line->ssl, host) == 1;
+           SSL_set1_host(conn->ssl, host) == 1;
 }
 
-static int start_tls(const struct http_request *request, struct line *line, struct error *error)
+static int start_tls(const struct http_request *request, struct conn *conn, struct error *error)
 {
     ASSERT(request->tls != NULL);
     if (request->tls->verifies && !request->tls->has_roots)
         return error_set(error, ERROR_DENIED,
                          "cannot verify the certificate: SSL_CERT_FILE contains no CA roots");
-    line->ssl = SSL_new(request->tls->context);
-    ASSERT(line->ssl != NULL && SSL_set_fd(line->ssl, line->fd) == 1);
-    if (set_name(line, request->url->host) != 1)
+    conn->ssl = SSL_new(request->tls->context);
+    ASSERT(conn->ssl != NULL && SSL_set_fd(conn->ssl, conn->fd) == 1);
+    if (set_name(conn, request->url->host) != 1)
         return error_set(error, ERROR_INVALID, "cannot verify the host name \"%s\"",
                          request->url->host);
     int result = 0;
-    while ((result = SSL_connect(line->ssl)) != 1)
-        if (tls_wait(line, result, error) < 0)
+    while ((result = SSL_connect(conn->ssl)) != 1)
+        if (tls_wait(conn, result, error) < 0)
             return -1;
     return 0;
 }
 
 /* ---- Connections */
 
-int line_open(const struct http_request *request, struct line *ret_line, struct error *error)
+int conn_open(const struct http_request *request, struct conn *ret_conn, struct error *error)
 {
-    struct line line = {
+    struct conn conn = {
         .fd = -1,
-        .patience = {.silence_ms_max =
-                         request->silence_ms_max != 0 ? request->silence_ms_max : HTTP_SILENCE_MS,
-                     .cancelled = request->cancelled},
+        .wait_limits = {.idle_timeout_ms = request->idle_timeout_ms != 0 ? request->idle_timeout_ms
+                                                                         : HTTP_IDLE_TIMEOUT_MS,
+                        .cancelled = request->cancelled},
     };
     const int yes = 1;
     if (request->connected_fd > 0) {
-        line.fd = request->connected_fd;
-        *ret_line = line;
+        conn.fd = request->connected_fd;
+        *ret_conn = conn;
         return 0;
     }
-    if (connect_any(request, &line, error) < 0)
+    if (connect_any(request, &conn, error) < 0)
         return -1;
-    (void)setsockopt(line.fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
-    if (request->url->tls && start_tls(request, &line, error) < 0) {
-        line_close(&line);
+    (void)setsockopt(conn.fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
+    if (request->url->tls && start_tls(request, &conn, error) < 0) {
+        conn_close(&conn);
         return -1;
     }
-    *ret_line = line;
+    *ret_conn = conn;
     return 0;
 }
 
-static ssize_t write_some(struct line *line, const uint8_t *data, size_t size_bytes,
+static ssize_t write_some(struct conn *conn, const uint8_t *data, size_t size_bytes,
                           struct error *error)
 {
-    if (line->ssl != NULL) {
-        int size = SSL_write(line->ssl, data, size_bytes > 1 << 20 ? 1 << 20 : (int)size_bytes);
-        return size > 0 ? size : tls_wait(line, size, error);
+    if (conn->ssl != NULL) {
+        int size = SSL_write(conn->ssl, data, size_bytes > 1 << 20 ? 1 << 20 : (int)size_bytes);
+        return size > 0 ? size : tls_wait(conn, size, error);
     }
-    ssize_t size = send(line->fd, data, size_bytes, MSG_NOSIGNAL);
+    ssize_t size = send(conn->fd, data, size_bytes, MSG_NOSIGNAL);
     if (size >= 0)
         return size;
     if (errno == EAGAIN || errno == EINTR)
-        return patience_wait(&line->patience, line->fd, POLLOUT, error);
+        return wait_for_fd(&conn->wait_limits, conn->fd, POLLOUT, error);
     return error_set(error, ERROR_UNAVAILABLE, "connection lost: %s", strerror(errno));
 }
 
-int line_write(struct line *line, const void *data, size_t size_bytes, struct error *error)
+int conn_write(struct conn *conn, const void *data, size_t size_bytes, struct error *error)
 {
     const uint8_t *next = data;
     while (size_bytes > 0) {
-        ssize_t size = write_some(line, next, size_bytes, error);
+        ssize_t size = write_some(conn, next, size_bytes, error);
         if (size < 0)
             return -1;
         next += size;
@@ -246,34 +247,34 @@ int line_write(struct line *line, const void *data, size_t size_bytes, struct er
     return 0;
 }
 
-ssize_t line_read(struct line *line, void *data, size_t size_bytes, struct error *error)
+ssize_t conn_read(struct conn *conn, void *data, size_t size_bytes, struct error *error)
 {
     while (true) {
-        if (line->ssl != NULL) {
-            int size = SSL_read(line->ssl, data, (int)size_bytes);
+        if (conn->ssl != NULL) {
+            int size = SSL_read(conn->ssl, data, (int)size_bytes);
             if (size > 0)
                 return size;
-            int kind = SSL_get_error(line->ssl, size);
+            int kind = SSL_get_error(conn->ssl, size);
             if (kind == SSL_ERROR_ZERO_RETURN)
                 return 0;
-            if (tls_wait(line, size, error) < 0)
+            if (tls_wait(conn, size, error) < 0)
                 return -1;
             continue;
         }
-        ssize_t size = recv(line->fd, data, size_bytes, 0);
+        ssize_t size = recv(conn->fd, data, size_bytes, 0);
         if (size >= 0)
             return size;
         if (errno != EAGAIN && errno != EINTR)
             return error_set(error, ERROR_UNAVAILABLE, "connection lost: %s", strerror(errno));
-        if (patience_wait(&line->patience, line->fd, POLLIN, error) < 0)
+        if (wait_for_fd(&conn->wait_limits, conn->fd, POLLIN, error) < 0)
             return -1;
     }
 }
 
-void line_close(struct line *line)
+void conn_close(struct conn *conn)
 {
-    SSL_free(line->ssl);
-    if (line->fd >= 0)
-        (void)close(line->fd);
-    *line = (struct line){.fd = -1};
+    SSL_free(conn->ssl);
+    if (conn->fd >= 0)
+        (void)close(conn->fd);
+    *conn = (struct conn){.fd = -1};
 }

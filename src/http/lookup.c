@@ -52,7 +52,7 @@ static void on_answer(void *context, int status, int timeouts, struct ares_addri
 }
 
 /* Waits up to HTTP_CANCEL_MS for the c-ares sockets, and processes them. */
-static void turn(ares_channel channel)
+static void poll_once(ares_channel channel)
 {
     ares_socket_t sockets[ARES_GETSOCK_MAXNUM];
     struct pollfd polled[ARES_GETSOCK_MAXNUM];
@@ -73,17 +73,17 @@ static void turn(ares_channel channel)
                             (polled[i].revents & POLLOUT) != 0 ? polled[i].fd : ARES_SOCKET_BAD);
 }
 
-static int ask(ares_channel channel, const char *host, const struct patience *patience,
-               struct answer *answer, struct error *error)
+static int run_query(ares_channel channel, const char *host, const struct wait_limits *wait_limits,
+                     struct answer *answer, struct error *error)
 {
     struct ares_addrinfo_hints hints = {.ai_family = AF_UNSPEC, .ai_flags = ARES_AI_NOSORT};
     ares_getaddrinfo(channel, host, NULL, &hints, on_answer, answer);
     for (int turns = 0; !answer->done; turns++) {
-        if (patience->cancelled != NULL && atomic_load(patience->cancelled))
+        if (wait_limits->cancelled != NULL && atomic_load(wait_limits->cancelled))
             return error_set(error, ERROR_DENIED, "canceled");
         if (turns > LOOKUP_MS_MAX / HTTP_CANCEL_MS)
             return error_set(error, ERROR_TIMEOUT, "DNS lookup of \"%s\" timed out", host);
-        turn(channel);
+        poll_once(channel);
     }
     if (answer->count > 0)
         return 0;
@@ -94,7 +94,7 @@ static int ask(ares_channel channel, const char *host, const struct patience *pa
                      "cannot resolve \"%s\": %s", host, ares_strerror(answer->status));
 }
 
-int lookup(const char *host, const struct patience *patience,
+int lookup(const char *host, const struct wait_limits *wait_limits,
            struct address addresses[static LOOKUP_ADDRESSES_MAX], size_t *ret_count,
            struct error *error)
 {
@@ -112,7 +112,7 @@ int lookup(const char *host, const struct patience *patience,
     if (status != ARES_SUCCESS)
         return error_set(error, ERROR_UNAVAILABLE, "cannot resolve \"%s\": %s", host,
                          ares_strerror(status));
-    int result = ask(channel, host, patience, &answer, error);
+    int result = run_query(channel, host, wait_limits, &answer, error);
     ares_destroy(channel); /* Calls `on_answer` if the query is still pending. */
     if (result == 0)
         *ret_count = answer.count;

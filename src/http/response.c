@@ -43,19 +43,19 @@ const char *http_response_header(const struct http_response *response, const cha
     return NULL;
 }
 
-static void take_head(struct http_response *response, const struct http_head *head)
+static void store_head(struct http_response *response, const struct http1_head *head)
 {
     response->status = (int)head->status;
     response->upgraded = head->upgrades;
     if (head->status < 200) /* An interim response; the final one follows. */
         return;
     for (size_t i = 0; i < head->fields_count && i < HTTP_HEADERS_MAX; i++) {
-        const struct http_field *field = &head->fields[i];
+        const struct http1_field *field = &head->fields[i];
         response->headers[response->headers_count++] = (struct http_header){
             .name = mem_strndup((const char *)field->name.data, field->name.size_bytes),
             .value = mem_strndup((const char *)field->value.data, field->value.size_bytes)};
     }
-    http_framing_init(&response->body, head);
+    http1_framing_init(&response->body, head);
     response->head_complete = true;
     response->keep_alive = !head->closes;
 }
@@ -63,21 +63,21 @@ static void take_head(struct http_response *response, const struct http_head *he
 /* Consumes the bytes of one response head from `data`. */
 static int feed_head(struct http_response *response, struct bytes *data, struct error *error)
 {
-    struct http_head head;
+    struct http1_head head;
     size_t before_bytes = response->head.size_bytes;
     size_t size_bytes =
-        data->size_bytes < HTTP_HEAD_BYTES_MAX ? data->size_bytes : HTTP_HEAD_BYTES_MAX;
+        data->size_bytes < HTTP1_HEAD_BYTES_MAX ? data->size_bytes : HTTP1_HEAD_BYTES_MAX;
     buf_append(&response->head, data->data, size_bytes);
-    enum http_verdict verdict = http_read_response_as_client(
+    enum http1_verdict verdict = http1_read_response_as_client(
         (struct bytes){response->head.data, response->head.size_bytes}, &head);
-    if (verdict == HTTP_REFUSED)
+    if (verdict == HTTP1_REJECTED)
         return error_set(error, ERROR_CORRUPT,
                          "invalid HTTP response: the headers are malformed or too large");
-    if (verdict == HTTP_COMPLETE) {
+    if (verdict == HTTP1_COMPLETE) {
         if (head.upgrades && !response->may_upgrade)
             return error_set(error, ERROR_CORRUPT,
                              "invalid HTTP response: unexpected protocol switch");
-        take_head(response, &head);
+        store_head(response, &head);
         size_bytes = head.size_bytes - before_bytes;
         buf_clear(&response->head);
     }
@@ -88,10 +88,10 @@ static int feed_head(struct http_response *response, struct bytes *data, struct 
 static int feed_body(struct http_response *response, struct bytes data, struct error *error)
 {
     struct buf decoded = BUF_INIT;
-    bool chunked = response->body.body == HTTP_BODY_CHUNKED;
+    bool chunked = response->body.body == HTTP1_BODY_CHUNKED;
     size_t used_bytes = 0;
     bool good =
-        http_framing_decode(&response->body, data, chunked ? &decoded : NULL, NULL, &used_bytes);
+        http1_framing_decode(&response->body, data, chunked ? &decoded : NULL, NULL, &used_bytes);
     struct bytes piece = chunked ? (struct bytes){decoded.data, decoded.size_bytes}
                                  : (struct bytes){data.data, used_bytes};
     if (piece.size_bytes > 0)
@@ -117,7 +117,7 @@ int http_response_feed(struct http_response *response, struct bytes data, struct
 
 int http_response_eof(struct http_response *response, struct error *error)
 {
-    if (response->head_complete && response->body.body == HTTP_BODY_TO_END)
+    if (response->head_complete && response->body.body == HTTP1_BODY_TO_END)
         response->complete = true;
     response->keep_alive = false;
     if (response->complete)

@@ -30,7 +30,7 @@ void image_archive_close(struct image_archive *archive)
 /* Skips space for the header. The caller then writes the contents to the descriptor. */
 static int begin_entry(struct image_archive *archive, struct error *error)
 {
-    archive->begun_bytes = lseek(archive->fd, 0, SEEK_END);
+    archive->entry_offset_bytes = lseek(archive->fd, 0, SEEK_END);
     return lseek(archive->fd, IMAGE_TAR_BLOCK_BYTES, SEEK_CUR) < 0
                ? error_set_errno(error, errno, "seek")
                : 0;
@@ -40,13 +40,14 @@ static int end_entry(struct image_archive *archive, const char *name, struct err
 {
     uint8_t header[IMAGE_TAR_BLOCK_BYTES];
     off_t end = lseek(archive->fd, 0, SEEK_END);
-    uint64_t size_bytes = (uint64_t)(end - archive->begun_bytes - IMAGE_TAR_BLOCK_BYTES);
+    uint64_t size_bytes = (uint64_t)(end - archive->entry_offset_bytes - IMAGE_TAR_BLOCK_BYTES);
     const struct image_tar_entry entry = {
         .type = '0', .path = name, .mode = 0644, .size_bytes = size_bytes};
     image_tar_header(&entry, header);
     off_t padded = end + (off_t)((IMAGE_TAR_BLOCK_BYTES - size_bytes % IMAGE_TAR_BLOCK_BYTES) %
                                  IMAGE_TAR_BLOCK_BYTES);
-    if (pwrite(archive->fd, header, sizeof(header), archive->begun_bytes) != sizeof(header) ||
+    if (pwrite(archive->fd, header, sizeof(header), archive->entry_offset_bytes) !=
+            sizeof(header) ||
         ftruncate(archive->fd, padded) < 0)
         return error_set_errno(error, errno, "cannot write the image");
     return 0;
@@ -87,17 +88,17 @@ static int add_document(struct image_archive *archive, const json_t *document,
 
 /* ---- layers and images */
 
-int image_archive_add_layer(struct image_archive *archive, const char *folder,
-                            struct image_made_layer *ret_layer, struct error *error)
+int image_archive_add_layer(struct image_archive *archive, const char *directory,
+                            struct image_created_layer *ret_layer, struct error *error)
 {
     char name[100];
-    struct image_made_layer layer;
-    int dir_fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct image_created_layer layer;
+    int dir_fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir_fd < 0)
-        return error_set_errno(error, errno, "%s", folder);
+        return error_set_errno(error, errno, "%s", directory);
     int result = begin_entry(archive, error);
     if (result == 0)
-        result = image_make_layer(dir_fd, archive->fd, &layer, error);
+        result = image_create_layer(dir_fd, archive->fd, &layer, error);
     (void)close(dir_fd);
     if (result < 0)
         return -1;

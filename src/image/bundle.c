@@ -56,7 +56,7 @@ void bundle_put(struct bundle *bundle, struct bundle_file *file)
     RB_INSERT(bundle_files, &bundle->files, file);
 }
 
-int bundle_normalise(const char *name, char ret_name[static BUNDLE_NAME_BYTES_MAX],
+int bundle_normalize(const char *name, char ret_name[static BUNDLE_NAME_BYTES_MAX],
                      struct error *error)
 {
     char quoted[QUOTED_BYTES_MAX];
@@ -87,7 +87,7 @@ const struct bundle_file *bundle_find(const struct bundle *bundle, const char *n
     for (int links = 0; links <= LINKS_MAX; links++) {
         char key_name[BUNDLE_NAME_BYTES_MAX];
         struct error ignored = ERROR_INIT;
-        if (bundle_normalise(name, key_name, &ignored) < 0)
+        if (bundle_normalize(name, key_name, &ignored) < 0)
             return NULL;
         struct bundle_file key = {.name = key_name};
         /* RB_FIND requires a mutable head but does not modify it. */

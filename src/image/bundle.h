@@ -60,7 +60,7 @@ int bundle_read(const struct bundle *bundle, const struct bundle_file *file, str
 
 /* Normalizes "./a//b" to "a/b", and the root to "". Fails with ERROR_DENIED for "..", and
  * ERROR_LIMIT if the name is too long. */
-int bundle_normalise(const char *name, char ret_name[static BUNDLE_NAME_BYTES_MAX],
+int bundle_normalize(const char *name, char ret_name[static BUNDLE_NAME_BYTES_MAX],
                      struct error *error);
 
 #endif

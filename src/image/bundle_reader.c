@@ -143,7 +143,7 @@ static int add_entry(struct bundle *bundle, struct tar *tar, struct archive_entr
 {
     char name[BUNDLE_NAME_BYTES_MAX];
     const char *path = archive_entry_pathname(entry);
-    if (path == NULL || bundle_normalise(path, name, error) < 0)
+    if (path == NULL || bundle_normalize(path, name, error) < 0)
         return path == NULL ? error_set(error, ERROR_CORRUPT, "an entry has no name") : -1;
     if (archive_entry_hardlink(entry) != NULL)
         return put_link(bundle, name, archive_entry_hardlink(entry), false, error);

@@ -29,7 +29,7 @@ struct commit {
     const struct bundle *bundle;
     const struct plan *plan;
     const struct image_load_options *options;
-    struct image_texts *warnings;
+    struct image_strings *warnings;
     uint64_t bytes_left;
     struct commit_layer *layers;
     size_t layers_count, layers_capacity;
@@ -74,8 +74,8 @@ static int unpack_layer(struct commit *commit, const struct plan_layer *layer,
         return -1;
     const struct unpacked_source source = {
         .fd = fd, .digest = layer->digest, .diff_id = layer->diff_id};
-    int result = unpacked_make(commit->dir_fd, name, &source, &commit->options->limits,
-                               &commit->bytes_left, ret_info, commit->warnings, error);
+    int result = unpacked_create(commit->dir_fd, name, &source, &commit->options->limits,
+                                 &commit->bytes_left, ret_info, commit->warnings, error);
     files_close(fd);
     return result;
 }
@@ -229,7 +229,7 @@ static void fill_entry(const struct commit *commit, const struct plan_image *ima
     memcpy(entry->manifest_digest, image->manifest_digest, sizeof(entry->manifest_digest));
     memcpy(entry->index_digest, image->index_digest, sizeof(entry->index_digest));
     for (size_t i = 0; i < image->references.count; i++)
-        image_texts_add(&entry->references, image->references.items[i]);
+        image_strings_add(&entry->references, image->references.items[i]);
     entry->layers = MEM_NEW_ARRAY(struct index_object, image->layers_count);
     entry->blobs = MEM_NEW_ARRAY(struct index_object, image->layers_count + 2);
     entry->blobs[entry->blobs_count++] =
@@ -272,8 +272,8 @@ static int extend_index(struct commit *commit, struct index *ret_index, struct e
         struct index_image entry;
         struct opener opener = {.commit = commit, .image = &commit->plan->items[i]};
         fill_entry(commit, opener.image, &entry);
-        result = store_settle(commit->store, &entry, &commit->options->limits, open_layer, &opener,
-                              error);
+        result = store_fix_up_layers(commit->store, &entry, &commit->options->limits, open_layer,
+                                     &opener, error);
         if (result == 0)
             image_index_add(ret_index, &entry);
         else
@@ -308,7 +308,7 @@ static int commit_all(struct commit *commit, struct error *error)
 
 int store_commit(struct image_store *store, int dir_fd, const struct bundle *bundle,
                  const struct plan *plan, const struct image_load_options *options,
-                 struct image_texts *warnings, struct error *error)
+                 struct image_strings *warnings, struct error *error)
 {
     struct commit commit = {
         .store = store,

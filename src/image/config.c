@@ -13,10 +13,10 @@
 
 void config_fini(struct image_config *config)
 {
-    image_texts_fini(&config->entrypoint);
-    image_texts_fini(&config->command);
-    image_texts_fini(&config->env);
-    image_texts_fini(&config->volumes);
+    image_strings_fini(&config->entrypoint);
+    image_strings_fini(&config->command);
+    image_strings_fini(&config->env);
+    image_strings_fini(&config->volumes);
     mem_free(config->working_dir);
     mem_free(config->user);
     mem_free(config->stop_signal);
@@ -100,8 +100,8 @@ static int parse_volumes(const json_t *settings, struct image_config *config, st
     json_t *value = NULL;
     if (json_get_object(settings, "Volumes", &volumes, error) < 0)
         return -1;
-    json_object_foreach(volumes, key, value) image_texts_add(&config->volumes, key);
-    image_texts_sort(&config->volumes);
+    json_object_foreach(volumes, key, value) image_strings_add(&config->volumes, key);
+    image_strings_sort(&config->volumes);
     return 0;
 }
 
@@ -135,9 +135,9 @@ static int parse_settings(const json_t *root, struct image_config *config, struc
 {
     json_t *settings = NULL;
     if (json_get_object(root, "config", &settings, error) < 0 ||
-        json_get_texts(settings, "Entrypoint", &config->entrypoint, error) < 0 ||
-        json_get_texts(settings, "Cmd", &config->command, error) < 0 ||
-        json_get_texts(settings, "Env", &config->env, error) < 0 ||
+        json_get_strings(settings, "Entrypoint", &config->entrypoint, error) < 0 ||
+        json_get_strings(settings, "Cmd", &config->command, error) < 0 ||
+        json_get_strings(settings, "Env", &config->env, error) < 0 ||
         copy_text(settings, "WorkingDir", &config->working_dir, error) < 0 ||
         copy_text(settings, "User", &config->user, error) < 0 ||
         copy_text(settings, "StopSignal", &config->stop_signal, error) < 0 ||
@@ -146,7 +146,7 @@ static int parse_settings(const json_t *root, struct image_config *config, struc
     return parse_labels(settings, config, error);
 }
 
-static int parse_diff_ids(const json_t *root, struct image_texts *diff_ids, struct error *error)
+static int parse_diff_ids(const json_t *root, struct image_strings *diff_ids, struct error *error)
 {
     json_t *rootfs = NULL;
     const char *type = NULL;
@@ -160,7 +160,7 @@ static int parse_diff_ids(const json_t *root, struct image_texts *diff_ids, stru
     if (strcmp(type, "layers") != 0)
         return error_set(error, ERROR_UNSUPPORTED, "rootfs type \"%s\" is not \"layers\"",
                          text_quote(type, quoted));
-    if (json_get_texts(rootfs, "diff_ids", diff_ids, error) < 0)
+    if (json_get_strings(rootfs, "diff_ids", diff_ids, error) < 0)
         return -1;
     for (size_t i = 0; i < diff_ids->count; i++)
         if (!image_digest_is_valid(diff_ids->items[i]))
@@ -170,10 +170,10 @@ static int parse_diff_ids(const json_t *root, struct image_texts *diff_ids, stru
 }
 
 int config_parse(const char *text, size_t size_bytes, struct image_config *ret_config,
-                 struct image_texts *ret_diff_ids, struct error *error)
+                 struct image_strings *ret_diff_ids, struct error *error)
 {
     struct image_config config = {.user = NULL};
-    struct image_texts diff_ids = {.items = NULL};
+    struct image_strings diff_ids = {.items = NULL};
     json_t *root = NULL;
     if (json_check_values(text, size_bytes, error) < 0)
         return error_prefix(error, "image configuration");
@@ -191,7 +191,7 @@ int config_parse(const char *text, size_t size_bytes, struct image_config *ret_c
     json_decref(root);
     if (result < 0) {
         config_fini(&config);
-        image_texts_fini(&diff_ids);
+        image_strings_fini(&diff_ids);
         return error_prefix(error, "image configuration");
     }
     *ret_config = config;

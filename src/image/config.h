@@ -10,7 +10,7 @@
 /* Parses a configuration and its layers' diff IDs, bottom layer first. Free them with config_fini()
  * and image_strings_fini(). The outputs are unchanged on failure. */
 int config_parse(const char *text, size_t size_bytes, struct image_config *ret_config,
-                 struct image_texts *ret_diff_ids, struct error *error);
+                 struct image_strings *ret_diff_ids, struct error *error);
 void config_fini(struct image_config *config);
 
 #endif

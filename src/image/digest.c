@@ -18,7 +18,7 @@
 /* A thread that hashes while the caller decompresses and writes. Without SHA instructions, hashing
  * is the slowest part of a load. The slots form a ring: the thread owns [taken, given), and the
  * caller fills slot `given`. Invariant: given - taken <= SLOTS_COUNT. */
-struct lane {
+struct hasher {
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -32,8 +32,8 @@ struct lane {
 struct digest {
     EVP_MD_CTX *context;
     uint64_t bytes_count;
-    struct lane *lane;   /* NULL while the caller hashes inline. */
-    size_t filled_bytes; /* Bytes in the slot being filled. */
+    struct hasher *hasher; /* NULL while the caller hashes inline. */
+    size_t filled_bytes;   /* Bytes in the slot being filled. */
 };
 
 static void digest_start(struct digest *digest)
@@ -43,105 +43,105 @@ static void digest_start(struct digest *digest)
     digest->bytes_count = 0;
 }
 
-static void *lane_run(void *argument)
+static void *hasher_run(void *argument)
 {
-    struct lane *lane = argument;
-    pthread_mutex_lock(&lane->mutex);
+    struct hasher *hasher = argument;
+    pthread_mutex_lock(&hasher->mutex);
     while (true) {
-        while (lane->given == lane->taken && !lane->closing)
-            pthread_cond_wait(&lane->changed, &lane->mutex);
-        if (lane->given == lane->taken)
+        while (hasher->given == hasher->taken && !hasher->closing)
+            pthread_cond_wait(&hasher->changed, &hasher->mutex);
+        if (hasher->given == hasher->taken)
             break;
-        unsigned int slot = lane->taken % SLOTS_COUNT;
-        pthread_mutex_unlock(&lane->mutex);
-        ASSERT(EVP_DigestUpdate(lane->context, lane->slots + slot * SLOT_BYTES,
-                                lane->sizes[slot]) == 1);
-        pthread_mutex_lock(&lane->mutex);
-        lane->taken++;
-        pthread_cond_broadcast(&lane->changed);
+        unsigned int slot = hasher->taken % SLOTS_COUNT;
+        pthread_mutex_unlock(&hasher->mutex);
+        ASSERT(EVP_DigestUpdate(hasher->context, hasher->slots + slot * SLOT_BYTES,
+                                hasher->sizes[slot]) == 1);
+        pthread_mutex_lock(&hasher->mutex);
+        hasher->taken++;
+        pthread_cond_broadcast(&hasher->changed);
     }
-    pthread_mutex_unlock(&lane->mutex);
+    pthread_mutex_unlock(&hasher->mutex);
     return NULL;
 }
 
 /* Returns NULL if the thread cannot be started, in which case the caller hashes inline. */
-static struct lane *lane_new(EVP_MD_CTX *context)
+static struct hasher *hasher_new(EVP_MD_CTX *context)
 {
-    struct lane *lane = MEM_NEW(struct lane);
+    struct hasher *hasher = MEM_NEW(struct hasher);
     sigset_t all;
     sigset_t before;
-    lane->context = context;
-    ASSERT(pthread_mutex_init(&lane->mutex, NULL) == 0);
-    ASSERT(pthread_cond_init(&lane->changed, NULL) == 0);
-    lane->slots = mem_alloc(SLOTS_COUNT, SLOT_BYTES);
+    hasher->context = context;
+    ASSERT(pthread_mutex_init(&hasher->mutex, NULL) == 0);
+    ASSERT(pthread_cond_init(&hasher->changed, NULL) == 0);
+    hasher->slots = mem_alloc(SLOTS_COUNT, SLOT_BYTES);
     /* Block all signals in the new thread. */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int failed = pthread_create(&lane->thread, NULL, lane_run, lane);
+    int failed = pthread_create(&hasher->thread, NULL, hasher_run, hasher);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (failed == 0)
-        return lane;
-    mem_free(lane->slots);
-    mem_free(lane);
+        return hasher;
+    mem_free(hasher->slots);
+    mem_free(hasher);
     return NULL;
 }
 
-static void lane_free(struct lane *lane)
+static void hasher_free(struct hasher *hasher)
 {
-    if (lane == NULL)
+    if (hasher == NULL)
         return;
-    pthread_mutex_lock(&lane->mutex);
-    lane->closing = true;
-    pthread_cond_broadcast(&lane->changed);
-    pthread_mutex_unlock(&lane->mutex);
-    ASSERT(pthread_join(lane->thread, NULL) == 0);
-    (void)pthread_cond_destroy(&lane->changed);
-    (void)pthread_mutex_destroy(&lane->mutex);
-    mem_free(lane->slots);
-    mem_free(lane);
+    pthread_mutex_lock(&hasher->mutex);
+    hasher->closing = true;
+    pthread_cond_broadcast(&hasher->changed);
+    pthread_mutex_unlock(&hasher->mutex);
+    ASSERT(pthread_join(hasher->thread, NULL) == 0);
+    (void)pthread_cond_destroy(&hasher->changed);
+    (void)pthread_mutex_destroy(&hasher->mutex);
+    mem_free(hasher->slots);
+    mem_free(hasher);
 }
 
 /* Submits the current slot to the thread and waits for a free one. */
-static void lane_give(struct digest *digest)
+static void hasher_submit(struct digest *digest)
 {
-    struct lane *lane = digest->lane;
-    pthread_mutex_lock(&lane->mutex);
-    lane->sizes[lane->given % SLOTS_COUNT] = digest->filled_bytes;
-    lane->given++;
-    pthread_cond_broadcast(&lane->changed);
-    while (lane->given - lane->taken == SLOTS_COUNT)
-        pthread_cond_wait(&lane->changed, &lane->mutex);
-    pthread_mutex_unlock(&lane->mutex);
+    struct hasher *hasher = digest->hasher;
+    pthread_mutex_lock(&hasher->mutex);
+    hasher->sizes[hasher->given % SLOTS_COUNT] = digest->filled_bytes;
+    hasher->given++;
+    pthread_cond_broadcast(&hasher->changed);
+    while (hasher->given - hasher->taken == SLOTS_COUNT)
+        pthread_cond_wait(&hasher->changed, &hasher->mutex);
+    pthread_mutex_unlock(&hasher->mutex);
     digest->filled_bytes = 0;
 }
 
-static void lane_add(struct digest *digest, const uint8_t *data, size_t size_bytes)
+static void hasher_add(struct digest *digest, const uint8_t *data, size_t size_bytes)
 {
-    struct lane *lane = digest->lane;
+    struct hasher *hasher = digest->hasher;
     while (size_bytes > 0) {
-        size_t room_bytes = SLOT_BYTES - digest->filled_bytes;
-        size_t part_bytes = size_bytes < room_bytes ? size_bytes : room_bytes;
+        size_t free_bytes = SLOT_BYTES - digest->filled_bytes;
+        size_t part_bytes = size_bytes < free_bytes ? size_bytes : free_bytes;
         /* Only the calling thread changes `given`, so no lock is needed. */
-        memcpy(lane->slots + lane->given % SLOTS_COUNT * SLOT_BYTES + digest->filled_bytes, data,
-               part_bytes);
+        memcpy(hasher->slots + hasher->given % SLOTS_COUNT * SLOT_BYTES + digest->filled_bytes,
+               data, part_bytes);
         digest->filled_bytes += part_bytes;
         data += part_bytes;
         size_bytes -= part_bytes;
         if (digest->filled_bytes == SLOT_BYTES)
-            lane_give(digest);
+            hasher_submit(digest);
     }
 }
 
 /* Waits until all submitted data has been hashed. */
-static void lane_drain(struct digest *digest)
+static void hasher_drain(struct digest *digest)
 {
-    struct lane *lane = digest->lane;
+    struct hasher *hasher = digest->hasher;
     if (digest->filled_bytes > 0)
-        lane_give(digest);
-    pthread_mutex_lock(&lane->mutex);
-    while (lane->given != lane->taken)
-        pthread_cond_wait(&lane->changed, &lane->mutex);
-    pthread_mutex_unlock(&lane->mutex);
+        hasher_submit(digest);
+    pthread_mutex_lock(&hasher->mutex);
+    while (hasher->given != hasher->taken)
+        pthread_cond_wait(&hasher->changed, &hasher->mutex);
+    pthread_mutex_unlock(&hasher->mutex);
 }
 
 struct digest *digest_new(void)
@@ -157,7 +157,7 @@ void digest_free(struct digest *digest)
 {
     if (digest == NULL)
         return;
-    lane_free(digest->lane);
+    hasher_free(digest->hasher);
     EVP_MD_CTX_free(digest->context);
     mem_free(digest);
 }
@@ -168,10 +168,10 @@ void digest_add(struct digest *digest, const void *data, size_t size_bytes)
         return;
     bool was_small = digest->bytes_count <= INLINE_BYTES;
     digest->bytes_count += size_bytes;
-    if (digest->lane == NULL && was_small && digest->bytes_count > INLINE_BYTES)
-        digest->lane = lane_new(digest->context);
-    if (digest->lane != NULL)
-        lane_add(digest, data, size_bytes);
+    if (digest->hasher == NULL && was_small && digest->bytes_count > INLINE_BYTES)
+        digest->hasher = hasher_new(digest->context);
+    if (digest->hasher != NULL)
+        hasher_add(digest, data, size_bytes);
     else
         ASSERT(EVP_DigestUpdate(digest->context, data, size_bytes) == 1);
 }
@@ -181,8 +181,8 @@ void digest_take(struct digest *digest, char text[static IMAGE_DIGEST_BYTES_MAX]
     static const char hex[] = "0123456789abcdef";
     unsigned char raw[EVP_MAX_MD_SIZE];
     unsigned int raw_bytes = 0;
-    if (digest->lane != NULL)
-        lane_drain(digest);
+    if (digest->hasher != NULL)
+        hasher_drain(digest);
     ASSERT(EVP_DigestFinal_ex(digest->context, raw, &raw_bytes) == 1);
     ASSERT(raw_bytes == 32);
     char *end = stpcpy(text, "sha256:");

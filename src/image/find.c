@@ -20,23 +20,23 @@ void image_free(struct image *image)
         return;
     mem_free(image->id);
     mem_free(image->manifest_digest);
-    image_texts_fini(&image->references);
+    image_strings_fini(&image->references);
     config_fini(&image->config);
-    image_texts_fini(&image->lowerdirs);
+    image_strings_fini(&image->lowerdirs);
     mem_free(image->layers_dir);
     mem_free(image);
 }
 
 /* Copies the references, skipping the ID that serves as the placeholder for an untagged image. */
-static void copy_names(const struct image_texts *from, struct image_texts *to)
+static void copy_names(const struct image_strings *from, struct image_strings *to)
 {
     for (size_t i = 0; i < from->count; i++)
         if (!image_digest_is_valid(from->items[i]))
-            image_texts_add(to, from->items[i]);
+            image_strings_add(to, from->items[i]);
 }
 
 static int read_config(const struct image_store *store, const struct index_image *entry,
-                       struct image *image, struct image_texts *ret_diff_ids, struct error *error)
+                       struct image *image, struct image_strings *ret_diff_ids, struct error *error)
 {
     char digest[IMAGE_DIGEST_BYTES_MAX];
     struct buf text = BUF_INIT;
@@ -71,8 +71,8 @@ static int add_lowerdir(const struct image_store *store, const char *digest, str
         return error_set(error, ERROR_CORRUPT, "layer %s is missing from the store", layer);
     /* overlayfs rejects a repeated directory (ELOOP). Skipping the lower copy is safe because the
      * upper one hides all of it. */
-    if (!image_texts_contain(&image->lowerdirs, path))
-        image_texts_add(&image->lowerdirs, path);
+    if (!image_strings_contain(&image->lowerdirs, path))
+        image_strings_add(&image->lowerdirs, path);
     return 0;
 }
 
@@ -88,16 +88,16 @@ static int add_lowerdirs(const struct image_store *store, const struct index_ima
     return image->lowerdirs.count == 0 ? add_lowerdir(store, NULL, image, error) : 0;
 }
 
-static int make_image(const struct image_store *store, const struct index_image *entry,
-                      struct image **ret_image, struct error *error)
+static int create_image(const struct image_store *store, const struct index_image *entry,
+                        struct image **ret_image, struct error *error)
 {
     struct image *image = MEM_NEW(struct image);
-    struct image_texts diff_ids = {.items = NULL};
+    struct image_strings diff_ids = {.items = NULL};
     int result = read_config(store, entry, image, &diff_ids, error);
     if (result == 0 && diff_ids.count != entry->layers_count)
         result = error_set(error, ERROR_CORRUPT, "index.json and configuration %s do not agree",
                            entry->id);
-    image_texts_fini(&diff_ids);
+    image_strings_fini(&diff_ids);
     if (result == 0)
         result = add_lowerdirs(store, entry, image, error);
     if (result < 0) {
@@ -130,7 +130,7 @@ int image_store_find(struct image_store *store, const char *reference, struct im
     if (position < 0)
         return error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on this node",
                          text_quote(reference, quoted));
-    int result = make_image(store, &one.items[0], ret_image, error);
+    int result = create_image(store, &one.items[0], ret_image, error);
     image_index_fini(&one);
     return result;
 }
@@ -194,7 +194,7 @@ void image_list_fini(struct image_list *list)
     for (size_t i = 0; i < list->count; i++) {
         mem_free(list->items[i].id);
         mem_free(list->items[i].manifest_digest);
-        image_texts_fini(&list->items[i].references);
+        image_strings_fini(&list->items[i].references);
     }
     mem_free(list->items);
     *list = (struct image_list){.items = NULL};

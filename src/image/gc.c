@@ -36,9 +36,10 @@ int image_store_remove(struct image_store *store, const char *reference, struct 
     } else {
         struct index_image *image = &index.items[position];
         if (parsed.digest[0] != '\0')
-            image_texts_fini(&image->references);
+            image_strings_fini(&image->references);
         else
-            (void)image_texts_drop(&image->references, image_reference_format(&parsed, canonical));
+            (void)image_strings_drop(&image->references,
+                                     image_reference_format(&parsed, canonical));
         result = store_replace_index(store, &index, NULL, error);
     }
     pthread_mutex_unlock(&store->slow);
@@ -46,16 +47,16 @@ int image_store_remove(struct image_store *store, const char *reference, struct 
 }
 
 /* Collects the sorted hex digests of all layers, or all blobs, that the index references. */
-static void mark(const struct index *index, bool layers, struct image_texts *names)
+static void mark(const struct index *index, bool layers, struct image_strings *names)
 {
     for (size_t i = 0; i < index->count; i++) {
         const struct index_image *image = &index->items[i];
         const struct index_object *objects = layers ? image->layers : image->blobs;
         size_t count = layers ? image->layers_count : image->blobs_count;
         for (size_t j = 0; j < count; j++)
-            image_texts_add(names, digest_hex(objects[j].digest));
+            image_strings_add(names, digest_hex(objects[j].digest));
     }
-    image_texts_sort(names);
+    image_strings_sort(names);
 }
 
 static int compare_names(const void *a, const void *b)
@@ -63,7 +64,7 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static bool is_marked(const struct image_texts *names, const char *name)
+static bool is_marked(const struct image_strings *names, const char *name)
 {
     return names->count > 0 && bsearch(&name, names->items, names->count, sizeof(names->items[0]),
                                        compare_names) != NULL;
@@ -103,7 +104,7 @@ static int sweep_layer(struct image_store *store, const char *name, uint64_t *fr
 
 static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, struct error *error)
 {
-    struct image_texts marked = {.items = NULL};
+    struct image_strings marked = {.items = NULL};
     int dir_fd = layers ? store->layers_fd : store->blobs_fd;
     int copy = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
@@ -125,7 +126,7 @@ static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, 
     if (result == 0 && errno != 0)
         result = error_set_errno(error, errno, "read %s", store->root_path);
     (void)closedir(dir);
-    image_texts_fini(&marked);
+    image_strings_fini(&marked);
     return result;
 }
 
@@ -221,7 +222,7 @@ int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct 
 
 /* ---- pruning */
 
-static bool is_wanted(const struct image_texts *wanted, const struct index_image *image)
+static bool is_wanted(const struct image_strings *wanted, const struct index_image *image)
 {
     const char *const digests[] = {image->id, image->manifest_digest, image->index_digest};
     for (size_t i = 0; i < sizeof(digests) / sizeof(digests[0]); i++)
@@ -235,8 +236,9 @@ static bool is_wanted(const struct image_texts *wanted, const struct index_image
 
 /* Removes the references of unwanted images. image_store_gc() then deletes them unless a pod has
  * pinned them in the meantime. */
-static size_t unname(struct image_store *store, const struct image_texts *wanted,
-                     uint64_t before_wall_s, struct index *index, struct image_texts *removed)
+static size_t untag_unwanted(struct image_store *store, const struct image_strings *wanted,
+                             uint64_t before_wall_s, struct index *index,
+                             struct image_strings *removed)
 {
     size_t count = 0;
     pthread_mutex_lock(&store->fast);
@@ -246,23 +248,23 @@ static size_t unname(struct image_store *store, const struct image_texts *wanted
             store_is_pinned(store, image->id) || is_wanted(wanted, image))
             continue;
         for (size_t j = 0; removed != NULL && j < image->references.count; j++)
-            image_texts_add(removed, image->references.items[j]);
-        image_texts_fini(&image->references);
+            image_strings_add(removed, image->references.items[j]);
+        image_strings_fini(&image->references);
         count++;
     }
     pthread_mutex_unlock(&store->fast);
     return count;
 }
 
-int image_store_prune(struct image_store *store, const struct image_texts *wanted,
-                      uint64_t before_wall_s, struct image_texts *ret_removed,
+int image_store_prune(struct image_store *store, const struct image_strings *wanted,
+                      uint64_t before_wall_s, struct image_strings *ret_removed,
                       uint64_t *ret_freed_bytes, struct error *error)
 {
     struct index index;
     int result = 0;
     pthread_mutex_lock(&store->slow);
     image_index_copy(&store->index, &index); /* Safe: the index changes only under `slow`. */
-    if (unname(store, wanted, before_wall_s, &index, ret_removed) > 0)
+    if (untag_unwanted(store, wanted, before_wall_s, &index, ret_removed) > 0)
         result = store_replace_index(store, &index, NULL, error);
     else
         image_index_fini(&index);

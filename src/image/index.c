@@ -10,7 +10,7 @@
 
 void index_image_fini(struct index_image *image)
 {
-    image_texts_fini(&image->references);
+    image_strings_fini(&image->references);
     mem_free(image->layers);
     mem_free(image->blobs);
 }
@@ -26,9 +26,9 @@ void image_index_fini(struct index *index)
 static void copy_image(const struct index_image *from, struct index_image *to)
 {
     *to = *from;
-    to->references = (struct image_texts){.items = NULL};
+    to->references = (struct image_strings){.items = NULL};
     for (size_t i = 0; i < from->references.count; i++)
-        image_texts_add(&to->references, from->references.items[i]);
+        image_strings_add(&to->references, from->references.items[i]);
     to->layers = mem_dup(from->layers, from->layers_count * sizeof(from->layers[0]));
     to->blobs = mem_dup(from->blobs, from->blobs_count * sizeof(from->blobs[0]));
 }
@@ -83,7 +83,7 @@ static int parse_image(const json_t *item, struct index_image *image, struct err
     if (json_get_digest(item, "id", image->id, error) < 0 ||
         json_get_digest(item, "manifest", image->manifest_digest, error) < 0 ||
         json_get_count(item, "loadedWallSeconds", &image->loaded_wall_s, error) < 0 ||
-        json_get_texts(item, "references", &image->references, error) < 0 ||
+        json_get_strings(item, "references", &image->references, error) < 0 ||
         parse_objects(item, "layers", &image->layers, &image->layers_count, error) < 0 ||
         parse_objects(item, "blobs", &image->blobs, &image->blobs_count, error) < 0)
         return -1;
@@ -91,7 +91,7 @@ static int parse_image(const json_t *item, struct index_image *image, struct err
         json_get_digest(item, "index", image->index_digest, error) < 0)
         return -1;
     image->is_pulled = json_is_true(json_object_get(item, "pulled"));
-    image_texts_sort(&image->references);
+    image_strings_sort(&image->references);
     return check_references(image, error);
 }
 
@@ -190,17 +190,17 @@ void image_index_drop(struct index *index, size_t position)
 }
 
 /* Sorts the references and drops the ID placeholder once the image has a real name. */
-static void settle_names(struct index_image *image)
+static void normalize_references(struct index_image *image)
 {
     if (image->references.count > 1)
-        (void)image_texts_drop(&image->references, image->id);
-    image_texts_sort(&image->references);
+        (void)image_strings_drop(&image->references, image->id);
+    image_strings_sort(&image->references);
 }
 
 void image_index_add(struct index *index, struct index_image *image)
 {
     if (image->references.count == 0)
-        image_texts_add(&image->references, image->id);
+        image_strings_add(&image->references, image->id);
     struct index_image *same = NULL;
     for (size_t i = 0; i < index->count; i++) {
         struct index_image *other = &index->items[i];
@@ -208,18 +208,18 @@ void image_index_add(struct index *index, struct index_image *image)
             same = other;
         else
             for (size_t j = 0; j < image->references.count; j++)
-                (void)image_texts_drop(&other->references, image->references.items[j]);
+                (void)image_strings_drop(&other->references, image->references.items[j]);
     }
     if (same == NULL) {
         MEM_GROW(index->items, index->count, index->capacity);
-        settle_names(image);
+        normalize_references(image);
         index->items[index->count++] = *image;
         return;
     }
     for (size_t j = 0; j < same->references.count; j++)
-        if (!image_texts_contain(&image->references, same->references.items[j]))
-            image_texts_add(&image->references, same->references.items[j]);
-    settle_names(image);
+        if (!image_strings_contain(&image->references, same->references.items[j]))
+            image_strings_add(&image->references, same->references.items[j]);
+    normalize_references(image);
     if (image->index_digest[0] == '\0')
         memcpy(image->index_digest, same->index_digest, sizeof(image->index_digest));
     index_image_fini(same);
@@ -240,7 +240,7 @@ long image_index_find(const struct index *index, const struct image_reference *r
         const struct index_image *image = &index->items[i];
         /* A digest identifies the contents, so the name is ignored. */
         if (reference->digest[0] != '\0' ? has_digest(image, reference->digest)
-                                         : image_texts_contain(&image->references, text))
+                                         : image_strings_contain(&image->references, text))
             return (long)i;
     }
     return -1;

@@ -30,7 +30,7 @@ struct index_image {
     char index_digest[IMAGE_DIGEST_BYTES_MAX]; /* May be "". */
     uint64_t loaded_wall_s;
     bool is_pulled; /* False if loaded manually. */
-    struct image_texts references;
+    struct image_strings references;
     struct index_object *layers; /* Bottom layer first. */
     size_t layers_count;
     struct index_object *blobs; /* Manifest, configuration and optionally layers. */

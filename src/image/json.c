@@ -89,8 +89,8 @@ int json_get_list(const json_t *object, const char *key, const json_t **ret_list
     return 0;
 }
 
-int json_get_texts(const json_t *object, const char *key, struct image_texts *texts,
-                   struct error *error)
+int json_get_strings(const json_t *object, const char *key, struct image_strings *strings,
+                     struct error *error)
 {
     const json_t *list = NULL;
     if (json_get_list(object, key, &list, error) < 0)
@@ -99,7 +99,7 @@ int json_get_texts(const json_t *object, const char *key, struct image_texts *te
         const json_t *value = json_array_get(list, i);
         if (!json_is_string(value))
             return wrong_type(key, "a list of strings", error);
-        image_texts_add(texts, json_text(value));
+        image_strings_add(strings, json_text(value));
     }
     return 0;
 }

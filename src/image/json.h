@@ -32,8 +32,8 @@ int json_get_object(const json_t *object, const char *key, json_t **ret_object,
 int json_get_list(const json_t *object, const char *key, const json_t **ret_list,
                   struct error *error);
 /* Appends a list of strings to `strings`, which the caller frees even on failure. */
-int json_get_texts(const json_t *object, const char *key, struct image_texts *texts,
-                   struct error *error);
+int json_get_strings(const json_t *object, const char *key, struct image_strings *strings,
+                     struct error *error);
 /* Gets a required sha256 digest. */
 int json_get_digest(const json_t *object, const char *key,
                     char ret_digest[static IMAGE_DIGEST_BYTES_MAX], struct error *error);

@@ -76,13 +76,13 @@ static void unpack_fini(struct unpack *unpack)
 }
 
 /* Copies the root's mode and owner from the lower layers, as for any implied directory. */
-static int set_top(struct unpack *unpack, struct error *error)
+static int set_root_metadata(struct unpack *unpack, struct error *error)
 {
     struct stat status;
     int layer_fd = -1;
-    const struct layer_folders *folders = unpack->folders;
-    if (rootfs_look(folders->below_fds, folders->below_count, ".", &status, &layer_fd) !=
-        ROOTFS_DIRECTORY)
+    const struct layer_directories *implied_context = unpack->implied_context;
+    if (rootfs_lookup(implied_context->below_fds, implied_context->below_count, ".", &status,
+                      &layer_fd) != ROOTFS_DIRECTORY)
         return 0;
     if (fchown(unpack->root_fd, status.st_uid, status.st_gid) < 0 ||
         fchmod(unpack->root_fd, status.st_mode & 07777) < 0)
@@ -92,17 +92,18 @@ static int set_top(struct unpack *unpack, struct error *error)
 
 static int unpack_all(struct unpack *unpack, struct error *error)
 {
-    if (set_top(unpack, error) < 0 || unpack_entries(unpack, error) < 0 ||
+    if (set_root_metadata(unpack, error) < 0 || unpack_entries(unpack, error) < 0 ||
         set_directory_times(unpack, error) < 0)
         return -1;
-    if (!unpack->has_top)
-        buf_append(&unpack->folders->implied, ".", 2);
+    if (!unpack->has_root)
+        buf_append(&unpack->implied_context->implied, ".", 2);
     return tar_drain(unpack->tar, error);
 }
 
-int layer_unpack(int fd, const char *file_digest, int dir_fd, struct layer_folders *folders,
-                 const struct image_limits *limits, uint64_t *bytes_left,
-                 struct layer_info *ret_info, struct image_texts *warnings, struct error *error)
+int layer_unpack(int fd, const char *file_digest, int dir_fd,
+                 struct layer_directories *implied_context, const struct image_limits *limits,
+                 uint64_t *bytes_left, struct layer_info *ret_info, struct image_strings *warnings,
+                 struct error *error)
 {
     struct stream *stream = NULL;
     struct stream_limits stream_limits = stream_limits_of(limits);
@@ -112,7 +113,7 @@ int layer_unpack(int fd, const char *file_digest, int dir_fd, struct layer_folde
     struct digest *digest = is_plain ? NULL : digest_new();
     struct unpack unpack = {
         .root_fd = dir_fd,
-        .folders = folders,
+        .implied_context = implied_context,
         .limits = limits,
         .bytes_left = bytes_left,
         .warnings = warnings,

@@ -25,7 +25,7 @@ struct layer_info {
 
 /* Context for implied directories, which a path needs but the layer has no entry for. The lower
  * layers determine their mode and owner, or that they are symbolic links. */
-struct layer_folders {
+struct layer_directories {
     const int *below_fds; /* Roots of the lower layers, topmost first. */
     size_t below_count;   /* 0 if there are none or they are not yet known. */
     /* Output: the NUL-terminated paths of implied directories. The caller frees it. */
@@ -40,9 +40,10 @@ struct layer_folders {
  * Fails with ERROR_DENIED if an entry escapes the directory or passes through a file,
  * ERROR_UNSUPPORTED if the file system lacks extended attributes, ERROR_CORRUPT, ERROR_LIMIT or
  * ERROR_NO_SPACE. */
-int layer_unpack(int fd, const char *file_digest, int dir_fd, struct layer_folders *folders,
-                 const struct image_limits *limits, uint64_t *bytes_left,
-                 struct layer_info *ret_info, struct image_texts *warnings, struct error *error);
+int layer_unpack(int fd, const char *file_digest, int dir_fd,
+                 struct layer_directories *implied_context, const struct image_limits *limits,
+                 uint64_t *bytes_left, struct layer_info *ret_info, struct image_strings *warnings,
+                 struct error *error);
 
 /* Computes a layer's diff ID without unpacking it. */
 int layer_diff_id(int fd, const struct image_limits *limits,

@@ -107,11 +107,11 @@ static int apply_file(struct unpack *unpack, int dir_fd, const char *name,
 }
 
 /* Free the result with mem_free(). */
-static char *join(const char *folder, const char *base)
+static char *join(const char *directory, const char *base)
 {
-    size_t size_bytes = strlen(folder) + strlen(base) + 2;
+    size_t size_bytes = strlen(directory) + strlen(base) + 2;
     char *path = mem_alloc(size_bytes, 1);
-    (void)snprintf(path, size_bytes, "%s%s%s", folder, folder[0] == '\0' ? "" : "/", base);
+    (void)snprintf(path, size_bytes, "%s%s%s", directory, directory[0] == '\0' ? "" : "/", base);
     return path;
 }
 
@@ -124,7 +124,7 @@ static int apply_directory(struct unpack *unpack, int dir_fd, const struct layer
                      : layer_directory_open(dir_fd, path->base, true, &fd, error);
     if (path->base[0] == '\0' && fd < 0)
         return error_set_errno(error, errno, "cannot open the layer");
-    unpack->has_top = unpack->has_top || path->base[0] == '\0';
+    unpack->has_root = unpack->has_root || path->base[0] == '\0';
     if (result < 0)
         return -1;
     result = layer_meta_set_fd(unpack, fd, entry, error);
@@ -164,7 +164,7 @@ static int open_link_target(struct unpack *unpack, const struct layer_path *targ
     char quoted[QUOTED_BYTES_MAX];
     char real[PATH_MAX];
     int fd = -1;
-    if (layer_folder_open(unpack, target->parent, real, &fd, error) < 0)
+    if (layer_resolve_directory(unpack, target->parent, real, &fd, error) < 0)
         return error_prefix(error, "its target \"%s\"", text_quote(target->text, quoted));
     if (fstatat(fd, target->base, ret_status, AT_SYMLINK_NOFOLLOW) < 0) {
         (void)error_set_errno(error, errno, "its target \"%s\"", text_quote(target->text, quoted));
@@ -279,8 +279,8 @@ int layer_entry_apply(struct unpack *unpack, struct archive_entry *entry, struct
         return error_set(error, ERROR_CORRUPT, "it has no name");
     if (layer_path_parse(unpack->limits, name, &path, error) < 0)
         return -1;
-    bool is_top = path.base[0] == '\0';
-    if (is_top && archive_entry_filetype(entry) != AE_IFDIR)
+    bool is_root = path.base[0] == '\0';
+    if (is_root && archive_entry_filetype(entry) != AE_IFDIR)
         return error_set(error, ERROR_DENIED, "it would replace the root directory");
     bool is_meta = strncmp(path.base, WHITEOUT_META_PREFIX, sizeof(WHITEOUT_META_PREFIX) - 1) == 0;
     if (layer_path_is_inside_whiteout(&path) ||

@@ -29,12 +29,12 @@ struct layer_directory {
 
 struct unpack {
     int root_fd;
-    struct layer_folders *folders;
-    bool has_top; /* The tar had an entry for the root. */
+    struct layer_directories *implied_context;
+    bool has_root; /* The tar had an entry for the root. */
     const struct image_limits *limits;
     uint64_t *bytes_left;
     struct layer_info info;
-    struct image_texts *warnings;
+    struct image_strings *warnings;
     struct tar *tar;
     /* The last entry's directory, or -1. It is cached because tars are ordered by directory. */
     int parent_fd;
@@ -67,8 +67,8 @@ bool layer_is_whiteout(const struct stat *status);
 
 /* layer_way.c: opens a directory, following symbolic links and creating missing components.
  * `ret_real` receives the resolved path. */
-int layer_folder_open(struct unpack *unpack, const char *folder, char ret_real[static PATH_MAX],
-                      int *ret_fd, struct error *error);
+int layer_resolve_directory(struct unpack *unpack, const char *directory,
+                            char ret_real[static PATH_MAX], int *ret_fd, struct error *error);
 
 /* layer_entry.c */
 int layer_entry_apply(struct unpack *unpack, struct archive_entry *entry, struct error *error);

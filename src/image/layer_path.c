@@ -80,7 +80,7 @@ void layer_parent_forget(struct unpack *unpack)
 /* Removes a non-directory that is in the way of a directory. Returns 1 for a whiteout, in which
  * case the directory must become opaque. Removes other files only if `replace` is set, returning
  * 0. */
-static int make_room(int dir_fd, const char *name, bool replace, struct error *error)
+static int remove_obstacle(int dir_fd, const char *name, bool replace, struct error *error)
 {
     struct stat status;
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
@@ -129,7 +129,7 @@ int layer_directory_open(int dir_fd, const char *name, bool replace, int *ret_fd
         }
         if (errno != ENOTDIR && errno != ELOOP)
             return error_set_errno(error, errno, "cannot open a directory");
-        opaque = make_room(dir_fd, name, replace, error);
+        opaque = remove_obstacle(dir_fd, name, replace, error);
         if (opaque < 0)
             return -1;
     }
@@ -144,7 +144,7 @@ int layer_parent_open(struct unpack *unpack, const char *parent, int *ret_fd, st
         return 0;
     }
     layer_parent_forget(unpack);
-    if (layer_folder_open(unpack, parent, unpack->parent_real, &fd, error) < 0)
+    if (layer_resolve_directory(unpack, parent, unpack->parent_real, &fd, error) < 0)
         return -1;
     unpack->parent_fd = fd;
     memcpy(unpack->parent_path, parent, strlen(parent) + 1);

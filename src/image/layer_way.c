@@ -13,44 +13,44 @@
 #include "rootfs.h"
 
 /* Limit on links and ".." per path, equal to the kernel's link limit (path_resolution(7)). */
-#define TURNS_MAX 40
+#define RESTARTS_MAX 40
 
 /* `done` contains no links or "..", and `fd` is that directory. */
-struct way {
+struct resolver {
     struct unpack *unpack;
     char done[PATH_MAX]; /* "" for the root. */
     char rest[PATH_MAX];
     int fd;
-    bool below_shows; /* No directory on the path hides the lower layers. */
-    unsigned int turns_count;
+    bool lower_visible; /* No directory on the path hides the lower layers. */
+    unsigned int restarts_count;
 };
 
-static int begin(struct way *way, struct error *error)
+static int begin(struct resolver *resolver, struct error *error)
 {
-    if (way->turns_count++ > TURNS_MAX)
+    if (resolver->restarts_count++ > RESTARTS_MAX)
         return error_set(error, ERROR_INVALID, "its path has too many symbolic links");
-    files_close(way->fd);
-    way->done[0] = '\0';
-    way->below_shows = true;
-    way->fd = files_open_beneath(way->unpack->root_fd, ".", O_RDONLY | O_DIRECTORY, 0);
-    return way->fd < 0 ? error_set_errno(error, errno, "cannot open the layer") : 0;
+    files_close(resolver->fd);
+    resolver->done[0] = '\0';
+    resolver->lower_visible = true;
+    resolver->fd = files_open_beneath(resolver->unpack->root_fd, ".", O_RDONLY | O_DIRECTORY, 0);
+    return resolver->fd < 0 ? error_set_errno(error, errno, "cannot open the layer") : 0;
 }
 
 /* Restarts at the root with the path `from`/`middle`/`rest`. */
-static int turn(struct way *way, const char *from, size_t from_bytes, const char *middle,
-                struct error *error)
+static int restart(struct resolver *resolver, const char *from, size_t from_bytes,
+                   const char *middle, struct error *error)
 {
     char joined[PATH_MAX];
-    int size =
-        snprintf(joined, sizeof(joined), "%.*s/%s/%s", (int)from_bytes, from, middle, way->rest);
+    int size = snprintf(joined, sizeof(joined), "%.*s/%s/%s", (int)from_bytes, from, middle,
+                        resolver->rest);
     if (size < 0 || (size_t)size >= sizeof(joined))
         return error_set(error, ERROR_LIMIT, "its path is too long after resolving links");
-    memcpy(way->rest, joined, (size_t)size + 1);
-    return begin(way, error);
+    memcpy(resolver->rest, joined, (size_t)size + 1);
+    return begin(resolver, error);
 }
 
 /* Follows the link `path` in the layer `layer_fd`. */
-static int follow(struct way *way, int layer_fd, const char *path, struct error *error)
+static int follow(struct resolver *resolver, int layer_fd, const char *path, struct error *error)
 {
     char target[PATH_MAX];
     int fd = files_open_beneath(layer_fd, path, O_PATH, 0);
@@ -59,76 +59,78 @@ static int follow(struct way *way, int layer_fd, const char *path, struct error 
     if (size < 0)
         return error_set_errno(error, errno, "readlink");
     target[size] = '\0';
-    return turn(way, way->done, target[0] == '/' ? 0 : strlen(way->done), target, error);
+    return restart(resolver, resolver->done, target[0] == '/' ? 0 : strlen(resolver->done), target,
+                   error);
 }
 
 /* Creates an implied directory with the mode and owner that it has in the lower layers, or with the
  * defaults of mkdir(1). If the lower layers have a link there, follows that instead. */
-static int make_directory(struct way *way, const char *name, const char *path, struct error *error)
+static int create_directory(struct resolver *resolver, const char *name, const char *path,
+                            struct error *error)
 {
-    struct unpack *unpack = way->unpack;
+    struct unpack *unpack = resolver->unpack;
     struct stat status;
     int layer_fd = -1;
     int next_fd = -1;
     enum rootfs_found found = ROOTFS_NOTHING;
-    if (way->below_shows)
-        found = rootfs_look(unpack->folders->below_fds, unpack->folders->below_count, path, &status,
-                            &layer_fd);
+    if (resolver->lower_visible)
+        found = rootfs_lookup(unpack->implied_context->below_fds,
+                              unpack->implied_context->below_count, path, &status, &layer_fd);
     if (found == ROOTFS_LINK)
-        return follow(way, layer_fd, path, error);
-    if (layer_directory_open(way->fd, name, false, &next_fd, error) < 0)
+        return follow(resolver, layer_fd, path, error);
+    if (layer_directory_open(resolver->fd, name, false, &next_fd, error) < 0)
         return -1;
     if (found == ROOTFS_DIRECTORY && (fchown(next_fd, status.st_uid, status.st_gid) < 0 ||
                                       fchmod(next_fd, status.st_mode & 07777) < 0)) {
         files_close(next_fd);
         return error_set_errno(error, errno, "cannot set the mode and owner of its directory");
     }
-    buf_append(&unpack->folders->implied, path, strlen(path) + 1);
-    if (unpack->folders->implied.overflowed) {
+    buf_append(&unpack->implied_context->implied, path, strlen(path) + 1);
+    if (unpack->implied_context->implied.overflowed) {
         files_close(next_fd);
         return error_set(error, ERROR_LIMIT, "the layer has too many directories");
     }
-    files_close(way->fd);
-    way->fd = next_fd;
+    files_close(resolver->fd);
+    resolver->fd = next_fd;
     return 0;
 }
 
-static int enter(struct way *way, const char *name, struct error *error)
+static int enter(struct resolver *resolver, const char *name, struct error *error)
 {
     char path[PATH_MAX];
     struct stat status;
-    int size =
-        snprintf(path, sizeof(path), "%s%s%s", way->done, way->done[0] == '\0' ? "" : "/", name);
+    int size = snprintf(path, sizeof(path), "%s%s%s", resolver->done,
+                        resolver->done[0] == '\0' ? "" : "/", name);
     if (size < 0 || (size_t)size >= sizeof(path))
         return error_set(error, ERROR_LIMIT, "its path is too long after resolving links");
-    if (fstatat(way->fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0) {
+    if (fstatat(resolver->fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0) {
         if (errno != ENOENT)
             return error_set_errno(error, errno, "stat");
-        unsigned int turns_count = way->turns_count;
-        if (make_directory(way, name, path, error) < 0)
+        unsigned int restarts_count = resolver->restarts_count;
+        if (create_directory(resolver, name, path, error) < 0)
             return -1;
-        if (way->turns_count != turns_count)
+        if (resolver->restarts_count != restarts_count)
             return 0; /* A link restarted the walk at the root. */
     } else if (S_ISLNK(status.st_mode)) {
-        return follow(way, way->unpack->root_fd, path, error);
+        return follow(resolver, resolver->unpack->root_fd, path, error);
     } else {
         int next_fd = -1;
-        if (layer_directory_open(way->fd, name, false, &next_fd, error) < 0)
+        if (layer_directory_open(resolver->fd, name, false, &next_fd, error) < 0)
             return -1;
-        files_close(way->fd);
-        way->fd = next_fd;
-        way->below_shows = way->below_shows && !rootfs_is_opaque(next_fd);
+        files_close(resolver->fd);
+        resolver->fd = next_fd;
+        resolver->lower_visible = resolver->lower_visible && !rootfs_is_opaque(next_fd);
     }
-    memcpy(way->done, path, (size_t)size + 1);
+    memcpy(resolver->done, path, (size_t)size + 1);
     return 0;
 }
 
-static int go(struct way *way, struct error *error)
+static int resolve(struct resolver *resolver, struct error *error)
 {
     char name[NAME_MAX + 1];
-    int result = begin(way, error);
+    int result = begin(resolver, error);
     while (result == 0) {
-        char *start = way->rest + strspn(way->rest, "/");
+        char *start = resolver->rest + strspn(resolver->rest, "/");
         size_t size_bytes = strcspn(start, "/");
         if (size_bytes == 0)
             return 0;
@@ -136,27 +138,27 @@ static int go(struct way *way, struct error *error)
             return error_set_errno(error, ENAMETOOLONG, "its directory");
         memcpy(name, start, size_bytes);
         name[size_bytes] = '\0';
-        memmove(way->rest, start + size_bytes, strlen(start + size_bytes) + 1);
-        const char *slash = strrchr(way->done, '/');
+        memmove(resolver->rest, start + size_bytes, strlen(start + size_bytes) + 1);
+        const char *slash = strrchr(resolver->done, '/');
         if (strcmp(name, "..") == 0)
-            result =
-                turn(way, way->done, slash == NULL ? 0 : (size_t)(slash - way->done), "", error);
+            result = restart(resolver, resolver->done,
+                             slash == NULL ? 0 : (size_t)(slash - resolver->done), "", error);
         else if (strcmp(name, ".") != 0)
-            result = enter(way, name, error);
+            result = enter(resolver, name, error);
     }
     return result;
 }
 
-int layer_folder_open(struct unpack *unpack, const char *folder, char ret_real[static PATH_MAX],
-                      int *ret_fd, struct error *error)
+int layer_resolve_directory(struct unpack *unpack, const char *directory,
+                            char ret_real[static PATH_MAX], int *ret_fd, struct error *error)
 {
-    struct way way = {.unpack = unpack, .fd = -1};
-    memcpy(way.rest, folder, strlen(folder) + 1);
-    if (go(&way, error) < 0) {
-        files_close(way.fd);
+    struct resolver resolver = {.unpack = unpack, .fd = -1};
+    memcpy(resolver.rest, directory, strlen(directory) + 1);
+    if (resolve(&resolver, error) < 0) {
+        files_close(resolver.fd);
         return -1;
     }
-    memcpy(ret_real, way.done, strlen(way.done) + 1);
-    *ret_fd = way.fd;
+    memcpy(ret_real, resolver.done, strlen(resolver.done) + 1);
+    *ret_fd = resolver.fd;
     return 0;
 }

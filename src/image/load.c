@@ -13,20 +13,20 @@
 
 void image_load_result_fini(struct image_load_result *result)
 {
-    image_texts_fini(&result->references);
-    image_texts_fini(&result->warnings);
+    image_strings_fini(&result->references);
+    image_strings_fini(&result->warnings);
 }
 
-static void report(const struct plan *plan, struct image_texts *references)
+static void report(const struct plan *plan, struct image_strings *references)
 {
     for (size_t i = 0; i < plan->count; i++) {
         const struct plan_image *image = &plan->items[i];
         for (size_t j = 0; j < image->references.count; j++)
-            image_texts_add(references, image->references.items[j]);
+            image_strings_add(references, image->references.items[j]);
         if (image->references.count == 0)
-            image_texts_add(references, image->id);
+            image_strings_add(references, image->id);
     }
-    image_texts_sort(references);
+    image_strings_sort(references);
 }
 
 /* The input: an archive or an open layout directory. */
@@ -46,7 +46,7 @@ static int load_into(struct image_store *store, const struct source *source, int
                       ? bundle_add_directory(&bundle, source->fd, error)
                       : bundle_add_archive(&bundle, source->fd, &options->limits, error);
     if (verdict == 0)
-        verdict = plan_make(&bundle, options, &plan, &result->warnings, error);
+        verdict = plan_create(&bundle, options, &plan, &result->warnings, error);
     if (verdict == 0) {
         pthread_mutex_lock(&store->slow);
         verdict = store_commit(store, dir_fd, &bundle, &plan, options, &result->warnings, error);

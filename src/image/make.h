@@ -16,7 +16,7 @@ void tar_add_record(struct buf *records, const char *keyword, const void *value,
  * none). */
 int tar_writer_add(struct tar_writer *writer, const struct image_tar_entry *entry,
                    const struct buf *records, int contents_fd, struct error *error);
-int tar_writer_finish(struct tar_writer *writer, struct image_made_layer *ret_layer,
+int tar_writer_finish(struct tar_writer *writer, struct image_created_layer *ret_layer,
                       struct error *error);
 
 #endif

@@ -171,10 +171,10 @@ int tar_writer_add(struct tar_writer *writer, const struct image_tar_entry *entr
     return pad(writer, entry->size_bytes, error);
 }
 
-int tar_writer_finish(struct tar_writer *writer, struct image_made_layer *ret_layer,
+int tar_writer_finish(struct tar_writer *writer, struct image_created_layer *ret_layer,
                       struct error *error)
 {
-    struct image_made_layer layer;
+    struct image_created_layer layer;
     static const uint8_t end[2 * IMAGE_TAR_BLOCK_BYTES];
     if (put(writer, end, sizeof(end), error) < 0 || compress(writer, "", 0, ZSTD_e_end, error) < 0)
         return -1;

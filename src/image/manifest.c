@@ -151,8 +151,8 @@ static int parse_image(const json_t *root, struct manifest *manifest, struct err
 }
 
 /* Sets `is_index`, or fails if the document is neither an index nor a manifest. */
-static int tell_apart(const json_t *root, const char *given_type, struct manifest *manifest,
-                      struct error *error)
+static int classify_document(const json_t *root, const char *given_type, struct manifest *manifest,
+                             struct error *error)
 {
     char quoted[QUOTED_BYTES_MAX];
     const char *type = NULL;
@@ -191,7 +191,7 @@ int manifest_parse(const char *text, size_t size_bytes, const char *media_type,
     if (json_check_values(text, size_bytes, error) < 0 ||
         json_object_parse(text, size_bytes, "it", &root, error) < 0)
         return -1;
-    int result = tell_apart(root, media_type, &manifest, error);
+    int result = classify_document(root, media_type, &manifest, error);
     if (result == 0)
         result = manifest.is_index
                      ? parse_descriptors(root, "manifests", &manifest.manifests, error)
@@ -209,8 +209,8 @@ void docker_images_fini(struct docker_images *images)
 {
     for (size_t i = 0; i < images->count; i++) {
         mem_free(images->items[i].config);
-        image_texts_fini(&images->items[i].tags);
-        image_texts_fini(&images->items[i].layers);
+        image_strings_fini(&images->items[i].tags);
+        image_strings_fini(&images->items[i].layers);
     }
     mem_free(images->items);
     *images = (struct docker_images){.items = NULL};
@@ -221,9 +221,9 @@ static int parse_docker_image(const json_t *object, struct docker_image *image, 
     if (!json_is_object(object))
         return error_set(error, ERROR_CORRUPT, "an entry is not an object");
     if (copy_text(object, "Config", &image->config, error) < 0 ||
-        json_get_texts(object, "RepoTags", &image->tags, error) < 0)
+        json_get_strings(object, "RepoTags", &image->tags, error) < 0)
         return -1;
-    return json_get_texts(object, "Layers", &image->layers, error);
+    return json_get_strings(object, "Layers", &image->layers, error);
 }
 
 int docker_images_parse(const char *text, size_t size_bytes, struct docker_images *ret_images,

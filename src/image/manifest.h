@@ -48,9 +48,9 @@ int manifest_parse(const char *text, size_t size_bytes, const char *media_type,
 
 /* One entry of the manifest.json of `docker save`. */
 struct docker_image {
-    char *config;              /* File name in the archive. */
-    struct image_texts tags;   /* "nginx:latest" */
-    struct image_texts layers; /* File names in the archive, bottom layer first. */
+    char *config;                /* File name in the archive. */
+    struct image_strings tags;   /* "nginx:latest" */
+    struct image_strings layers; /* File names in the archive, bottom layer first. */
 };
 
 struct docker_images {

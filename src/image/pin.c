@@ -209,12 +209,12 @@ bool image_store_pinned(struct image_store *store, const char *name,
     return found;
 }
 
-void image_store_pins(struct image_store *store, struct image_texts *ret_names)
+void image_store_pins(struct image_store *store, struct image_strings *ret_names)
 {
-    struct image_texts names = {.items = NULL};
+    struct image_strings names = {.items = NULL};
     pthread_mutex_lock(&store->fast);
     for (size_t i = 0; i < store->pins_count; i++)
-        image_texts_add(&names, store->pins[i].name);
+        image_strings_add(&names, store->pins[i].name);
     pthread_mutex_unlock(&store->fast);
     *ret_names = names;
 }

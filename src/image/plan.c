@@ -13,7 +13,7 @@
 
 void plan_image_fini(struct plan_image *image)
 {
-    image_texts_fini(&image->references);
+    image_strings_fini(&image->references);
     mem_free(image->manifest_text);
     mem_free(image->layers);
 }
@@ -27,7 +27,7 @@ void plan_fini(struct plan *plan)
 }
 
 static int check_config(struct planner *planner, const struct image_config *config,
-                        const struct image_texts *diff_ids, size_t layers_count,
+                        const struct image_strings *diff_ids, size_t layers_count,
                         struct error *error)
 {
     char os[QUOTED_BYTES_MAX];
@@ -37,7 +37,7 @@ static int check_config(struct planner *planner, const struct image_config *conf
                         "the image is for %s/%s, but this node is linux/%s",
                         text_quote(config->os, os), text_quote(config->architecture, architecture),
                         planner->architecture);
-        return PLAN_OTHER_MACHINE;
+        return PLAN_OTHER_PLATFORM;
     }
     if (diff_ids->count != layers_count)
         return error_set(error, ERROR_CORRUPT,
@@ -54,7 +54,7 @@ int plan_image_begin(struct planner *planner, const struct bundle_file *config_f
 {
     struct buf text = BUF_INIT;
     struct image_config config;
-    struct image_texts diff_ids;
+    struct image_strings diff_ids;
     if (bundle_read(planner->bundle, config_file, &text, error) < 0)
         return PLAN_FAILED;
     int result = config_parse(buf_text(&text), text.size_bytes, &config, &diff_ids, error);
@@ -70,7 +70,7 @@ int plan_image_begin(struct planner *planner, const struct bundle_file *config_f
             memcpy(image->layers[i].diff_id, diff_ids.items[i], strlen(diff_ids.items[i]) + 1);
     }
     config_fini(&config);
-    image_texts_fini(&diff_ids);
+    image_strings_fini(&diff_ids);
     return result;
 }
 
@@ -122,8 +122,8 @@ void plan_name(struct planner *planner, struct plan_image *image, const char *te
         return; /* Images can always be found by digest. */
     reference.digest[0] = '\0';
     (void)image_reference_format(&reference, canonical);
-    if (!image_texts_contain(&image->references, canonical))
-        image_texts_add(&image->references, canonical);
+    if (!image_strings_contain(&image->references, canonical))
+        image_strings_add(&image->references, canonical);
 }
 
 void plan_name_word(struct planner *planner, struct plan_image *image, const char *word)
@@ -148,8 +148,8 @@ static int check_names(const struct plan *plan, struct error *error)
     for (size_t i = 0; i < plan->count; i++)
         for (size_t j = i + 1; j < plan->count; j++)
             for (size_t k = 0; k < plan->items[i].references.count; k++)
-                if (image_texts_contain(&plan->items[j].references,
-                                        plan->items[i].references.items[k]))
+                if (image_strings_contain(&plan->items[j].references,
+                                          plan->items[i].references.items[k]))
                     return error_set(
                         error, ERROR_CONFLICT, "the archive has two images named %s: %s and %s",
                         plan->items[i].references.items[k], plan->items[i].manifest_digest,
@@ -193,8 +193,8 @@ static int check_option_name(const char *name, struct error *error)
     return 0;
 }
 
-int plan_make(const struct bundle *bundle, const struct image_load_options *options,
-              struct plan *ret_plan, struct image_texts *warnings, struct error *error)
+int plan_create(const struct bundle *bundle, const struct image_load_options *options,
+                struct plan *ret_plan, struct image_strings *warnings, struct error *error)
 {
     struct planner planner = {
         .bundle = bundle,

@@ -22,7 +22,7 @@ struct plan_image {
     char id[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
     char index_digest[IMAGE_DIGEST_BYTES_MAX]; /* "" unless selected from a nested index. */
-    struct image_texts references;             /* Normalized; empty if untagged. */
+    struct image_strings references;           /* Normalized; empty if untagged. */
     const struct bundle_file *config;
     const struct bundle_file *manifest;
     char *manifest_text; /* Generated for a Docker archive, which has no manifest. */
@@ -39,8 +39,8 @@ struct plan {
 
 /* Builds the plan. All limits in `options` must be set. Runs only the cheap checks: document
  * digests and sizes, the presence of layers, and the architecture. */
-int plan_make(const struct bundle *bundle, const struct image_load_options *options,
-              struct plan *ret_plan, struct image_texts *warnings, struct error *error);
+int plan_create(const struct bundle *bundle, const struct image_load_options *options,
+                struct plan *ret_plan, struct image_strings *warnings, struct error *error);
 void plan_fini(struct plan *plan);
 
 #endif

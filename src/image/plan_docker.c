@@ -63,8 +63,8 @@ static int layer_media_type(const struct planner *planner, const struct bundle_f
     return result;
 }
 
-static int make_manifest(const struct planner *planner, struct plan_image *image,
-                         struct error *error)
+static int create_manifest(const struct planner *planner, struct plan_image *image,
+                           struct error *error)
 {
     struct manifest_layer *layers = MEM_NEW_ARRAY(struct manifest_layer, image->layers_count);
     int result = 0;
@@ -88,7 +88,7 @@ static int fill_image(const struct planner *planner, const struct docker_image *
     for (size_t i = 0; i < image->layers_count; i++)
         if (find_file(planner, docker->layers.items[i], "layer", &image->layers[i].file, error) < 0)
             return -1;
-    return make_manifest(planner, image, error);
+    return create_manifest(planner, image, error);
 }
 
 static int add_image(struct planner *planner, const struct docker_image *docker,
@@ -140,7 +140,7 @@ int plan_docker(struct planner *planner, const struct bundle_file *list, struct 
                            planner->options->limits.images_max);
     for (size_t i = 0; result == 0 && i < images.count; i++) {
         int verdict = add_image(planner, &images.items[i], error);
-        if (verdict == PLAN_OTHER_MACHINE)
+        if (verdict == PLAN_OTHER_PLATFORM)
             *error = planner->mismatch;
         result = verdict == PLAN_ADDED ? 0 : -1;
     }

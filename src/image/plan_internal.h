@@ -13,7 +13,7 @@ struct planner {
     const struct bundle *bundle;
     const struct image_load_options *options;
     const char *architecture; /* The required architecture. */
-    struct image_texts *warnings;
+    struct image_strings *warnings;
     struct plan plan;
     struct error mismatch;    /* Describes the last image skipped for its platform. */
     uint32_t documents_count; /* Manifests and indexes visited, at most PLAN_DOCUMENTS_MAX. */
@@ -22,7 +22,7 @@ struct planner {
 /* The result of planning one image. */
 enum {
     PLAN_ADDED = 1,
-    PLAN_OTHER_MACHINE = 0, /* See `planner->mismatch`. */
+    PLAN_OTHER_PLATFORM = 0, /* See `planner->mismatch`. */
     PLAN_FAILED = -1,
 };
 

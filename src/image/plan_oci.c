@@ -92,12 +92,12 @@ static int add_best(struct planner *planner, const struct descriptors *members, 
             if (platform_fitness(planner->architecture, &members->items[i]) != wanted)
                 continue;
             int verdict = add_any(planner, &members->items[i], depth + 1, ret_image, error);
-            if (verdict != PLAN_OTHER_MACHINE)
+            if (verdict != PLAN_OTHER_PLATFORM)
                 return verdict;
         }
     }
     platform_mismatch(planner->architecture, members, &planner->mismatch);
-    return PLAN_OTHER_MACHINE;
+    return PLAN_OTHER_PLATFORM;
 }
 
 /* Recursion is bounded by INDEX_DEPTH_MAX, breadth by PLAN_DOCUMENTS_MAX. */
@@ -144,8 +144,8 @@ static bool is_named_elsewhere(struct planner *planner, const struct descriptor 
     bool found = false;
     name_image(planner, &probe, descriptor);
     for (size_t i = 0; i < planner->plan.count && probe.references.count > 0; i++)
-        found = found ||
-                image_texts_contain(&planner->plan.items[i].references, probe.references.items[0]);
+        found = found || image_strings_contain(&planner->plan.items[i].references,
+                                               probe.references.items[0]);
     found = found || (probe.references.count == 0 && planner->plan.count > 0);
     plan_image_fini(&probe);
     return found;
@@ -161,7 +161,7 @@ static int add_members(struct planner *planner, const struct descriptors *member
     for (size_t i = 0; result == 0 && i < members->count; i++) {
         const struct descriptor *member = &members->items[i];
         struct plan_image *image = NULL;
-        int verdict = PLAN_OTHER_MACHINE;
+        int verdict = PLAN_OTHER_PLATFORM;
         if (member->is_attestation)
             continue;
         if (platform_fitness(planner->architecture, member) > 0)
@@ -172,7 +172,7 @@ static int add_members(struct planner *planner, const struct descriptors *member
                               &planner->mismatch);
         if (verdict == PLAN_ADDED)
             name_image(planner, image, member);
-        left_out[i] = verdict == PLAN_OTHER_MACHINE;
+        left_out[i] = verdict == PLAN_OTHER_PLATFORM;
         result = verdict == PLAN_FAILED ? -1 : 0;
     }
     for (size_t i = 0; result == 0 && i < members->count; i++) {

@@ -51,7 +51,7 @@ static int check_document(const struct buf *text, const char *digest, struct err
 }
 
 /* Reads a document from the store. Returns false if it is missing or corrupt. */
-static bool read_own(const struct pull *pull, const char *digest, struct buf *text)
+static bool read_stored(const struct pull *pull, const char *digest, struct buf *text)
 {
     struct error ignored = ERROR_INIT;
     if (files_read(pull->store->blobs_fd, digest_hex(digest), IMAGE_MANIFEST_BYTES_MAX, text,
@@ -69,7 +69,7 @@ static int get_manifest(struct pull *pull, const struct image_reference *referen
     struct buf *text = &pull->manifest_text;
     buf_clear(text);
     if (reference->digest[0] != '\0' && !pull->source->authorizes &&
-        read_own(pull, reference->digest, text))
+        read_stored(pull, reference->digest, text))
         return 0;
     int result = 0;
     do {
@@ -78,7 +78,7 @@ static int get_manifest(struct pull *pull, const struct image_reference *referen
         if (result == 0 && reference->digest[0] != '\0')
             result = check_document(text, reference->digest, error);
     } while (result < 0 && reference->digest[0] != '\0' &&
-             pull_doubts(pull, reference->digest, error));
+             pull_try_other_origin(pull, reference->digest, error));
     return result;
 }
 
@@ -165,12 +165,12 @@ static int get_config(struct pull *pull, struct error *error)
     if (blob->size_bytes > BUNDLE_JSON_BYTES_MAX)
         return error_set(error, ERROR_LIMIT, "its configuration has more than %zu bytes",
                          BUNDLE_JSON_BYTES_MAX);
-    bool has = read_own(pull, blob->digest, &pull->config_text);
+    bool has = read_stored(pull, blob->digest, &pull->config_text);
     while (!has) {
         buf_clear(&pull->config_text);
         has = pull_transfer(pull, blob, 0, &sink, error) == 0 &&
               check_document(&pull->config_text, blob->digest, error) == 0;
-        if (!has && !pull_doubts(pull, blob->digest, error))
+        if (!has && !pull_try_other_origin(pull, blob->digest, error))
             return error_prefix(error, "configuration %s", blob->digest);
     }
     if (config_parse(buf_text(&pull->config_text), pull->config_text.size_bytes, &config,
@@ -183,7 +183,7 @@ static int get_config(struct pull *pull, struct error *error)
 
 /* ---- layers */
 
-static int make_layers(struct pull *pull, struct error *error)
+static int init_layers(struct pull *pull, struct error *error)
 {
     const struct descriptors *blobs = &pull->manifest.layers;
     uint64_t total_bytes = 0;
@@ -272,7 +272,7 @@ static void fill_entry(const struct pull *pull, struct index_image *entry)
     memcpy(entry->manifest_digest, pull->manifest_digest, sizeof(entry->manifest_digest));
     memcpy(entry->index_digest, pull->index_digest, sizeof(entry->index_digest));
     if (pull->name.digest[0] == '\0') /* Otherwise the image is found by its digest. */
-        image_texts_add(&entry->references, image_reference_format(&pull->name, text));
+        image_strings_add(&entry->references, image_reference_format(&pull->name, text));
     entry->layers = MEM_NEW_ARRAY(struct index_object, pull->layers_count);
     entry->blobs = MEM_NEW_ARRAY(struct index_object, pull->layers_count + 3);
     if (pull->index_digest[0] != '\0')
@@ -300,7 +300,7 @@ static int open_layer(void *context, size_t index, const char **ret_digest, stru
     return fd >= 0 ? fd : error_set_errno(error, errno, "cannot open blob %s", *ret_digest);
 }
 
-static int enter(struct pull *pull, struct error *error)
+static int add_to_index(struct pull *pull, struct error *error)
 {
     struct index index;
     struct index_image entry;
@@ -317,7 +317,7 @@ static int enter(struct pull *pull, struct error *error)
         result = error_set_errno(error, errno, "cannot sync the image store");
     if (result == 0) {
         fill_entry(pull, &entry);
-        result = store_settle(store, &entry, &pull->options.limits, open_layer, pull, error);
+        result = store_fix_up_layers(store, &entry, &pull->options.limits, open_layer, pull, error);
         if (result < 0)
             index_image_fini(&entry);
     }
@@ -342,7 +342,7 @@ static void hold(struct pull *pull, void (*change)(struct holds *holds, const ch
 
 static int run(struct pull *pull, struct error *error)
 {
-    if (resolve(pull, error) < 0 || get_config(pull, error) < 0 || make_layers(pull, error) < 0)
+    if (resolve(pull, error) < 0 || get_config(pull, error) < 0 || init_layers(pull, error) < 0)
         return -1;
     /* Exclude a sweep that has already checked the holds. */
     pthread_mutex_lock(&pull->store->slow);
@@ -350,7 +350,7 @@ static int run(struct pull *pull, struct error *error)
     pthread_mutex_unlock(&pull->store->slow);
     int result = get_all_layers(pull, error);
     if (result == 0)
-        result = enter(pull, error);
+        result = add_to_index(pull, error);
     hold(pull, holds_drop);
     return result;
 }
@@ -385,7 +385,7 @@ enum image_blob_state image_store_blob(struct image_store *store, const char *di
 {
     char name[80];
     const char *hex = digest_hex(digest);
-    enum image_blob_state state = IMAGE_BLOB_COMING;
+    enum image_blob_state state = IMAGE_BLOB_DOWNLOADING;
     int fd = -1;
     (void)snprintf(name, sizeof(name), PART_PREFIX "%s", hex);
     if (holds_is_busy(&store->holds, hex))
@@ -427,7 +427,7 @@ int image_store_pull(struct image_store *store, const char *reference,
         memcpy(ret_digest, pull.digest, sizeof(pull.digest));
     (void)pthread_mutex_destroy(&pull.lock);
     mem_free(pull.layers);
-    image_texts_fini(&pull.diff_ids);
+    image_strings_fini(&pull.diff_ids);
     manifest_fini(&pull.manifest);
     buf_fini(&pull.config_text);
     buf_fini(&pull.manifest_text);

@@ -27,7 +27,7 @@ struct pull {
     char index_digest[IMAGE_DIGEST_BYTES_MAX];
     struct buf index_text, manifest_text, config_text;
     struct manifest manifest;
-    struct image_texts diff_ids;
+    struct image_strings diff_ids;
     struct pull_layer *layers; /* Bottom layer first. */
     size_t layers_count;
     /* Shared by the download threads. */
@@ -42,7 +42,7 @@ int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
 /* Downloads a blob without unpacking it. The caller must have a hold on its digest. */
 int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *error);
 /* Reports a corrupt download to the source. Returns true if a retry will use another origin. */
-bool pull_doubts(const struct pull *pull, const char *digest, const struct error *error);
+bool pull_try_other_origin(const struct pull *pull, const char *digest, const struct error *error);
 
 /* Streams `blob` to `sink` from `offset_bytes` up to the size in its descriptor, resuming after
  * interruptions. */

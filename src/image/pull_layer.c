@@ -46,13 +46,14 @@ bool pull_has_blob(const struct image_store *store, const struct descriptor *blo
 static int unpack(struct fetch *fetch, int fd, struct error *error)
 {
     struct pull *pull = fetch->pull;
-    struct image_texts warnings = {.items = NULL};
+    struct image_strings warnings = {.items = NULL};
     uint64_t bytes_left = pull->options.limits.unpacked_bytes_max;
     const struct unpacked_source source = {
         .fd = fd, .digest = fetch->blob->digest, .diff_id = fetch->layer->diff_id};
-    int result = unpacked_make(pull->store->tmp_fd, fetch->dir_name, &source, &pull->options.limits,
-                               &bytes_left, &fetch->layer->info, &warnings, error);
-    image_texts_fini(&warnings);
+    int result =
+        unpacked_create(pull->store->tmp_fd, fetch->dir_name, &source, &pull->options.limits,
+                        &bytes_left, &fetch->layer->info, &warnings, error);
+    image_strings_fini(&warnings);
     return result;
 }
 
@@ -77,7 +78,8 @@ static int start_unpacking(struct fetch *fetch, struct error *error)
 
 /* ---- downloading */
 
-static int hand_on(struct fetch *fetch, const void *data, size_t size_bytes, struct error *error)
+static int feed_unpacker(struct fetch *fetch, const void *data, size_t size_bytes,
+                         struct error *error)
 {
     const uint8_t *next = data;
     while (fetch->layer != NULL && size_bytes > 0) {
@@ -98,7 +100,7 @@ static int on_bytes(void *context, const void *data, size_t size_bytes, struct e
     if (files_write_all(fetch->part_fd, data, size_bytes) < 0)
         return error_set_errno(error, errno, "cannot write to the image store");
     digest_add(fetch->digest, data, size_bytes);
-    if (hand_on(fetch, data, size_bytes, error) < 0)
+    if (feed_unpacker(fetch, data, size_bytes, error) < 0)
         return -1;
     fetch->have_bytes += size_bytes;
     return 0;
@@ -114,7 +116,7 @@ static int read_part(struct fetch *fetch, struct error *error)
         digest_add(fetch->digest, data, (size_t)size);
         fetch->have_bytes += (uint64_t)size;
         atomic_fetch_add(&fetch->pull->progress->done_bytes, (uint64_t)size);
-        result = hand_on(fetch, data, (size_t)size, error);
+        result = feed_unpacker(fetch, data, (size_t)size, error);
     }
     mem_free(data);
     return size < 0 ? error_set_errno(error, errno, "cannot read from the image store") : result;
@@ -258,7 +260,7 @@ static int get_from_anywhere(struct pull *pull, const struct descriptor *blob,
                              struct pull_layer *layer, struct error *error)
 {
     int result = get(pull, blob, layer, error);
-    if (result < 0 && pull_doubts(pull, blob->digest, error))
+    if (result < 0 && pull_try_other_origin(pull, blob->digest, error))
         result = get(pull, blob, layer, error);
     return result;
 }

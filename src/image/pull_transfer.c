@@ -13,14 +13,14 @@ struct transfer {
     const struct descriptor *blob;
     const struct image_sink *sink;
     uint64_t have_bytes;
-    bool refused; /* The failure was local, so a retry is pointless. */
+    bool rejected; /* The failure was local, so a retry is pointless. */
 };
 
 static int on_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
 {
     struct transfer *transfer = context;
     struct image_progress *progress = transfer->pull->progress;
-    transfer->refused = true;
+    transfer->rejected = true;
     if (atomic_load(&progress->cancelled))
         return error_set(error, ERROR_DENIED, "canceled");
     if (size_bytes > transfer->blob->size_bytes - transfer->have_bytes)
@@ -28,16 +28,16 @@ static int on_bytes(void *context, const void *data, size_t size_bytes, struct e
                          (unsigned long long)transfer->blob->size_bytes);
     if (transfer->sink->write(transfer->sink->context, data, size_bytes, error) < 0)
         return -1;
-    transfer->refused = false;
+    transfer->rejected = false;
     transfer->have_bytes += size_bytes;
     atomic_fetch_add(&progress->done_bytes, size_bytes);
     return 0;
 }
 
-bool pull_doubts(const struct pull *pull, const char *digest, const struct error *error)
+bool pull_try_other_origin(const struct pull *pull, const char *digest, const struct error *error)
 {
-    return error->code == ERROR_CORRUPT && pull->source->doubt != NULL &&
-           pull->source->doubt(pull->source->context, digest);
+    return error->code == ERROR_CORRUPT && pull->source->report_corrupt != NULL &&
+           pull->source->report_corrupt(pull->source->context, digest);
 }
 
 /* Returns false if the pull is canceled during the pause. */
@@ -52,7 +52,7 @@ static bool pause_for(const struct pull *pull, unsigned int pause_ms)
     return true;
 }
 
-static bool may_pass(const struct error *error)
+static bool is_transient(const struct error *error)
 {
     return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT ||
            error->code == ERROR_IO;
@@ -69,7 +69,7 @@ int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t off
         uint64_t before_bytes = transfer.have_bytes;
         int result = pull->source->blob(pull->source->context, &pull->reference, blob->digest,
                                         blob->size_bytes, transfer.have_bytes, &counted, error);
-        if (result < 0 && (transfer.refused || !may_pass(error)))
+        if (result < 0 && (transfer.rejected || !is_transient(error)))
             return -1;
         if (result == 0 && transfer.have_bytes < blob->size_bytes)
             (void)error_set(error, ERROR_UNAVAILABLE, "it is truncated after %llu of %llu bytes",

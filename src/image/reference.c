@@ -135,7 +135,7 @@ static int path_check(const char *path, const char *whole, struct error *error)
 }
 
 /* Expands "nginx", "library/nginx" or "host/path" into `ret_name`. */
-static int name_normalise(const char *name, const char *whole, char *ret_name, struct error *error)
+static int name_normalize(const char *name, const char *whole, char *ret_name, struct error *error)
 {
     char quoted[QUOTED_BYTES_MAX];
     const char *slash = strchr(name, '/');
@@ -224,7 +224,7 @@ int image_reference_parse(const char *text, struct image_reference *ret_referenc
     } else if (reference.digest[0] == '\0') {
         memcpy(reference.tag, TAG_DEFAULT, sizeof(TAG_DEFAULT));
     }
-    if (name_normalise(rest, text, reference.name, error) < 0)
+    if (name_normalize(rest, text, reference.name, error) < 0)
         return -1;
     *ret_reference = reference;
     return 0;

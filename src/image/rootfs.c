@@ -33,7 +33,7 @@ bool rootfs_is_opaque(int dir_fd)
 }
 
 /* Looks up `path` in one layer. A whiteout is FOUND_OTHER with `*ret_mode` 0. */
-static enum found look(int layer_fd, const char *path, mode_t *ret_mode, bool *ret_opaque)
+static enum found lookup(int layer_fd, const char *path, mode_t *ret_mode, bool *ret_opaque)
 {
     struct stat status;
     enum found found = FOUND_OTHER;
@@ -64,7 +64,7 @@ static enum found step(struct walk *walk, const char *path, int *ret_layer_fd, m
     for (size_t i = 0; i < walk->layers_count; i++) {
         mode_t mode = 0;
         bool opaque = false;
-        enum found found = look(walk->layer_fds[i], path, &mode, &opaque);
+        enum found found = lookup(walk->layer_fds[i], path, &mode, &opaque);
         if (found == FOUND_NOTHING)
             continue;
         if (found == FOUND_OTHER) {
@@ -85,8 +85,8 @@ static enum found step(struct walk *walk, const char *path, int *ret_layer_fd, m
     return result;
 }
 
-enum rootfs_found rootfs_look(const int *layer_fds, size_t layers_count, const char *path,
-                              struct stat *ret_status, int *ret_layer_fd)
+enum rootfs_found rootfs_lookup(const int *layer_fds, size_t layers_count, const char *path,
+                                struct stat *ret_status, int *ret_layer_fd)
 {
     struct walk walk = {.layer_fds = MEM_NEW_ARRAY(int, layers_count + 1),
                         .layers_count = layers_count};
@@ -153,46 +153,46 @@ static void take_component(char *rest, char component[static NAME_MAX + 1], bool
 }
 
 /* A path resolution in progress: the current position and the remaining path. */
-struct journey {
+struct resolution {
     struct walk walk;
     const int *all_fds; /* All layers, topmost first. */
     size_t all_count;
     char rest[PATH_MAX];
-    unsigned int turns; /* Links and ".." seen so far. */
+    unsigned int restarts; /* Links and ".." seen so far. */
 };
 
-static int start_again(struct journey *journey, struct error *error)
+static int start_again(struct resolution *resolution, struct error *error)
 {
-    if (++journey->turns > SYMLINKS_MAX + 1) /* The initial start does not count. */
+    if (++resolution->restarts > SYMLINKS_MAX + 1) /* The initial start does not count. */
         return error_set(error, ERROR_INVALID, "too many symbolic links");
-    memcpy(journey->walk.layer_fds, journey->all_fds,
-           journey->all_count * sizeof(journey->all_fds[0]));
-    journey->walk.layers_count = journey->all_count;
-    journey->walk.path[0] = '\0';
+    memcpy(resolution->walk.layer_fds, resolution->all_fds,
+           resolution->all_count * sizeof(resolution->all_fds[0]));
+    resolution->walk.layers_count = resolution->all_count;
+    resolution->walk.path[0] = '\0';
     return 0;
 }
 
 /* Handles "..". The current path has no links, so its parent is found lexically and then walked
  * again from the root to find the visible layers. */
-static int go_up(struct journey *journey, struct error *error)
+static int go_up(struct resolution *resolution, struct error *error)
 {
     char joined[PATH_MAX];
-    const char *path = journey->walk.path;
+    const char *path = resolution->walk.path;
     const char *slash = strrchr(path, '/');
     int size = snprintf(joined, sizeof(joined), "%.*s/%s", slash == NULL ? 0 : (int)(slash - path),
-                        path, journey->rest);
+                        path, resolution->rest);
     if (size < 0 || (size_t)size >= sizeof(joined))
         return error_set(error, ERROR_INVALID, "its path is too long");
-    memcpy(journey->rest, joined, (size_t)size + 1);
-    return start_again(journey, error);
+    memcpy(resolution->rest, joined, (size_t)size + 1);
+    return start_again(resolution, error);
 }
 
 /* Descends one component. Returns 1 on reaching the final regular file, which is in
  * `*ret_layer_fd`. */
-static int go_down(struct journey *journey, const char *component, int *ret_layer_fd,
+static int go_down(struct resolution *resolution, const char *component, int *ret_layer_fd,
                    struct error *error)
 {
-    struct walk *walk = &journey->walk;
+    struct walk *walk = &resolution->walk;
     char next[PATH_MAX];
     mode_t mode = 0;
     int size = snprintf(next, sizeof(next), "%s%s%s", walk->path, walk->path[0] == '\0' ? "" : "/",
@@ -203,34 +203,34 @@ static int go_down(struct journey *journey, const char *component, int *ret_laye
     if (found == FOUND_NOTHING)
         return error_set(error, ERROR_NOT_FOUND, "it is not in the image");
     if (found == FOUND_OTHER && S_ISLNK(mode)) {
-        if (follow(*ret_layer_fd, next, walk->path, journey->rest, error) < 0)
+        if (follow(*ret_layer_fd, next, walk->path, resolution->rest, error) < 0)
             return -1;
-        return start_again(journey, error);
+        return start_again(resolution, error);
     }
     memcpy(walk->path, next, (size_t)size + 1);
     if (found == FOUND_DIRECTORY)
         return 0;
-    bool is_end = journey->rest[strspn(journey->rest, "/")] == '\0';
+    bool is_end = resolution->rest[strspn(resolution->rest, "/")] == '\0';
     if (!is_end || !S_ISREG(mode))
         return error_set(error, ERROR_INVALID, "it is not a regular file");
     return 1;
 }
 
-static int resolve(struct journey *journey, int *ret_layer_fd, struct error *error)
+static int resolve(struct resolution *resolution, int *ret_layer_fd, struct error *error)
 {
     char component[NAME_MAX + 1];
-    int result = start_again(journey, error);
+    int result = start_again(resolution, error);
     while (result == 0) {
         bool is_too_long = false;
-        take_component(journey->rest, component, &is_too_long);
+        take_component(resolution->rest, component, &is_too_long);
         if (is_too_long)
             result = error_set(error, ERROR_INVALID, "a component of its path is too long");
         else if (component[0] == '\0')
             result = error_set(error, ERROR_INVALID, "it is a directory");
         else if (strcmp(component, "..") == 0)
-            result = go_up(journey, error);
+            result = go_up(resolution, error);
         else if (strcmp(component, ".") != 0)
-            result = go_down(journey, component, ret_layer_fd, error);
+            result = go_down(resolution, component, ret_layer_fd, error);
     }
     return result < 0 ? -1 : 0;
 }
@@ -239,16 +239,16 @@ static int read_merged(const struct image *image, int *layer_fds, const char *pa
                        size_t size_bytes_max, struct buf *contents, struct error *error)
 {
     int layer_fd = -1;
-    struct journey *journey = MEM_NEW(struct journey);
-    journey->all_fds = layer_fds;
-    journey->all_count = image->lowerdirs.count;
-    journey->walk.layer_fds = MEM_NEW_ARRAY(int, journey->all_count);
-    (void)snprintf(journey->rest, sizeof(journey->rest), "%s", path);
-    int result = resolve(journey, &layer_fd, error);
+    struct resolution *resolution = MEM_NEW(struct resolution);
+    resolution->all_fds = layer_fds;
+    resolution->all_count = image->lowerdirs.count;
+    resolution->walk.layer_fds = MEM_NEW_ARRAY(int, resolution->all_count);
+    (void)snprintf(resolution->rest, sizeof(resolution->rest), "%s", path);
+    int result = resolve(resolution, &layer_fd, error);
     if (result == 0)
-        result = files_read(layer_fd, journey->walk.path, size_bytes_max, contents, error);
-    mem_free(journey->walk.layer_fds);
-    mem_free(journey);
+        result = files_read(layer_fd, resolution->walk.path, size_bytes_max, contents, error);
+    mem_free(resolution->walk.layer_fds);
+    mem_free(resolution);
     return result;
 }
 

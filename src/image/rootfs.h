@@ -21,8 +21,8 @@ enum rootfs_found { ROOTFS_NOTHING, ROOTFS_DIRECTORY, ROOTFS_LINK, ROOTFS_OTHER 
 
 /* Looks up the relative `path` in `layer_fds` (topmost first) without following links. `ret_status`
  * and `ret_layer_fd` refer to the topmost layer that has it. */
-enum rootfs_found rootfs_look(const int *layer_fds, size_t layers_count, const char *path,
-                              struct stat *ret_status, int *ret_layer_fd);
+enum rootfs_found rootfs_lookup(const int *layer_fds, size_t layers_count, const char *path,
+                                struct stat *ret_status, int *ret_layer_fd);
 /* Returns true if this layer directory hides the lower layers. */
 bool rootfs_is_opaque(int dir_fd);
 

@@ -8,12 +8,12 @@
 #include "store_internal.h"
 
 /* Opens the blob of layer `index` (0 is the bottom) and sets its digest. Returns -1 on error. */
-typedef int settle_open(void *context, size_t index, const char **ret_digest, struct error *error);
+typedef int fixup_open(void *context, size_t index, const char **ret_digest, struct error *error);
 
 /* Replaces the layers of `entry` that depend on lower layers. Call it after the layers are stored
  * under their diff IDs and before adding the entry to the index. Requires `slow`. */
-int store_settle(struct image_store *store, struct index_image *entry,
-                 const struct image_limits *limits, settle_open *open_layer, void *context,
-                 struct error *error);
+int store_fix_up_layers(struct image_store *store, struct index_image *entry,
+                        const struct image_limits *limits, fixup_open *open_layer, void *context,
+                        struct error *error);
 
 #endif

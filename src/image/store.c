@@ -58,7 +58,7 @@ void store_tmp_name(struct image_store *store, const char *what, char name[stati
                    (unsigned long long)atomic_fetch_add(&store->tmp_number, 1));
 }
 
-static int make_root(const char *root_dir, struct error *error)
+static int create_root(const char *root_dir, struct error *error)
 {
     char path[PATH_MAX];
     size_t size_bytes = strlen(root_dir);
@@ -156,7 +156,7 @@ static int read_index(struct image_store *store, struct error *error)
 static int open_all(struct image_store *store, const char *root_dir, struct error *error)
 {
     char path[PATH_MAX];
-    if (make_root(root_dir, error) < 0)
+    if (create_root(root_dir, error) < 0)
         return -1;
     store->root_fd = open(root_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (store->root_fd < 0 || realpath(root_dir, path) == NULL)
@@ -182,7 +182,7 @@ static int open_all(struct image_store *store, const char *root_dir, struct erro
 }
 
 /* Opens the store without locking or modifying it. */
-static int open_look(struct image_store *store, const char *root_dir, struct error *error)
+static int open_readonly(struct image_store *store, const char *root_dir, struct error *error)
 {
     char path[PATH_MAX];
     struct buf text = BUF_INIT;
@@ -227,9 +227,10 @@ int image_store_open(const char *root_dir, struct image_store **ret_store, struc
     return open_with(open_all, root_dir, ret_store, error);
 }
 
-int image_store_look(const char *root_dir, struct image_store **ret_store, struct error *error)
+int image_store_open_readonly(const char *root_dir, struct image_store **ret_store,
+                              struct error *error)
 {
-    return open_with(open_look, root_dir, ret_store, error);
+    return open_with(open_readonly, root_dir, ret_store, error);
 }
 
 void image_store_close(struct image_store *store)

@@ -59,7 +59,7 @@ void store_free_pins(struct image_store *store);
  * temporary directory. */
 int store_commit(struct image_store *store, int dir_fd, const struct bundle *bundle,
                  const struct plan *plan, const struct image_load_options *options,
-                 struct image_texts *warnings, struct error *error);
+                 struct image_strings *warnings, struct error *error);
 /* unpacked.c: reads a stored layer's layer.json. Fails with ERROR_NOT_FOUND if the layer is
  * absent. */
 int store_layer_info(const struct image_store *store, const char *diff_id,

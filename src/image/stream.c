@@ -218,9 +218,9 @@ static int next_plain(struct stream *stream, const uint8_t **ret_data, size_t *r
 
 static int next_compressed(struct stream *stream, const uint8_t **ret_data, size_t *ret_size_bytes)
 {
-    ssize_t made = 0;
+    ssize_t produced = 0;
     bool idle = false; /* The last step made no progress and needs more input. */
-    while (made == 0 && !stream->ended) {
+    while (produced == 0 && !stream->ended) {
         if (stream->input_start == stream->input_end || (idle && stream->frame_open)) {
             if (stream->input_start != stream->input_end)
                 return error_set(&stream->failure, ERROR_CORRUPT, "the compressed data is damaged");
@@ -233,17 +233,17 @@ static int next_compressed(struct stream *stream, const uint8_t **ret_data, size
             continue;
         }
         size_t before = stream->input_start;
-        made = stream->format == STREAM_GZIP ? step_gzip(stream) : step_zstd(stream);
-        if (made < 0)
+        produced = stream->format == STREAM_GZIP ? step_gzip(stream) : step_zstd(stream);
+        if (produced < 0)
             return -1;
-        if (made == 0 && no_input && stream->frame_open)
+        if (produced == 0 && no_input && stream->frame_open)
             return error_set(&stream->failure, ERROR_CORRUPT, "it is truncated");
-        idle = made == 0 && stream->input_start == before;
+        idle = produced == 0 && stream->input_start == before;
     }
-    if (check_output(stream, (size_t)made) < 0)
+    if (check_output(stream, (size_t)produced) < 0)
         return -1;
     *ret_data = stream->output;
-    *ret_size_bytes = (size_t)made;
+    *ret_size_bytes = (size_t)produced;
     return 0;
 }
 

@@ -23,7 +23,7 @@ struct tar {
 };
 
 /* Supplies a missing end of archive, without hashing it: padding and two blocks of zeros. */
-static la_ssize_t give_end(struct tar *tar, const void **ret_data)
+static la_ssize_t supply_end(struct tar *tar, const void **ret_data)
 {
     static const uint8_t zeros[3 * TAR_BLOCK_BYTES];
     if (tar->end != TAR_END_OPTIONAL || tar->end_given || tar->bytes_count == 0)
@@ -47,7 +47,7 @@ static la_ssize_t read_piece(struct archive *archive, void *context, const void 
         digest_add(tar->digest, data, size_bytes);
     tar->bytes_count += size_bytes;
     *ret_data = data;
-    return size_bytes > 0 ? (la_ssize_t)size_bytes : give_end(tar, ret_data);
+    return size_bytes > 0 ? (la_ssize_t)size_bytes : supply_end(tar, ret_data);
 }
 
 struct tar *tar_new(struct stream *stream, struct digest *digest, enum tar_end end)

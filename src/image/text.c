@@ -8,50 +8,51 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-void image_texts_add(struct image_texts *texts, const char *text)
+void image_strings_add(struct image_strings *strings, const char *text)
 {
     ASSERT(text != NULL);
-    texts->items = mem_realloc(texts->items, texts->count + 2, sizeof(*texts->items));
-    texts->items[texts->count++] = mem_strdup(text);
-    texts->items[texts->count] = NULL;
+    strings->items = mem_realloc(strings->items, strings->count + 2, sizeof(*strings->items));
+    strings->items[strings->count++] = mem_strdup(text);
+    strings->items[strings->count] = NULL;
 }
 
-void image_texts_fini(struct image_texts *texts)
+void image_strings_fini(struct image_strings *strings)
 {
-    for (size_t i = 0; i < texts->count; i++)
-        mem_free(texts->items[i]);
-    mem_free(texts->items);
-    *texts = (struct image_texts){.items = NULL};
+    for (size_t i = 0; i < strings->count; i++)
+        mem_free(strings->items[i]);
+    mem_free(strings->items);
+    *strings = (struct image_strings){.items = NULL};
 }
 
-bool image_texts_contain(const struct image_texts *texts, const char *text)
+bool image_strings_contain(const struct image_strings *strings, const char *text)
 {
-    for (size_t i = 0; i < texts->count; i++)
-        if (strcmp(texts->items[i], text) == 0)
+    for (size_t i = 0; i < strings->count; i++)
+        if (strcmp(strings->items[i], text) == 0)
             return true;
     return false;
 }
 
-static int compare_texts(const void *a, const void *b)
+static int compare_strings(const void *a, const void *b)
 {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-void image_texts_sort(struct image_texts *texts)
+void image_strings_sort(struct image_strings *strings)
 {
-    if (texts->count > 1)
-        qsort(texts->items, texts->count, sizeof(*texts->items), compare_texts);
+    if (strings->count > 1)
+        qsort(strings->items, strings->count, sizeof(*strings->items), compare_strings);
 }
 
-bool image_texts_drop(struct image_texts *texts, const char *text)
+bool image_strings_drop(struct image_strings *strings, const char *text)
 {
-    for (size_t i = 0; i < texts->count; i++) {
-        if (strcmp(texts->items[i], text) != 0)
+    for (size_t i = 0; i < strings->count; i++) {
+        if (strcmp(strings->items[i], text) != 0)
             continue;
-        mem_free(texts->items[i]);
-        memmove(&texts->items[i], &texts->items[i + 1],
-                (texts->count - i) * sizeof(*texts->items)); /* Includes the terminating NULL. */
-        texts->count--;
+        mem_free(strings->items[i]);
+        memmove(&strings->items[i], &strings->items[i + 1],
+                (strings->count - i) *
+                    sizeof(*strings->items)); /* Includes the terminating NULL. */
+        strings->count--;
         return true;
     }
     return false;
@@ -60,10 +61,10 @@ bool image_texts_drop(struct image_texts *texts, const char *text)
 const char *text_quote(const char *text, char quoted[static QUOTED_BYTES_MAX])
 {
     size_t used_bytes = 0;
-    const size_t room_bytes = QUOTED_BYTES_MAX - sizeof("\\xff...");
+    const size_t free_bytes = QUOTED_BYTES_MAX - sizeof("\\xff...");
     for (; *text != '\0'; text++) {
         unsigned char byte = (unsigned char)*text;
-        if (used_bytes >= room_bytes) {
+        if (used_bytes >= free_bytes) {
             (void)snprintf(quoted + used_bytes, QUOTED_BYTES_MAX - used_bytes, "...");
             return quoted;
         }
@@ -78,7 +79,7 @@ const char *text_quote(const char *text, char quoted[static QUOTED_BYTES_MAX])
     return quoted;
 }
 
-void warning_add(struct image_texts *warnings, const char *format, ...)
+void warning_add(struct image_strings *warnings, const char *format, ...)
 {
     if (warnings->count >= WARNINGS_MAX)
         return;
@@ -87,6 +88,6 @@ void warning_add(struct image_texts *warnings, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    if (!image_texts_contain(warnings, text))
-        image_texts_add(warnings, text);
+    if (!image_strings_contain(warnings, text))
+        image_strings_add(warnings, text);
 }

@@ -70,7 +70,7 @@ int unpacked_check_diff_id(const char *wanted, const char *found, struct error *
 
 static int unpack_into(int layer_fd, const struct unpacked_source *source,
                        const struct image_limits *limits, uint64_t *bytes_left,
-                       struct layer_info *ret_info, struct image_texts *warnings,
+                       struct layer_info *ret_info, struct image_strings *warnings,
                        struct error *error)
 {
     struct layer_info info = {.size_bytes = 0};
@@ -82,18 +82,18 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
         files_close(root_fd);
         return -1;
     }
-    struct layer_folders folders = {.below_fds = source->below_fds,
-                                    .below_count = source->below_count,
-                                    .implied.limit_bytes = IMPLIED_BYTES_MAX};
-    int result = layer_unpack(source->fd, source->digest, root_fd, &folders, limits, bytes_left,
-                              &info, warnings, error);
+    struct layer_directories implied_context = {.below_fds = source->below_fds,
+                                                .below_count = source->below_count,
+                                                .implied.limit_bytes = IMPLIED_BYTES_MAX};
+    int result = layer_unpack(source->fd, source->digest, root_fd, &implied_context, limits,
+                              bytes_left, &info, warnings, error);
     files_close(root_fd);
     if (result == 0)
         result = unpacked_check_diff_id(source->diff_id, info.diff_id, error);
-    if (result == 0 && source->below_count == 0 && folders.implied.size_bytes > 0)
-        result = files_create(layer_fd, IMPLIED_FILE, folders.implied.data,
-                              folders.implied.size_bytes, error);
-    buf_fini(&folders.implied);
+    if (result == 0 && source->below_count == 0 && implied_context.implied.size_bytes > 0)
+        result = files_create(layer_fd, IMPLIED_FILE, implied_context.implied.data,
+                              implied_context.implied.size_bytes, error);
+    buf_fini(&implied_context.implied);
     if (result == 0)
         result = write_layer_info(layer_fd, &info, error);
     if (result == 0)
@@ -101,9 +101,10 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
     return result;
 }
 
-int unpacked_make(int parent_fd, const char *name, const struct unpacked_source *source,
-                  const struct image_limits *limits, uint64_t *bytes_left,
-                  struct layer_info *ret_info, struct image_texts *warnings, struct error *error)
+int unpacked_create(int parent_fd, const char *name, const struct unpacked_source *source,
+                    const struct image_limits *limits, uint64_t *bytes_left,
+                    struct layer_info *ret_info, struct image_strings *warnings,
+                    struct error *error)
 {
     int layer_fd = files_open_dir(parent_fd, name, 0755);
     if (layer_fd < 0)
@@ -127,7 +128,7 @@ bool unpacked_needs_below(const struct image_store *store, const char *diff_id,
     for (; result == 0 && !needed && path < end; path += strlen(path) + 1) {
         struct stat status;
         int layer_fd = -1;
-        enum rootfs_found found = rootfs_look(below_fds, below_count, path, &status, &layer_fd);
+        enum rootfs_found found = rootfs_lookup(below_fds, below_count, path, &status, &layer_fd);
         needed = found == ROOTFS_LINK ||
                  (found == ROOTFS_DIRECTORY &&
                   ((status.st_mode & 07777) != 0755 || status.st_uid != 0 || status.st_gid != 0));

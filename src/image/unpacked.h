@@ -16,9 +16,10 @@ struct unpacked_source {
 
 /* Unpacks the layer into the new directory `name` in `parent_fd`. Fails like layer_unpack(), or
  * with ERROR_CORRUPT if the diff ID does not match. */
-int unpacked_make(int parent_fd, const char *name, const struct unpacked_source *source,
-                  const struct image_limits *limits, uint64_t *bytes_left,
-                  struct layer_info *ret_info, struct image_texts *warnings, struct error *error);
+int unpacked_create(int parent_fd, const char *name, const struct unpacked_source *source,
+                    const struct image_limits *limits, uint64_t *bytes_left,
+                    struct layer_info *ret_info, struct image_strings *warnings,
+                    struct error *error);
 int unpacked_check_diff_id(const char *wanted, const char *found, struct error *error);
 /* Returns true if the layer was unpacked without lower layers and would differ with these. */
 bool unpacked_needs_below(const struct image_store *store, const char *diff_id,

@@ -50,7 +50,7 @@ static void each_stream(const struct net_stats *stats, counter_each each, void *
         each(user, &counters[i]);
 }
 
-void accounts_counter_each(void *context, counter_each each, void *user)
+void metrics_counter_each(void *context, counter_each each, void *user)
 {
     struct agent *agent = context;
     const struct net_stats *stats = net_stats(agent->net);
@@ -60,30 +60,32 @@ void accounts_counter_each(void *context, counter_each each, void *user)
          &(struct api_counter){
              "turn_longest_us",
              "Longest event loop iteration in the last 30 to 60 seconds; pings may wait this long.",
-             turns_longest_us(&agent->turns), true});
+             iterations_longest_us(&agent->iterations), true});
     each(user, &(struct api_counter){
                    "turn_longest_cpu_us",
                    "Most CPU time used by one event loop iteration in the last 30 to 60 seconds.",
-                   turns_longest_cpu_us(&agent->turns), true});
+                   iterations_longest_cpu_us(&agent->iterations), true});
     each(user, &(struct api_counter){
                    "turn_stalls", "Event loop iterations that took more than 200 ms of CPU time.",
-                   agent->turns.stalls_count, false});
+                   agent->iterations.stalls_count, false});
 }
 
-void accounts_refused_each(void *context,
-                           void (*each)(void *user, const struct api_refused *refused), void *user)
+void metrics_rejected_each(void *context,
+                           void (*each)(void *user, const struct api_rejections *rejected),
+                           void *user)
 {
     struct agent *agent = context;
     const struct net_stats *stats = net_stats(agent->net);
     for (int verdict = SEAL_TOO_SHORT; verdict < SEAL_VERDICTS_COUNT; verdict++) {
         const char *reason = seal_verdict_name((enum seal_verdict)verdict);
-        each(user, &(struct api_refused){"datagrams", reason, stats->datagrams_refused[verdict]});
-        each(user, &(struct api_refused){"streams", reason, stats->streams_refused[verdict]});
+        each(user,
+             &(struct api_rejections){"datagrams", reason, stats->datagrams_rejected[verdict]});
+        each(user, &(struct api_rejections){"streams", reason, stats->streams_rejected[verdict]});
     }
 }
 
-void accounts_key_each(void *context, void (*each)(void *user, uint8_t key_id, bool primary),
-                       void *user)
+void metrics_key_each(void *context, void (*each)(void *user, uint8_t key_id, bool primary),
+                      void *user)
 {
     const struct agent *agent = context;
     for (uint8_t i = 0; i < agent->cluster.keys_count; i++)
@@ -93,12 +95,12 @@ void accounts_key_each(void *context, void (*each)(void *user, uint8_t key_id, b
 static uint64_t open_files_count(void)
 {
     uint64_t count = 0;
-    DIR *folder = opendir("/proc/self/fd");
-    if (folder == NULL)
+    DIR *directory = opendir("/proc/self/fd");
+    if (directory == NULL)
         return 0;
-    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;)
+    for (const struct dirent *entry; (entry = readdir(directory)) != NULL;)
         count += entry->d_name[0] != '.';
-    (void)closedir(folder);
+    (void)closedir(directory);
     return count > 0 ? count - 1 : 0; /* Excludes the directory's own descriptor. */
 }
 
@@ -122,7 +124,7 @@ static uint64_t microseconds(struct timeval time)
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
 }
 
-void accounts_process(void *context, struct api_process *ret_process)
+void metrics_process(void *context, struct api_process *ret_process)
 {
     const struct agent *agent = context;
     struct rusage usage = {.ru_maxrss = 0};

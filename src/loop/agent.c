@@ -45,14 +45,14 @@ static void on_datagram(void *context, const struct net_origin *from, struct byt
 static bool admits(void *context, uint64_t id)
 {
     const struct agent *agent = context;
-    return agent->brain == NULL || !brain_is_banned(agent->brain, id);
+    return agent->core == NULL || !core_is_banned(agent->core, id);
 }
 
 static bool find_key(void *context, uint64_t id, uint8_t ret_public_key[SEAL_PUBLIC_KEY_BYTES])
 {
     const struct agent *agent = context;
-    struct brain_member member;
-    if (agent->brain == NULL || !brain_member(agent->brain, id, &member) ||
+    struct core_member member;
+    if (agent->core == NULL || !core_member(agent->core, id, &member) ||
         member.record->public_key.size_bytes != SEAL_PUBLIC_KEY_BYTES)
         return false;
     memcpy(ret_public_key, member.record->public_key.data, SEAL_PUBLIC_KEY_BYTES);
@@ -99,7 +99,7 @@ static void on_watch_lost(void *context, uint64_t id)
 
 static void on_twin(void *context, const struct address *from)
 {
-    agent_step(context, &(struct event){.kind = EVENT_TWIN, .address = *from});
+    agent_step(context, &(struct event){.kind = EVENT_DUPLICATE_IDENTITY, .address = *from});
 }
 
 static int open_net(struct agent *agent, const struct address *listen, struct error *error)
@@ -111,8 +111,8 @@ static int open_net(struct agent *agent, const struct address *listen, struct er
         .on_stream_message = on_stream_message,
         .on_stream_failed = on_stream_failed,
         .on_watch_lost = on_watch_lost,
-        .on_tunnel = doors_on_tunnel,
-        .on_twin = on_twin,
+        .on_tunnel = listeners_on_tunnel,
+        .on_duplicate_identity = on_twin,
         .on_unknown_key = on_unknown_key,
         .admits = admits,
         .find_key = find_key,
@@ -142,13 +142,13 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
 {
     struct agent *agent = context;
     agent->resolving_count--;
-    if (error != NULL && agent->resolve_tells)
+    if (error != NULL && agent->log_resolve_errors)
         agent_log(agent, "--join: %s", error->message);
-    for (size_t i = 0; i < addresses_count && agent->seeds_count < BRAIN_SEEDS_MAX; i++)
+    for (size_t i = 0; i < addresses_count && agent->seeds_count < CORE_SEEDS_MAX; i++)
         agent->seeds[agent->seeds_count++] = addresses[i];
     if (agent->resolving_count > 0 || agent->closing)
         return;
-    if (agent->brain == NULL)
+    if (agent->core == NULL)
         uv_stop(agent->loop);
     else if (agent->seeds_count > 0)
         agent_step(agent, &(struct event){.kind = EVENT_SEEDS,
@@ -161,10 +161,10 @@ void seeds_resolve(struct agent *agent)
     if (agent->resolving_count > 0)
         return;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    agent->resolve_tells = agent->resolve_told_boot_ms == 0 ||
-                           now_boot_ms >= agent->resolve_told_boot_ms + SEEDS_TELL_MS;
-    if (agent->resolve_tells)
-        agent->resolve_told_boot_ms = now_boot_ms;
+    agent->log_resolve_errors = agent->resolve_logged_boot_ms == 0 ||
+                                now_boot_ms >= agent->resolve_logged_boot_ms + SEEDS_LOG_MS;
+    if (agent->log_resolve_errors)
+        agent->resolve_logged_boot_ms = now_boot_ms;
     agent->seeds_count = 0;
     agent->resolving_count = agent->options->join_count;
     for (size_t i = 0; i < agent->options->join_count; i++)
@@ -185,18 +185,19 @@ static struct bytes text_bytes(const char *text)
 }
 
 /* Determines which pod features this node does not allow. */
-static int find_refused(const struct agent *agent, struct brain_config *config, struct error *error)
+static int find_rejected(const struct agent *agent, struct core_config *config, struct error *error)
 {
     struct error reason = ERROR_INIT;
     if (runtime_try_users(agent->options->data_dir, &reason) < 0)
-        (void)snprintf(config->no_own_users, sizeof(config->no_own_users), "%s", reason.message);
-    return machine_forbidden(agent->options->forbid, &config->forbidden, error);
+        (void)snprintf(config->userns_problem, sizeof(config->userns_problem), "%s",
+                       reason.message);
+    return host_forbidden(agent->options->forbid, &config->forbidden, error);
 }
 
-static int open_brain(struct agent *agent, struct error *error)
+static int open_core(struct agent *agent, struct error *error)
 {
-    struct marks marks;
-    struct brain_config *config = MEM_NEW(struct brain_config);
+    struct labels labels;
+    struct core_config *config = MEM_NEW(struct core_config);
     struct wire_member *self = &config->self;
     self->node = agent->identity.id;
     self->generation = agent->generation;
@@ -205,14 +206,14 @@ static int open_brain(struct agent *agent, struct error *error)
     self->address.port = agent->advertise.port;
     self->api_port = agent->options->api_port;
     self->zone = text_bytes(agent->options->zone != NULL ? agent->options->zone : "");
-    marks_fill(agent, &marks, self);
+    labels_fill(agent, &labels, self);
     self->software = text_bytes(AGENT_SOFTWARE);
     uint8_t pod_subnet[5];
     self->pod_subnet = subnet_encode(&agent->pod_subnet, pod_subnet);
     uint8_t tunnel_key[PODNET_KEY_BYTES];
     if (podnet_key(agent->podnet, tunnel_key))
         self->tunnel_key = (struct bytes){tunnel_key, sizeof(tunnel_key)};
-    self->encrypts = agent->options->encrypts;
+    self->wireguard_only = agent->options->encrypts;
     self->public_key =
         (struct bytes){agent->identity.public_key, sizeof(agent->identity.public_key)};
     config->signer = seal_signer(&agent->identity);
@@ -230,11 +231,11 @@ static int open_brain(struct agent *agent, struct error *error)
     memcpy(config->seeds, agent->seeds, sizeof(agent->seeds[0]) * agent->seeds_count);
     seal_random_bytes(&config->seed, sizeof(config->seed));
     devices_open(agent);
-    int result = machine_capacity(agent, &self->capacity, error);
+    int result = host_capacity(agent, &self->capacity, error);
     if (result == 0)
-        result = find_refused(agent, config, error);
+        result = find_rejected(agent, config, error);
     if (result == 0)
-        agent->brain = brain_new(config, agent_now());
+        agent->core = core_new(config, agent_now());
     mem_free(config);
     if (result == 0)
         result = state_restore(agent, error);
@@ -247,7 +248,7 @@ static void init_handles(struct agent *agent)
 {
     uv_timer_t *const timers[] = {
         &agent->commit_retry,  &agent->commit_gather, &agent->resolve_timer, &agent->image_timer,
-        &agent->configs_timer, &agent->brain_timer,   &agent->api_timer,     &agent->secrets_timer,
+        &agent->configs_timer, &agent->core_timer,    &agent->api_timer,     &agent->secrets_timer,
         &agent->usage_timer,   &agent->left_timer,    &agent->start_timer,   &agent->clones_timer,
         &agent->health_timer,  &agent->volumes_timer};
     uv_signal_t *const signals[] = {&agent->sigterm, &agent->sigint};
@@ -263,7 +264,7 @@ static void init_handles(struct agent *agent)
     agent->socket.data = agent;
 }
 
-static int make_dir(const char *path, mode_t mode, struct error *error)
+static int create_dir(const char *path, mode_t mode, struct error *error)
 {
     if (mkdir(path, mode) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "cannot create directory %s", path);
@@ -287,7 +288,7 @@ static int open_workloads(struct agent *agent, struct error *error)
     }
     if (pods_open(agent, error) < 0)
         return -1;
-    edge_open(agent);
+    ingress_proxy_open(agent);
     services_open(agent);
     policies_open(agent);
     usage_open(agent);
@@ -298,12 +299,12 @@ static int open_all(struct agent *agent, struct error *error)
 {
     if (subnet_check_given(agent, error) < 0) /* Check before joining a cluster. */
         return -1;
-    if (make_dir(agent->options->data_dir, 0700, error) < 0 ||
-        make_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
-        marks_load(agent, error) < 0)
+    if (create_dir(agent->options->data_dir, 0700, error) < 0 ||
+        create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
+        labels_load(agent, error) < 0)
         return -1;
     seeds_resolve(agent);
-    peerfile_recall(agent);
+    peer_file_load(agent);
     if (agent->resolving_count > 0)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     if (agent->has_token && !agent->closing && join_run(agent, error) < 0)
@@ -317,12 +318,12 @@ static int open_all(struct agent *agent, struct error *error)
     if (open_net(agent, &listen, error) < 0)
         return -1;
     struct address bound = net_address(agent->net);
-    if (machine_advertise(agent, &bound, error) < 0 || open_images_and_network(agent, error) < 0 ||
-        open_brain(agent, error) < 0)
+    if (host_advertise(agent, &bound, error) < 0 || open_images_and_network(agent, error) < 0 ||
+        open_core(agent, error) < 0)
         return -1;
     quarantine_open(agent);
     agent_step(agent, &(struct event){.kind = EVENT_START});
-    if (doors_open(agent, error) < 0 || open_workloads(agent, error) < 0)
+    if (listeners_open(agent, error) < 0 || open_workloads(agent, error) < 0)
         return -1;
     secrets_open(agent);
     health_open(agent);
@@ -342,55 +343,63 @@ static void close_handle(uv_handle_t *handle)
 
 static void close_all(struct agent *agent)
 {
-    agent->closing = agent->ended = true;
+    agent->closing = agent->shut_down = true;
     if (agent->api != NULL)
-        doors_close(agent);
+        listeners_close(agent);
     identity_close(agent);
-    gate_close(agent);
-    lastrequests_close(agent);
+    api_port_close(agent);
+    ingress_drain_close(agent);
     network_stop(agent);
-    edge_close(agent);
+    ingress_proxy_close(agent);
     services_close(agent);
     policies_close(agent);
     if (agent->runtime != NULL)
         pods_close(agent);
     pulls_close(agent);
     blobs_close(agent);
-    nfsservers_close(agent);
+    nfs_servers_close(agent);
     jobs_close(agent->jobs);
     if (agent->net != NULL)
         net_close(agent->net, NULL, NULL);
-    uv_handle_t *const handles[] = {
-        (uv_handle_t *)&agent->health_timer,  (uv_handle_t *)&agent->commit_retry,
-        (uv_handle_t *)&agent->commit_gather, (uv_handle_t *)&agent->resolve_timer,
-        (uv_handle_t *)&agent->image_timer,   (uv_handle_t *)&agent->configs_timer,
-        (uv_handle_t *)&agent->brain_timer,   (uv_handle_t *)&agent->api_timer,
-        (uv_handle_t *)&agent->secrets_timer, (uv_handle_t *)&agent->usage_timer,
-        (uv_handle_t *)&agent->left_timer,    (uv_handle_t *)&agent->clones_timer,
-        (uv_handle_t *)&agent->start_timer,   (uv_handle_t *)&agent->sigterm,
-        (uv_handle_t *)&agent->sigint,        (uv_handle_t *)&agent->socket,
-        (uv_handle_t *)&agent->turns.prepare, (uv_handle_t *)&agent->volumes_timer};
+    uv_handle_t *const handles[] = {(uv_handle_t *)&agent->health_timer,
+                                    (uv_handle_t *)&agent->commit_retry,
+                                    (uv_handle_t *)&agent->commit_gather,
+                                    (uv_handle_t *)&agent->resolve_timer,
+                                    (uv_handle_t *)&agent->image_timer,
+                                    (uv_handle_t *)&agent->configs_timer,
+                                    (uv_handle_t *)&agent->core_timer,
+                                    (uv_handle_t *)&agent->api_timer,
+                                    (uv_handle_t *)&agent->secrets_timer,
+                                    (uv_handle_t *)&agent->usage_timer,
+                                    (uv_handle_t *)&agent->left_timer,
+                                    (uv_handle_t *)&agent->clones_timer,
+                                    (uv_handle_t *)&agent->start_timer,
+                                    (uv_handle_t *)&agent->sigterm,
+                                    (uv_handle_t *)&agent->sigint,
+                                    (uv_handle_t *)&agent->socket,
+                                    (uv_handle_t *)&agent->iterations.prepare,
+                                    (uv_handle_t *)&agent->volumes_timer};
     for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++)
         close_handle(handles[i]);
     (void)uv_run(agent->loop, UV_RUN_DEFAULT);
-    volumereview_close(agent);
+    volume_review_close(agent);
     if (agent->displaced) {
         identity_stop_pods(agent);
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     }
-    gate_free(agent);
+    api_port_free(agent);
     api_free(agent->api);
     network_free(agent);
-    edge_free(agent);
+    ingress_proxy_free(agent);
     services_release(agent);
     policies_release(agent);
     image_store_close(agent->images);
     state_close(agent);
     devices_close(agent);
-    json_decref(agent->marks);
-    json_decref(agent->followers);
+    json_decref(agent->labels);
+    json_decref(agent->reloader);
     crashes_close();
-    brain_free(agent->brain);
+    core_free(agent->core);
     effects_fini(&agent->effects);
     mem_free(agent->deferred);
     host_forget_submits(agent);
@@ -410,7 +419,7 @@ static void on_signal(uv_signal_t *signal, int number)
     agent_stop(agent);
 }
 
-static void greet(const struct agent *agent)
+static void log_startup(const struct agent *agent)
 {
     char address[ADDRESS_TEXT_BYTES_MAX];
     (void)address_format(&agent->advertise, address);
@@ -492,7 +501,7 @@ int agent_run(const struct agent_options *options, struct error *error)
     effects_init(&agent->effects);
     RB_INIT(&agent->pods);
     ASSERT(uv_loop_init(&loop) == 0);
-    turns_open(&agent->turns, &loop);
+    iterations_open(&agent->iterations, &loop);
     init_handles(agent);
     (void)uv_signal_start(&agent->sigterm, on_signal, SIGTERM);
     (void)uv_signal_start(&agent->sigint, on_signal, SIGINT);
@@ -502,7 +511,7 @@ int agent_run(const struct agent_options *options, struct error *error)
     if (result == 0)
         result = open_all(agent, error);
     if (result == 0 && !agent->closing) {
-        greet(agent);
+        log_startup(agent);
         (void)uv_run(&loop, UV_RUN_DEFAULT);
         if (agent->fatal.code != ERROR_NONE) {
             *error = agent->fatal;

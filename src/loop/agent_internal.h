@@ -26,9 +26,9 @@
 /* Retry interval for a pod whose image is missing. Loading an image retries immediately. */
 #define IMAGE_RETRY_MS 10000
 /* Backoff for pods that the runtime rejects. It matches Kubernetes' CrashLoopBackOff. */
-#define REFUSED_RETRY_MS     10000
-#define REFUSED_RETRY_MS_MAX 300000
-#define RETREAT_MS_MAX       3000 /* Wait for the shim and cgroup to go away; usually milliseconds. */
+#define REJECTED_RETRY_MS     10000
+#define REJECTED_RETRY_MS_MAX 300000
+#define TEARDOWN_MS_MAX       3000 /* Wait for the shim and cgroup to go away; usually milliseconds. */
 /* CPU time after which a loop iteration starts no more pods. A typical pod takes 1 ms. */
 #define STARTS_CPU_US_MAX 20000
 /* A pod whose failed start took this much CPU time is retried with backoff. */
@@ -36,7 +36,7 @@
 /* Seed host names are resolved again at this interval, because addresses change. */
 #define SEEDS_RESOLVE_MS 30000
 /* Minimum interval between log messages about a seed that cannot be resolved. */
-#define SEEDS_TELL_MS 600000
+#define SEEDS_LOG_MS 600000
 /* Delay before a batch is retried after a failed commit, such as on a full disk. */
 #define COMMIT_RETRY_MS 1000
 /* How long peers' member records, which nothing waits for, are batched before a commit. */
@@ -45,8 +45,8 @@
 #define LISTEN_RETRY_MS 20
 /* Trimming the heap takes milliseconds, so it requires this much traffic since the last trim. The
  * minimum interval lets bulk transfers keep their buffers. */
-#define TIDY_BYTES ((size_t)1 << 20)
-#define TIDY_MS    10000
+#define HEAP_TRIM_BYTES ((size_t)1 << 20)
+#define HEAP_TRIM_MS    10000
 /* How long clients wait for an agent that cannot catch up with its peers. */
 #define SYNC_WAIT_MS 3000
 /* Delay between the response to `shoal leave` and the agent's exit. */
@@ -59,8 +59,8 @@ struct agent_pod {
     bool is_queued;
     uint8_t uid[16];
     bool in_runtime; /* The runtime has the pod. Otherwise it is waiting for an image. */
-    bool stop_asked;
-    bool remains; /* The pod died in a reboot and is being removed. The core is not notified. */
+    bool stop_requested;
+    bool is_leftover; /* The pod died in a reboot and is being removed. The core is not notified. */
     bool start_when_gone; /* Start once the leftovers of a previous run are removed. */
     char *key;            /* "namespace/name" */
     struct buf tag;
@@ -75,7 +75,7 @@ struct agent_pod {
     struct error *files_result;
     bool configs_stale;      /* The pod's config files may be out of date. */
     boot_ms_t until_boot_ms; /* Deadline for running the pod, or 0 for none. */
-    bool keeps_files;        /* The pod's output files are being saved as an image (stepfiles.h). */
+    bool is_saving_files;    /* The pod's output files are being saved as an image (stepfiles.h). */
 };
 RB_HEAD(agent_pods, agent_pod);
 
@@ -95,7 +95,7 @@ struct deferred {
         kind; /* EVENT_UNREACHABLE, EVENT_STREAM_FAILED, EVENT_WATCH_LOST, EVENT_POD_STATUS */
     uint64_t node;
     struct address address;
-    struct brain_pod pod;
+    struct core_pod pod;
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
 };
@@ -105,7 +105,7 @@ struct deferred {
 
 /* The keys for one purpose, with the active key first. */
 struct agent_secrets {
-    struct wire_ring_key keys[BRAIN_KEYS_MAX];
+    struct wire_ring_key keys[CORE_KEYS_MAX];
     size_t count;
 };
 
@@ -124,7 +124,7 @@ struct agent {
     bool has_token;
     boot_ms_t unknown_key_log_boot_ms; /* Earliest time for the next log message. */
     uint64_t generation;
-    json_t *marks; /* Labels and taints that users set on this node, or NULL. */
+    json_t *labels; /* Labels and taints that users set on this node, or NULL. */
 
     struct disk *disk;
     struct disk_batch *filling, *writing;
@@ -140,18 +140,18 @@ struct agent {
     struct net *net;
     struct address advertise;
     struct address lost_address; /* Previously advertised address that the host no longer has. */
-    struct address seeds[BRAIN_SEEDS_MAX];
+    struct address seeds[CORE_SEEDS_MAX];
     size_t seeds_count;
     size_t resolving_count;
-    bool resolve_tells; /* Log the failures of this round of lookups. */
-    boot_ms_t resolve_told_boot_ms;
+    bool log_resolve_errors; /* Log the failures of this round of lookups. */
+    boot_ms_t resolve_logged_boot_ms;
     uv_timer_t resolve_timer;
 
     struct image_store *images;
     struct podnet *podnet;
     struct subnet pod_subnet;
     struct network *network;
-    struct edge *edge; /* See edge.h. */
+    struct ingress_proxy *ingress_proxy; /* See edge.h. */
     struct service_feed *services;
     struct policy_feed *policies;
     struct runtime *runtime;
@@ -167,19 +167,19 @@ struct agent {
     uv_timer_t image_timer;
     uv_timer_t configs_timer;
     struct writing *configs_job; /* The job that is writing a pod's files (configs.c), or NULL. */
-    json_t *followers;           /* Keys of workloads that followers.c has yet to check, or NULL. */
+    json_t *reloader;            /* Keys of workloads that followers.c has yet to check, or NULL. */
     uv_timer_t usage_timer;
     boot_ms_t usage_boot_ms; /* When pod usage was last reported. */
 
-    struct nfsservers *nfsservers; /* NULL until the first lookup. */
-    struct mlflow_sending *mlflow_sendings;
+    struct nfs_servers *nfs_servers; /* NULL until the first lookup. */
+    struct mlflow_export *mlflow_exports;
     bool volumes_reviewing;
-    bool volume_copying; /* volumecopy.c, volumeclone.c */
-    bool volumes_tidied; /* Incomplete transfers of a previous run have been removed. */
-    bool volume_making;  /* claims.c */
-    char volume_failed[SPEC_NAME_CHARS_MAX + 1]; /* The last volume that failed, and its error. */
+    bool volume_copying;  /* volumecopy.c, volumeclone.c */
+    bool volumes_cleaned; /* Incomplete transfers of a previous run have been removed. */
+    bool volume_creating; /* claims.c */
+    char volume_failed[MODEL_NAME_CHARS_MAX + 1]; /* The last volume that failed, and its error. */
     char volume_error[ERROR_MESSAGE_BYTES_MAX];
-    struct volumereview *volumereview; /* NULL until the pods are adopted. */
+    struct volume_review *volume_review; /* NULL until the pods are adopted. */
     uv_timer_t volumes_timer;
     boot_ms_t volumes_synced_boot_ms; /* When volumes were first reviewed. */
     struct instant restored_at;       /* When the state was loaded from disk. */
@@ -187,24 +187,24 @@ struct agent {
     bool volumes_unrecorded;  /* The disk had this identity, but no record of its volumes. */
     uv_timer_t clones_timer;  /* volumeclone.c */
     boot_ms_t clones_boot_ms; /* Earliest time to clone a PVC. */
-    char clone_last[SPEC_KEY_TEXT_BYTES_MAX]; /* The PVC that was processed last. */
+    char clone_last[MODEL_KEY_TEXT_BYTES_MAX]; /* The PVC that was processed last. */
 
-    struct brain *brain;
+    struct core *core;
     struct effects effects;
     bool stepping;
     bool has_culprits;    /* Objects blamed for crashes are not yet quarantined on disk. */
     bool configs_changed; /* Set if anything changed since `configs_timer` ran. */
     /* Namespace of the changes, or "" for several. */
-    char configs_namespace[SPEC_NAMESPACE_CHARS_MAX + 1];
+    char configs_namespace[MODEL_NAMESPACE_CHARS_MAX + 1];
     size_t passed_bytes; /* Bytes of events and responses since the heap was trimmed. */
-    boot_ms_t tidied_boot_ms;
-    uv_timer_t brain_timer;
+    boot_ms_t heap_trimmed_boot_ms;
+    uv_timer_t core_timer;
     struct deferred *deferred;
     size_t deferred_count, deferred_capacity;
 
     struct api *api;
     uv_pipe_t socket;
-    struct gate *gate; /* Listeners for Kubernetes clients. */
+    struct api_port *api_port; /* Listeners for Kubernetes clients. */
     bool listening;
     boot_ms_t opened_boot_ms;
     struct local *locals;   /* Connections to the local socket. */
@@ -213,24 +213,24 @@ struct agent {
     bool leaves, has_left;
     struct identity_run *identity_run; /* NULL once the node may use its key. */
     bool displaced; /* Another host runs as this node, so pods must stop with this agent. */
-    struct lastrequests *lastrequests; /* NULL unless ingress requests are draining. */
-    uv_timer_t left_timer;             /* Stops the agent after it has left the cluster. */
+    struct ingress_drain *ingress_drain; /* NULL unless ingress requests are draining. */
+    uv_timer_t left_timer;               /* Stops the agent after it has left the cluster. */
     struct pending_submit *submits;
-    struct pending_submit *answered; /* Replies to deliver after the current step, oldest first. */
+    struct pending_submit *replied; /* Replies to deliver after the current step, oldest first. */
     bool delivering;
-    uint64_t submits_made_count;
-    uint64_t backups_made_count;
+    uint64_t submits_created_count;
+    uint64_t backups_created_count;
 
     uv_timer_t health_timer;
     struct limit_usage open_files; /* Most recent count. */
     boot_ms_t files_due_boot_ms;
 
-    struct turns turns;
+    struct iterations iterations;
     boot_ms_t
         control_paused_boot_ms; /* When controllers began waiting for an idle iteration, or 0. */
     uv_signal_t sigterm, sigint;
     bool closing;
-    bool ended;         /* Shutting down; the core is no longer stepped. */
+    bool shut_down;     /* Shutting down; the core is no longer stepped. */
     struct error fatal; /* Why the event loop stopped, unless by a signal. */
 };
 
@@ -260,7 +260,7 @@ void keys_changed(struct agent *agent, const struct effect *effect);
 void keys_unknown(struct agent *agent, const struct address *from, uint64_t sender_id,
                   uint8_t key_id);
 /* Generates a key without publishing it. The core sets its phase. */
-void keys_make(struct agent *agent, struct wire_ring_key *ret_key);
+void keys_generate(struct agent *agent, struct wire_ring_key *ret_key);
 
 /* ---- ringfile.c */
 /* Writes the key ring. It is durable if the function returns 0. */
@@ -278,28 +278,28 @@ bool keys_old(const struct agent *agent, enum wire_key_purpose purpose,
 bool keys_secret(const struct agent *agent, enum wire_key_purpose purpose, uint64_t fingerprint,
                  struct wire_ring_key *ret_key);
 /* Generates a key without publishing it. */
-void secrets_make(struct agent *agent, enum wire_key_purpose purpose,
-                  struct wire_ring_key *ret_key);
+void secrets_generate(struct agent *agent, enum wire_key_purpose purpose,
+                      struct wire_ring_key *ret_key);
 /* Reloads the keys after the ring has changed. */
-void secrets_take(struct agent *agent);
+void secrets_reload(struct agent *agent);
 /* Lets this node start generating the keys that the cluster lacks. */
 void secrets_open(struct agent *agent);
 
 /* ---- marks.c */
 /* Loads the labels and taints that users have set. */
-int marks_load(struct agent *agent, struct error *error);
+int labels_load(struct agent *agent, struct error *error);
 /* Storage for the record that `labels_fill` fills in. */
-struct marks {
-    struct wire_pair labels[WIRE_MEMBER_LABELS_COUNT_MAX];
+struct labels {
+    struct wire_label labels[WIRE_MEMBER_LABELS_COUNT_MAX];
     struct wire_taint taints[WIRE_MEMBER_TAINTS_COUNT_MAX];
 };
 /* Puts labels, taints and the cordon into the record. They are valid while `labels` exists, until
  * the next `labels_set`. */
-void marks_fill(const struct agent *agent, struct marks *marks, struct wire_member *ret_record);
+void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record);
 /* Implements `struct api_host`. `context` is the agent. */
-void marks_set(void *context, const json_t *node);
+void labels_set(void *context, const json_t *node);
 /* Reports the current labels, taints and devices to the core. */
-void marks_tell(struct agent *agent);
+void labels_report(struct agent *agent);
 
 /* ---- join.c */
 /* Runs the event loop until a peer exchanges the token for the keys or the agent stops. Returns -1
@@ -324,40 +324,41 @@ void identity_stop_pods(struct agent *agent);
 void seeds_resolve(struct agent *agent);
 
 /* ---- machine.c */
-int machine_capacity(const struct agent *agent, struct wire_resources *ret_capacity,
-                     struct error *error);
+int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity,
+                  struct error *error);
 /* Parses a list such as "privileged,hostPath" into a set (spec/podsecurity.h). NULL is the empty
  * set. */
-int machine_forbidden(const char *list, spec_privileges_t *ret_forbidden, struct error *error);
-uint64_t machine_pods_memory_bytes(void);
-uint64_t machine_pods_pids(void);
-int machine_advertise(struct agent *agent, const struct address *bound, struct error *error);
+int host_forbidden(const char *list, model_privileges_t *ret_forbidden, struct error *error);
+uint64_t host_pods_memory_bytes(void);
+uint64_t host_pods_pids(void);
+int host_advertise(struct agent *agent, const struct address *bound, struct error *error);
 /* Returns true if the host has lost the advertised address and is reachable at another. Returns
  * false if it has no address or the user specified one. */
-bool machine_moved(const struct agent *agent, struct address *ret_address);
+bool host_address_changed(const struct agent *agent, struct address *ret_address);
 
 /* ---- podnews.c */
 void pod_id_parse(const char *id, uint8_t ret_uid[static 16]);
-struct podnews {
-    struct wire_container_status containers[WIRE_CLAIM_CONTAINERS_COUNT_MAX];
-    char image_ids[WIRE_CLAIM_CONTAINERS_COUNT_MAX][IMAGE_DIGEST_BYTES_MAX];
+struct pod_status {
+    struct wire_container_status containers[WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX];
+    char image_ids[WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX][IMAGE_DIGEST_BYTES_MAX];
     /* Each container's waiting message and last termination message. */
-    char messages[WIRE_CLAIM_CONTAINERS_COUNT_MAX][2 * RUNTIME_MESSAGE_BYTES_MAX];
+    char messages[WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX][2 * RUNTIME_MESSAGE_BYTES_MAX];
     char devices[WIRE_CONTAINER_STATUS_DEVICES_BYTES_MAX]; /* For all containers. */
     size_t devices_bytes;
     /* For a step with output files: a container's message with the files' digest, and why they were
      * lost. */
-    char said[WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX +
-              WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX + 1];
-    char trouble[ERROR_MESSAGE_BYTES_MAX];
+    char message[WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX +
+                 WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX + 1];
+    char problem[ERROR_MESSAGE_BYTES_MAX];
 };
 /* Prepends a line to the message of the first container of a pod that has succeeded. */
-void podnews_say_first(struct podnews *told, const struct brain_pod *pod, const char *line);
+void pod_status_prepend_message(struct pod_status *report, const struct core_pod *pod,
+                                const char *line);
 /* Returns true if this waiting reason means that the pod cannot start on this node. */
-bool podnews_is_refusal(const char *reason);
+bool pod_status_is_rejection(const char *reason);
 /* Converts a runtime status for the core. `ret_pod` points into `status` and `report`. */
-void podnews_of(struct agent *agent, const struct runtime_status *status, struct podnews *told,
-                struct brain_pod *ret_pod);
+void pod_status_from_runtime(struct agent *agent, const struct runtime_status *status,
+                             struct pod_status *report, struct core_pod *ret_pod);
 
 /* ---- pods.c */
 #define PIN_NAME_BYTES 64
@@ -375,10 +376,10 @@ struct agent_pod *pods_next(struct agent *agent, struct agent_pod *pod);
 /* Returns NULL if there is no such pod. */
 struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16]);
 /* Reports the pod's status to the core again. */
-void pods_tell_again(struct agent *agent, const uint8_t uid[static 16]);
+void pods_report_again(struct agent *agent, const uint8_t uid[static 16]);
 void pods_close(struct agent *agent);
 /* Reports the progress of the image pulls that pods are waiting for to the core. */
-void pods_tell_progress(struct agent *agent);
+void pods_report_progress(struct agent *agent);
 void pod_id_format(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_CHARS + 1]);
 
 /* ---- network.c */
@@ -386,7 +387,7 @@ int network_open(struct agent *agent, struct error *error);
 /* Returns the network callbacks for the runtime. */
 struct runtime_network network_of_runtime(struct agent *agent);
 /* Starts reconciling the network. Call it once the previous agent's pods are adopted. */
-void network_settle(struct agent *agent);
+void network_start_reconciling(struct agent *agent);
 /* Handles a change to a member's record. */
 void network_member_changed(struct agent *agent);
 /* Call `network_stop` before closing the pods, and `network_free` after the event loop has
@@ -398,7 +399,7 @@ void network_free(struct agent *agent);
 void usage_open(struct agent *agent);
 
 /* ---- podvault.c */
-struct runtime_vault podvault_of(struct agent *agent);
+struct runtime_cipher pod_vault_of(struct agent *agent);
 
 /* ---- podimages.c */
 /* `podspec_build` builds a self-contained argument for `runtime_start_pod`. It fails with
@@ -420,7 +421,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
 /* ---- host.c */
 void host_init(struct agent *agent, struct api_host *ret_host);
 /* `context` is the agent. */
-void host_submit(void *context, const struct brain_request *request,
+void host_submit(void *context, const struct core_request *request,
                  void (*reply)(void *user, enum error_code code, const char *message,
                                struct bytes object),
                  void *user);
@@ -432,13 +433,14 @@ void host_forget_submits(struct agent *agent);
 void host_disk_failed(struct agent *agent);
 
 /* ---- accounts.c; implements `struct api_host`, with the agent as `context` */
-void accounts_counter_each(void *context,
-                           void (*each)(void *user, const struct api_counter *counter), void *user);
-void accounts_refused_each(void *context,
-                           void (*each)(void *user, const struct api_refused *refused), void *user);
-void accounts_key_each(void *context, void (*each)(void *user, uint8_t key_id, bool primary),
-                       void *user);
-void accounts_process(void *context, struct api_process *ret_process);
+void metrics_counter_each(void *context,
+                          void (*each)(void *user, const struct api_counter *counter), void *user);
+void metrics_rejected_each(void *context,
+                           void (*each)(void *user, const struct api_rejections *rejected),
+                           void *user);
+void metrics_key_each(void *context, void (*each)(void *user, uint8_t key_id, bool primary),
+                      void *user);
+void metrics_process(void *context, struct api_process *ret_process);
 
 /* ---- restore.c */
 /* Writes a copy of the state. A copy without keys restores as a new node. */
@@ -453,24 +455,24 @@ int backup_read(void *context, void *handle, struct buf *out, size_t size_bytes_
 void backup_close(void *context, void *handle);
 
 /* ---- gate.c */
-void gate_open(struct agent *agent);
+void api_port_open(struct agent *agent);
 /* Reconciles the API listeners and certificate now, and periodically afterward. */
-void gate_tend(struct agent *agent);
+void api_port_reconcile(struct agent *agent);
 /* Implements `struct api_host`. `context` is the agent. */
-bool gate_authority(void *context, struct buf *text);
+bool api_port_authority(void *context, struct buf *text);
 /* Call `api_port_free` after the event loop has stopped. */
-void gate_close(struct agent *agent);
-void gate_free(struct agent *agent);
+void api_port_close(struct agent *agent);
+void api_port_free(struct agent *agent);
 
 /* ---- doors.c */
-int doors_open(struct agent *agent, struct error *error);
+int listeners_open(struct agent *agent, struct error *error);
 /* Serves the API on the socket `fd`, which it takes. Each request must carry a token. Returns false
  * if there are too many connections. */
-bool doors_adopt(struct agent *agent, int fd);
+bool listeners_adopt(struct agent *agent, int fd);
 /* Schedules the API's timer. Call it after each step. */
-void doors_arm(struct agent *agent);
-void doors_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,
-                     const struct address *from);
-void doors_close(struct agent *agent);
+void listeners_arm(struct agent *agent);
+void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,
+                         const struct address *from);
+void listeners_close(struct agent *agent);
 
 #endif

@@ -102,7 +102,7 @@ static void send_channel(struct api_child *child)
     uint8_t kind = API_PROXY_CHANNEL;
     int ends[2] = {-1, -1};
     bool opened = socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) == 0 &&
-                  doors_adopt(child->agent, ends[0]);
+                  listeners_adopt(child->agent, ends[0]);
     send_message(child, (struct iovec){&kind, 1}, opened ? ends[1] : -1);
     if (ends[1] >= 0)
         close(ends[1]);
@@ -122,7 +122,7 @@ static void log_line(struct api_child *child, char *text, size_t size_bytes)
 static void read_control(struct api_child *child)
 {
     char data[LOG_LINE_BYTES_MAX];
-    for (int i = 0; i < API_PROXY_ASKS_MAX && child->control != NULL; i++) {
+    for (int i = 0; i < API_PROXY_REQUESTS_MAX && child->control != NULL; i++) {
         ssize_t size_bytes = recv(child->control->fd, data, sizeof(data), MSG_DONTWAIT);
         if (size_bytes < 0 && (errno == EAGAIN || errno == EINTR))
             return;
@@ -130,7 +130,7 @@ static void read_control(struct api_child *child)
             continue;
         if (size_bytes <= 0)
             kill_child(child);
-        else if (data[0] == API_PROXY_ASK)
+        else if (data[0] == API_PROXY_REQUEST)
             send_channel(child);
         else
             log_line(child, data, (size_t)size_bytes);
@@ -144,7 +144,7 @@ static void on_control(uv_poll_t *poll, int status, int events)
     read_control(child);
     if (status < 0)
         kill_child(child);
-    doors_arm(child->agent);
+    listeners_arm(child->agent);
 }
 
 /* ---- the process */

@@ -8,9 +8,9 @@
 #include "base/arena.h"
 #include "service/service.h"
 
-#define APISERVICE_PORT 443
+#define API_SERVICE_PORT 443
 
 /* Builds the Service in `arena`. Its `revision` is a hash of the endpoints. */
-const struct service *apiservice_make(const struct agent *agent, struct arena *arena);
+const struct service *api_service_build(const struct agent *agent, struct arena *arena);
 
 #endif

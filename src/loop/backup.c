@@ -57,7 +57,7 @@ void backup_begin(void *context, bool with_keys,
     backup->user = user;
     backup->work.data = backup;
     (void)snprintf(backup->path, sizeof(backup->path), "%s/backup.%llu", agent->options->data_dir,
-                   (unsigned long long)++agent->backups_made_count);
+                   (unsigned long long)++agent->backups_created_count);
     (void)unlink(backup->path); /* May be left over from a killed agent. */
     ASSERT(uv_queue_work(agent->loop, &backup->work, copy_in_worker, copy_done) == 0);
 }

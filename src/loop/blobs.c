@@ -62,7 +62,8 @@ struct blobs {
     struct readers readers;
     size_t running_count;
     uv_timer_t timer; /* Wakes waiting readers. */
-    uv_timer_t tidy;  /* Deletes blobs that were fetched for peers and that no local image needs. */
+    uv_timer_t
+        cleanup; /* Deletes blobs that were fetched for peers and that no local image needs. */
     size_t handles_count;
 };
 
@@ -76,7 +77,7 @@ static void run(void *context)
     const struct registry_options options = {
         .config_file = agent->options->registries_file,
         .docker_config_file = REGISTRY_DOCKER_CONFIG_FILE,
-        .logins = logins_read(agent, fetch->secrets, &missing),
+        .logins = pull_secrets_read(agent, fetch->secrets, &missing),
         .cancelled = &fetch->progress.cancelled,
     };
     struct registry *registry = NULL;
@@ -98,7 +99,7 @@ static void release(struct fetch *fetch)
     mem_free(fetch);
 }
 
-static void on_tidy(uv_timer_t *timer)
+static void on_cleanup(uv_timer_t *timer)
 {
     const struct blobs *blobs = timer->data;
     pulls_clean(blobs->agent);
@@ -109,7 +110,7 @@ static void on_ended(void *context)
     struct fetch *fetch = context;
     fetch->ended = true;
     fetch->blobs->running_count--;
-    (void)uv_timer_start(&fetch->blobs->tidy, on_tidy, KEEP_MS, 0);
+    (void)uv_timer_start(&fetch->blobs->cleanup, on_cleanup, KEEP_MS, 0);
     release(fetch);
 }
 
@@ -185,7 +186,7 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
     if (agent->blobs == NULL || agent->closing)
         return error_set(error, ERROR_UNAVAILABLE, "the agent is starting or stopping");
     enum image_blob_state state = image_store_blob(agent->images, request->digest, &fd);
-    if (state == IMAGE_BLOB_COMING && request->complete) {
+    if (state == IMAGE_BLOB_DOWNLOADING && request->complete) {
         (void)close(fd);
         return error_set(error, ERROR_NOT_FOUND, "%s is not on this node yet", request->digest);
     }
@@ -298,8 +299,8 @@ void blobs_open(struct agent *agent)
     TAILQ_INIT(&blobs->fetches);
     TAILQ_INIT(&blobs->readers);
     ASSERT(uv_timer_init(agent->loop, &blobs->timer) == 0);
-    ASSERT(uv_timer_init(agent->loop, &blobs->tidy) == 0);
-    blobs->timer.data = blobs->tidy.data = blobs;
+    ASSERT(uv_timer_init(agent->loop, &blobs->cleanup) == 0);
+    blobs->timer.data = blobs->cleanup.data = blobs;
     blobs->handles_count = 2;
     agent->blobs = blobs;
 }
@@ -323,5 +324,5 @@ void blobs_close(struct agent *agent)
         (void)uv_run(agent->loop, UV_RUN_ONCE);
     agent->blobs = NULL;
     uv_close((uv_handle_t *)&blobs->timer, on_closed);
-    uv_close((uv_handle_t *)&blobs->tidy, on_closed);
+    uv_close((uv_handle_t *)&blobs->cleanup, on_closed);
 }

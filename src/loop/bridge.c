@@ -79,7 +79,7 @@ static void on_data(void *context, struct net_tunnel *tunnel, struct bytes data)
     }
 }
 
-static void end(struct bridge *bridge)
+static void finish(struct bridge *bridge)
 {
     bridge->ended = true;
     if (queued_bytes(bridge) == 0)
@@ -89,7 +89,7 @@ static void end(struct bridge *bridge)
 static void on_eof(void *context, struct net_tunnel *tunnel)
 {
     (void)tunnel;
-    end(context);
+    finish(context);
 }
 
 static void on_tunnel_closed(void *context, struct net_tunnel *tunnel, const struct error *error)
@@ -98,7 +98,7 @@ static void on_tunnel_closed(void *context, struct net_tunnel *tunnel, const str
     (void)tunnel;
     (void)error; /* The thread sees a truncated or missing response. */
     bridge->tunnel = NULL;
-    end(bridge);
+    finish(bridge);
 }
 
 /* ---- from the thread to the peer */
@@ -125,11 +125,11 @@ static void on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *buf
 
 static int open_tunnel(struct agent *agent, uint64_t node, struct bridge *bridge)
 {
-    struct brain_member member;
+    struct core_member member;
     struct error error = ERROR_INIT;
     const struct net_tunnel_callbacks callbacks = {
         .context = bridge, .on_data = on_data, .on_eof = on_eof, .on_closed = on_tunnel_closed};
-    if (agent->closing || !brain_member(agent->brain, node, &member) || member.record == NULL)
+    if (agent->closing || !core_member(agent->core, node, &member) || member.record == NULL)
         return -1;
     struct address address = {.port = member.record->address.port};
     memcpy(address.ip, member.record->address.ip, sizeof(address.ip));

@@ -19,45 +19,45 @@
 /* ---- cluster state */
 
 static json_t *read_object(const struct agent *agent, const char *key,
-                           struct brain_object *ret_object)
+                           struct core_object *ret_object)
 {
-    return brain_object(agent->brain, key, ret_object)
-               ? spec_stored_parse(ret_object->body.data, ret_object->body.size_bytes)
+    return core_object(agent->core, key, ret_object)
+               ? model_stored_parse(ret_object->body.data, ret_object->body.size_bytes)
                : NULL;
 }
 
-bool claims_find(const struct agent *agent, const char *claim_key, struct bound_claim *ret_bound)
+bool pvc_find(const struct agent *agent, const char *claim_key, struct bound_pvc *ret_bound)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object object;
-    if (!brain_object(agent->brain, claim_key, &ret_bound->claim) ||
-        !spec_binding_key(claim_key, ret_bound->claim.uid, key) ||
-        !brain_object(agent->brain, key, &object))
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    if (!core_object(agent->core, claim_key, &ret_bound->claim) ||
+        !model_binding_key(claim_key, ret_bound->claim.uid, key) ||
+        !core_object(agent->core, key, &object))
         return false;
     ret_bound->bound_wall_ms = object.created_wall_ms;
     ret_bound->version = object.version;
-    return spec_binding_read(object.body, &ret_bound->binding);
+    return model_binding_read(object.body, &ret_bound->binding);
 }
 
-bool claims_of_binding(const struct agent *agent, const struct brain_object *binding,
-                       struct bound_claim *ret_bound)
+bool pvc_of_binding(const struct agent *agent, const struct core_object *binding,
+                    struct bound_pvc *ret_bound)
 {
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    return spec_owners_of(binding->body, owners) > 0 &&
-           claims_find(agent, owners[0].key, ret_bound) &&
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    return model_owners_of(binding->body, owners) > 0 &&
+           pvc_find(agent, owners[0].key, ret_bound) &&
            memcmp(ret_bound->claim.uid, owners[0].uid, sizeof(owners[0].uid)) == 0;
 }
 
-bool claims_names_this_host(const struct agent *agent, const struct spec_binding *binding)
+bool pvc_binding_names_this_node(const struct agent *agent, const struct model_binding *binding)
 {
     return strncmp(binding->node_name, agent->name, sizeof(binding->node_name) - 1) == 0;
 }
 
-bool claims_is_inherited(const struct agent *agent, const struct bound_claim *bound)
+bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound)
 {
-    char own[SPEC_NAME_CHARS_MAX + 1];
+    char own[MODEL_NAME_CHARS_MAX + 1];
     const struct instant now = agent_now();
-    spec_binding_volume_name(bound->binding.claim_uid, own);
+    model_binding_volume_name(bound->binding.claim_uid, own);
     if (bound->binding.node != agent->identity.id || strcmp(bound->binding.volume, own) != 0)
         return false;
     /* Both comparisons must hold, because the clock may have been set in either direction. */
@@ -84,14 +84,14 @@ static json_t *describe_nfs(const json_t *volume)
     return json;
 }
 
-json_t *claims_described_data(const struct agent *agent, const char *name, struct error *error)
+json_t *pvc_static_volume_data(const struct agent *agent, const char *name, struct error *error)
 {
-    spec_privileges_t forbidden = 0;
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object object;
-    json_t *volume = spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", name)
-                         ? read_object(agent, spec_key_format(&key, text), &object)
+    model_privileges_t forbidden = 0;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    json_t *volume = model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name)
+                         ? read_object(agent, model_key_format(&key, text), &object)
                          : NULL;
     json_t *path = field_at(volume, "spec.local.path");
     if (path == NULL)
@@ -99,8 +99,8 @@ json_t *claims_described_data(const struct agent *agent, const char *name, struc
     json_t *data = path != NULL ? json_incref(path) : NULL;
     if (field_at(volume, "spec.nfs") != NULL)
         data = describe_nfs(volume);
-    else if (machine_forbidden(agent->options->forbid, &forbidden, error) == 0 &&
-             (forbidden & spec_privilege_find("hostPath")) != 0)
+    else if (host_forbidden(agent->options->forbid, &forbidden, error) == 0 &&
+             (forbidden & model_privilege_find("hostPath")) != 0)
         (void)error_set(error, ERROR_DENIED,
                         "node %s forbids hostPath, which persistentvolume %s requires", agent->name,
                         name);
@@ -113,16 +113,16 @@ json_t *claims_described_data(const struct agent *agent, const char *name, struc
 
 /* The UID of a StatefulSet's claim is a hash of its key, which another namespace can match on
  * purpose. So the volume's name does not prove whose data it is. */
-int claims_check_owner(const struct agent *agent, const char *claim_key,
-                       const uint8_t claim_uid[static 16], const char *volume, struct error *error)
+int pvc_check_owner(const struct agent *agent, const char *claim_key,
+                    const uint8_t claim_uid[static 16], const char *volume, struct error *error)
 {
-    char own[SPEC_NAME_CHARS_MAX + 1];
+    char own[MODEL_NAME_CHARS_MAX + 1];
     struct volume_manifest manifest;
-    spec_binding_volume_name(claim_uid, own);
+    model_binding_volume_name(claim_uid, own);
     if (strcmp(volume, own) != 0)
         return 0;
     volume_manifest_read(agent->options->data_dir, volume, &manifest);
-    if (manifest.claim[0] == '\0' || strcmp(manifest.claim, claim_key) == 0)
+    if (manifest.pvc[0] == '\0' || strcmp(manifest.pvc, claim_key) == 0)
         return 0;
     return error_set(error, ERROR_DENIED,
                      "volume %s holds the data of another claim; delete this claim to get a new "
@@ -130,23 +130,23 @@ int claims_check_owner(const struct agent *agent, const char *claim_key,
                      volume);
 }
 
-json_t *claims_data(const struct agent *agent, const char *claim_key,
-                    const struct spec_binding *binding, struct error *error)
+json_t *pvc_data(const struct agent *agent, const char *claim_key,
+                 const struct model_binding *binding, struct error *error)
 {
-    char own[SPEC_NAME_CHARS_MAX + 1];
+    char own[MODEL_NAME_CHARS_MAX + 1];
     struct buf path = BUF_INIT;
     json_t *text = NULL;
-    spec_binding_volume_name(binding->claim_uid, own);
-    if (claims_check_owner(agent, claim_key, binding->claim_uid, binding->volume, error) < 0)
+    model_binding_volume_name(binding->claim_uid, own);
+    if (pvc_check_owner(agent, claim_key, binding->claim_uid, binding->volume, error) < 0)
         return NULL;
     if (volume_find(agent->options->data_dir, binding->volume, &path)) {
         /* The PVC's own volume, or one retained from an earlier PVC. */
         text = json_string(buf_text(&path));
     } else if (strcmp(binding->volume, own) != 0) {
-        text = claims_described_data(agent, binding->volume, error);
+        text = pvc_static_volume_data(agent, binding->volume, error);
         if (text == NULL && error->code == ERROR_NONE)
             (void)error_set(error, ERROR_NOT_FOUND,
-                            volume_was_made(agent->options->data_dir, binding->volume)
+                            volume_was_created(agent->options->data_dir, binding->volume)
                                 ? VOLUME_MISSING
                                 : "persistentvolume \"%s\" not found",
                             binding->volume);
@@ -157,57 +157,58 @@ json_t *claims_data(const struct agent *agent, const char *claim_key,
 
 /* ---- creating a volume */
 
-struct making {
+struct creation {
     struct agent *agent;
-    char name[SPEC_NAME_CHARS_MAX + 1];
-    char *about;
-    size_t about_bytes;
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    char *metadata;
+    size_t metadata_bytes;
     struct error error;
 };
 
-static void make(void *context)
+static void create(void *context)
 {
-    struct making *making = context;
-    (void)volume_make(making->agent->options->data_dir, making->name,
-                      (struct bytes){(const uint8_t *)making->about, making->about_bytes},
-                      &making->error);
+    struct creation *creation = context;
+    (void)volume_create(
+        creation->agent->options->data_dir, creation->name,
+        (struct bytes){(const uint8_t *)creation->metadata, creation->metadata_bytes},
+        &creation->error);
 }
 
-static void on_made(void *context)
+static void on_created(void *context)
 {
-    struct making *making = context;
-    struct agent *agent = making->agent;
-    if (making->error.code != ERROR_NONE)
-        agent_log(agent, "%s", making->error.message);
-    memcpy(agent->volume_failed, making->name, sizeof(making->name));
-    (void)snprintf(agent->volume_error, sizeof(agent->volume_error), "%s", making->error.message);
-    agent->volume_making = false;
-    bool made = making->error.code == ERROR_NONE;
-    mem_free(making->about);
-    mem_free(making);
-    if (made && !agent->closing) {
+    struct creation *creation = context;
+    struct agent *agent = creation->agent;
+    if (creation->error.code != ERROR_NONE)
+        agent_log(agent, "%s", creation->error.message);
+    memcpy(agent->volume_failed, creation->name, sizeof(creation->name));
+    (void)snprintf(agent->volume_error, sizeof(agent->volume_error), "%s", creation->error.message);
+    agent->volume_creating = false;
+    bool created = creation->error.code == ERROR_NONE;
+    mem_free(creation->metadata);
+    mem_free(creation);
+    if (created && !agent->closing) {
         pods_try_waiting(agent);
-        volumereview_soon(agent); /* Completes the manifest. */
+        volume_review_soon(agent); /* Completes the manifest. */
     }
 }
 
 /* Creates one volume at a time, since each takes only milliseconds. */
-static int begin_making(struct agent *agent, const char *claim_key,
-                        const struct spec_binding *binding, struct error *error)
+static int start_creation(struct agent *agent, const char *claim_key,
+                          const struct model_binding *binding, struct error *error)
 {
-    char uid[SPEC_UID_TEXT_BYTES];
-    if (!agent->volume_making) {
-        struct making *making = MEM_NEW(struct making);
-        json_t *about = json_pack("{s:s, s:s}", "claim", claim_key, "uid",
-                                  spec_uid_format(binding->claim_uid, uid));
-        *making = (struct making){.agent = agent, .error = ERROR_INIT};
-        (void)snprintf(making->name, sizeof(making->name), "%s", binding->volume);
-        making->about = spec_dump_made(about, &making->about_bytes);
-        json_decref(about);
-        agent->volume_making = jobs_start(agent->jobs, make, on_made, making);
-        if (!agent->volume_making) {
-            mem_free(making->about);
-            mem_free(making);
+    char uid[MODEL_UID_TEXT_BYTES];
+    if (!agent->volume_creating) {
+        struct creation *creation = MEM_NEW(struct creation);
+        json_t *metadata = json_pack("{s:s, s:s}", "claim", claim_key, "uid",
+                                     model_uid_format(binding->claim_uid, uid));
+        *creation = (struct creation){.agent = agent, .error = ERROR_INIT};
+        (void)snprintf(creation->name, sizeof(creation->name), "%s", binding->volume);
+        creation->metadata = model_dump_generated(metadata, &creation->metadata_bytes);
+        json_decref(metadata);
+        agent->volume_creating = jobs_start(agent->jobs, create, on_created, creation);
+        if (!agent->volume_creating) {
+            mem_free(creation->metadata);
+            mem_free(creation);
         }
     }
     bool failed =
@@ -218,17 +219,17 @@ static int begin_making(struct agent *agent, const char *claim_key,
 
 /* ---- a pod's PVCs */
 
-static int read_claim(struct agent *agent, const struct spec_pod *spec, const char *name,
+static int read_claim(struct agent *agent, const struct model_pod *spec, const char *name,
                       json_t *claims, struct error *error)
 {
-    struct spec_key key;
-    char claim_key[SPEC_KEY_TEXT_BYTES_MAX];
-    struct bound_claim bound;
-    const struct spec_binding *binding = &bound.binding;
-    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, spec->namespace_name, name) ||
-        !brain_object(agent->brain, spec_key_format(&key, claim_key), &bound.claim))
+    struct model_key key;
+    char claim_key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct bound_pvc bound;
+    const struct model_binding *binding = &bound.binding;
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, spec->namespace_name, name) ||
+        !core_object(agent->core, model_key_format(&key, claim_key), &bound.claim))
         return error_set(error, ERROR_NOT_FOUND, "persistentvolumeclaim \"%s\" not found", name);
-    if (!claims_find(agent, claim_key, &bound) ||
+    if (!pvc_find(agent, claim_key, &bound) ||
         (binding->node != agent->identity.id && !binding->anywhere))
         return error_set(error, ERROR_CONFLICT, "the data of claim \"%s\" is not on this node",
                          name);
@@ -237,20 +238,20 @@ static int read_claim(struct agent *agent, const struct spec_pod *spec, const ch
                          name, binding->moving_to_name);
     if (volume_receipt_revoke(agent->options->data_dir, binding->volume, error) < 0)
         return -1;
-    json_t *text = claims_data(agent, claim_key, binding, error);
-    if (text == NULL && error->code == ERROR_NONE && claims_is_inherited(agent, &bound))
+    json_t *text = pvc_data(agent, claim_key, binding, error);
+    if (text == NULL && error->code == ERROR_NONE && pvc_is_inherited(agent, &bound))
         return error_set(error, ERROR_UNAVAILABLE, VOLUME_MISSING, binding->volume);
     if (text == NULL && error->code == ERROR_NONE)
-        (void)begin_making(agent, claim_key, binding, error);
+        (void)start_creation(agent, claim_key, binding, error);
     return text != NULL ? json_object_set_new(claims, name, text) : -1;
 }
 
-int claims_read(struct agent *agent, struct podspec *podspec, struct error *error)
+int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error)
 {
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     podspec->claims = json_object();
     for (size_t i = 0; i < spec->volumes_count; i++)
-        if (spec->volumes[i].kind == SPEC_VOLUME_CLAIM &&
+        if (spec->volumes[i].kind == MODEL_VOLUME_CLAIM &&
             read_claim(agent, spec, spec->volumes[i].claim, podspec->claims, error) < 0)
             return error_prefix(error, "volume %s", spec->volumes[i].name);
     return 0;

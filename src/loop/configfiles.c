@@ -18,7 +18,7 @@
 #define DATA_LINK_NEW "..data.new"
 #define GENERATION    "..%016" PRIx64 /* A directory named by the hash of its files. */
 
-int configfiles_open_folder(int dir_fd, const char *name, struct error *error)
+int config_files_open_directory(int dir_fd, const char *name, struct error *error)
 {
     int fd = -1;
     if (mkdirat(dir_fd, name, 0755) == 0 || errno == EEXIST)
@@ -28,8 +28,8 @@ int configfiles_open_folder(int dir_fd, const char *name, struct error *error)
     return fd;
 }
 
-int configfiles_write(int dir_fd, const char *name, uint32_t mode, struct bytes data,
-                      struct error *error)
+int config_files_write(int dir_fd, const char *name, uint32_t mode, struct bytes data,
+                       struct error *error)
 {
     int fd = openat(dir_fd, name, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     ssize_t written = fd >= 0 ? 0 : -1;
@@ -43,49 +43,50 @@ int configfiles_write(int dir_fd, const char *name, uint32_t mode, struct bytes 
     return result;
 }
 
-struct folder {
+struct directory {
     int fd;
-    int64_t group; /* Group that may read the files; SPEC_ID_NONE for root. */
+    int64_t group; /* Group that may read the files; MODEL_ID_NONE for root. */
     uint32_t users_base;
 };
 
 /* Writes a file and applies fsGroup as the kubelet does for read-only volumes. */
-static int put_owned(int dir_fd, const char *name, const struct folder *folder,
-                     const struct spec_file *file, struct error *error)
+static int put_owned(int dir_fd, const char *name, const struct directory *directory,
+                     const struct model_file *file, struct error *error)
 {
-    bool owned = folder->group != SPEC_ID_NONE;
-    gid_t group = folder->users_base + (owned ? (gid_t)folder->group : 0);
-    if (configfiles_write(dir_fd, name, file->mode | (owned ? 0440 : 0), file->data, error) < 0)
+    bool owned = directory->group != MODEL_ID_NONE;
+    gid_t group = directory->users_base + (owned ? (gid_t)directory->group : 0);
+    if (config_files_write(dir_fd, name, file->mode | (owned ? 0440 : 0), file->data, error) < 0)
         return -1;
-    return (!owned && folder->users_base == 0) ||
-                   fchownat(dir_fd, name, folder->users_base, group, AT_SYMLINK_NOFOLLOW) == 0
+    return (!owned && directory->users_base == 0) ||
+                   fchownat(dir_fd, name, directory->users_base, group, AT_SYMLINK_NOFOLLOW) == 0
                ? 0
                : error_set_errno(error, errno, "cannot change the group of %s", name);
 }
 
 /* Writes a file such as "a/b/c", creating its parent directories. */
-static int put_file(void *context, const struct spec_file *file, struct error *error)
+static int put_file(void *context, const struct model_file *file, struct error *error)
 {
-    const struct folder *folder = context;
+    const struct directory *directory = context;
     const char *rest = file->path;
-    int dir_fd = dup(folder->fd);
+    int dir_fd = dup(directory->fd);
     int result = dir_fd < 0 ? error_set_errno(error, errno, "%s", file->path) : 0;
     for (const char *slash; result == 0 && (slash = strchr(rest, '/')) != NULL; rest = slash + 1) {
         char *part = mem_strndup(rest, (size_t)(slash - rest));
-        int next_fd = part[0] != '\0' ? configfiles_open_folder(dir_fd, part, error) : dup(dir_fd);
+        int next_fd =
+            part[0] != '\0' ? config_files_open_directory(dir_fd, part, error) : dup(dir_fd);
         mem_free(part);
         (void)close(dir_fd);
         dir_fd = next_fd;
         result = next_fd < 0 ? -1 : 0;
     }
     if (result == 0)
-        result = put_owned(dir_fd, rest, folder, file, error);
+        result = put_owned(dir_fd, rest, directory, file, error);
     if (dir_fd >= 0)
         (void)close(dir_fd);
     return result;
 }
 
-static int add_to_hash(void *context, const struct spec_file *file, struct error *error)
+static int add_to_hash(void *context, const struct model_file *file, struct error *error)
 {
     uint64_t *hash = context;
     (void)error;
@@ -104,7 +105,7 @@ struct totals {
     size_t entries_count, size_bytes;
 };
 
-static int count_file(void *context, const struct spec_file *file, struct error *error)
+static int count_file(void *context, const struct model_file *file, struct error *error)
 {
     struct totals *totals = context;
     for (const char *part = file->path; *part != '\0'; part += strspn(part, "/")) {
@@ -116,24 +117,24 @@ static int count_file(void *context, const struct spec_file *file, struct error 
         part += length;
     }
     totals->size_bytes += file->data.size_bytes;
-    if (totals->entries_count <= CONFIGFILES_ENTRIES_MAX &&
-        totals->size_bytes <= CONFIGFILES_BYTES_MAX)
+    if (totals->entries_count <= CONFIG_FILES_ENTRIES_MAX &&
+        totals->size_bytes <= CONFIG_FILES_BYTES_MAX)
         return 0;
     return error_set(
         error, ERROR_LIMIT,
         "the configMap, secret, downwardAPI and projected volumes of a pod are limited to %d files "
         "and directories and %zu MiB in total; select keys with items",
-        CONFIGFILES_ENTRIES_MAX, CONFIGFILES_BYTES_MAX >> 20);
+        CONFIG_FILES_ENTRIES_MAX, CONFIG_FILES_BYTES_MAX >> 20);
 }
 
-int configfiles_check(const struct spec_pod *pod, const struct spec_pod_facts *facts,
-                      bool *ret_is_large, struct error *error)
+int config_files_check(const struct model_pod *pod, const struct model_pod_facts *facts,
+                       bool *ret_is_large, struct error *error)
 {
     struct totals totals = {.entries_count = 0};
     for (size_t i = 0; i < pod->volumes_count; i++) {
-        const struct spec_volume *volume = &pod->volumes[i];
-        if (volume->kind == SPEC_VOLUME_FILES &&
-            spec_config_each_file(volume, pod, facts, count_file, &totals, error) < 0)
+        const struct model_volume *volume = &pod->volumes[i];
+        if (volume->kind == MODEL_VOLUME_FILES &&
+            model_config_each_file(volume, pod, facts, count_file, &totals, error) < 0)
             return error_prefix(error, "volume %s", volume->name);
     }
     *ret_is_large = totals.entries_count + pod->volumes_count > SMALL_ENTRIES_MAX ||
@@ -174,21 +175,23 @@ static void link_names(int volume_fd, const char *generation)
         (void)closedir(before);
 }
 
-int configfiles_update(int volume_fd, const struct spec_volume *volume, const struct spec_pod *pod,
-                       const struct spec_pod_facts *facts, uint32_t users_base, struct error *error)
+int config_files_update(int volume_fd, const struct model_volume *volume,
+                        const struct model_pod *pod, const struct model_pod_facts *facts,
+                        uint32_t users_base, struct error *error)
 {
     uint64_t hash = users_base;
     char generation[32], current[32] = "";
-    if (spec_config_each_file(volume, pod, facts, add_to_hash, &hash, error) < 0)
+    if (model_config_each_file(volume, pod, facts, add_to_hash, &hash, error) < 0)
         return -1;
     (void)snprintf(generation, sizeof(generation), GENERATION, hash);
     ssize_t length = readlinkat(volume_fd, DATA_LINK, current, sizeof(current) - 1);
     if (length > 0 && strncmp(current, generation, sizeof(current)) == 0)
         return 0;
     (void)dirtree_remove(volume_fd, generation); /* A crash may have left it half written. */
-    int fd = configfiles_open_folder(volume_fd, generation, error);
-    struct folder folder = {.fd = fd, .group = pod->fs_group, .users_base = users_base};
-    int result = fd < 0 ? -1 : spec_config_each_file(volume, pod, facts, put_file, &folder, error);
+    int fd = config_files_open_directory(volume_fd, generation, error);
+    struct directory directory = {.fd = fd, .group = pod->fs_group, .users_base = users_base};
+    int result =
+        fd < 0 ? -1 : model_config_each_file(volume, pod, facts, put_file, &directory, error);
     if (fd >= 0)
         (void)close(fd);
     if (result < 0)

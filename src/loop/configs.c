@@ -23,10 +23,10 @@
 /* Holds "namespace/name", a newline, and the workload's canonical JSON. */
 #define DESCRIPTION "pod"
 /* Time budget for updates in one loop iteration. */
-#define FOLLOW_MS_MAX   3
-#define FOLLOW_PAUSE_MS 20
+#define REFRESH_MS_MAX   3
+#define REFRESH_PAUSE_MS 20
 /* Delay before updating files, so that a burst of changes needs only one pass. */
-#define FOLLOW_DELAY_MS 200
+#define REFRESH_DELAY_MS 200
 /* Per-pod limits, because objects are parsed and tokens are signed on the event loop. */
 #define OBJECTS_BYTES_MAX ((size_t)8 << 20)
 #define TOKENS_MAX        16
@@ -36,18 +36,18 @@
 json_t *configs_object(struct agent *agent, const char *key, struct error *error)
 {
     struct api_host host;
-    struct brain_object object;
-    const struct spec_kind_info *kind = spec_key_kind(key);
+    struct core_object object;
+    const struct model_kind_info *kind = model_key_kind(key);
     /* Do not report it as missing: optional files must stay. */
-    if (brain_is_quarantined(agent->brain, key)) {
+    if (core_is_quarantined(agent->core, key)) {
         (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
         return NULL;
     }
-    if (!brain_object(agent->brain, key, &object)) {
+    if (!core_object(agent->core, key, &object)) {
         (void)error_set(error, ERROR_NOT_FOUND, "%s not found", key);
         return NULL;
     }
-    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
+    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
     host_init(agent, &host);
     if (kind == NULL || !kind->sealed || vault_open(&host, key, json, error) == 0)
         return json;
@@ -56,15 +56,15 @@ json_t *configs_object(struct agent *agent, const char *key, struct error *error
 }
 
 /* Adds one ConfigMap or Secret to `configs`, if it exists, and its size to `*size_bytes`. */
-static int read_object(struct agent *agent, const struct spec_pod *spec, const char *name,
+static int read_object(struct agent *agent, const struct model_pod *spec, const char *name,
                        json_t *configs, size_t *size_bytes, struct error *error)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
     struct error unreadable = ERROR_INIT;
-    if (!spec_config_object(spec, name, &key) ||
-        !brain_object(agent->brain, spec_key_format(&key, text), &object))
+    if (!model_config_object(spec, name, &key) ||
+        !core_object(agent->core, model_key_format(&key, text), &object))
         return 0;
     *size_bytes += object.body.size_bytes;
     if (*size_bytes > OBJECTS_BYTES_MAX)
@@ -74,9 +74,9 @@ static int read_object(struct agent *agent, const struct spec_pod *spec, const c
                          OBJECTS_BYTES_MAX >> 20);
     json_t *json = configs_object(agent, text, &unreadable);
     if (json != NULL)
-        spec_config_put(configs, name, json);
+        model_config_put(configs, name, json);
     else
-        spec_config_put_broken(configs, name, unreadable.message);
+        model_config_put_broken(configs, name, unreadable.message);
     json_decref(json);
     return 0;
 }
@@ -84,20 +84,20 @@ static int read_object(struct agent *agent, const struct spec_pod *spec, const c
 int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
                  struct error *error)
 {
-    const struct spec_pod *spec = &podspec->spec;
-    json_t *names = spec_config_names(spec), *none = NULL;
+    const struct model_pod *spec = &podspec->spec;
+    json_t *names = model_config_names(spec), *none = NULL;
     const char *name = NULL;
     size_t size_bytes = 0, tokens_count = 0;
     int result = 0;
     podspec->configs = json_object();
     json_object_foreach(names, name, none)
     {
-        tokens_count += strncmp(name, SPEC_CONFIG_TOKENS, strlen(SPEC_CONFIG_TOKENS)) == 0;
+        tokens_count += strncmp(name, MODEL_CONFIG_TOKENS, strlen(MODEL_CONFIG_TOKENS)) == 0;
         if (tokens_count > TOKENS_MAX)
             result =
                 error_set(error, ERROR_LIMIT,
                           "a pod is limited to %d different service account tokens", TOKENS_MAX);
-        else if (!podaccess_read(agent, spec, place, name, podspec->configs))
+        else if (!service_account_read(agent, spec, place, name, podspec->configs))
             result = read_object(agent, spec, name, podspec->configs, &size_bytes, error);
         if (result < 0)
             break;
@@ -112,32 +112,33 @@ static int open_configs(const struct agent *agent, struct error *error)
 {
     int data_fd = open(agent->options->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int fd = data_fd < 0 ? error_set_errno(error, errno, "%s", agent->options->data_dir)
-                         : configfiles_open_folder(data_fd, PODSPEC_CONFIGS_NAME, error);
+                         : config_files_open_directory(data_fd, PODSPEC_CONFIGS_NAME, error);
     if (data_fd >= 0)
         (void)close(data_fd);
     return fd;
 }
 
 static int write_volume(const struct agent *agent, int pod_fd, const struct podspec *podspec,
-                        const struct spec_volume *volume, struct error *error)
+                        const struct model_volume *volume, struct error *error)
 {
     struct error missing = ERROR_INIT;
     int secrets_fd = -1, secret_fd = -1, fd = -1, result = -1;
     if (volume->secret) {
-        secrets_fd = secretdir_open(agent->options->run_dir, error);
-        secret_fd = secrets_fd < 0 ? -1 : configfiles_open_folder(secrets_fd, podspec->id, error);
+        secrets_fd = secret_dir_open(agent->options->run_dir, error);
+        secret_fd =
+            secrets_fd < 0 ? -1 : config_files_open_directory(secrets_fd, podspec->id, error);
     }
     int parent_fd = volume->secret ? secret_fd : pod_fd;
-    bool complete = spec_config_check_volume(volume, podspec->configs, &missing) == 0;
+    bool complete = model_config_check_volume(volume, podspec->configs, &missing) == 0;
     /* Files stay unchanged when their object is deleted, as in Kubernetes. */
     if (parent_fd >= 0 && !complete && faccessat(parent_fd, volume->name, F_OK, 0) == 0)
         result = 0;
     else if (parent_fd >= 0)
-        fd = configfiles_open_folder(parent_fd, volume->name, error);
+        fd = config_files_open_directory(parent_fd, volume->name, error);
     if (fd >= 0) {
         /* Volumes on disk use an ID-mapped mount, which tmpfs supports only since Linux 6.3. */
-        result = configfiles_update(fd, volume, &podspec->spec, &podspec->facts,
-                                    volume->secret ? podspec->users_base : 0, error);
+        result = config_files_update(fd, volume, &podspec->spec, &podspec->facts,
+                                     volume->secret ? podspec->users_base : 0, error);
         (void)close(fd);
     }
     if (secret_fd >= 0)
@@ -150,9 +151,9 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
 static int write_volumes(const struct agent *agent, int pod_fd, const struct podspec *podspec,
                          struct error *error)
 {
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     for (size_t i = 0; i < spec->volumes_count; i++)
-        if (spec->volumes[i].kind == SPEC_VOLUME_FILES &&
+        if (spec->volumes[i].kind == MODEL_VOLUME_FILES &&
             write_volume(agent, pod_fd, podspec, &spec->volumes[i], error) < 0)
             return -1;
     return 0;
@@ -225,7 +226,7 @@ static int write_files(struct agent *agent, const uint8_t pod_uid[static 16], in
                        struct podspec **podspec, struct error *error)
 {
     bool is_large = false;
-    if (configfiles_check(&(*podspec)->spec, &(*podspec)->facts, &is_large, error) < 0)
+    if (config_files_check(&(*podspec)->spec, &(*podspec)->facts, &is_large, error) < 0)
         return -1;
     if (!is_large && !is_being_written(agent, pod_uid))
         return write_volumes(agent, pod_fd, *podspec, error);
@@ -235,10 +236,10 @@ static int write_files(struct agent *agent, const uint8_t pod_uid[static 16], in
 
 /* ---- the pods */
 
-static bool has_files(const struct spec_pod *spec)
+static bool has_files(const struct model_pod *spec)
 {
     for (size_t i = 0; i < spec->volumes_count; i++)
-        if (spec->volumes[i].kind == SPEC_VOLUME_FILES)
+        if (spec->volumes[i].kind == MODEL_VOLUME_FILES)
             return true;
     return false;
 }
@@ -248,8 +249,8 @@ static int write_description(int pod_fd, const struct agent_pod *pod, struct err
     struct buf text = BUF_INIT;
     buf_printf(&text, "%s\n", pod->key);
     buf_append(&text, pod->body.data, pod->body.size_bytes);
-    int result = configfiles_write(pod_fd, DESCRIPTION, 0600,
-                                   (struct bytes){text.data, text.size_bytes}, error);
+    int result = config_files_write(pod_fd, DESCRIPTION, 0600,
+                                    (struct bytes){text.data, text.size_bytes}, error);
     buf_fini(&text);
     return result;
 }
@@ -272,7 +273,8 @@ int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **p
     if (pod->files_result != NULL)
         return take_result(pod, error);
     int configs_fd = open_configs(agent, error);
-    int pod_fd = configs_fd < 0 ? -1 : configfiles_open_folder(configs_fd, (*podspec)->id, error);
+    int pod_fd =
+        configs_fd < 0 ? -1 : config_files_open_directory(configs_fd, (*podspec)->id, error);
     int result = pod_fd < 0 || write_description(pod_fd, pod, error) < 0
                      ? -1
                      : write_files(agent, pod->uid, pod_fd, podspec, error);
@@ -291,7 +293,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
         return; /* `on_written` removes the files. */
     int fd = open_configs(agent, &error);
     int run_fd = open(agent->options->run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int secrets_fd = openat(run_fd, SECRETDIR_NAME, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int secrets_fd = openat(run_fd, SECRET_DIR_NAME, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     pod_id_format(pod_uid, id);
     if (fd >= 0 && (agent->runtime == NULL || !runtime_discard(agent->runtime, fd, id)))
         (void)dirtree_remove(fd, id);
@@ -331,11 +333,11 @@ static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struc
     struct podspec_place place;
     char host_ip[ADDRESS_TEXT_BYTES_MAX];
     podspec_place_here(agent, uid, (const char *)text->data, host_ip, &place);
-    podaccess_add(agent, podspec);
+    service_account_add(agent, podspec);
     int result = configs_read(agent, podspec, &place, error);
     if (result == 0)
         result = podspec_choose_users(agent, podspec, &place, error);
-    podspec_settle(podspec, &place);
+    podspec_set_facts(podspec, &place);
     if (result == 0)
         result = write_files(agent, uid, pod_fd, &podspec, error);
     if (podspec == NULL)
@@ -344,7 +346,7 @@ static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struc
     return result;
 }
 
-static void follow_pod(struct agent *agent, int configs_fd, const uint8_t uid[static 16])
+static void refresh_pod(struct agent *agent, int configs_fd, const uint8_t uid[static 16])
 {
     struct buf text = BUF_INIT;
     struct error error = ERROR_INIT;
@@ -360,7 +362,7 @@ static void follow_pod(struct agent *agent, int configs_fd, const uint8_t uid[st
 }
 
 /* Returns true if there is more to do. */
-static bool follow_some(struct agent *agent)
+static bool refresh_some(struct agent *agent)
 {
     struct error error = ERROR_INIT;
     struct agent_pod *pod = NULL;
@@ -370,12 +372,12 @@ static bool follow_some(struct agent *agent)
         if (!pod->configs_stale)
             continue;
         if (fd < 0 || agent->configs_job != NULL ||
-            agent_now().boot_ms - began_boot_ms >= FOLLOW_MS_MAX)
+            agent_now().boot_ms - began_boot_ms >= REFRESH_MS_MAX)
             break;
         pod->configs_stale = false;
         if (quarantine_enter_pod(agent, pod->uid))
-            follow_pod(agent, fd, pod->uid);
-        brain_leave(agent->brain);
+            refresh_pod(agent, fd, pod->uid);
+        core_leave(agent->core);
     }
     if (fd >= 0)
         (void)close(fd);
@@ -383,18 +385,18 @@ static bool follow_some(struct agent *agent)
 }
 
 /* Returns true if there may be more to do. */
-static bool check_followers(struct agent *agent)
+static bool check_reloader(struct agent *agent)
 {
     boot_ms_t began_boot_ms = agent_now().boot_ms;
-    while (followers_check_next(agent))
-        if (agent_now().boot_ms - began_boot_ms >= FOLLOW_MS_MAX)
+    while (reloader_check_next(agent))
+        if (agent_now().boot_ms - began_boot_ms >= REFRESH_MS_MAX)
             return true;
     return false;
 }
 
 static void on_renewal(uv_timer_t *timer)
 {
-    configs_look_again(timer->data);
+    configs_refresh(timer->data);
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -408,51 +410,51 @@ static void on_timer(uv_timer_t *timer)
         while ((pod = pods_next(agent, pod)) != NULL)
             pod->configs_stale = true;
         pods_try_waiting(agent);
-        followers_enqueue(agent, namespace_name);
+        reloader_enqueue(agent, namespace_name);
     }
-    uint64_t began_us = turns_cpu_us();
-    bool has_more = follow_some(agent);
-    has_more = check_followers(agent) || has_more;
+    uint64_t began_us = iterations_cpu_us();
+    bool has_more = refresh_some(agent);
+    has_more = check_reloader(agent) || has_more;
     /* After an expensive pod or workload, leave at least half of the time to everything else. */
-    uint64_t pause_ms = FOLLOW_PAUSE_MS + (turns_cpu_us() - began_us) / 1000;
+    uint64_t pause_ms = REFRESH_PAUSE_MS + (iterations_cpu_us() - began_us) / 1000;
     uv_update_time(agent->loop);
     if (has_more || agent->configs_changed)
         (void)uv_timer_start(timer, on_timer, pause_ms, 0);
     else
-        (void)uv_timer_start(timer, on_renewal, PODACCESS_RENEW_MS, 0);
+        (void)uv_timer_start(timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);
 }
 
-static void look_soon(struct agent *agent, const char *namespace_name)
+static void schedule_update(struct agent *agent, const char *namespace_name)
 {
     if (!agent->configs_changed) {
         (void)snprintf(agent->configs_namespace, sizeof(agent->configs_namespace), "%s",
                        namespace_name);
-        (void)uv_timer_start(&agent->configs_timer, on_timer, FOLLOW_DELAY_MS, 0);
+        (void)uv_timer_start(&agent->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
     } else if (strcmp(agent->configs_namespace, namespace_name) != 0) {
         agent->configs_namespace[0] = '\0';
     }
     agent->configs_changed = true;
 }
 
-void configs_look_again(struct agent *agent)
+void configs_refresh(struct agent *agent)
 {
-    look_soon(agent, "");
+    schedule_update(agent, "");
 }
 
 void configs_changed(struct agent *agent, struct bytes key)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key parsed;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key parsed;
     if (key.size_bytes >= sizeof(text))
         return;
     memcpy(text, key.data, key.size_bytes);
     text[key.size_bytes] = '\0';
-    const struct spec_kind_info *kind = spec_key_kind(text);
-    if ((kind != &spec_kind_configmap && kind != &spec_kind_secret &&
-         kind != &spec_kind_serviceaccount) ||
-        !spec_key_parse(text, &parsed))
+    const struct model_kind_info *kind = model_key_kind(text);
+    if ((kind != &model_kind_configmap && kind != &model_kind_secret &&
+         kind != &model_kind_serviceaccount) ||
+        !model_key_parse(text, &parsed))
         return;
-    if (kind == &spec_kind_secret)
-        pulls_login_changed(agent, strchr(text, '/') + 1);
-    look_soon(agent, parsed.namespace_name);
+    if (kind == &model_kind_secret)
+        pulls_secret_changed(agent, strchr(text, '/') + 1);
+    schedule_update(agent, parsed.namespace_name);
 }

@@ -28,6 +28,6 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);
 void configs_changed(struct agent *agent, struct bytes key);
 
 /* Schedules the same work for all namespaces. */
-void configs_look_again(struct agent *agent);
+void configs_refresh(struct agent *agent);
 
 #endif

@@ -16,7 +16,7 @@
 static bool same_devices(const struct device_table *a, const struct device_table *b)
 {
     bool same = a->kinds_count == b->kinds_count &&
-                strcmp(buf_text(&a->troubles), buf_text(&b->troubles)) == 0;
+                strcmp(buf_text(&a->problems), buf_text(&b->problems)) == 0;
     for (size_t i = 0; i < a->kinds_count && same; i++) {
         const struct device_kind *left = &a->kinds[i], *right = &b->kinds[i];
         same = strcmp(left->name, right->name) == 0 && left->count == right->count;
@@ -26,20 +26,20 @@ static bool same_devices(const struct device_table *a, const struct device_table
     return same;
 }
 
-static void tell(struct agent *agent)
+static void log_devices(struct agent *agent)
 {
     const struct device_table *table = &agent->devices->table;
     for (size_t i = 0; i < table->kinds_count; i++)
         agent_log(agent, "this node has %s: %zu", table->kinds[i].name, table->kinds[i].count);
-    char *troubles = mem_strdup(buf_text(&table->troubles));
+    char *problems = mem_strdup(buf_text(&table->problems));
     char *rest = NULL;
-    for (char *line = strtok_r(troubles, "\n", &rest); line != NULL;
+    for (char *line = strtok_r(problems, "\n", &rest); line != NULL;
          line = strtok_r(NULL, "\n", &rest))
         agent_log(agent, "devices: %s", line);
-    mem_free(troubles);
+    mem_free(problems);
 }
 
-static void use(struct agent *agent, struct devices *devices)
+static void install_table(struct agent *agent, struct devices *devices)
 {
     for (size_t i = 0; i < devices->table.kinds_count; i++) {
         const struct device_kind *kind = &devices->table.kinds[i];
@@ -48,14 +48,14 @@ static void use(struct agent *agent, struct devices *devices)
                                        .count = (uint32_t)kind->count};
     }
     agent->devices = devices;
-    tell(agent);
+    log_devices(agent);
 }
 
 void devices_open(struct agent *agent)
 {
     struct devices *devices = MEM_NEW(struct devices);
     device_table_find("", &devices->table);
-    use(agent, devices);
+    install_table(agent, devices);
 }
 
 void devices_close(struct agent *agent)
@@ -66,7 +66,7 @@ void devices_close(struct agent *agent)
     agent->devices = NULL;
 }
 
-void devices_look_again(struct agent *agent)
+void devices_rescan(struct agent *agent)
 {
     struct devices *now = MEM_NEW(struct devices);
     device_table_find("", &now->table);
@@ -76,11 +76,11 @@ void devices_look_again(struct agent *agent)
         return;
     }
     devices_close(agent);
-    use(agent, now);
-    marks_tell(agent);
+    install_table(agent, now);
+    labels_report(agent);
 }
 
-void devices_offer(const struct agent *agent, struct wire_resources *capacity)
+void devices_advertise(const struct agent *agent, struct wire_resources *capacity)
 {
     capacity->devices = agent->devices->counts;
     capacity->devices_count = agent->devices->table.kinds_count;
@@ -97,8 +97,9 @@ static void add_held(void *user, const struct runtime_status *status)
 {
     struct held *held = user;
     for (size_t i = 0; i < status->containers_count; i++)
-        for (size_t j = 0; j < status->containers[i].held_count && held->count < HELD_MAX; j++)
-            held->names[held->count++] = status->containers[i].held[j];
+        for (size_t j = 0;
+             j < status->containers[i].allocated_devices_count && held->count < HELD_MAX; j++)
+            held->names[held->count++] = status->containers[i].allocated_devices[j];
 }
 
 static const char *name_of(struct podspec *podspec, const struct device_kind *kind,
@@ -118,7 +119,7 @@ static bool is_held(const struct held *held, const char *name)
 }
 
 /* Returns the number of devices of this kind that the container requests. */
-static size_t asked_of(const struct spec_container *container, const char *kind)
+static size_t requested_count(const struct model_container *container, const char *kind)
 {
     for (size_t i = 0; i < container->resources.extended_count; i++)
         if (strcmp(container->resources.extended[i].name, kind) == 0)
@@ -134,12 +135,12 @@ static size_t divide(const struct podspec *podspec, const char *kind,
 {
     size_t taken = 0, needed = 0;
     for (size_t i = 0; i < podspec->images_count; i++) {
-        const struct spec_container *container = podspec_container(podspec, i);
-        size_t asked = asked_of(container, kind);
+        const struct model_container *container = podspec_container(podspec, i);
+        size_t requested = requested_count(container, kind);
         bool ends = i < podspec->spec.init_containers_count && !container->sidecar;
         begins[i] = taken;
-        needed = taken + asked > needed ? taken + asked : needed;
-        taken += ends ? 0 : asked;
+        needed = taken + requested > needed ? taken + requested : needed;
+        taken += ends ? 0 : requested;
     }
     return needed;
 }
@@ -150,7 +151,7 @@ static void add_edits(struct podspec *podspec, struct podspec_grant *grant,
     for (size_t i = 0; i < edits->nodes_count && grant->devices_count < RUNTIME_DEVICES_MAX; i++) {
         const struct device_node *node = &edits->nodes[i];
         grant->devices[grant->devices_count++] = (struct runtime_device){
-            .path = podspec_keep(podspec, node->path),
+            .path = podspec_strdup(podspec, node->path),
             .block = node->block,
             .major = node->major,
             .minor = node->minor,
@@ -165,19 +166,19 @@ static void add_edits(struct podspec *podspec, struct podspec_grant *grant,
         buf_printf(&target, "%s%s%s", file->library ? library_dir : "", file->library ? "/" : "",
                    file->target);
         grant->files[grant->files_count++] =
-            (struct runtime_file){.source = podspec_keep(podspec, file->source),
-                                  .target = podspec_keep(podspec, buf_text(&target)),
+            (struct runtime_file){.source = podspec_strdup(podspec, file->source),
+                                  .target = podspec_strdup(podspec, buf_text(&target)),
                                   .writable = file->writable};
         buf_fini(&target);
     }
     for (size_t i = 0; i < edits->variables_count && grant->env_count < PODSPEC_GRANT_ENV_MAX; i++)
         grant->env[grant->env_count++] =
-            (struct runtime_env){.name = podspec_keep(podspec, edits->variables[i].name),
-                                 .value = podspec_keep(podspec, edits->variables[i].value)};
+            (struct runtime_env){.name = podspec_strdup(podspec, edits->variables[i].name),
+                                 .value = podspec_strdup(podspec, edits->variables[i].value)};
 }
 
-static void give(struct podspec *podspec, size_t index, const struct device_kind *kind,
-                 const struct device *const *devices, size_t count)
+static void grant_devices(struct podspec *podspec, size_t index, const struct device_kind *kind,
+                          const struct device *const *devices, size_t count)
 {
     if (podspec->grants[index] == NULL)
         podspec->grants[index] = arena_alloc(&podspec->arena, 1, sizeof(*podspec->grants[index]));
@@ -194,8 +195,8 @@ static void give(struct podspec *podspec, size_t index, const struct device_kind
     add_edits(podspec, grant, &kind->common, library_dir);
     if (kind->list_variable != NULL && grant->env_count < PODSPEC_GRANT_ENV_MAX)
         grant->env[grant->env_count++] =
-            (struct runtime_env){.name = podspec_keep(podspec, kind->list_variable),
-                                 .value = podspec_keep(podspec, buf_text(&list))};
+            (struct runtime_env){.name = podspec_strdup(podspec, kind->list_variable),
+                                 .value = podspec_strdup(podspec, buf_text(&list))};
     buf_fini(&list);
 }
 
@@ -214,9 +215,9 @@ static int grant_kind(const struct device_kind *kind, const struct held *held,
                          "pods that have not terminated",
                          needed, kind->name, free_count, kind->count);
     for (size_t i = 0; i < podspec->images_count; i++) {
-        size_t asked = asked_of(podspec_container(podspec, i), kind->name);
-        if (asked > 0)
-            give(podspec, i, kind, chosen + begins[i], asked);
+        size_t requested = requested_count(podspec_container(podspec, i), kind->name);
+        if (requested > 0)
+            grant_devices(podspec, i, kind, chosen + begins[i], requested);
     }
     return 0;
 }

@@ -20,9 +20,9 @@ struct devices {
 void devices_open(struct agent *agent);
 void devices_close(struct agent *agent);
 /* Scans again and reports any change to the core. Devices can be hot-plugged. */
-void devices_look_again(struct agent *agent);
+void devices_rescan(struct agent *agent);
 /* Adds the devices to the node's capacity. The result is valid until the next scan. */
-void devices_offer(const struct agent *agent, struct wire_resources *capacity);
+void devices_advertise(const struct agent *agent, struct wire_resources *capacity);
 
 /* Allocates devices that no other pod of `runtime` holds to the pod's containers, and fills in
  * `podspec->grants`. Fails with ERROR_UNAVAILABLE if too few are free. */

@@ -117,7 +117,7 @@ static void local_on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_
     else if (size_bytes < 0)
         local_drop(local);
     if (size_bytes > 0 && local->guarded)
-        doors_arm(local->agent);
+        listeners_arm(local->agent);
 }
 
 static void local_pause(void *context, bool paused)
@@ -150,7 +150,7 @@ static bool local_start(struct local *local)
     const struct api_transport transport = {
         .context = local,
         .local = !local->guarded,
-        .guarded = local->guarded,
+        .needs_auth = local->guarded,
         .write = local_write,
         .queued_bytes = local_queued_bytes,
         .pause = local_pause,
@@ -176,7 +176,7 @@ static void on_local(uv_stream_t *listener, int status)
         local_drop(local);
 }
 
-bool doors_adopt(struct agent *agent, int fd)
+bool listeners_adopt(struct agent *agent, int fd)
 {
     struct local *local = local_new(agent, true);
     ASSERT(uv_pipe_open(&local->pipe, fd) == 0);
@@ -188,11 +188,11 @@ bool doors_adopt(struct agent *agent, int fd)
 static void listen_when_synced(struct agent *agent)
 {
     bool waited = agent_now().boot_ms >= agent->opened_boot_ms + SYNC_WAIT_MS;
-    if (agent->listening || (!waited && !brain_synced(agent->brain)))
+    if (agent->listening || (!waited && !core_synced(agent->core)))
         return;
     int status = uv_listen((uv_stream_t *)&agent->socket, 128, on_local);
     agent->listening = true;
-    gate_tend(agent);
+    api_port_reconcile(agent);
     services_changed(agent);
     if (status < 0) {
         (void)error_set(&agent->fatal, ERROR_IO, "cannot listen on %s/shoal.sock: %s",
@@ -207,10 +207,10 @@ static void on_api_timer(uv_timer_t *timer)
     struct agent *agent = timer->data;
     listen_when_synced(agent);
     api_tick(agent->api);
-    doors_arm(agent);
+    listeners_arm(agent);
 }
 
-void doors_arm(struct agent *agent)
+void listeners_arm(struct agent *agent)
 {
     if (agent->api == NULL || agent->closing)
         return;
@@ -231,7 +231,7 @@ void doors_arm(struct agent *agent)
         (void)uv_timer_start(&agent->api_timer, on_api_timer, delay_ms, 0);
 }
 
-int doors_open(struct agent *agent, struct error *error)
+int listeners_open(struct agent *agent, struct error *error)
 {
     char path[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
     struct api_host host;
@@ -241,7 +241,7 @@ int doors_open(struct agent *agent, struct error *error)
                          agent->options->run_dir);
     host_init(agent, &host);
     agent->api = api_new(&host);
-    gate_open(agent);
+    api_port_open(agent);
     (void)unlink(path); /* The data directory lock proves that the socket is stale. */
     mode_t old_mask = umask(0177);
     int status = uv_pipe_bind(&agent->socket, path);
@@ -250,7 +250,7 @@ int doors_open(struct agent *agent, struct error *error)
         return error_set(error, ERROR_IO, "cannot listen on %s: %s", path, uv_strerror(status));
     agent->opened_boot_ms = agent_now().boot_ms;
     listen_when_synced(agent);
-    doors_arm(agent);
+    listeners_arm(agent);
     return 0;
 }
 
@@ -316,7 +316,7 @@ static void remote_on_data(void *context, struct net_tunnel *tunnel, struct byte
     struct agent *agent = remote->agent;
     (void)tunnel;
     api_connection_data(remote->connection, data); /* May free `remote`. */
-    doors_arm(agent);
+    listeners_arm(agent);
 }
 
 static void remote_on_eof(void *context, struct net_tunnel *tunnel)
@@ -341,8 +341,8 @@ static void remote_on_closed(void *context, struct net_tunnel *tunnel, const str
     remote_free(remote);
 }
 
-void doors_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,
-                     const struct address *from)
+void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,
+                         const struct address *from)
 {
     struct agent *agent = context;
     (void)from;
@@ -377,10 +377,10 @@ void doors_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal
         .on_closed = remote_on_closed,
     };
     net_tunnel_accept(tunnel, &callbacks);
-    doors_arm(agent);
+    listeners_arm(agent);
 }
 
-void doors_close(struct agent *agent)
+void listeners_close(struct agent *agent)
 {
     char path[4096];
     (void)snprintf(path, sizeof(path), "%s/shoal.sock", agent->options->run_dir);

@@ -22,13 +22,13 @@
 #include "spec/kind.h"
 
 /* Limits on the time spent, and the part of a full table sent, in one loop iteration. */
-#define TURN_US          2000
+#define ITERATION_US     2000
 #define SERVICES_MAX     100 /* Processed between two reads of the clock. */
-#define TURN_BYTES       ((size_t)256 << 10)
+#define ITERATION_BYTES  ((size_t)256 << 10)
 #define UNSENT_BYTES_MAX ((size_t)1 << 20)
 /* A running proxy has better data than an agent that has just started. The agent sends nothing
  * until it has synchronized with its peers or this time has passed. */
-#define SILENCE_MS_MAX 10000
+#define SYNC_TIMEOUT_MS 10000
 /* Retry interval while the process is restarting. */
 #define CONNECT_RETRY_MS 200
 /* Delay after the process closes the connection. Its replacement is already running. */
@@ -42,22 +42,22 @@
 #define SERVICE_PREFIX "s/"
 #define INGRESS_PREFIX "i/"
 
-struct edge {
+struct ingress_proxy {
     struct agent *agent;
-    struct edge_mirror *mirror;
-    uv_timer_t turn, resolver_check;
+    struct table_cache *mirror;
+    uv_timer_t update_timer, resolver_check;
     uint64_t resolver_hash; /* Hash of the contents last sent. */
     uv_pipe_t *pipe;        /* NULL if not connected. */
     bool served;            /* The shim has confirmed that it serves the proxy. */
-    bool repeating;         /* A full table is being sent. */
+    bool resending;         /* A full table is being sent. */
     boot_ms_t opened_boot_ms;
     uint64_t seen_revision, seen_ingress_revision;
-    bool ingresses_stale, services_stale;                /* All of them must be rebuilt. */
-    char marked_namespace[SPEC_NAMESPACE_CHARS_MAX + 1]; /* Marked since the last iteration. */
-    bool serves_http;                                    /* The cluster has Ingresses. */
-    uint16_t ports[2];                                   /* Open Ingress ports. */
-    struct edge_counts *counts;
-    char trouble[ERROR_MESSAGE_BYTES_MAX]; /* The problem last logged. */
+    bool ingresses_stale, services_stale;                 /* All of them must be rebuilt. */
+    char marked_namespace[MODEL_NAMESPACE_CHARS_MAX + 1]; /* Marked since the last iteration. */
+    bool serves_http;                                     /* The cluster has Ingresses. */
+    uint16_t ports[2];                                    /* Open Ingress ports. */
+    struct request_counts *counts;
+    char problem[ERROR_MESSAGE_BYTES_MAX]; /* The problem last logged. */
 };
 
 static uint64_t now_us(void)
@@ -66,21 +66,22 @@ static uint64_t now_us(void)
     return now.boot_ms * 1000 + now.sub_us;
 }
 
-static void on_turn(uv_timer_t *timer);
+static void on_update_timer(uv_timer_t *timer);
 
 /* Schedules an update in a later loop iteration. A timer that restarts itself without delay would
  * starve everything else. */
-static void plan(struct edge *edge, uint64_t delay_ms)
+static void schedule(struct ingress_proxy *ingress_proxy, uint64_t delay_ms)
 {
-    if (edge->served && !edge->agent->closing)
-        (void)uv_timer_start(&edge->turn, on_turn, delay_ms > 0 ? delay_ms : 1, 0);
+    if (ingress_proxy->served && !ingress_proxy->agent->closing)
+        (void)uv_timer_start(&ingress_proxy->update_timer, on_update_timer,
+                             delay_ms > 0 ? delay_ms : 1, 0);
 }
 
 /* ---- the connection */
 
 struct write {
     uv_write_t request;
-    struct edge *edge;
+    struct ingress_proxy *ingress_proxy;
     uint8_t *data;
 };
 
@@ -89,37 +90,37 @@ static void on_pipe_closed(uv_handle_t *handle)
     mem_free(handle);
 }
 
-static void disconnect(struct edge *edge)
+static void disconnect(struct ingress_proxy *ingress_proxy)
 {
-    if (edge->pipe != NULL)
-        uv_close((uv_handle_t *)edge->pipe, on_pipe_closed);
-    edge->pipe = NULL;
-    (void)uv_timer_stop(&edge->resolver_check);
-    edge->repeating = false;
+    if (ingress_proxy->pipe != NULL)
+        uv_close((uv_handle_t *)ingress_proxy->pipe, on_pipe_closed);
+    ingress_proxy->pipe = NULL;
+    (void)uv_timer_stop(&ingress_proxy->resolver_check);
+    ingress_proxy->resending = false;
 }
 
 static void on_written(uv_write_t *request, int status)
 {
     struct write *write = request->data;
     if (status == 0)
-        plan(write->edge, 0);
+        schedule(write->ingress_proxy, 0);
     mem_free(write->data);
     mem_free(write);
 }
 
-static void send_frames(struct edge *edge, struct buf *frames)
+static void send_frames(struct ingress_proxy *ingress_proxy, struct buf *frames)
 {
     size_t size_bytes;
-    if (edge->pipe == NULL || frames->size_bytes == 0) {
+    if (ingress_proxy->pipe == NULL || frames->size_bytes == 0) {
         buf_fini(frames);
         return;
     }
     struct write *write = MEM_NEW(struct write);
-    write->edge = edge;
+    write->ingress_proxy = ingress_proxy;
     write->data = buf_take(frames, &size_bytes);
     write->request.data = write;
     uv_buf_t buffer = uv_buf_init((char *)write->data, (unsigned)size_bytes);
-    if (uv_write(&write->request, (uv_stream_t *)edge->pipe, &buffer, 1, on_written) < 0)
+    if (uv_write(&write->request, (uv_stream_t *)ingress_proxy->pipe, &buffer, 1, on_written) < 0)
         on_written(&write->request, UV_EPIPE); /* The read callback detects the disconnect. */
 }
 
@@ -131,7 +132,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
     *ret_buffer = uv_buf_init(bytes, sizeof(bytes));
 }
 
-static bool judge_canary(void *user, const char *ingress, uint64_t requests_count,
+static bool check_canary(void *user, const char *ingress, uint64_t requests_count,
                          uint64_t failed_count)
 {
     const struct agent *agent = user;
@@ -140,30 +141,31 @@ static bool judge_canary(void *user, const char *ingress, uint64_t requests_coun
 
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
-    struct edge *edge = stream->data;
-    if ((uv_stream_t *)edge->pipe != stream)
+    struct ingress_proxy *ingress_proxy = stream->data;
+    if ((uv_stream_t *)ingress_proxy->pipe != stream)
         return;
-    if (count >= 0 && edge_counts_take(edge->counts, buffer->base, (size_t)count)) {
-        edge_counts_judge(edge->counts, judge_canary, edge->agent);
+    if (count >= 0 && request_counts_parse(ingress_proxy->counts, buffer->base, (size_t)count)) {
+        request_counts_check_canaries(ingress_proxy->counts, check_canary, ingress_proxy->agent);
         return;
     }
-    disconnect(edge);
-    plan(edge, CONNECT_AGAIN_MS);
+    disconnect(ingress_proxy);
+    schedule(ingress_proxy, CONNECT_AGAIN_MS);
 }
 
 static void put_settings(const struct agent_options *options, struct buf *frames)
 {
     struct buf value = BUF_INIT;
-    edge_put_text(&value, CLUSTER_DOMAIN);
-    edge_put(frames, EDGE_DOMAIN, (struct bytes){0}, (struct bytes){value.data, value.size_bytes});
+    ingress_put_string(&value, CLUSTER_DOMAIN);
+    ingress_put_frame(frames, INGRESS_DOMAIN, (struct bytes){0},
+                      (struct bytes){value.data, value.size_bytes});
     buf_fini(&value);
-    edge_put(frames, EDGE_TRUSTED_PROXIES, (struct bytes){0},
-             (struct bytes){(const uint8_t *)options->trusted_proxies,
-                            options->trusted_proxies_count * sizeof(struct cidr)});
+    ingress_put_frame(frames, INGRESS_TRUSTED_PROXIES, (struct bytes){0},
+                      (struct bytes){(const uint8_t *)options->trusted_proxies,
+                                     options->trusted_proxies_count * sizeof(struct cidr)});
 }
 
 /* Appends the node's resolver configuration if it has changed or `always` is set. */
-static void put_resolver(struct edge *edge, bool always, struct buf *frames)
+static void put_resolver(struct ingress_proxy *ingress_proxy, bool always, struct buf *frames)
 {
     uint8_t text[RESOLVER_BYTES_MAX];
     int fd = open(RESOLVER_PATH, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -173,9 +175,10 @@ static void put_resolver(struct edge *edge, bool always, struct buf *frames)
         close(fd);
     text[size_bytes++] = '\n'; /* An empty value would remove the entry. */
     uint64_t hash = hash64(text, size_bytes, 0);
-    if (always || hash != edge->resolver_hash)
-        edge_put(frames, EDGE_RESOLVER, (struct bytes){0}, (struct bytes){text, size_bytes});
-    edge->resolver_hash = hash;
+    if (always || hash != ingress_proxy->resolver_hash)
+        ingress_put_frame(frames, INGRESS_RESOLVER, (struct bytes){0},
+                          (struct bytes){text, size_bytes});
+    ingress_proxy->resolver_hash = hash;
 }
 
 static void on_resolver_check(uv_timer_t *timer)
@@ -185,26 +188,27 @@ static void on_resolver_check(uv_timer_t *timer)
     send_frames(timer->data, &frames);
 }
 
-static bool connect_edge(struct edge *edge)
+static bool connect_ingress_proxy(struct ingress_proxy *ingress_proxy)
 {
     struct error error = ERROR_INIT;
     struct buf frames = BUF_INIT;
-    int fd = runtime_connect_edge(edge->agent->runtime, &error);
+    int fd = runtime_connect_ingress_proxy(ingress_proxy->agent->runtime, &error);
     if (fd < 0)
         return false;
-    edge->pipe = MEM_NEW(uv_pipe_t);
-    ASSERT(uv_pipe_init(edge->agent->loop, edge->pipe, 0) == 0);
-    edge->pipe->data = edge;
-    ASSERT(uv_pipe_open(edge->pipe, fd) == 0);
-    ASSERT(uv_read_start((uv_stream_t *)edge->pipe, on_alloc, on_read) == 0);
-    edge_counts_clear(edge->counts);
-    edge_put(&frames, EDGE_BEGIN, (struct bytes){0}, (struct bytes){0});
-    put_settings(edge->agent->options, &frames);
-    put_resolver(edge, true, &frames);
-    (void)uv_timer_start(&edge->resolver_check, on_resolver_check, RESOLVER_MS, RESOLVER_MS);
-    edge_mirror_rewind(edge->mirror);
-    edge->repeating = true;
-    send_frames(edge, &frames);
+    ingress_proxy->pipe = MEM_NEW(uv_pipe_t);
+    ASSERT(uv_pipe_init(ingress_proxy->agent->loop, ingress_proxy->pipe, 0) == 0);
+    ingress_proxy->pipe->data = ingress_proxy;
+    ASSERT(uv_pipe_open(ingress_proxy->pipe, fd) == 0);
+    ASSERT(uv_read_start((uv_stream_t *)ingress_proxy->pipe, on_alloc, on_read) == 0);
+    request_counts_clear(ingress_proxy->counts);
+    ingress_put_frame(&frames, INGRESS_BEGIN, (struct bytes){0}, (struct bytes){0});
+    put_settings(ingress_proxy->agent->options, &frames);
+    put_resolver(ingress_proxy, true, &frames);
+    (void)uv_timer_start(&ingress_proxy->resolver_check, on_resolver_check, RESOLVER_MS,
+                         RESOLVER_MS);
+    table_cache_rewind(ingress_proxy->mirror);
+    ingress_proxy->resending = true;
+    send_frames(ingress_proxy, &frames);
     return true;
 }
 
@@ -212,26 +216,27 @@ static bool connect_edge(struct edge *edge)
 
 static bool mark_service(void *context, const struct service *service)
 {
-    struct edge *edge = context;
-    char name[sizeof(SERVICE_PREFIX) + SPEC_NAMESPACE_CHARS_MAX + SPEC_NAME_CHARS_MAX + 2];
+    struct ingress_proxy *ingress_proxy = context;
+    char name[sizeof(SERVICE_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
     (void)snprintf(name, sizeof(name), SERVICE_PREFIX "%s/%s", service->namespace_name,
                    service->name);
-    edge_mirror_mark(edge->mirror, name);
+    table_cache_mark(ingress_proxy->mirror, name);
     return true;
 }
 
-static void mark_ingress(struct edge *edge, const struct spec_key *key)
+static void mark_ingress(struct ingress_proxy *ingress_proxy, const struct model_key *key)
 {
-    char name[sizeof(INGRESS_PREFIX) + SPEC_NAMESPACE_CHARS_MAX + SPEC_NAME_CHARS_MAX + 2];
+    char name[sizeof(INGRESS_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
     (void)snprintf(name, sizeof(name), INGRESS_PREFIX "%s/%s", key->namespace_name, key->name);
-    edge_mirror_mark(edge->mirror, name);
-    runtime_start_edge(edge->agent->runtime); /* Clients also connect to nodes without pods. */
+    table_cache_mark(ingress_proxy->mirror, name);
+    runtime_start_ingress_proxy(
+        ingress_proxy->agent->runtime); /* Clients also connect to nodes without pods. */
 }
 
-static bool visit_ingress(void *context, const struct brain_object *object)
+static bool visit_ingress(void *context, const struct core_object *object)
 {
-    struct spec_key key;
-    if (spec_key_parse(object->key, &key))
+    struct model_key key;
+    if (model_key_parse(object->key, &key))
         mark_ingress(context, &key);
     return true;
 }
@@ -239,316 +244,322 @@ static bool visit_ingress(void *context, const struct brain_object *object)
 /* Handles an Ingress that has gained or lost a host name, or its place in the budget. */
 static void on_problems_changed(void *context, const char *text)
 {
-    struct edge *edge = context;
-    struct spec_key key;
-    if (spec_key_parse(text, &key))
-        mark_ingress(edge, &key);
-    ingress_record_problems(edge->agent->api, text);
+    struct ingress_proxy *ingress_proxy = context;
+    struct model_key key;
+    if (model_key_parse(text, &key))
+        mark_ingress(ingress_proxy, &key);
+    ingress_record_problems(ingress_proxy->agent->api, text);
 }
 
 /* Visits the Ingresses of a namespace, or of all if `namespace_name` is NULL. */
 static void each_ingress(const struct agent *agent, const char *namespace_name,
-                         brain_object_visit visit, void *context)
+                         core_object_visit visit, void *context)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    brain_each_object(agent->brain, spec_key_prefix(&spec_kind_ingress, namespace_name, prefix),
-                      visit, context);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    core_each_object(agent->core, model_key_prefix(&model_kind_ingress, namespace_name, prefix),
+                     visit, context);
 }
 
 /* Returns false if there are more changes to process. */
-static bool mark_changes(struct edge *edge)
+static bool mark_changes(struct ingress_proxy *ingress_proxy)
 {
-    if (edge->ingresses_stale)
-        each_ingress(edge->agent, NULL, visit_ingress, edge);
-    edge->ingresses_stale = false;
-    edge->marked_namespace[0] = '\0';
-    if (!brain_refresh_services(edge->agent->brain, SERVICES_MAX))
+    if (ingress_proxy->ingresses_stale)
+        each_ingress(ingress_proxy->agent, NULL, visit_ingress, ingress_proxy);
+    ingress_proxy->ingresses_stale = false;
+    ingress_proxy->marked_namespace[0] = '\0';
+    if (!core_refresh_services(ingress_proxy->agent->core, SERVICES_MAX))
         return false;
-    const struct services *services = brain_services(edge->agent->brain);
-    edge->seen_ingress_revision = services_each_changed_ingress(
-        services, edge->seen_ingress_revision, on_problems_changed, edge);
-    if (edge->services_stale ||
-        !services_each_changed(services, edge->seen_revision, mark_service, edge)) {
-        services_each(services, NULL, mark_service, edge);
-        edge_mirror_mark(edge->mirror,
-                         SERVICE_PREFIX SPEC_API_SERVICE_NAMESPACE "/" SPEC_API_SERVICE_NAME);
+    const struct services *services = core_services(ingress_proxy->agent->core);
+    ingress_proxy->seen_ingress_revision = services_each_changed_ingress(
+        services, ingress_proxy->seen_ingress_revision, on_problems_changed, ingress_proxy);
+    if (ingress_proxy->services_stale ||
+        !services_each_changed(services, ingress_proxy->seen_revision, mark_service,
+                               ingress_proxy)) {
+        services_each(services, NULL, mark_service, ingress_proxy);
+        table_cache_mark(ingress_proxy->mirror,
+                         SERVICE_PREFIX MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME);
     }
-    edge->services_stale = false;
-    edge->seen_revision = services_revision(services);
+    ingress_proxy->services_stale = false;
+    ingress_proxy->seen_revision = services_revision(services);
     return true;
 }
 
-static void put_api(struct edge *edge, struct buf *frames)
+static void put_api(struct ingress_proxy *ingress_proxy, struct buf *frames)
 {
     struct arena arena;
     arena_init(&arena, 0);
-    edge_entries_of_service(apiservice_make(edge->agent, &arena), false, frames);
+    table_entries_of_service(api_service_build(ingress_proxy->agent, &arena), false, frames);
     arena_fini(&arena);
 }
 
 /* Appends the entries of `object`, which is a name in the table cache. */
-static void put_entries(struct edge *edge, const char *object, struct buf *frames)
+static void put_entries(struct ingress_proxy *ingress_proxy, const char *object, struct buf *frames)
 {
-    char namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     const char *name = object + strlen(SERVICE_PREFIX), *slash = strchr(name, '/');
     ASSERT(slash != NULL);
     (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)(slash - name), name);
     if (strncmp(object, INGRESS_PREFIX, strlen(INGRESS_PREFIX)) == 0) {
-        char key[SPEC_KEY_TEXT_BYTES_MAX];
+        char key[MODEL_KEY_TEXT_BYTES_MAX];
         (void)snprintf(key, sizeof(key), "ingresses.networking.k8s.io/%s", name);
-        brain_enter(edge->agent->brain, key);
-        edge_entries_of_ingress(edge->agent, namespace_name, slash + 1, frames);
-        brain_leave(edge->agent->brain);
+        core_enter(ingress_proxy->agent->core, key);
+        table_entries_of_ingress(ingress_proxy->agent, namespace_name, slash + 1, frames);
+        core_leave(ingress_proxy->agent->core);
         return;
     }
     const struct service *service =
-        services_find(brain_services(edge->agent->brain), namespace_name, slash + 1);
+        services_find(core_services(ingress_proxy->agent->core), namespace_name, slash + 1);
     if (service != NULL)
-        edge_entries_of_service(service, edge->serves_http, frames);
-    else if (strcmp(name, SPEC_API_SERVICE_NAMESPACE "/" SPEC_API_SERVICE_NAME) == 0)
-        put_api(edge, frames);
+        table_entries_of_service(service, ingress_proxy->serves_http, frames);
+    else if (strcmp(name, MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME) == 0)
+        put_api(ingress_proxy, frames);
 }
 
 /* Rebuilds the frames of marked objects. Returns false if some remain. */
-static bool work_off(struct edge *edge, uint64_t end_us, struct buf *changes)
+static bool rebuild_marked(struct ingress_proxy *ingress_proxy, uint64_t end_us,
+                           struct buf *changes)
 {
     const char *object;
-    while ((object = edge_mirror_marked(edge->mirror)) != NULL) {
+    while ((object = table_cache_marked(ingress_proxy->mirror)) != NULL) {
         struct buf frames = BUF_INIT;
-        put_entries(edge, object, &frames);
+        put_entries(ingress_proxy, object, &frames);
         if (strncmp(object, SERVICE_PREFIX, strlen(SERVICE_PREFIX)) == 0 &&
-            !edge_mirror_admit(edge->mirror, object, &frames))
-            agent_log(edge->agent,
+            !table_cache_admit(ingress_proxy->mirror, object, &frames))
+            agent_log(ingress_proxy->agent,
                       "Service %s has no DNS records and gets no Ingress requests: its namespace "
                       "exceeds the limit of %zu MiB",
-                      object + strlen(SERVICE_PREFIX), EDGE_MIRROR_GROUP_BYTES_MAX >> 20);
-        edge_mirror_set(edge->mirror, object, &frames, changes);
-        if (now_us() >= end_us || changes->size_bytes >= TURN_BYTES)
-            return edge_mirror_marked(edge->mirror) == NULL;
+                      object + strlen(SERVICE_PREFIX), TABLE_CACHE_GROUP_BYTES_MAX >> 20);
+        table_cache_set(ingress_proxy->mirror, object, &frames, changes);
+        if (now_us() >= end_us || changes->size_bytes >= ITERATION_BYTES)
+            return table_cache_marked(ingress_proxy->mirror) == NULL;
     }
     return true;
 }
 
 /* Appends the next part of the full table for a new process. */
-static void repeat(struct edge *edge, struct buf *frames)
+static void append_full_table(struct ingress_proxy *ingress_proxy, struct buf *frames)
 {
-    while (edge->repeating && frames->size_bytes < TURN_BYTES)
-        if (!edge_mirror_repeat(edge->mirror, frames)) {
-            edge_put(frames, EDGE_END, (struct bytes){0}, (struct bytes){0});
-            edge->repeating = false;
+    while (ingress_proxy->resending && frames->size_bytes < ITERATION_BYTES)
+        if (!table_cache_next(ingress_proxy->mirror, frames)) {
+            ingress_put_frame(frames, INGRESS_END, (struct bytes){0}, (struct bytes){0});
+            ingress_proxy->resending = false;
         }
 }
 
-static bool knows_enough(const struct edge *edge)
+static bool is_synced(const struct ingress_proxy *ingress_proxy)
 {
-    return brain_synced(edge->agent->brain) ||
-           agent_now().boot_ms >= edge->opened_boot_ms + SILENCE_MS_MAX;
+    return core_synced(ingress_proxy->agent->core) ||
+           agent_now().boot_ms >= ingress_proxy->opened_boot_ms + SYNC_TIMEOUT_MS;
 }
 
 /* Chooses the Ingress ports. A port that a Service uses is left closed, because a Service cannot
  * take a port that a host process listens on. Returns true if the ports changed. */
-static bool choose_ports(struct edge *edge)
+static bool choose_ports(struct ingress_proxy *ingress_proxy)
 {
-    const struct services *services = brain_services(edge->agent->brain);
+    const struct services *services = core_services(ingress_proxy->agent->core);
     const uint16_t *all = services_ingress_ports(services);
     bool changed = false;
     for (size_t i = 0; i < 2; i++) {
-        bool open = edge->serves_http && !edge->agent->leaves &&
-                    services_at_port(services, SPEC_PROTOCOL_TCP, all[i]) == NULL;
+        bool open = ingress_proxy->serves_http && !ingress_proxy->agent->leaves &&
+                    services_at_port(services, MODEL_PROTOCOL_TCP, all[i]) == NULL;
         uint16_t port = open ? all[i] : 0;
-        changed |= port != edge->ports[i];
-        edge->ports[i] = port;
+        changed |= port != ingress_proxy->ports[i];
+        ingress_proxy->ports[i] = port;
     }
     return changed;
 }
 
 /* Opens the ports when the first Ingress is created and closes them after the last is deleted. */
-static void follow_ingresses(struct edge *edge)
+static void follow_ingresses(struct ingress_proxy *ingress_proxy)
 {
-    if (!knows_enough(edge))
+    if (!is_synced(ingress_proxy))
         return;
-    bool serves = edge_mirror_has(edge->mirror, INGRESS_PREFIX);
-    if (serves != edge->serves_http)
-        edge->services_stale = true; /* Adds or removes the Services' backends. */
-    edge->serves_http = serves;
-    if (choose_ports(edge))
-        edge_serve_here(edge->agent);
+    bool serves = table_cache_has_prefix(ingress_proxy->mirror, INGRESS_PREFIX);
+    if (serves != ingress_proxy->serves_http)
+        ingress_proxy->services_stale = true; /* Adds or removes the Services' backends. */
+    ingress_proxy->serves_http = serves;
+    if (choose_ports(ingress_proxy))
+        ingress_proxy_update_listeners(ingress_proxy->agent);
 }
 
-static void on_turn(uv_timer_t *timer)
+static void on_update_timer(uv_timer_t *timer)
 {
-    struct edge *edge = timer->data;
+    struct ingress_proxy *ingress_proxy = timer->data;
     struct buf frames = BUF_INIT;
-    uint64_t end_us = now_us() + TURN_US;
+    uint64_t end_us = now_us() + ITERATION_US;
     /* Process all marked objects first, so that a new process gets a complete table. */
-    bool done = mark_changes(edge) && work_off(edge, end_us, &frames);
+    bool done = mark_changes(ingress_proxy) && rebuild_marked(ingress_proxy, end_us, &frames);
     if (done)
-        follow_ingresses(edge);
-    if (!done || edge->services_stale) {
-        send_frames(edge, &frames);
-        plan(edge, 0);
+        follow_ingresses(ingress_proxy);
+    if (!done || ingress_proxy->services_stale) {
+        send_frames(ingress_proxy, &frames);
+        schedule(ingress_proxy, 0);
         return;
     }
-    if (edge->pipe == NULL) {
+    if (ingress_proxy->pipe == NULL) {
         buf_fini(&frames);
-        if (!knows_enough(edge) || !connect_edge(edge))
-            plan(edge, CONNECT_RETRY_MS);
+        if (!is_synced(ingress_proxy) || !connect_ingress_proxy(ingress_proxy))
+            schedule(ingress_proxy, CONNECT_RETRY_MS);
         return;
     }
-    put_resolver(edge, false, &frames);
-    if (uv_stream_get_write_queue_size((uv_stream_t *)edge->pipe) < UNSENT_BYTES_MAX)
-        repeat(edge, &frames);
-    send_frames(edge, &frames); /* `on_written` sends the rest. */
+    put_resolver(ingress_proxy, false, &frames);
+    if (uv_stream_get_write_queue_size((uv_stream_t *)ingress_proxy->pipe) < UNSENT_BYTES_MAX)
+        append_full_table(ingress_proxy, &frames);
+    send_frames(ingress_proxy, &frames); /* `on_written` sends the rest. */
 }
 
 /* ---- the interface */
 
-void edge_serving(struct agent *agent, const char *trouble)
+void ingress_proxy_serving(struct agent *agent, const char *problem)
 {
-    struct edge *edge = agent->edge;
-    if (edge == NULL)
+    struct ingress_proxy *ingress_proxy = agent->ingress_proxy;
+    if (ingress_proxy == NULL)
         return;
-    agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, trouble);
-    (void)snprintf(edge->trouble, sizeof(edge->trouble), "%s", trouble != NULL ? trouble : "");
-    edge->served = true;
+    agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, problem);
+    (void)snprintf(ingress_proxy->problem, sizeof(ingress_proxy->problem), "%s",
+                   problem != NULL ? problem : "");
+    ingress_proxy->served = true;
     services_try_again(agent); /* A Service may be waiting for an Ingress port. */
-    plan(edge, 0);
+    schedule(ingress_proxy, 0);
 }
 
-struct limit_usage edge_largest_namespace(const struct agent *agent)
+struct limit_usage ingress_proxy_largest_namespace(const struct agent *agent)
 {
-    size_t size_bytes = agent->edge != NULL ? edge_mirror_largest_bytes(agent->edge->mirror) : 0;
-    return (struct limit_usage){size_bytes, EDGE_MIRROR_GROUP_BYTES_MAX};
+    size_t size_bytes =
+        agent->ingress_proxy != NULL ? table_cache_largest_bytes(agent->ingress_proxy->mirror) : 0;
+    return (struct limit_usage){size_bytes, TABLE_CACHE_GROUP_BYTES_MAX};
 }
 
-void edge_services_changed(struct agent *agent)
+void ingress_proxy_services_changed(struct agent *agent)
 {
-    if (agent->edge != NULL)
-        plan(agent->edge, 0);
+    if (agent->ingress_proxy != NULL)
+        schedule(agent->ingress_proxy, 0);
 }
 
-void edge_serve_here(struct agent *agent)
+void ingress_proxy_update_listeners(struct agent *agent)
 {
     struct address gateway;
     podnet_gateway(agent->podnet, &gateway);
-    const struct runtime_edge served = {.dns_ip = (uint32_t)gateway.ip[12] << 24 |
-                                                  (uint32_t)gateway.ip[13] << 16 |
-                                                  (uint32_t)gateway.ip[14] << 8 | gateway.ip[15],
-                                        .http_port = agent->edge->ports[0],
-                                        .https_port = agent->edge->ports[1]};
-    runtime_serve_edge(agent->runtime, &served);
+    const struct runtime_ingress_proxy served = {
+        .dns_ip = (uint32_t)gateway.ip[12] << 24 | (uint32_t)gateway.ip[13] << 16 |
+                  (uint32_t)gateway.ip[14] << 8 | gateway.ip[15],
+        .http_port = agent->ingress_proxy->ports[0],
+        .https_port = agent->ingress_proxy->ports[1]};
+    runtime_serve_ingress_proxy(agent->runtime, &served);
 }
 
 /* Marks only one namespace's Ingresses, so that its Secrets do not cause all others to be
  * rebuilt. */
-static void mark_namespace(struct edge *edge, const char *namespace_name)
+static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *namespace_name)
 {
-    if (!edge->ingresses_stale && strcmp(edge->marked_namespace, namespace_name) != 0)
-        each_ingress(edge->agent, namespace_name, visit_ingress, edge);
-    (void)snprintf(edge->marked_namespace, sizeof(edge->marked_namespace), "%s", namespace_name);
+    if (!ingress_proxy->ingresses_stale &&
+        strcmp(ingress_proxy->marked_namespace, namespace_name) != 0)
+        each_ingress(ingress_proxy->agent, namespace_name, visit_ingress, ingress_proxy);
+    (void)snprintf(ingress_proxy->marked_namespace, sizeof(ingress_proxy->marked_namespace), "%s",
+                   namespace_name);
 }
 
-void edge_object_changed(struct agent *agent, struct bytes key)
+void ingress_proxy_object_changed(struct agent *agent, struct bytes key)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key parsed;
-    if (agent->edge == NULL || key.size_bytes >= sizeof(text))
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key parsed;
+    if (agent->ingress_proxy == NULL || key.size_bytes >= sizeof(text))
         return;
     memcpy(text, key.data, key.size_bytes);
     text[key.size_bytes] = '\0';
-    const struct spec_kind_info *kind = spec_key_kind(text);
-    if (kind == &spec_kind_ingress && spec_key_parse(text, &parsed))
-        mark_ingress(agent->edge, &parsed);
-    else if ((kind == &spec_kind_secret || kind == &spec_kind_canaryprogress) &&
-             spec_key_parse(text, &parsed))
-        mark_namespace(agent->edge, parsed.namespace_name);
-    else if (kind == &spec_kind_ingressclass)
-        agent->edge->ingresses_stale = true;
+    const struct model_kind_info *kind = model_key_kind(text);
+    if (kind == &model_kind_ingress && model_key_parse(text, &parsed))
+        mark_ingress(agent->ingress_proxy, &parsed);
+    else if ((kind == &model_kind_secret || kind == &model_kind_canaryprogress) &&
+             model_key_parse(text, &parsed))
+        mark_namespace(agent->ingress_proxy, parsed.namespace_name);
+    else if (kind == &model_kind_ingressclass)
+        agent->ingress_proxy->ingresses_stale = true;
     else
         return;
-    plan(agent->edge, 0);
+    schedule(agent->ingress_proxy, 0);
 }
 
-void edge_keys_changed(struct agent *agent)
+void ingress_proxy_keys_changed(struct agent *agent)
 {
-    if (agent->edge == NULL)
+    if (agent->ingress_proxy == NULL)
         return;
-    agent->edge->ingresses_stale = true;
-    plan(agent->edge, 0);
+    agent->ingress_proxy->ingresses_stale = true;
+    schedule(agent->ingress_proxy, 0);
 }
 
-int edge_close_ports(struct agent *agent)
+int ingress_proxy_close_ports(struct agent *agent)
 {
-    struct edge *edge = agent->edge;
+    struct ingress_proxy *ingress_proxy = agent->ingress_proxy;
     int fd = -1;
     ASSERT(agent->leaves);
-    if (edge == NULL || !choose_ports(edge))
+    if (ingress_proxy == NULL || !choose_ports(ingress_proxy))
         return -1;
-    edge_serve_here(agent);
-    if (edge->pipe == NULL || uv_fileno((uv_handle_t *)edge->pipe, &fd) < 0)
+    ingress_proxy_update_listeners(agent);
+    if (ingress_proxy->pipe == NULL || uv_fileno((uv_handle_t *)ingress_proxy->pipe, &fd) < 0)
         return -1;
     return fcntl(fd, F_DUPFD_CLOEXEC, 0);
 }
 
-bool edge_serves_http(const struct agent *agent)
+bool ingress_proxy_serves_http(const struct agent *agent)
 {
-    return agent->edge != NULL && agent->edge->serves_http;
+    return agent->ingress_proxy != NULL && agent->ingress_proxy->serves_http;
 }
 
-void edge_requests_each(void *context, api_requests_visit visit, void *user)
+void ingress_proxy_requests_each(void *context, api_requests_visit visit, void *user)
 {
     const struct agent *agent = context;
-    if (agent->edge != NULL)
-        edge_counts_each(agent->edge->counts, visit, user);
+    if (agent->ingress_proxy != NULL)
+        request_counts_each(agent->ingress_proxy->counts, visit, user);
 }
 
-void edge_requests_growth(struct agent *agent, edge_growth_visit visit, void *user)
+void ingress_proxy_each_request_delta(struct agent *agent, request_delta_visit visit, void *user)
 {
-    if (agent->edge != NULL)
-        edge_counts_growth(agent->edge->counts, visit, user);
+    if (agent->ingress_proxy != NULL)
+        request_counts_each_delta(agent->ingress_proxy->counts, visit, user);
 }
 
-static bool note_ingress(void *context, const struct brain_object *object)
+static bool note_ingress(void *context, const struct core_object *object)
 {
     (void)object;
     *(bool *)context = true;
     return false;
 }
 
-void edge_open(struct agent *agent)
+void ingress_proxy_open(struct agent *agent)
 {
-    struct edge *edge = MEM_NEW(struct edge);
-    edge->agent = agent;
-    edge->opened_boot_ms = agent_now().boot_ms;
-    edge->mirror = edge_mirror_new();
-    ASSERT(uv_timer_init(agent->loop, &edge->turn) == 0);
-    ASSERT(uv_timer_init(agent->loop, &edge->resolver_check) == 0);
-    edge->turn.data = edge->resolver_check.data = edge;
-    edge->counts = edge_counts_new();
-    edge->ingresses_stale = true;
+    struct ingress_proxy *ingress_proxy = MEM_NEW(struct ingress_proxy);
+    ingress_proxy->agent = agent;
+    ingress_proxy->opened_boot_ms = agent_now().boot_ms;
+    ingress_proxy->mirror = table_cache_new();
+    ASSERT(uv_timer_init(agent->loop, &ingress_proxy->update_timer) == 0);
+    ASSERT(uv_timer_init(agent->loop, &ingress_proxy->resolver_check) == 0);
+    ingress_proxy->update_timer.data = ingress_proxy->resolver_check.data = ingress_proxy;
+    ingress_proxy->counts = request_counts_new();
+    ingress_proxy->ingresses_stale = true;
     /* Keep the ports open that a previous agent opened. */
-    each_ingress(agent, NULL, note_ingress, &edge->serves_http);
-    (void)choose_ports(edge);
-    agent->edge = edge;
-    edge_serve_here(agent);
-    if (edge->serves_http)
-        runtime_start_edge(agent->runtime);
+    each_ingress(agent, NULL, note_ingress, &ingress_proxy->serves_http);
+    (void)choose_ports(ingress_proxy);
+    agent->ingress_proxy = ingress_proxy;
+    ingress_proxy_update_listeners(agent);
+    if (ingress_proxy->serves_http)
+        runtime_start_ingress_proxy(agent->runtime);
 }
 
-void edge_close(struct agent *agent)
+void ingress_proxy_close(struct agent *agent)
 {
-    if (agent->edge == NULL)
+    if (agent->ingress_proxy == NULL)
         return;
-    disconnect(agent->edge);
-    uv_close((uv_handle_t *)&agent->edge->turn, NULL);
-    uv_close((uv_handle_t *)&agent->edge->resolver_check, NULL);
+    disconnect(agent->ingress_proxy);
+    uv_close((uv_handle_t *)&agent->ingress_proxy->update_timer, NULL);
+    uv_close((uv_handle_t *)&agent->ingress_proxy->resolver_check, NULL);
 }
 
-void edge_free(struct agent *agent)
+void ingress_proxy_free(struct agent *agent)
 {
-    if (agent->edge != NULL)
-        edge_mirror_free(agent->edge->mirror);
-    if (agent->edge != NULL)
-        edge_counts_free(agent->edge->counts);
-    mem_free(agent->edge);
+    if (agent->ingress_proxy != NULL)
+        table_cache_free(agent->ingress_proxy->mirror);
+    if (agent->ingress_proxy != NULL)
+        request_counts_free(agent->ingress_proxy->counts);
+    mem_free(agent->ingress_proxy);
 }

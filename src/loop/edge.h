@@ -7,35 +7,35 @@
 #include "edge_counts.h"
 
 /* Requires the runtime. */
-void edge_open(struct agent *agent);
+void ingress_proxy_open(struct agent *agent);
 /* Sends the current pod gateway address and Ingress ports to the shim. */
-void edge_serve_here(struct agent *agent);
+void ingress_proxy_update_listeners(struct agent *agent);
 /* Handles the shim's report that it runs or has restarted the process. `problem` describes what
  * cannot be served, or is NULL. */
-void edge_serving(struct agent *agent, const char *trouble);
+void ingress_proxy_serving(struct agent *agent, const char *problem);
 /* Returns the usage of LIMIT_NAMESPACE_DNS_BYTES. */
-struct limit_usage edge_largest_namespace(const struct agent *agent);
+struct limit_usage ingress_proxy_largest_namespace(const struct agent *agent);
 /* Handles a change to Services or their endpoints. */
-void edge_services_changed(struct agent *agent);
+void ingress_proxy_services_changed(struct agent *agent);
 /* Handles a change to an object. */
-void edge_object_changed(struct agent *agent, struct bytes key);
+void ingress_proxy_object_changed(struct agent *agent, struct bytes key);
 /* Handles a change to the keys that decrypt Secrets. */
-void edge_keys_changed(struct agent *agent);
+void ingress_proxy_keys_changed(struct agent *agent);
 /* Closes the Ingress ports once `agent->leaves` is set. The old process finishes its requests.
  * Returns a descriptor, owned by the caller, that polls POLLHUP when that process exits, or -1 if
  * there is nothing to wait for. */
-int edge_close_ports(struct agent *agent);
+int ingress_proxy_close_ports(struct agent *agent);
 /* Returns true if the cluster has an Ingress. */
-bool edge_serves_http(const struct agent *agent);
+bool ingress_proxy_serves_http(const struct agent *agent);
 /* Visits the request counters of each route. Implements `struct api_host`; `context` is the
  * agent. */
-void edge_requests_each(void *context, api_requests_visit visit, void *user);
+void ingress_proxy_requests_each(void *context, api_requests_visit visit, void *user);
 /* Disconnects and leaves the process running. Call `ingress_proxy_free` after the event loop has
  * stopped. */
-void edge_close(struct agent *agent);
-void edge_free(struct agent *agent);
+void ingress_proxy_close(struct agent *agent);
+void ingress_proxy_free(struct agent *agent);
 
 /* Visits the requests that this node has forwarded since the last call (edge_counts.h). */
-void edge_requests_growth(struct agent *agent, edge_growth_visit visit, void *user);
+void ingress_proxy_each_request_delta(struct agent *agent, request_delta_visit visit, void *user);
 
 #endif

@@ -7,15 +7,15 @@
 #include "base/tree.h"
 #include "edge/feed.h"
 
-_Static_assert(API_DURATIONS_COUNT == EDGE_BUCKETS_COUNT, "the duration buckets must match");
+_Static_assert(API_DURATIONS_COUNT == INGRESS_BUCKETS_COUNT, "the duration buckets must match");
 
 struct entry {
     RB_ENTRY(entry) node;
-    uint64_t codes[EDGE_CODES_COUNT], buckets[EDGE_BUCKETS_COUNT + 1], duration_ms;
+    uint64_t codes[INGRESS_CODES_COUNT], buckets[INGRESS_BUCKETS_COUNT + 1], duration_ms;
     bool is_seen; /* `seen_count` holds the total at the last `request_counts_each_delta`. */
     uint64_t seen_count;
-    bool is_judged; /* The next two fields hold the totals at the start of the canary check. */
-    uint64_t judged_count, judged_failed_count;
+    bool is_checked; /* The next two fields hold the totals at the start of the canary check. */
+    uint64_t checked_count, checked_failed_count;
     const char *host, *path, *service; /* Point into `key`. */
     char key[];                        /* Four NUL-terminated strings. */
 };
@@ -33,19 +33,19 @@ static int compare(const struct entry *a, const struct entry *b)
 RB_HEAD(entries, entry);
 TREE_GENERATE(entries, entry, node, compare)
 
-struct edge_counts {
+struct request_counts {
     struct entries entries;
     struct buf input;
 };
 
-struct edge_counts *edge_counts_new(void)
+struct request_counts *request_counts_new(void)
 {
-    struct edge_counts *counts = MEM_NEW(struct edge_counts);
+    struct request_counts *counts = MEM_NEW(struct request_counts);
     RB_INIT(&counts->entries);
     return counts;
 }
 
-void edge_counts_clear(struct edge_counts *counts)
+void request_counts_clear(struct request_counts *counts)
 {
     while (!RB_EMPTY(&counts->entries)) {
         struct entry *entry = RB_ROOT(&counts->entries);
@@ -55,16 +55,16 @@ void edge_counts_clear(struct edge_counts *counts)
     buf_fini(&counts->input);
 }
 
-void edge_counts_free(struct edge_counts *counts)
+void request_counts_free(struct request_counts *counts)
 {
     if (counts != NULL)
-        edge_counts_clear(counts);
+        request_counts_clear(counts);
     mem_free(counts);
 }
 
 /* Finds or creates the entry for a key of the form "INGRESS HOST PATH NAMESPACE/SERVICE:PORT". No
  * part contains a space. */
-static struct entry *obtain(struct edge_counts *counts, struct bytes key)
+static struct entry *find_or_add(struct request_counts *counts, struct bytes key)
 {
     struct entry *entry = mem_alloc(1, sizeof(*entry) + key.size_bytes + 1);
     memcpy(entry->key, key.data, key.size_bytes);
@@ -86,11 +86,11 @@ static struct entry *obtain(struct edge_counts *counts, struct bytes key)
     return old != NULL ? old : entry;
 }
 
-static bool take(struct edge_counts *counts, const struct edge_frame *frame)
+static bool apply_frame(struct request_counts *counts, const struct ingress_frame *frame)
 {
-    struct edge_reader reader = {frame->value.data, frame->value.data + frame->value.size_bytes,
-                                 false};
-    struct entry *entry = frame->kind == EDGE_COUNTS ? obtain(counts, frame->key) : NULL;
+    struct ingress_reader reader = {frame->value.data, frame->value.data + frame->value.size_bytes,
+                                    false};
+    struct entry *entry = frame->kind == INGRESS_COUNTS ? find_or_add(counts, frame->key) : NULL;
     if (entry == NULL)
         return false;
     if (frame->value.size_bytes == 0) {
@@ -98,30 +98,31 @@ static bool take(struct edge_counts *counts, const struct edge_frame *frame)
         mem_free(entry);
         return true;
     }
-    for (size_t i = 0; i < EDGE_CODES_COUNT; i++)
-        entry->codes[i] = edge_take_number(&reader, 8);
-    for (size_t i = 0; i <= EDGE_BUCKETS_COUNT; i++)
-        entry->buckets[i] = edge_take_number(&reader, 8);
-    entry->duration_ms = edge_take_number(&reader, 8);
+    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
+        entry->codes[i] = ingress_take_number(&reader, 8);
+    for (size_t i = 0; i <= INGRESS_BUCKETS_COUNT; i++)
+        entry->buckets[i] = ingress_take_number(&reader, 8);
+    entry->duration_ms = ingress_take_number(&reader, 8);
     return !reader.bad;
 }
 
-bool edge_counts_take(struct edge_counts *counts, const void *data, size_t size_bytes)
+bool request_counts_parse(struct request_counts *counts, const void *data, size_t size_bytes)
 {
     size_t at = 0, frame_bytes = 1;
     bool good = true;
     buf_append(&counts->input, data, size_bytes);
     while (good && frame_bytes > 0) {
-        struct edge_frame frame;
+        struct ingress_frame frame;
         struct bytes rest = {counts->input.data + at, counts->input.size_bytes - at};
-        good = edge_take(rest, &frame, &frame_bytes) && (frame_bytes == 0 || take(counts, &frame));
+        good = ingress_take_frame(rest, &frame, &frame_bytes) &&
+               (frame_bytes == 0 || apply_frame(counts, &frame));
         at += frame_bytes;
     }
     buf_consume(&counts->input, at);
     return good;
 }
 
-void edge_counts_each(const struct edge_counts *counts, api_requests_visit visit, void *user)
+void request_counts_each(const struct request_counts *counts, api_requests_visit visit, void *user)
 {
     struct entry *entry;
     RB_FOREACH (entry, entries, (struct entries *)(uintptr_t)&counts->entries) {
@@ -132,7 +133,7 @@ void edge_counts_each(const struct edge_counts *counts, api_requests_visit visit
             .service = entry->service,
             .by_code = entry->codes,
             .by_duration = entry->buckets,
-            .durations_ms = edge_buckets_ms,
+            .durations_ms = ingress_buckets_ms,
             .duration_ms = entry->duration_ms,
         };
         visit(user, &requests);
@@ -142,28 +143,28 @@ void edge_counts_each(const struct edge_counts *counts, api_requests_visit visit
 static uint64_t requests_of(const struct entry *entry)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < EDGE_CODES_COUNT; i++)
+    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
         count += entry->codes[i];
     return count;
 }
 
-void edge_counts_judge(struct edge_counts *counts, edge_judge judge, void *user)
+void request_counts_check_canaries(struct request_counts *counts, canary_check check, void *user)
 {
     struct entry *entry;
     RB_FOREACH (entry, entries, &counts->entries) {
-        uint64_t count = requests_of(entry) - entry->judged_count;
-        uint64_t failed_count = entry->codes[5] - entry->judged_failed_count;
-        if (entry->is_judged &&
-            (failed_count == 0 || !judge(user, entry->key, count, failed_count)) &&
+        uint64_t count = requests_of(entry) - entry->checked_count;
+        uint64_t failed_count = entry->codes[5] - entry->checked_failed_count;
+        if (entry->is_checked &&
+            (failed_count == 0 || !check(user, entry->key, count, failed_count)) &&
             count < API_CANARY_REQUESTS)
             continue;
-        entry->is_judged = true;
-        entry->judged_count = requests_of(entry);
-        entry->judged_failed_count = entry->codes[5];
+        entry->is_checked = true;
+        entry->checked_count = requests_of(entry);
+        entry->checked_failed_count = entry->codes[5];
     }
 }
 
-void edge_counts_growth(struct edge_counts *counts, edge_growth_visit visit, void *user)
+void request_counts_each_delta(struct request_counts *counts, request_delta_visit visit, void *user)
 {
     struct entry *entry;
     RB_FOREACH (entry, entries, &counts->entries) {

@@ -20,8 +20,8 @@ static void send_name(const struct dns_name *name, const struct buf *records, st
            size_bytes + 4 + data.size_bytes <= DNS_RECORDS_BYTES_MAX)
         size_bytes += 4 + data.size_bytes;
     if (size_bytes > 0)
-        edge_put(frames, EDGE_NAME, (struct bytes){name->data, name->size_bytes},
-                 (struct bytes){records->data, size_bytes});
+        ingress_put_frame(frames, INGRESS_NAME, (struct bytes){name->data, name->size_bytes},
+                          (struct bytes){records->data, size_bytes});
 }
 
 static void put_address(struct buf *records, uint32_t ip)
@@ -37,7 +37,7 @@ static void put_name(struct buf *records, enum dns_type type, const struct dns_n
 }
 
 /* Appends an SRV record (RFC 2782). All targets have the same priority and weight. */
-static void put_server(struct buf *records, uint16_t port, const struct dns_name *host)
+static void put_srv(struct buf *records, uint16_t port, const struct dns_name *host)
 {
     uint8_t data[6 + DNS_NAME_BYTES_MAX] = {0, 0, 0, 100, (uint8_t)(port >> 8), (uint8_t)port};
     for (size_t i = 0; i < host->size_bytes; i++)
@@ -53,7 +53,7 @@ static bool name_below(const char *label, const struct dns_name *name, struct dn
            dns_name_join(&first, dns_name_labels_count(&first), name, ret_name);
 }
 
-static void send_pointer(uint32_t ip, const struct dns_name *name, struct buf *frames)
+static void send_ptr(uint32_t ip, const struct dns_name *name, struct buf *frames)
 {
     char text[40];
     struct dns_name reverse;
@@ -79,15 +79,15 @@ static bool name_of_pod(const struct service_endpoint *endpoint, const struct dn
 
 /* Appends an SRV record for each distinct port number, named or not. CoreDNS serves these at the
  * Service's own name, and programs use them for peer discovery. */
-static void put_servers(struct buf *records, const uint16_t *ports, size_t ports_count,
-                        const struct dns_name *host)
+static void put_srv_records(struct buf *records, const uint16_t *ports, size_t ports_count,
+                            const struct dns_name *host)
 {
     for (size_t i = 0; i < ports_count && records->size_bytes < DNS_RECORDS_BYTES_MAX; i++) {
         size_t first = 0;
         while (ports[first] != ports[i])
             first++;
         if (ports[i] != 0 && first == i)
-            put_server(records, ports[i], host);
+            put_srv(records, ports[i], host);
     }
 }
 
@@ -118,7 +118,7 @@ static void send_hosts(const struct service *service, const struct dns_name *nam
             !name_of_pod(&hosts[i], name, &host))
             continue;
         put_address(&records, hosts[i].ip);
-        send_pointer(hosts[i].ip, &host, frames);
+        send_ptr(hosts[i].ip, &host, frames);
         if (next != NULL && next->hostname[0] != '\0' &&
             strcmp(next->hostname, hosts[i].hostname) == 0)
             continue;
@@ -141,7 +141,7 @@ static void send_pods(const struct service *service, const struct dns_name *name
             continue;
         put_address(&all, endpoint->ip);
         if (name_of_pod(endpoint, name, &pod))
-            put_servers(&servers, endpoint->ports, service->spec->ports_count, &pod);
+            put_srv_records(&servers, endpoint->ports, service->spec->ports_count, &pod);
     }
     /* Addresses come first, because send_name drops the records that do not fit. */
     buf_append(&all, servers.data, servers.size_bytes);
@@ -155,8 +155,8 @@ static void send_port(const struct service *service, size_t index, const struct 
                       struct buf *frames)
 {
     static const char *const protocols[] = {
-        [SPEC_PROTOCOL_TCP] = "tcp", [SPEC_PROTOCOL_UDP] = "udp", [SPEC_PROTOCOL_SCTP] = "sctp"};
-    const struct spec_service_port *port = &service->spec->ports[index];
+        [MODEL_PROTOCOL_TCP] = "tcp", [MODEL_PROTOCOL_UDP] = "udp", [MODEL_PROTOCOL_SCTP] = "sctp"};
+    const struct model_service_port *port = &service->spec->ports[index];
     char label[96];
     struct dns_name place, pod;
     struct buf records = BUF_INIT;
@@ -164,11 +164,11 @@ static void send_port(const struct service *service, size_t index, const struct 
     if (port->name[0] == '\0' || !name_below(label, name, &place))
         return;
     if (service->cluster_ip != 0)
-        put_server(&records, port->port, name);
+        put_srv(&records, port->port, name);
     for (size_t i = 0; i < service->endpoints_count && service->cluster_ip == 0; i++)
         if (service->endpoints[i].ready && service->endpoints[i].ports[index] != 0 &&
             name_of_pod(&service->endpoints[i], name, &pod))
-            put_server(&records, service->endpoints[i].ports[index], &pod);
+            put_srv(&records, service->endpoints[i].ports[index], &pod);
     send_name(&place, &records, frames);
     buf_fini(&records);
 }
@@ -177,14 +177,14 @@ static void send_address(const struct service *service, const struct dns_name *n
                          struct buf *frames)
 {
     struct buf records = BUF_INIT;
-    uint16_t ports[SPEC_SERVICE_PORTS_MAX];
-    ASSERT(service->spec->ports_count <= SPEC_SERVICE_PORTS_MAX);
+    uint16_t ports[MODEL_SERVICE_PORTS_MAX];
+    ASSERT(service->spec->ports_count <= MODEL_SERVICE_PORTS_MAX);
     for (size_t i = 0; i < service->spec->ports_count; i++)
         ports[i] = service->spec->ports[i].port;
     put_address(&records, service->cluster_ip);
-    put_servers(&records, ports, service->spec->ports_count, name);
+    put_srv_records(&records, ports, service->spec->ports_count, name);
     send_name(name, &records, frames);
-    send_pointer(service->cluster_ip, name, frames);
+    send_ptr(service->cluster_ip, name, frames);
     buf_fini(&records);
 }
 
@@ -200,10 +200,11 @@ static void send_alias(const struct service *service, const struct dns_name *nam
     buf_fini(&records);
 }
 
-const char *edge_backend_key(const char *namespace_name, const char *service, const char *port,
-                             char key[static EDGE_BACKEND_BYTES_MAX])
+const char *ingress_proxy_backend_key(const char *namespace_name, const char *service,
+                                      const char *port,
+                                      char key[static INGRESS_PROXY_BACKEND_BYTES_MAX])
 {
-    (void)snprintf(key, EDGE_BACKEND_BYTES_MAX, "%s/%s:%s", namespace_name, service, port);
+    (void)snprintf(key, INGRESS_PROXY_BACKEND_BYTES_MAX, "%s/%s:%s", namespace_name, service, port);
     return key;
 }
 
@@ -218,16 +219,16 @@ static void put_pods(const struct service *service, size_t index, struct buf *po
     for (size_t i = 0; i < service->endpoints_count; i++) {
         if (endpoints[i].ports[index] == 0)
             continue;
-        edge_put_u32(pods, endpoints[i].ip);
-        edge_put_u16(pods, endpoints[i].ports[index]);
-        edge_put_u8(pods, any_ready ? endpoints[i].ready : endpoints[i].serving);
+        ingress_put_u32(pods, endpoints[i].ip);
+        ingress_put_u16(pods, endpoints[i].ports[index]);
+        ingress_put_u8(pods, any_ready ? endpoints[i].ready : endpoints[i].serving);
     }
 }
 
 static void send_backend(const struct service *service, size_t index, struct buf *frames)
 {
-    const struct spec_service_port *port = &service->spec->ports[index];
-    char number[8], key[EDGE_BACKEND_BYTES_MAX];
+    const struct model_service_port *port = &service->spec->ports[index];
+    char number[8], key[INGRESS_PROXY_BACKEND_BYTES_MAX];
     const char *const names[] = {number, port->name};
     struct buf pods = BUF_INIT;
     (void)snprintf(number, sizeof(number), "%u", port->port);
@@ -235,14 +236,15 @@ static void send_backend(const struct service *service, size_t index, struct buf
     for (size_t i = 0; i < 2 && pods.size_bytes > 0; i++) {
         if (names[i][0] == '\0')
             continue;
-        (void)edge_backend_key(service->namespace_name, service->name, names[i], key);
-        edge_put(frames, EDGE_BACKEND, (struct bytes){(const uint8_t *)key, strlen(key)},
-                 (struct bytes){pods.data, pods.size_bytes});
+        (void)ingress_proxy_backend_key(service->namespace_name, service->name, names[i], key);
+        ingress_put_frame(frames, INGRESS_BACKEND,
+                          (struct bytes){(const uint8_t *)key, strlen(key)},
+                          (struct bytes){pods.data, pods.size_bytes});
     }
     buf_fini(&pods);
 }
 
-void edge_entries_of_service(const struct service *service, bool backends, struct buf *frames)
+void table_entries_of_service(const struct service *service, bool backends, struct buf *frames)
 {
     char text[DNS_NAME_TEXT_BYTES_MAX];
     struct dns_name name;
@@ -250,7 +252,7 @@ void edge_entries_of_service(const struct service *service, bool backends, struc
                    service->namespace_name);
     if (service->spec == NULL || !dns_name_parse(text, &name))
         return;
-    if (service->spec->type == SPEC_SERVICE_EXTERNAL_NAME)
+    if (service->spec->type == MODEL_SERVICE_EXTERNAL_NAME)
         send_alias(service, &name, frames);
     else if (service->spec->headless)
         send_pods(service, &name, frames);
@@ -258,7 +260,7 @@ void edge_entries_of_service(const struct service *service, bool backends, struc
         send_address(service, &name, frames);
     for (size_t i = 0; i < service->spec->ports_count; i++) {
         send_port(service, i, &name, frames);
-        if (backends && service->spec->ports[i].protocol == SPEC_PROTOCOL_TCP)
+        if (backends && service->spec->ports[i].protocol == MODEL_PROTOCOL_TCP)
             send_backend(service, i, frames);
     }
 }

@@ -9,11 +9,12 @@
 
 /* Appends the frames of a Service: its DNS names and, if `backends` is set, the pods behind each
  * port. */
-void edge_entries_of_service(const struct service *service, bool backends, struct buf *frames);
+void table_entries_of_service(const struct service *service, bool backends, struct buf *frames);
 
 /* A backend key identifies a Service port by number or name, as in "default/web:80". */
-#define EDGE_BACKEND_BYTES_MAX 384
-const char *edge_backend_key(const char *namespace_name, const char *service, const char *port,
-                             char key[static EDGE_BACKEND_BYTES_MAX]);
+#define INGRESS_PROXY_BACKEND_BYTES_MAX 384
+const char *ingress_proxy_backend_key(const char *namespace_name, const char *service,
+                                      const char *port,
+                                      char key[static INGRESS_PROXY_BACKEND_BYTES_MAX]);
 
 #endif

@@ -11,12 +11,12 @@
 #include "tls/certificate.h"
 
 /* An admitted Ingress always fits a frame, with a certificate of at most 32 KiB. */
-_Static_assert(INGRESS_BYTES_MAX + (64 << 10) <= EDGE_FRAME_BYTES_MAX,
+_Static_assert(INGRESS_BYTES_MAX + (64 << 10) <= INGRESS_FRAME_BYTES_MAX,
                "an Ingress must fit in a frame");
 
-static const uint8_t redirects[] = {[SPEC_INGRESS_REDIRECT_TLS_HOSTS] = EDGE_REDIRECT_TLS_HOSTS,
-                                    [SPEC_INGRESS_REDIRECT_NONE] = EDGE_REDIRECT_NONE,
-                                    [SPEC_INGRESS_REDIRECT_ALL] = EDGE_REDIRECT_ALL};
+static const uint8_t redirects[] = {[MODEL_INGRESS_REDIRECT_TLS_HOSTS] = INGRESS_REDIRECT_TLS_HOSTS,
+                                    [MODEL_INGRESS_REDIRECT_NONE] = INGRESS_REDIRECT_NONE,
+                                    [MODEL_INGRESS_REDIRECT_ALL] = INGRESS_REDIRECT_ALL};
 
 /* Appends the path in the normalized form that is used to match requests. */
 static void put_path(const char *path, struct buf *value)
@@ -30,67 +30,69 @@ static void put_path(const char *path, struct buf *value)
 }
 
 /* Skips routes for hosts that other namespaces own. */
-static void put_routes(const struct services *services, const struct spec_ingress *ingress,
+static void put_routes(const struct services *services, const struct model_ingress *ingress,
                        wall_ms_t created_wall_ms, struct buf *frames)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX], backend[EDGE_BACKEND_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX], backend[INGRESS_PROXY_BACKEND_BYTES_MAX];
     struct buf value = BUF_INIT;
-    edge_put_u64(&value, created_wall_ms);
-    edge_put_u8(&value, ingress->pods_speak_h2);
-    edge_put_u64(&value, ingress->body_bytes_max);
-    edge_put_u64(&value, ingress->silence_ms_max);
-    edge_put_text(&value, ingress->namespace_name);
-    edge_put_u32(&value, ingress->canary.weight_total);
-    edge_put_u32(&value, ingress->canary.weight);
-    edge_put_u8(&value, ingress->canary.mirrors);
-    edge_put_text(&value, ingress->canary.header);
-    edge_put_text(&value, ingress->canary.header_value);
-    edge_put_text(&value, ingress->canary.cookie);
+    ingress_put_u64(&value, created_wall_ms);
+    ingress_put_u8(&value, ingress->backend_h2);
+    ingress_put_u64(&value, ingress->body_bytes_max);
+    ingress_put_u64(&value, ingress->idle_timeout_ms);
+    ingress_put_string(&value, ingress->namespace_name);
+    ingress_put_u32(&value, ingress->canary.weight_total);
+    ingress_put_u32(&value, ingress->canary.weight);
+    ingress_put_u8(&value, ingress->canary.mirrors);
+    ingress_put_string(&value, ingress->canary.header);
+    ingress_put_string(&value, ingress->canary.header_value);
+    ingress_put_string(&value, ingress->canary.cookie);
     for (size_t i = 0; i < ingress->routes_count; i++) {
-        const struct spec_ingress_route *route = &ingress->routes[i];
+        const struct model_ingress_route *route = &ingress->routes[i];
         const char *owner = services_host_owner(services, route->host);
         if (owner == NULL || strcmp(owner, ingress->namespace_name) != 0)
             continue;
-        edge_put_text(&value, route->host);
+        ingress_put_string(&value, route->host);
         put_path(route->path, &value);
-        edge_put_u8(&value, route->exact);
-        edge_put_u8(&value, redirects[ingress->redirect]);
-        edge_put_text(&value, edge_backend_key(ingress->namespace_name, route->service, route->port,
-                                               backend));
-        edge_put_text(&value, route->replacement);
-        edge_put_u8(&value, route->replaces_all);
+        ingress_put_u8(&value, route->exact);
+        ingress_put_u8(&value, redirects[ingress->redirect]);
+        ingress_put_string(&value, ingress_proxy_backend_key(ingress->namespace_name,
+                                                             route->service, route->port, backend));
+        ingress_put_string(&value, route->replacement);
+        ingress_put_u8(&value, route->replaces_all);
     }
     int key_bytes = snprintf(key, sizeof(key), "%s/%s", ingress->namespace_name, ingress->name);
-    edge_put(frames, EDGE_ROUTES, (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
-             (struct bytes){value.data, value.size_bytes});
+    ingress_put_frame(frames, INGRESS_ROUTES,
+                      (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
+                      (struct bytes){value.data, value.size_bytes});
     buf_fini(&value);
 }
 
 /* Appends a certificate for the hosts that it lists, or else for the hosts of the rules. These
  * remain TLS hosts even without a certificate, so that they are not served in plain text. */
-static void put_certificate(const struct spec_ingress *ingress, size_t index,
+static void put_certificate(const struct model_ingress *ingress, size_t index,
                             const struct ingress_certificate *pem, wall_ms_t created_wall_ms,
                             struct buf *frames)
 {
-    const struct spec_ingress_certificate *certificate = &ingress->certificates[index];
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    const struct model_ingress_certificate *certificate = &ingress->certificates[index];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct buf value = BUF_INIT;
-    edge_put_u64(&value, created_wall_ms);
-    edge_put_text(&value, ingress->namespace_name);
-    edge_put_text(&value, buf_text(&pem->chain));
-    edge_put_text(&value, buf_text(&pem->key));
+    ingress_put_u64(&value, created_wall_ms);
+    ingress_put_string(&value, ingress->namespace_name);
+    ingress_put_string(&value, buf_text(&pem->chain));
+    ingress_put_string(&value, buf_text(&pem->key));
     for (size_t i = 0; i < certificate->hosts_count; i++)
-        edge_put_text(&value, certificate->hosts[i]);
+        ingress_put_string(&value, certificate->hosts[i]);
     for (size_t i = 0; i < ingress->hosts_count && certificate->hosts_count == 0; i++)
-        edge_put_text(&value, ingress->hosts[i].name);
+        ingress_put_string(&value, ingress->hosts[i].name);
     int key_bytes =
         snprintf(key, sizeof(key), "%s/%s %zu", ingress->namespace_name, ingress->name, index);
-    edge_put(frames, EDGE_CERTIFICATE, (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
-             (struct bytes){value.data, value.size_bytes});
+    ingress_put_frame(frames, INGRESS_CERTIFICATE,
+                      (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
+                      (struct bytes){value.data, value.size_bytes});
     buf_fini(&value);
 }
 
-static void put_certificates(struct agent *agent, const struct spec_ingress *ingress,
+static void put_certificates(struct agent *agent, const struct model_ingress *ingress,
                              wall_ms_t created_wall_ms, struct buf *frames)
 {
     struct ingress_certificate pem = {0};
@@ -107,27 +109,28 @@ static void put_certificates(struct agent *agent, const struct spec_ingress *ing
     ingress_certificate_fini(&pem);
 }
 
-void edge_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
-                             struct buf *frames)
+void table_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
+                              struct buf *frames)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
-    struct spec_ingress ingress;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    struct model_ingress ingress;
     struct error error = ERROR_INIT;
-    const struct services *services = brain_services(agent->brain);
-    if (!spec_key_set(&key, SPEC_KIND_INGRESS, namespace_name, name) ||
-        !brain_object(agent->brain, spec_key_format(&key, text), &object) ||
+    const struct services *services = core_services(agent->core);
+    if (!model_key_set(&key, MODEL_KIND_INGRESS, namespace_name, name) ||
+        !core_object(agent->core, model_key_format(&key, text), &object) ||
         !services_ingress_is_admitted(services, text) ||
-        spec_ingress_decode(object.body, &ingress, &error) < 0)
+        model_ingress_decode(object.body, &ingress, &error) < 0)
         return;
-    (void)ingress_join_progress(agent->brain, object.uid, &ingress);
+    (void)ingress_apply_canary_step(agent->core, object.uid, &ingress);
     put_routes(services, &ingress, object.created_wall_ms, frames);
     put_certificates(agent, &ingress, object.created_wall_ms, frames);
-    spec_ingress_fini(&ingress);
+    model_ingress_fini(&ingress);
 }
 
-int edge_check_certificate(void *context, const char *chain, const char *key, struct error *error)
+int ingress_proxy_check_certificate(void *context, const char *chain, const char *key,
+                                    struct error *error)
 {
     (void)context;
     return tls_certificate_check(chain, key, agent_now().wall_ms / 1000, error);

@@ -6,10 +6,11 @@
 
 /* Appends nothing if the Ingress does not exist, belongs to another controller, or exceeds its
  * namespace's budget. */
-void edge_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
-                             struct buf *frames);
+void table_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
+                              struct buf *frames);
 
 /* Implements `struct api_host`. `context` is the agent. */
-int edge_check_certificate(void *context, const char *chain, const char *key, struct error *error);
+int ingress_proxy_check_certificate(void *context, const char *chain, const char *key,
+                                    struct error *error);
 
 #endif

@@ -45,78 +45,78 @@ static int compare_groups(const struct group *a, const struct group *b)
 RB_HEAD(groups, group);
 TREE_GENERATE(groups, group, node, compare_groups)
 
-struct edge_mirror {
+struct table_cache {
     struct groups groups;
     struct objects objects;
     struct object_queue marked;
-    struct object *next;            /* Cursor of `table_cache_next`. */
-    struct edge_pointers *pointers; /* PTR records from the frames of all objects. */
+    struct object *next;          /* Cursor of `table_cache_next`. */
+    struct ptr_records *pointers; /* PTR records from the frames of all objects. */
 };
 
-struct edge_mirror *edge_mirror_new(void)
+struct table_cache *table_cache_new(void)
 {
-    struct edge_mirror *mirror = MEM_NEW(struct edge_mirror);
-    RB_INIT(&mirror->objects);
-    RB_INIT(&mirror->groups);
-    TAILQ_INIT(&mirror->marked);
-    mirror->pointers = edge_pointers_new();
-    return mirror;
+    struct table_cache *cache = MEM_NEW(struct table_cache);
+    RB_INIT(&cache->objects);
+    RB_INIT(&cache->groups);
+    TAILQ_INIT(&cache->marked);
+    cache->pointers = ptr_records_new();
+    return cache;
 }
 
-static void drop(struct edge_mirror *mirror, struct object *object)
+static void drop(struct table_cache *cache, struct object *object)
 {
     if (object->marked)
-        TAILQ_REMOVE(&mirror->marked, object, in_marked);
-    if (mirror->next == object)
-        mirror->next = RB_NEXT(objects, &mirror->objects, object);
-    RB_REMOVE(objects, &mirror->objects, object);
+        TAILQ_REMOVE(&cache->marked, object, in_marked);
+    if (cache->next == object)
+        cache->next = RB_NEXT(objects, &cache->objects, object);
+    RB_REMOVE(objects, &cache->objects, object);
     buf_fini(&object->frames);
     mem_free(object);
 }
 
-static void drop_group(struct edge_mirror *mirror, struct group *group)
+static void drop_group(struct table_cache *cache, struct group *group)
 {
-    RB_REMOVE(groups, &mirror->groups, group);
+    RB_REMOVE(groups, &cache->groups, group);
     mem_free(group);
 }
 
-void edge_mirror_free(struct edge_mirror *mirror)
+void table_cache_free(struct table_cache *cache)
 {
-    if (mirror == NULL)
+    if (cache == NULL)
         return;
-    edge_pointers_free(mirror->pointers);
-    while (!RB_EMPTY(&mirror->objects))
-        drop(mirror, RB_ROOT(&mirror->objects));
-    while (!RB_EMPTY(&mirror->groups))
-        drop_group(mirror, RB_ROOT(&mirror->groups));
-    mem_free(mirror);
+    ptr_records_free(cache->pointers);
+    while (!RB_EMPTY(&cache->objects))
+        drop(cache, RB_ROOT(&cache->objects));
+    while (!RB_EMPTY(&cache->groups))
+        drop_group(cache, RB_ROOT(&cache->groups));
+    mem_free(cache);
 }
 
-void edge_mirror_mark(struct edge_mirror *mirror, const char *name)
+void table_cache_mark(struct table_cache *cache, const char *name)
 {
     size_t name_bytes = strlen(name) + 1;
     struct object *object = mem_alloc(1, sizeof(*object) + name_bytes);
     memcpy(object->name, name, name_bytes);
-    struct object *old = RB_INSERT(objects, &mirror->objects, object);
+    struct object *old = RB_INSERT(objects, &cache->objects, object);
     if (old != NULL) {
         mem_free(object);
         object = old;
     }
     if (!object->marked)
-        TAILQ_INSERT_TAIL(&mirror->marked, object, in_marked);
+        TAILQ_INSERT_TAIL(&cache->marked, object, in_marked);
     object->marked = true;
 }
 
-const char *edge_mirror_marked(const struct edge_mirror *mirror)
+const char *table_cache_marked(const struct table_cache *cache)
 {
-    const struct object *object = TAILQ_FIRST(&mirror->marked);
+    const struct object *object = TAILQ_FIRST(&cache->marked);
     return object != NULL ? object->name : NULL;
 }
 
 /* Returns the first object whose name starts with the prefix, or NULL. */
-static struct object *first_with(const struct edge_mirror *mirror, const char *prefix)
+static struct object *first_with(const struct table_cache *cache, const char *prefix)
 {
-    struct object *object = RB_ROOT(&mirror->objects), *found = NULL;
+    struct object *object = RB_ROOT(&cache->objects), *found = NULL;
     while (object != NULL) {
         bool before = strcmp(object->name, prefix) < 0;
         found = before ? found : object;
@@ -127,182 +127,182 @@ static struct object *first_with(const struct edge_mirror *mirror, const char *p
 
 /* ---- budgets */
 
-static struct group *obtain_group(struct edge_mirror *mirror, const char *name)
+static struct group *find_or_add_group(struct table_cache *cache, const char *name)
 {
     const char *slash = strrchr(name, '/');
     size_t prefix_bytes = slash != NULL ? (size_t)(slash + 1 - name) : 0;
     struct group *group = mem_alloc(1, sizeof(*group) + prefix_bytes + 1);
     memcpy(group->prefix, name, prefix_bytes);
-    struct group *old = RB_INSERT(groups, &mirror->groups, group);
+    struct group *old = RB_INSERT(groups, &cache->groups, group);
     if (old != NULL)
         mem_free(group);
     return old != NULL ? old : group;
 }
 
 /* Marks as many of the rejected objects as fit now. */
-static void retry_rejected(struct edge_mirror *mirror, const struct group *group)
+static void retry_rejected(struct table_cache *cache, const struct group *group)
 {
-    size_t free_bytes = EDGE_MIRROR_GROUP_BYTES_MAX - group->size_bytes;
-    for (struct object *object = first_with(mirror, group->prefix);
+    size_t free_bytes = TABLE_CACHE_GROUP_BYTES_MAX - group->size_bytes;
+    for (struct object *object = first_with(cache, group->prefix);
          object != NULL && strncmp(object->name, group->prefix, strlen(group->prefix)) == 0;
-         object = RB_NEXT(objects, &mirror->objects, object)) {
+         object = RB_NEXT(objects, &cache->objects, object)) {
         if (object->rejected_bytes == 0 || object->rejected_bytes > free_bytes)
             continue;
         free_bytes -= object->rejected_bytes;
-        edge_mirror_mark(mirror, object->name);
+        table_cache_mark(cache, object->name);
     }
 }
 
-size_t edge_mirror_largest_bytes(struct edge_mirror *mirror)
+size_t table_cache_largest_bytes(struct table_cache *cache)
 {
     size_t largest_bytes = 0;
-    for (struct group *group = RB_MIN(groups, &mirror->groups); group != NULL;
-         group = RB_NEXT(groups, &mirror->groups, group)) {
+    for (struct group *group = RB_MIN(groups, &cache->groups); group != NULL;
+         group = RB_NEXT(groups, &cache->groups, group)) {
         if (group->rejected_count > 0)
-            return EDGE_MIRROR_GROUP_BYTES_MAX;
+            return TABLE_CACHE_GROUP_BYTES_MAX;
         largest_bytes = group->size_bytes > largest_bytes ? group->size_bytes : largest_bytes;
     }
     return largest_bytes;
 }
 
-bool edge_mirror_admit(struct edge_mirror *mirror, const char *name, struct buf *frames)
+bool table_cache_admit(struct table_cache *cache, const char *name, struct buf *frames)
 {
-    struct object *object = TAILQ_FIRST(&mirror->marked);
-    struct group *group = obtain_group(mirror, name);
+    struct object *object = TAILQ_FIRST(&cache->marked);
+    struct group *group = find_or_add_group(cache, name);
     ASSERT(object != NULL && strcmp(object->name, name) == 0);
     group->size_bytes -= object->frames.size_bytes;
     group->rejected_count -= object->rejected_bytes > 0;
     size_t wanted_bytes = frames->overflowed ? SIZE_MAX : frames->size_bytes;
-    bool fits = wanted_bytes <= EDGE_MIRROR_GROUP_BYTES_MAX - group->size_bytes;
+    bool fits = wanted_bytes <= TABLE_CACHE_GROUP_BYTES_MAX - group->size_bytes;
     object->rejected_bytes = fits ? 0 : wanted_bytes;
     if (!fits)
         buf_fini(frames);
     group->size_bytes += frames->size_bytes;
     group->rejected_count += !fits;
     if (group->rejected_count > 0 && frames->size_bytes < object->frames.size_bytes)
-        retry_rejected(mirror, group);
+        retry_rejected(cache, group);
     if (group->size_bytes == 0 && group->rejected_count == 0)
-        drop_group(mirror, group);
+        drop_group(cache, group);
     return fits;
 }
 
 /* ---- computing the difference */
 
 /* A previously sent frame, with hashes of its key and value. */
-struct told {
+struct sent {
     uint64_t key, value;
-    struct edge_frame frame;
-    bool repeated;
+    struct ingress_frame frame;
+    bool is_kept;
 };
 
-static uint64_t key_of(const struct edge_frame *frame)
+static uint64_t key_of(const struct ingress_frame *frame)
 {
     return hash64(frame->key.data, frame->key.size_bytes, frame->kind);
 }
 
-static uint64_t value_of(const struct edge_frame *frame)
+static uint64_t value_of(const struct ingress_frame *frame)
 {
     return hash64(frame->value.data, frame->value.size_bytes, 0);
 }
 
 /* Returns false at the end. */
-static bool next_frame(const struct buf *frames, size_t *at, struct edge_frame *ret_frame)
+static bool next_frame(const struct buf *frames, size_t *at, struct ingress_frame *ret_frame)
 {
     size_t size_bytes = 0;
     if (*at == frames->size_bytes)
         return false;
     struct bytes rest = {frames->data + *at, frames->size_bytes - *at};
-    ASSERT(edge_take(rest, ret_frame, &size_bytes) && size_bytes > 0);
+    ASSERT(ingress_take_frame(rest, ret_frame, &size_bytes) && size_bytes > 0);
     *at += size_bytes;
     return true;
 }
 
-static int compare_told(const void *a, const void *b)
+static int compare_sent(const void *a, const void *b)
 {
-    uint64_t left = ((const struct told *)a)->key, right = ((const struct told *)b)->key;
+    uint64_t left = ((const struct sent *)a)->key, right = ((const struct sent *)b)->key;
     return left < right ? -1 : left > right;
 }
 
 /* Appends the entry. A reverse name gets the best value that any object has for it. */
-static void put_entry(struct edge_mirror *mirror, const struct edge_frame *frame, struct buf *out)
+static void put_entry(struct table_cache *cache, const struct ingress_frame *frame, struct buf *out)
 {
-    edge_put(out, frame->kind, frame->key, edge_pointers_choose(mirror->pointers, frame));
+    ingress_put_frame(out, frame->kind, frame->key, ptr_records_choose(cache->pointers, frame));
 }
 
-static void replace_pointers(struct edge_mirror *mirror, const struct buf *old,
+static void replace_pointers(struct table_cache *cache, const struct buf *old,
                              const struct buf *frames)
 {
-    struct edge_frame frame;
+    struct ingress_frame frame;
     for (size_t at = 0; next_frame(old, &at, &frame);)
-        edge_pointers_remove(mirror->pointers, &frame);
+        ptr_records_remove(cache->pointers, &frame);
     for (size_t at = 0; next_frame(frames, &at, &frame);)
-        edge_pointers_add(mirror->pointers, &frame);
+        ptr_records_add(cache->pointers, &frame);
 }
 
-static void put_changes(struct edge_mirror *mirror, const struct buf *old, const struct buf *frames,
+static void put_changes(struct table_cache *cache, const struct buf *old, const struct buf *frames,
                         struct buf *changes)
 {
-    struct told *told = NULL;
+    struct sent *sent = NULL;
     size_t count = 0, capacity = 0;
-    struct edge_frame frame;
+    struct ingress_frame frame;
     for (size_t at = 0; next_frame(old, &at, &frame);) {
-        MEM_GROW(told, count, capacity);
-        told[count++] =
-            (struct told){.key = key_of(&frame), .value = value_of(&frame), .frame = frame};
+        MEM_GROW(sent, count, capacity);
+        sent[count++] =
+            (struct sent){.key = key_of(&frame), .value = value_of(&frame), .frame = frame};
     }
     if (count > 0)
-        qsort(told, count, sizeof(told[0]), compare_told);
+        qsort(sent, count, sizeof(sent[0]), compare_sent);
     for (size_t at = 0; next_frame(frames, &at, &frame);) {
-        const struct told wanted = {.key = key_of(&frame)};
-        struct told *found =
-            count > 0 ? bsearch(&wanted, told, count, sizeof(told[0]), compare_told) : NULL;
+        const struct sent wanted = {.key = key_of(&frame)};
+        struct sent *found =
+            count > 0 ? bsearch(&wanted, sent, count, sizeof(sent[0]), compare_sent) : NULL;
         if (found != NULL)
-            found->repeated = true;
+            found->is_kept = true;
         if (found == NULL || found->value != value_of(&frame))
-            put_entry(mirror, &frame, changes);
+            put_entry(cache, &frame, changes);
     }
     for (size_t i = 0; i < count; i++) {
-        const struct edge_frame gone = {.kind = told[i].frame.kind, .key = told[i].frame.key};
-        if (!told[i].repeated)
-            put_entry(mirror, &gone, changes);
+        const struct ingress_frame gone = {.kind = sent[i].frame.kind, .key = sent[i].frame.key};
+        if (!sent[i].is_kept)
+            put_entry(cache, &gone, changes);
     }
-    mem_free(told);
+    mem_free(sent);
 }
 
-void edge_mirror_set(struct edge_mirror *mirror, const char *name, struct buf *frames,
+void table_cache_set(struct table_cache *cache, const char *name, struct buf *frames,
                      struct buf *changes)
 {
-    struct object *object = TAILQ_FIRST(&mirror->marked);
+    struct object *object = TAILQ_FIRST(&cache->marked);
     ASSERT(object != NULL && strcmp(object->name, name) == 0);
-    replace_pointers(mirror, &object->frames, frames);
-    put_changes(mirror, &object->frames, frames, changes);
+    replace_pointers(cache, &object->frames, frames);
+    put_changes(cache, &object->frames, frames, changes);
     buf_fini(&object->frames);
     object->frames = *frames;
     *frames = BUF_INIT;
-    TAILQ_REMOVE(&mirror->marked, object, in_marked);
+    TAILQ_REMOVE(&cache->marked, object, in_marked);
     object->marked = false;
     if (object->frames.size_bytes == 0 && object->rejected_bytes == 0)
-        drop(mirror, object);
+        drop(cache, object);
 }
 
-bool edge_mirror_has(const struct edge_mirror *mirror, const char *prefix)
+bool table_cache_has_prefix(const struct table_cache *cache, const char *prefix)
 {
-    return first_with(mirror, prefix) != NULL;
+    return first_with(cache, prefix) != NULL;
 }
 
-void edge_mirror_rewind(struct edge_mirror *mirror)
+void table_cache_rewind(struct table_cache *cache)
 {
-    mirror->next = RB_MIN(objects, &mirror->objects);
+    cache->next = RB_MIN(objects, &cache->objects);
 }
 
-bool edge_mirror_repeat(struct edge_mirror *mirror, struct buf *frames)
+bool table_cache_next(struct table_cache *cache, struct buf *frames)
 {
-    const struct object *object = mirror->next;
-    struct edge_frame frame;
+    const struct object *object = cache->next;
+    struct ingress_frame frame;
     if (object == NULL)
         return false;
     for (size_t at = 0; next_frame(&object->frames, &at, &frame);)
-        put_entry(mirror, &frame, frames);
-    mirror->next = RB_NEXT(objects, &mirror->objects, mirror->next);
+        put_entry(cache, &frame, frames);
+    cache->next = RB_NEXT(objects, &cache->objects, cache->next);
     return true;
 }

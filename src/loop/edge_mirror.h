@@ -10,35 +10,35 @@
 
 /* Limits the frames of a group: the objects whose names match up to the last '/', such as a
  * namespace's Services. It allows about 50,000 pods behind headless Services. */
-#define EDGE_MIRROR_GROUP_BYTES_MAX ((size_t)16 << 20)
+#define TABLE_CACHE_GROUP_BYTES_MAX ((size_t)16 << 20)
 
-struct edge_mirror;
+struct table_cache;
 
-struct edge_mirror *edge_mirror_new(void);
-void edge_mirror_free(struct edge_mirror *mirror); /* Accepts NULL. */
+struct table_cache *table_cache_new(void);
+void table_cache_free(struct table_cache *cache); /* Accepts NULL. */
 
 /* Marks the object's frames for rebuilding. */
-void edge_mirror_mark(struct edge_mirror *mirror, const char *object);
+void table_cache_mark(struct table_cache *cache, const char *object);
 /* Returns the object that was marked first, or NULL. The name is valid until that object is set. */
-const char *edge_mirror_marked(const struct edge_mirror *mirror);
+const char *table_cache_marked(const struct table_cache *cache);
 /* Checks an object against its group's budget; call it before `table_cache_set`. Returns false and
  * empties `frames` if they do not fit. The object is marked again when space is free. */
-bool edge_mirror_admit(struct edge_mirror *mirror, const char *object, struct buf *frames);
+bool table_cache_admit(struct table_cache *cache, const char *object, struct buf *frames);
 /* Unmarks the object and takes ownership of its new frames. Appends new and changed entries to
  * `changes`, then empty entries for removed ones. O(n log n) in its frames. */
-void edge_mirror_set(struct edge_mirror *mirror, const char *object, struct buf *frames,
+void table_cache_set(struct table_cache *cache, const char *object, struct buf *frames,
                      struct buf *changes);
 
 /* Returns the size of the largest group, or the limit if any group has rejected an object.
  * O(groups). */
-size_t edge_mirror_largest_bytes(struct edge_mirror *mirror);
+size_t table_cache_largest_bytes(struct table_cache *cache);
 
 /* Returns true if an object whose name starts with `prefix` has frames. O(log n). */
-bool edge_mirror_has(const struct edge_mirror *mirror, const char *prefix);
+bool table_cache_has_prefix(const struct table_cache *cache, const char *prefix);
 
 /* To get all frames, call `table_cache_rewind` and then `table_cache_next` until it returns
  * false. */
-void edge_mirror_rewind(struct edge_mirror *mirror);
-bool edge_mirror_repeat(struct edge_mirror *mirror, struct buf *frames);
+void table_cache_rewind(struct table_cache *cache);
+bool table_cache_next(struct table_cache *cache, struct buf *frames);
 
 #endif

@@ -7,8 +7,8 @@
 #include "base/tree.h"
 #include "dns/zone.h"
 
-struct offer {
-    RB_ENTRY(offer) node;
+struct candidate {
+    RB_ENTRY(candidate) node;
     struct bytes key, value;
     bool dashed; /* The name is derived from the address. */
 };
@@ -21,7 +21,7 @@ static int compare_bytes(struct bytes a, struct bytes b)
 }
 
 /* Orders by address, with the best candidate first. */
-static int compare(const struct offer *a, const struct offer *b)
+static int compare(const struct candidate *a, const struct candidate *b)
 {
     int order = compare_bytes(a->key, b->key);
     if (order == 0)
@@ -29,79 +29,79 @@ static int compare(const struct offer *a, const struct offer *b)
     return order != 0 ? order : compare_bytes(a->value, b->value);
 }
 
-RB_HEAD(offers, offer);
-TREE_GENERATE(offers, offer, node, compare)
+RB_HEAD(candidates, candidate);
+TREE_GENERATE(candidates, candidate, node, compare)
 
-struct edge_pointers {
-    struct offers offers;
+struct ptr_records {
+    struct candidates candidates;
 };
 
-struct edge_pointers *edge_pointers_new(void)
+struct ptr_records *ptr_records_new(void)
 {
-    struct edge_pointers *pointers = MEM_NEW(struct edge_pointers);
-    RB_INIT(&pointers->offers);
+    struct ptr_records *pointers = MEM_NEW(struct ptr_records);
+    RB_INIT(&pointers->candidates);
     return pointers;
 }
 
-static void drop(struct edge_pointers *pointers, struct offer *offer)
+static void drop(struct ptr_records *pointers, struct candidate *candidate)
 {
-    RB_REMOVE(offers, &pointers->offers, offer);
-    mem_free(offer);
+    RB_REMOVE(candidates, &pointers->candidates, candidate);
+    mem_free(candidate);
 }
 
-void edge_pointers_free(struct edge_pointers *pointers)
+void ptr_records_free(struct ptr_records *pointers)
 {
     if (pointers == NULL)
         return;
-    while (!RB_EMPTY(&pointers->offers))
-        drop(pointers, RB_ROOT(&pointers->offers));
+    while (!RB_EMPTY(&pointers->candidates))
+        drop(pointers, RB_ROOT(&pointers->candidates));
     mem_free(pointers);
 }
 
 /* Returns false if the frame is not a PTR entry. */
-static bool offer_of(const struct edge_frame *frame, struct offer *ret_offer)
+static bool candidate_of(const struct ingress_frame *frame, struct candidate *ret_candidate)
 {
     struct bytes records = frame->value, data;
     uint16_t type;
     uint8_t ignored[4];
-    if (frame->kind != EDGE_NAME || !dns_record_take(&records, &type, &data) ||
+    if (frame->kind != INGRESS_NAME || !dns_record_take(&records, &type, &data) ||
         type != DNS_TYPE_PTR)
         return false;
     ASSERT(data.size_bytes <= DNS_NAME_BYTES_MAX);
     struct dns_name name = {.size_bytes = (uint8_t)data.size_bytes};
     memcpy(name.data, data.data, data.size_bytes);
-    *ret_offer = (struct offer){.key = frame->key,
-                                .value = frame->value,
-                                .dashed = dns_name_dashed_address(&name, ignored)};
+    *ret_candidate = (struct candidate){.key = frame->key,
+                                        .value = frame->value,
+                                        .dashed = dns_name_dashed_address(&name, ignored)};
     return true;
 }
 
-void edge_pointers_add(struct edge_pointers *pointers, const struct edge_frame *frame)
+void ptr_records_add(struct ptr_records *pointers, const struct ingress_frame *frame)
 {
-    struct offer wanted;
-    if (!offer_of(frame, &wanted))
+    struct candidate wanted;
+    if (!candidate_of(frame, &wanted))
         return;
-    struct offer *offer = MEM_NEW(struct offer);
-    *offer = wanted;
-    if (RB_INSERT(offers, &pointers->offers, offer) != NULL)
-        mem_free(offer);
+    struct candidate *candidate = MEM_NEW(struct candidate);
+    *candidate = wanted;
+    if (RB_INSERT(candidates, &pointers->candidates, candidate) != NULL)
+        mem_free(candidate);
 }
 
-void edge_pointers_remove(struct edge_pointers *pointers, const struct edge_frame *frame)
+void ptr_records_remove(struct ptr_records *pointers, const struct ingress_frame *frame)
 {
-    struct offer wanted;
-    if (!offer_of(frame, &wanted))
+    struct candidate wanted;
+    if (!candidate_of(frame, &wanted))
         return;
-    struct offer *offer = RB_FIND(offers, &pointers->offers, &wanted);
-    if (offer != NULL)
-        drop(pointers, offer);
+    struct candidate *candidate = RB_FIND(candidates, &pointers->candidates, &wanted);
+    if (candidate != NULL)
+        drop(pointers, candidate);
 }
 
-struct bytes edge_pointers_choose(struct edge_pointers *pointers, const struct edge_frame *frame)
+struct bytes ptr_records_choose(struct ptr_records *pointers, const struct ingress_frame *frame)
 {
-    struct offer least = {.key = frame->key};
-    if (frame->kind != EDGE_NAME)
+    struct candidate least = {.key = frame->key};
+    if (frame->kind != INGRESS_NAME)
         return frame->value;
-    const struct offer *best = RB_NFIND(offers, &pointers->offers, &least);
+    const struct candidate *best = RB_NFIND(candidates, &pointers->candidates, &least);
     return best != NULL && compare_bytes(best->key, frame->key) == 0 ? best->value : frame->value;
 }

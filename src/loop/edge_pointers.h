@@ -9,16 +9,16 @@
 
 #include "edge/feed.h"
 
-struct edge_pointers;
+struct ptr_records;
 
-struct edge_pointers *edge_pointers_new(void);
-void edge_pointers_free(struct edge_pointers *pointers); /* Accepts NULL. */
+struct ptr_records *ptr_records_new(void);
+void ptr_records_free(struct ptr_records *pointers); /* Accepts NULL. */
 
 /* Borrows the bytes of the frame until it is removed. Equal frames count as one. */
-void edge_pointers_add(struct edge_pointers *pointers, const struct edge_frame *frame);
-void edge_pointers_remove(struct edge_pointers *pointers, const struct edge_frame *frame);
+void ptr_records_add(struct ptr_records *pointers, const struct ingress_frame *frame);
+void ptr_records_remove(struct ptr_records *pointers, const struct ingress_frame *frame);
 
 /* Returns the best candidate for the frame's key, or the frame's own value if there is none. */
-struct bytes edge_pointers_choose(struct edge_pointers *pointers, const struct edge_frame *frame);
+struct bytes ptr_records_choose(struct ptr_records *pointers, const struct ingress_frame *frame);
 
 #endif

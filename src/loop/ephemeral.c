@@ -39,7 +39,7 @@ static void finish(struct addition *addition, const struct error *error)
 static bool is_granted(const struct addition *addition)
 {
     struct agent *agent = addition->agent;
-    const struct spec_pod *spec = &addition->podspec->spec;
+    const struct model_pod *spec = &addition->podspec->spec;
     struct image_reference reference;
     struct image_known known;
     struct error ignored = ERROR_INIT;
@@ -47,8 +47,8 @@ static bool is_granted(const struct addition *addition)
     if (image_reference_parse(spec->containers[0].image, &reference, &ignored) < 0 ||
         !image_store_has(agent->images, &reference, &known))
         return true;
-    logins_name(agent, spec, &secrets);
-    bool granted = imagescope_is_granted(agent->options->data_dir, &known, buf_text(&secrets));
+    pull_secrets_list(agent, spec, &secrets);
+    bool granted = image_scope_is_granted(agent->options->data_dir, &known, buf_text(&secrets));
     buf_fini(&secrets);
     return granted;
 }
@@ -67,7 +67,7 @@ static int hold_image(const struct addition *addition, struct error *error)
                          error) < 0)
         return -1;
     podspec->images_count = 1;
-    if (imagescope_check(podspec->images[0], podspec->spec.namespace_name, error) < 0)
+    if (image_scope_check(podspec->images[0], podspec->spec.namespace_name, error) < 0)
         return -1;
     if (!is_granted(addition))
         return error_set(error, ERROR_DENIED,
@@ -84,10 +84,10 @@ static int start(const struct addition *addition, struct error *error)
     char host_ip[ADDRESS_TEXT_BYTES_MAX];
     struct podspec_place place;
     podspec_place_here(agent, addition->pod_uid, addition->key, host_ip, &place);
-    podaccess_add(agent, podspec);
+    service_account_add(agent, podspec);
     if (configs_read(agent, podspec, &place, error) < 0 ||
-        spec_config_check(&podspec->spec, podspec->configs, error) < 0 ||
-        claims_read(agent, podspec, error) < 0 || hold_image(addition, error) < 0 ||
+        model_config_check(&podspec->spec, podspec->configs, error) < 0 ||
+        pvc_read(agent, podspec, error) < 0 || hold_image(addition, error) < 0 ||
         podspec_translate(podspec, &place, error) < 0)
         return -1;
     struct runtime_container container = podspec->pod.containers[0];
@@ -109,7 +109,7 @@ static void on_pull(void *user, const struct api_pull *state)
     if (!state->ended)
         return;
     struct error error = state->error != NULL ? *state->error : ERROR_INIT;
-    pullclient_leave(addition->agent, addition->pull);
+    pull_client_leave(addition->agent, addition->pull);
     if (error.code == ERROR_NONE) {
         try_start(addition);
         return;
@@ -120,13 +120,13 @@ static void on_pull(void *user, const struct api_pull *state)
 
 static bool has_image(const struct addition *addition)
 {
-    const struct spec_container *container = &addition->podspec->spec.containers[0];
+    const struct model_container *container = &addition->podspec->spec.containers[0];
     struct error ignored = ERROR_INIT;
     struct image *image = NULL;
-    if (container->pull_policy == SPEC_PULL_ALWAYS || !is_granted(addition) ||
+    if (container->pull_policy == MODEL_PULL_ALWAYS || !is_granted(addition) ||
         image_store_find(addition->agent->images, container->image, &image, &ignored) < 0)
         /* Starting then reports the missing image. */
-        return container->pull_policy == SPEC_PULL_NEVER;
+        return container->pull_policy == MODEL_PULL_NEVER;
     image_free(image);
     return true;
 }
@@ -134,13 +134,13 @@ static bool has_image(const struct addition *addition)
 /* Fails if the container needs a privilege that this node forbids. */
 static int check_forbidden(const struct agent *agent, struct bytes body, struct error *error)
 {
-    spec_privileges_t forbidden = 0;
-    if (machine_forbidden(agent->options->forbid, &forbidden, error) < 0)
+    model_privileges_t forbidden = 0;
+    if (host_forbidden(agent->options->forbid, &forbidden, error) < 0)
         return -1;
-    forbidden &= spec_privileges_of(body);
+    forbidden &= model_privileges_of(body);
     return forbidden == 0 ? 0
                           : error_set(error, ERROR_DENIED, "node %s forbids %s", agent->name,
-                                      spec_privilege_name(forbidden));
+                                      model_privilege_name(forbidden));
 }
 
 void ephemeral_add(void *context, const uint8_t pod_uid[static 16], const char *key,
@@ -167,8 +167,8 @@ void ephemeral_add(void *context, const uint8_t pod_uid[static 16], const char *
         return;
     }
     if (result == 0)
-        result = pullclient_join(agent, addition->podspec->spec.containers[0].image, on_pull,
-                                 addition, &addition->pull, &error);
+        result = pull_client_join(agent, addition->podspec->spec.containers[0].image, on_pull,
+                                  addition, &addition->pull, &error);
     if (result < 0)
         finish(addition, &error);
 }

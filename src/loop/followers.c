@@ -10,12 +10,12 @@
 #include "spec/kind.h"
 #include "spec/stored.h"
 
-#define FOLLOWS "shoal.dev/restart-on-change"
+#define RESTART_ANNOTATION "shoal.dev/restart-on-change"
 /* Template annotation with the revision of the newest object that the pods have read. */
-#define CHANGED "shoal.dev/configs-changed"
+#define CHANGED_ANNOTATION "shoal.dev/configs-changed"
 
 /* Returns the workload's pod template. */
-static json_t *template_of(json_t *root, const struct spec_kind_info *kind)
+static json_t *template_of(json_t *root, const struct model_kind_info *kind)
 {
     for (const char *const *key = kind->pod_keys; *key != NULL; key++)
         root = json_object_get(root, *key);
@@ -33,33 +33,34 @@ static const char *annotation_of(const json_t *object, const char *name)
 static struct wire_version newest_config(const struct agent *agent, struct bytes body)
 {
     struct wire_version newest = {.hlc = 0};
-    struct spec_pod pod;
+    struct model_pod pod;
     struct error ignored = ERROR_INIT;
-    if (spec_pod_decode(body, &pod, &ignored) < 0)
+    if (model_pod_decode(body, &pod, &ignored) < 0)
         return newest;
-    json_t *names = spec_config_names(&pod);
+    json_t *names = model_config_names(&pod);
     const char *name = NULL;
     json_t *none = NULL;
     json_object_foreach(names, name, none)
     {
-        char text[SPEC_KEY_TEXT_BYTES_MAX];
-        struct spec_key key;
-        struct brain_object object;
-        if (spec_config_object(&pod, name, &key) &&
-            brain_object(agent->brain, spec_key_format(&key, text), &object) &&
+        char text[MODEL_KEY_TEXT_BYTES_MAX];
+        struct model_key key;
+        struct core_object object;
+        if (model_config_object(&pod, name, &key) &&
+            core_object(agent->core, model_key_format(&key, text), &object) &&
             object.version.hlc > newest.hlc)
             newest = object.version;
     }
     json_decref(names);
-    spec_pod_fini(&pod);
+    model_pod_fini(&pod);
     return newest;
 }
 
 /* Returns the HLC time of the workload's last such restart, or of its creation. */
-static uint64_t read_hlc(const struct brain_object *object, const json_t *root,
-                         const struct spec_kind_info *kind)
+static uint64_t read_hlc(const struct core_object *object, const json_t *root,
+                         const struct model_kind_info *kind)
 {
-    const char *changed = annotation_of(template_of((json_t *)(uintptr_t)root, kind), CHANGED);
+    const char *changed =
+        annotation_of(template_of((json_t *)(uintptr_t)root, kind), CHANGED_ANNOTATION);
     return changed[0] != '\0' ? strtoull(changed, NULL, 10) : object->created_wall_ms << 16;
 }
 
@@ -70,7 +71,7 @@ static void on_written(void *user, enum error_code code, const char *message, st
     struct agent *agent = user;
     (void)object;
     if (code == ERROR_CONFLICT) /* The workload changed concurrently, so check it again. */
-        configs_look_again(agent);
+        configs_refresh(agent);
     else if (code != ERROR_NONE && code != ERROR_NOT_FOUND)
         agent_log(agent, "cannot restart a workload after a ConfigMap or Secret change: %s",
                   message);
@@ -80,7 +81,7 @@ static void on_written(void *user, enum error_code code, const char *message, st
 static void restart(struct agent *agent, const char *key, json_t *root, uint64_t hlc,
                     uint64_t changed_hlc)
 {
-    json_t *template = template_of(root, spec_key_kind(key));
+    json_t *template = template_of(root, model_key_kind(key));
     json_t *metadata = json_object_get(template, "metadata");
     if (metadata == NULL) {
         metadata = json_object();
@@ -91,58 +92,60 @@ static void restart(struct agent *agent, const char *key, json_t *root, uint64_t
         annotations = json_object();
         (void)json_object_set_new(metadata, "annotations", annotations);
     }
-    (void)json_object_set_new(annotations, CHANGED, json_sprintf("%" PRIu64, changed_hlc));
+    (void)json_object_set_new(annotations, CHANGED_ANNOTATION,
+                              json_sprintf("%" PRIu64, changed_hlc));
     char *text = json_dumps(root, JSON_COMPACT | JSON_SORT_KEYS);
-    const struct brain_request request = {.verb = BRAIN_REPLACE,
-                                          .key = key,
-                                          .body = {(const uint8_t *)text, strlen(text)},
-                                          .precondition_hlc = hlc};
+    const struct core_request request = {.verb = CORE_REPLACE,
+                                         .key = key,
+                                         .body = {(const uint8_t *)text, strlen(text)},
+                                         .precondition_hlc = hlc};
     agent_log(agent, "restarting %s: one of its ConfigMaps or Secrets has changed", key);
     host_submit(agent, &request, on_written, agent);
     free(text);
 }
 
-bool followers_check_next(struct agent *agent)
+bool reloader_check_next(struct agent *agent)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object object;
-    void *first = json_object_iter(agent->followers);
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    void *first = json_object_iter(agent->reloader);
     if (first == NULL)
         return false;
     (void)snprintf(key, sizeof(key), "%s", json_object_iter_key(first));
-    (void)json_object_del(agent->followers, key);
-    if (!brain_object(agent->brain, key, &object))
+    (void)json_object_del(agent->reloader, key);
+    if (!core_object(agent->core, key, &object))
         return true;
-    json_t *root = spec_stored_parse(object.body.data, object.body.size_bytes);
-    if (strcmp(annotation_of(root, FOLLOWS), "true") == 0) {
+    json_t *root = model_stored_parse(object.body.data, object.body.size_bytes);
+    if (strcmp(annotation_of(root, RESTART_ANNOTATION), "true") == 0) {
         const struct wire_version newest = newest_config(agent, object.body);
         if (newest.node == agent->identity.id &&
-            newest.hlc > read_hlc(&object, root, spec_key_kind(key)))
+            newest.hlc > read_hlc(&object, root, model_key_kind(key)))
             restart(agent, key, root, object.version.hlc, newest.hlc);
     }
     json_decref(root);
     return true;
 }
 
-static bool enqueue(void *context, const struct brain_object *object)
+static bool enqueue(void *context, const struct core_object *object)
 {
     /* Most workloads lack the annotation, and a string search is much cheaper than parsing. */
-    if (memmem(object->body.data, object->body.size_bytes, FOLLOWS, strlen(FOLLOWS)) != NULL)
+    if (memmem(object->body.data, object->body.size_bytes, RESTART_ANNOTATION,
+               strlen(RESTART_ANNOTATION)) != NULL)
         (void)json_object_set_new(context, object->key, json_null());
     return true;
 }
 
-void followers_enqueue(struct agent *agent, const char *namespace_name)
+void reloader_enqueue(struct agent *agent, const char *namespace_name)
 {
-    if (agent->followers == NULL)
-        agent->followers = json_object();
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
-        char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    if (agent->reloader == NULL)
+        agent->reloader = json_object();
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+        char prefix[MODEL_KEY_TEXT_BYTES_MAX];
         /* Other kinds are not restarted. A CronJob's next Job picks up the change. */
-        if (!kind->rolled_out)
+        if (!kind->has_rollouts)
             continue;
-        (void)spec_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
-        brain_each_object(agent->brain, prefix, enqueue, agent->followers);
+        (void)model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
+        core_each_object(agent->core, prefix, enqueue, agent->reloader);
     }
 }

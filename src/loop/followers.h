@@ -12,9 +12,9 @@
 
 /* Queues the workloads to check after ConfigMaps or Secrets have changed in a namespace, or in any
  * if it is "". Does not parse them. */
-void followers_enqueue(struct agent *agent, const char *namespace_name);
+void reloader_enqueue(struct agent *agent, const char *namespace_name);
 /* Checks one queued workload and restarts it if necessary. Returns false if the queue was empty.
  * Must not be called during a step. */
-bool followers_check_next(struct agent *agent);
+bool reloader_check_next(struct agent *agent);
 
 #endif

@@ -12,7 +12,7 @@
 #include "tls/authority.h"
 
 /* Interval between checks of the listeners and the certificate. */
-#define TEND_MS 10000
+#define RECONCILE_MS 10000
 /* Certificates are valid for a year. Renewing early helps a node whose clock has jumped. */
 #define RENEW_S   (30 * UINT64_C(86400))
 #define NAMES_MAX 16
@@ -25,7 +25,7 @@ struct listener {
     bool is_open;
 };
 
-struct gate {
+struct api_port {
     struct agent *agent;
     uv_timer_t timer;
     struct api_child *proxy;
@@ -40,20 +40,20 @@ struct gate {
 
 /* Updates the certificate authority from the key ring. Returns false if the ring has no authority
  * key yet. */
-static bool take_authority(struct gate *gate)
+static bool update_authority(struct api_port *api_port)
 {
     struct wire_ring_key key;
-    if (!keys_secret(gate->agent, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key))
+    if (!keys_secret(api_port->agent, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key))
         return false;
     uint64_t begin_wall_s =
         tls_authority_begin_s(key.created_wall_ms / 1000, agent_now().wall_ms / 1000);
-    if (gate->authority == NULL || key.fingerprint != gate->authority_fingerprint ||
-        begin_wall_s != gate->authority_wall_s) {
-        tls_authority_free(gate->authority);
-        gate->authority = tls_authority_new(key.secret, begin_wall_s);
-        gate->authority_wall_s = begin_wall_s;
-        gate->authority_fingerprint = key.fingerprint;
-        gate->issued_wall_s = 0;
+    if (api_port->authority == NULL || key.fingerprint != api_port->authority_fingerprint ||
+        begin_wall_s != api_port->authority_wall_s) {
+        tls_authority_free(api_port->authority);
+        api_port->authority = tls_authority_new(key.secret, begin_wall_s);
+        api_port->authority_wall_s = begin_wall_s;
+        api_port->authority_fingerprint = key.fingerprint;
+        api_port->issued_wall_s = 0;
     }
     explicit_bzero(&key, sizeof(key));
     return true;
@@ -96,9 +96,9 @@ static size_t list_addresses(const struct agent *agent, struct address ret_addre
     return count;
 }
 
-static void issue(struct gate *gate, uint64_t now_wall_s)
+static void issue(struct api_port *api_port, uint64_t now_wall_s)
 {
-    const struct agent *agent = gate->agent;
+    const struct agent *agent = api_port->agent;
     struct address addresses[ADDRESSES_MAX];
     const char *names[NAMES_MAX] = {agent->name,
                                     API_COMMON_NAME,
@@ -113,32 +113,32 @@ static void issue(struct gate *gate, uint64_t now_wall_s)
                                   .addresses = addresses,
                                   .addresses_count = list_addresses(agent, addresses)};
     struct buf certificate = BUF_INIT, key = BUF_INIT;
-    tls_authority_issue(gate->authority, &all, now_wall_s, &certificate, &key);
-    api_child_set_certificate(gate->proxy, buf_text(&certificate), buf_text(&key));
+    tls_authority_issue(api_port->authority, &all, now_wall_s, &certificate, &key);
+    api_child_set_certificate(api_port->proxy, buf_text(&certificate), buf_text(&key));
     explicit_bzero(key.data, key.size_bytes);
     buf_fini(&certificate);
     buf_fini(&key);
-    gate->issued_wall_s = now_wall_s;
-    gate->issued_to = agent->advertise;
+    api_port->issued_wall_s = now_wall_s;
+    api_port->issued_to = agent->advertise;
 }
 
-static bool tend_certificate(struct gate *gate)
+static bool reconcile_certificate(struct api_port *api_port)
 {
     uint64_t now_wall_s = agent_now().wall_ms / 1000;
-    if (!take_authority(gate))
+    if (!update_authority(api_port))
         return false;
-    if (now_wall_s < gate->issued_wall_s || now_wall_s > gate->issued_wall_s + RENEW_S ||
-        !address_equal(&gate->issued_to, &gate->agent->advertise))
-        issue(gate, now_wall_s);
+    if (now_wall_s < api_port->issued_wall_s || now_wall_s > api_port->issued_wall_s + RENEW_S ||
+        !address_equal(&api_port->issued_to, &api_port->agent->advertise))
+        issue(api_port, now_wall_s);
     return true;
 }
 
-bool gate_authority(void *context, struct buf *text)
+bool api_port_authority(void *context, struct buf *text)
 {
-    struct gate *gate = ((struct agent *)context)->gate;
-    if (gate == NULL || !take_authority(gate))
+    struct api_port *api_port = ((struct agent *)context)->api_port;
+    if (api_port == NULL || !update_authority(api_port))
         return false;
-    tls_authority_text(gate->authority, text);
+    tls_authority_text(api_port->authority, text);
     return true;
 }
 
@@ -166,84 +166,85 @@ static int listen_at(const struct address *address)
     return -errnum;
 }
 
-static void close_listener(struct gate *gate, size_t index)
+static void close_listener(struct api_port *api_port, size_t index)
 {
-    api_child_set_listener(gate->proxy, index, -1);
-    gate->listeners[index].is_open = false;
+    api_child_set_listener(api_port->proxy, index, -1);
+    api_port->listeners[index].is_open = false;
 }
 
-static void open_listener(struct gate *gate, size_t index, const struct address *address,
+static void open_listener(struct api_port *api_port, size_t index, const struct address *address,
                           struct error *error)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
     int fd = listen_at(address);
-    gate->listeners[index] = (struct listener){.address = *address, .is_open = fd >= 0};
+    api_port->listeners[index] = (struct listener){.address = *address, .is_open = fd >= 0};
     if (fd >= 0)
-        api_child_set_listener(gate->proxy, index, fd);
+        api_child_set_listener(api_port->proxy, index, fd);
     if (fd < 0)
         (void)error_set(error, ERROR_UNAVAILABLE,
                         "%s: %s; free the port, or choose another with --api-port",
                         address_format(address, text), strerror(-fd));
     else if (index == 0)
-        agent_log(gate->agent, "serving the Kubernetes API at https://%s (shoal kubeconfig)",
+        agent_log(api_port->agent, "serving the Kubernetes API at https://%s (shoal kubeconfig)",
                   address_format(address, text));
 }
 
-static void tend_port(struct gate *gate)
+static void reconcile_port(struct api_port *api_port)
 {
     struct error error = ERROR_INIT;
-    struct address wanted[2] = {gate->agent->advertise,
+    struct address wanted[2] = {api_port->agent->advertise,
                                 {.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}}};
     for (size_t i = 0; i < 2; i++) {
-        const struct listener *listener = &gate->listeners[i];
-        wanted[i].port = gate->agent->options->api_port;
+        const struct listener *listener = &api_port->listeners[i];
+        wanted[i].port = api_port->agent->options->api_port;
         if (i == 1 && address_equal(&wanted[0], &wanted[1]))
             continue;
         if (listener->is_open && !address_equal(&listener->address, &wanted[i]))
-            close_listener(gate, i);
+            close_listener(api_port, i);
         if (!listener->is_open)
-            open_listener(gate, i, &wanted[i], &error);
+            open_listener(api_port, i, &wanted[i], &error);
     }
-    agent_failure(gate->agent, "APIUnavailable", "Kubernetes clients cannot connect", &error);
+    agent_failure(api_port->agent, "APIUnavailable", "Kubernetes clients cannot connect", &error);
 }
 
 /* ---- lifecycle */
 
-static void tend(uv_timer_t *timer)
+static void reconcile(uv_timer_t *timer)
 {
-    struct gate *gate = timer->data;
-    if (gate->agent->options->api_port != 0 && gate->agent->listening && tend_certificate(gate))
-        tend_port(gate);
+    struct api_port *api_port = timer->data;
+    if (api_port->agent->options->api_port != 0 && api_port->agent->listening &&
+        reconcile_certificate(api_port))
+        reconcile_port(api_port);
 }
 
-void gate_open(struct agent *agent)
+void api_port_open(struct agent *agent)
 {
-    struct gate *gate = MEM_NEW(struct gate);
-    gate->agent = agent;
-    gate->proxy = api_child_new(agent);
-    ASSERT(uv_timer_init(agent->loop, &gate->timer) == 0);
-    gate->timer.data = gate;
-    agent->gate = gate;
+    struct api_port *api_port = MEM_NEW(struct api_port);
+    api_port->agent = agent;
+    api_port->proxy = api_child_new(agent);
+    ASSERT(uv_timer_init(agent->loop, &api_port->timer) == 0);
+    api_port->timer.data = api_port;
+    agent->api_port = api_port;
 }
 
-void gate_tend(struct agent *agent)
+void api_port_reconcile(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->gate->timer, tend, 0, TEND_MS);
+    (void)uv_timer_start(&agent->api_port->timer, reconcile, 0, RECONCILE_MS);
 }
 
-void gate_close(struct agent *agent)
+void api_port_close(struct agent *agent)
 {
-    if (agent->gate == NULL)
+    if (agent->api_port == NULL)
         return;
-    api_child_close(agent->gate->proxy);
-    uv_close((uv_handle_t *)&agent->gate->timer, NULL);
+    api_child_close(agent->api_port->proxy);
+    uv_close((uv_handle_t *)&agent->api_port->timer, NULL);
 }
 
-void gate_free(struct agent *agent)
+void api_port_free(struct agent *agent)
 {
-    if (agent->gate == NULL)
+    if (agent->api_port == NULL)
         return;
-    api_child_free(agent->gate->proxy);
-    tls_authority_free(agent->gate->authority);
-    mem_free(agent->gate);
+    api_child_free(agent->api_port->proxy);
+    tls_authority_free(agent->api_port->authority);
+    mem_free(agent->api_port);
 }

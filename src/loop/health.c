@@ -26,7 +26,7 @@ static struct limit_usage open_files(struct agent *agent)
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     if (now_boot_ms >= agent->files_due_boot_ms) {
         struct api_process process;
-        accounts_process(agent, &process);
+        metrics_process(agent, &process);
         agent->open_files = (struct limit_usage){process.files_count, process.files_max};
         agent->files_due_boot_ms = now_boot_ms + FILES_COUNT_MS;
     }
@@ -40,9 +40,9 @@ void health_measure_limits(void *context, struct limits *ret_limits)
     struct disk_usage state;
     *ret_limits = (struct limits){.of = {{0}}};
     disk_usage(agent->disk, &state);
-    brain_measure_limits(agent->brain, ret_limits);
+    core_measure_limits(agent->core, ret_limits);
     api_measure_limits(agent->api, ret_limits);
-    of[LIMIT_NAMESPACE_DNS_BYTES] = edge_largest_namespace(agent);
+    of[LIMIT_NAMESPACE_DNS_BYTES] = ingress_proxy_largest_namespace(agent);
     of[LIMIT_POLICY_PERCENT] = (struct limit_usage){policies_budget_percent(agent), 100};
     of[LIMIT_DISK_BYTES] = disk_space(agent->options->data_dir);
     of[LIMIT_STATE_FILE_BYTES] = (struct limit_usage){state.used_bytes, state.file_bytes_max};
@@ -69,8 +69,8 @@ static void check_limits(struct agent *agent)
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
-    struct brain_member self;
-    bool shares_name = brain_member(agent->brain, agent->identity.id, &self) && self.name_shared;
+    struct core_member self;
+    bool shares_name = core_member(agent->core, agent->identity.id, &self) && self.name_shared;
     agent_problem(agent, "DuplicateName", PROBLEM_ERROR,
                   shares_name ? "another live node has the same name; restart one of them with "
                                 "another --name"
@@ -80,7 +80,7 @@ static void on_timer(uv_timer_t *timer)
                       ? "the disk is full, so the node accepts only deletions; free some space"
                       : NULL);
     check_limits(agent);
-    peerfile_update(agent);
+    peer_file_update(agent);
 }
 
 void health_open(struct agent *agent)

@@ -23,10 +23,10 @@
 #include "volumelist.h"
 #include "volumesend.h"
 
-static struct brain *host_brain(void *context)
+static struct core *host_core(void *context)
 {
     struct agent *agent = context;
-    return agent->brain;
+    return agent->core;
 }
 
 static struct instant host_now(void *context)
@@ -67,48 +67,48 @@ static void host_usage_each(void *context, void (*each)(void *user, const struct
     runtime_each_usage(agent->runtime, true, each, user);
 }
 
-static struct usage host_usage_machine(void *context)
+static struct usage host_usage_node(void *context)
 {
     struct agent *agent = context;
-    return runtime_machine_usage(agent->runtime);
+    return runtime_node_usage(agent->runtime);
 }
 
 static size_t host_usage_hour(void *context, const char *namespace_name, const char *name,
                               uint32_t since_s, struct usage_point *ret_points)
 {
     const struct agent *agent = context;
-    return runtime_usage_hour(agent->runtime, namespace_name, name, since_s, ret_points);
+    return runtime_usage_history(agent->runtime, namespace_name, name, since_s, ret_points);
 }
 
-static uint64_t host_turn(void *context)
+static uint64_t host_iteration(void *context)
 {
     const struct agent *agent = context;
-    return agent->turns.count;
+    return agent->iterations.count;
 }
 
 static void host_wake(void *context)
 {
-    doors_arm(context);
+    listeners_arm(context);
 }
 
 /* ---- writes */
 
 /* A nearly full disk accepts only deletions, which free space. */
-static bool cannot_store(const struct agent *agent, const struct brain_request *request,
+static bool cannot_store(const struct agent *agent, const struct core_request *request,
                          struct error *error)
 {
     if (agent->disk_error.code != ERROR_NONE)
         (void)error_set(error, agent->disk_error.code,
                         "this node cannot store data: %.900s; try another node",
                         agent->disk_error.message);
-    else if (disk_is_low(agent->disk) && request->verb != BRAIN_DELETE)
+    else if (disk_is_low(agent->disk) && request->verb != CORE_DELETE)
         (void)error_set(error, ERROR_NO_SPACE,
                         "the disk of node %s is full and accepts only deletions; try another node",
                         agent->name);
     return error->code != ERROR_NONE;
 }
 
-void host_submit(void *context, const struct brain_request *request,
+void host_submit(void *context, const struct core_request *request,
                  void (*reply)(void *user, enum error_code code, const char *message,
                                struct bytes object),
                  void *user)
@@ -116,8 +116,8 @@ void host_submit(void *context, const struct brain_request *request,
     struct agent *agent = context;
     struct pending_submit *submit = MEM_NEW(struct pending_submit);
     *submit = (struct pending_submit){
-        .id = ++agent->submits_made_count, .reply = reply, .user = user, .next = agent->submits};
-    submit->waits_for_disk = (request->ack == BRAIN_ACK_LOCAL || request->ack == BRAIN_ACK_SHOWN) &&
+        .id = ++agent->submits_created_count, .reply = reply, .user = user, .next = agent->submits};
+    submit->waits_for_disk = (request->ack == CORE_ACK_LOCAL || request->ack == CORE_ACK_SHOWN) &&
                              request->strong == NULL;
     agent->submits = submit;
     struct event event = {.kind = EVENT_REQUEST, .request = *request};
@@ -133,11 +133,11 @@ void host_submit(void *context, const struct brain_request *request,
 }
 
 /* Moves the request from the pending list to the reply queue, with its response. */
-static void answer(struct agent *agent, struct pending_submit **link, enum error_code code,
-                   const char *message, struct bytes object)
+static void queue_reply(struct agent *agent, struct pending_submit **link, enum error_code code,
+                        const char *message, struct bytes object)
 {
     struct pending_submit *submit = *link;
-    struct pending_submit **end = &agent->answered;
+    struct pending_submit **end = &agent->replied;
     *link = submit->next;
     submit->next = NULL;
     submit->code = code;
@@ -162,9 +162,9 @@ void host_deliver(struct agent *agent)
     if (agent->stepping || agent->delivering)
         return;
     agent->delivering = true;
-    while (agent->answered != NULL) {
-        struct pending_submit *submit = agent->answered;
-        agent->answered = submit->next;
+    while (agent->replied != NULL) {
+        struct pending_submit *submit = agent->replied;
+        agent->replied = submit->next;
         submit->reply(submit->user, submit->code, buf_text(&submit->message),
                       (struct bytes){submit->object.data, submit->object.size_bytes});
         free_submit(submit);
@@ -174,7 +174,7 @@ void host_deliver(struct agent *agent)
 
 void host_forget_submits(struct agent *agent)
 {
-    struct pending_submit **const lists[] = {&agent->submits, &agent->answered};
+    struct pending_submit **const lists[] = {&agent->submits, &agent->replied};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         while (*lists[i] != NULL) {
             struct pending_submit *next = (*lists[i])->next;
@@ -192,7 +192,7 @@ void host_disk_failed(struct agent *agent)
                    agent->disk_error.message);
     for (struct pending_submit **link = &agent->submits; *link != NULL;) {
         if ((*link)->waits_for_disk)
-            answer(agent, link, agent->disk_error.code, message, (struct bytes){.data = NULL});
+            queue_reply(agent, link, agent->disk_error.code, message, (struct bytes){.data = NULL});
         else
             link = &(*link)->next;
     }
@@ -205,7 +205,7 @@ void host_reply(struct agent *agent, const struct effect *effect)
     while (*link != NULL && (*link)->id != effect->request)
         link = &(*link)->next;
     if (*link != NULL)
-        answer(agent, link, effect->code, (const char *)effect->text.data, effect->payload);
+        queue_reply(agent, link, effect->code, (const char *)effect->text.data, effect->payload);
 }
 
 /* ---- image loading; the slow final phase runs in a worker */
@@ -274,7 +274,7 @@ static void finish_done(uv_work_t *work, int status)
         load_done(upload);
         return;
     }
-    loaded_tell(agent, &upload->result.references, load_done, upload);
+    loaded_announce(agent, &upload->result.references, load_done, upload);
     pods_try_waiting(agent);
 }
 
@@ -323,9 +323,9 @@ static void host_image_each(void *context, void (*each)(void *user, const struct
     image_list_fini(&list);
 }
 
-static void host_key_make(void *context, struct wire_ring_key *ret_key)
+static void host_key_create(void *context, struct wire_ring_key *ret_key)
 {
-    keys_make(context, ret_key);
+    keys_generate(context, ret_key);
 }
 
 static bool host_key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
@@ -381,8 +381,8 @@ static int host_peer_open(void *context, uint64_t node, const struct api_peer_ca
                           void **ret_peer, struct error *error)
 {
     struct agent *agent = context;
-    struct brain_member member;
-    if (!brain_member(agent->brain, node, &member) || member.record == NULL)
+    struct core_member member;
+    if (!core_member(agent->core, node, &member) || member.record == NULL)
         return error_set(error, ERROR_NOT_FOUND, "unknown node %016llx", (unsigned long long)node);
     struct address address = {.port = member.record->address.port};
     memcpy(address.ip, member.record->address.ip, sizeof(address.ip));
@@ -436,74 +436,74 @@ void host_init(struct agent *agent, struct api_host *ret_host)
 {
     *ret_host = (struct api_host){
         .context = agent,
-        .brain = host_brain,
+        .core = host_core,
         .now = host_now,
-        .turn = host_turn,
+        .turn = host_iteration,
         .wake = host_wake,
         .node_name = agent->name,
         .version = SHOAL_VERSION,
         .cluster_id = agent->cluster_id,
         .data_dir = agent->options->data_dir,
-        .authority = gate_authority,
-        .await_last_requests = lastrequests_await,
-        .stays = lastrequests_cancel,
+        .authority = api_port_authority,
+        .drain_ingress = ingress_drain_await,
+        .resume_ingress = ingress_drain_cancel,
         .left = host_left,
-        .net_check = netcheck_begin,
-        .volumes_measure = volumelist_begin,
-        .volume_open = volumesend_open,
-        .volume_read = volumesend_read,
-        .volume_close = volumesend_close,
-        .volume_assign = volumeassign_begin,
-        .volume_copy = volumecopy_begin,
-        .volume_copied_bytes = volumecopy_bytes,
-        .volume_copy_cancel = volumecopy_cancel,
+        .net_check = net_check_begin,
+        .volumes_measure = volume_usage_begin,
+        .volume_open = volume_send_open,
+        .volume_read = volume_send_read,
+        .volume_close = volume_send_close,
+        .volume_assign = volume_adopt_begin,
+        .volume_copy = volume_receive_begin,
+        .volume_copied_bytes = volume_receive_bytes,
+        .volume_copy_cancel = volume_receive_cancel,
         .random = host_random,
-        .check_certificate = edge_check_certificate,
+        .check_certificate = ingress_proxy_check_certificate,
         .log = host_log,
         .usage_each = host_usage_each,
-        .usage_machine = host_usage_machine,
+        .usage_node = host_usage_node,
         .usage_hour = host_usage_hour,
-        .mark = marks_set,
+        .set_node_metadata = labels_set,
         .submit = host_submit,
-        .log_open = podlogs_open,
-        .log_open_ended = podlogs_open_ended,
-        .log_ended_when = podlogs_ended_when,
-        .log_read = podlogs_read,
-        .log_close = podlogs_close,
+        .log_open = pod_logs_open,
+        .log_open_terminated = pod_logs_open_ended,
+        .log_terminated_at = pod_logs_ended_when,
+        .log_read = pod_logs_read,
+        .log_close = pod_logs_close,
         .ephemeral_add = ephemeral_add,
-        .exec_open = podexec_open,
-        .exec_write = podexec_write,
-        .exec_queued_bytes = podexec_queued_bytes,
-        .exec_end_input = podexec_end_input,
-        .exec_pause = podexec_pause,
-        .exec_resize = podexec_resize,
-        .exec_close = podexec_close,
-        .dial_open = poddial_open,
-        .dial_write = poddial_write,
-        .dial_queued_bytes = poddial_queued_bytes,
-        .dial_shutdown = poddial_shutdown,
-        .dial_pause = poddial_pause,
-        .dial_close = poddial_close,
+        .exec_open = pod_exec_open,
+        .exec_write = pod_exec_write,
+        .exec_queued_bytes = pod_exec_queued_bytes,
+        .exec_end_input = pod_exec_end_input,
+        .exec_pause = pod_exec_pause,
+        .exec_resize = pod_exec_resize,
+        .exec_close = pod_exec_close,
+        .dial_open = pod_dial_open,
+        .dial_write = pod_dial_write,
+        .dial_queued_bytes = pod_dial_queued_bytes,
+        .dial_shutdown = pod_dial_shutdown,
+        .dial_pause = pod_dial_pause,
+        .dial_close = pod_dial_close,
         .image_begin = host_image_begin,
         .image_write = host_image_write,
         .image_finish = host_image_finish,
         .image_abort = host_image_abort,
         .image_each = host_image_each,
-        .image_pull = pullclient_join,
-        .image_pull_leave = pullclient_leave,
+        .image_pull = pull_client_join,
+        .image_pull_leave = pull_client_leave,
         .image_remove = prune_or_remove,
         .blob_open = blobs_open_one,
         .blob_read = blobs_read_one,
         .blob_close = blobs_close_one,
         .measure_limits = health_measure_limits,
-        .counter_each = accounts_counter_each,
-        .refused_each = accounts_refused_each,
-        .requests_each = edge_requests_each,
-        .key_make = host_key_make,
+        .counter_each = metrics_counter_each,
+        .rejected_each = metrics_rejected_each,
+        .requests_each = ingress_proxy_requests_each,
+        .key_generate = host_key_create,
         .key_secret = host_key_secret,
         .key_old = host_key_old,
-        .key_each = accounts_key_each,
-        .process = accounts_process,
+        .key_each = metrics_key_each,
+        .process = metrics_process,
         .backup_begin = backup_begin,
         .backup_read = backup_read,
         .backup_close = backup_close,

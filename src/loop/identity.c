@@ -121,7 +121,7 @@ static void on_tick(uv_timer_t *timer)
             on_failed(run, 0, &effect->address, &error);
     }
     effects_clear(&run->effects);
-    if (run->agent->brain != NULL)
+    if (run->agent->core != NULL)
         conclude(run->agent);
 }
 
@@ -144,7 +144,7 @@ static int begin(struct agent *agent, struct error *error)
     seal_random_identity(&temporary);
     run->temporary_id = temporary.id;
     int result =
-        net_open_guest(agent->loop, &agent->cluster, &temporary, &callbacks, &run->net, error);
+        net_open_joiner(agent->loop, &agent->cluster, &temporary, &callbacks, &run->net, error);
     seal_identity_fini(&temporary);
     if (result < 0) {
         mem_free(run);
@@ -246,7 +246,7 @@ static int raise_generation(struct agent *agent, uint64_t known, struct error *e
 
 int identity_open(struct agent *agent, const struct address *listen, struct error *error)
 {
-    if (machine_advertise(agent, listen, error) < 0 || begin(agent, error) < 0)
+    if (host_advertise(agent, listen, error) < 0 || begin(agent, error) < 0)
         return -1;
     struct identity_result result = await_result(agent);
     if (result.verdict == IDENTITY_UNDECIDED)
@@ -309,7 +309,7 @@ void identity_stop_pods(struct agent *agent)
                                           .run_dir = agent->options->run_dir,
                                           .cgroup_parent = agent->options->cgroup_parent,
                                           .node_name = agent->name,
-                                          .vault = podvault_of(agent)};
+                                          .cipher = pod_vault_of(agent)};
     agent_log(agent, "another host is running as this node: stopping local pods; volumes are kept");
     if (mark_rejected(agent, &error) < 0)
         agent_log(agent, "%s", error.message);

@@ -17,14 +17,14 @@
 
 static bool is_files(const char *name)
 {
-    return strncmp(name, SPEC_FILES_IMAGE, strlen(SPEC_FILES_IMAGE)) == 0;
+    return strncmp(name, MODEL_FILES_IMAGE, strlen(MODEL_FILES_IMAGE)) == 0;
 }
 
 static bool is_files_of(const char *name, const char *namespace_name)
 {
     if (!is_files(name))
         return false;
-    const char *owner = name + strlen(SPEC_FILES_IMAGE);
+    const char *owner = name + strlen(MODEL_FILES_IMAGE);
     size_t length = strcspn(owner, ":@");
     return length == strlen(namespace_name) && memcmp(owner, namespace_name, length) == 0;
 }
@@ -36,7 +36,7 @@ static int deny(const char *namespace_name, struct error *error)
                      namespace_name);
 }
 
-int imagescope_check_name(const char *reference, const char *namespace_name, struct error *error)
+int image_scope_check_name(const char *reference, const char *namespace_name, struct error *error)
 {
     return is_files(reference) && !is_files_of(reference, namespace_name)
                ? deny(namespace_name, error)
@@ -44,7 +44,7 @@ int imagescope_check_name(const char *reference, const char *namespace_name, str
 }
 
 /* Namespaces that produced identical files share one image, which has a name for each of them. */
-int imagescope_check(const struct image *image, const char *namespace_name, struct error *error)
+int image_scope_check(const struct image *image, const char *namespace_name, struct error *error)
 {
     bool files = false;
     for (size_t i = 0; i < image->references.count; i++) {
@@ -65,7 +65,7 @@ static void format_path(const char *data_dir, const char *id, char path[static P
 /* Returns 1 if the file lists the namespace of `secrets`, 0 if not, and -1 if there is no file. */
 static int find_namespace(const char *path, const char *secrets)
 {
-    char line[SPEC_NAMESPACE_CHARS_MAX + 2];
+    char line[MODEL_NAMESPACE_CHARS_MAX + 2];
     size_t length = strcspn(secrets, "/");
     bool found = false;
     FILE *file = fopen(path, "re");
@@ -77,8 +77,8 @@ static int find_namespace(const char *path, const char *secrets)
     return found;
 }
 
-bool imagescope_is_granted(const char *data_dir, const struct image_known *image,
-                           const char *secrets)
+bool image_scope_is_granted(const char *data_dir, const struct image_known *image,
+                            const char *secrets)
 {
     char path[PATH_MAX];
     format_path(data_dir, image->id, path);
@@ -112,8 +112,8 @@ static int add_namespace(DIR *directory, const char *id, const char *secrets)
     return written ? 0 : -1;
 }
 
-int imagescope_grant(const char *data_dir, struct image_store *store,
-                     const struct image_known *image, const char *secrets, struct error *error)
+int image_scope_grant(const char *data_dir, struct image_store *store,
+                      const struct image_known *image, const char *secrets, struct error *error)
 {
     char path[PATH_MAX], parent[PATH_MAX];
     format_path(data_dir, image->id, path);

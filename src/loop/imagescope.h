@@ -14,17 +14,17 @@
 #include "image/store.h"
 
 /* Fails with ERROR_DENIED if the reference names pipeline files of another namespace. */
-int imagescope_check_name(const char *reference, const char *namespace_name, struct error *error);
+int image_scope_check_name(const char *reference, const char *namespace_name, struct error *error);
 /* Performs the same check on a stored image, which may have been found by digest. */
-int imagescope_check(const struct image *image, const char *namespace_name, struct error *error);
+int image_scope_check(const struct image *image, const char *namespace_name, struct error *error);
 
 /* Returns true if a pod with these secrets may use the stored image without contacting its
  * registry. Reads one small file. */
-bool imagescope_is_granted(const char *data_dir, const struct image_known *image,
-                           const char *secrets);
+bool image_scope_is_granted(const char *data_dir, const struct image_known *image,
+                            const char *secrets);
 /* Records a successful pull with these secrets. A pull without secrets makes the image public. Also
  * removes the records of deleted images. Thread-safe. */
-int imagescope_grant(const char *data_dir, struct image_store *store,
-                     const struct image_known *image, const char *secrets, struct error *error);
+int image_scope_grant(const char *data_dir, struct image_store *store,
+                      const struct image_known *image, const char *secrets, struct error *error);
 
 #endif

@@ -13,9 +13,9 @@
 /* A call to the event loop, stored on the calling thread's stack. */
 struct call {
     struct call *next;
-    void (*answer)(void *owner, void *question);
-    void *question;
-    uv_sem_t answered;
+    void (*function)(void *owner, void *argument);
+    void *argument;
+    uv_sem_t done;
 };
 
 struct jobs {
@@ -23,7 +23,7 @@ struct jobs {
     void *owner;
     size_t running_count;
     atomic_bool closing;
-    uv_async_t asked;
+    uv_async_t wakeup;
     uv_mutex_t lock;
     struct call *calls; /* Guarded by `lock`. */
 };
@@ -82,7 +82,7 @@ bool jobs_start(struct jobs *jobs, void (*run)(void *context), void (*ended)(voi
 
 /* ---- calls to the event loop */
 
-static void on_asked(uv_async_t *async)
+static void on_wakeup(uv_async_t *async)
 {
     struct jobs *jobs = async->data;
     uv_mutex_lock(&jobs->lock);
@@ -91,25 +91,25 @@ static void on_asked(uv_async_t *async)
     uv_mutex_unlock(&jobs->lock);
     while (call != NULL) {
         struct call *next = call->next; /* `call` is invalid once its thread resumes. */
-        call->answer(jobs->owner, call->question);
-        uv_sem_post(&call->answered);
+        call->function(jobs->owner, call->argument);
+        uv_sem_post(&call->done);
         call = next;
     }
 }
 
-void jobs_ask(struct jobs *jobs, void (*answer)(void *owner, void *question), void *question)
+void jobs_call(struct jobs *jobs, void (*function)(void *owner, void *argument), void *argument)
 {
-    struct call call = {.answer = answer, .question = question};
-    ASSERT(uv_sem_init(&call.answered, 0) == 0);
+    struct call call = {.function = function, .argument = argument};
+    ASSERT(uv_sem_init(&call.done, 0) == 0);
     uv_mutex_lock(&jobs->lock);
     call.next = jobs->calls;
     /* This thread waits below until the event loop is done with `call`. */
     /* cppcheck-suppress autoVariables */
     jobs->calls = &call;
     uv_mutex_unlock(&jobs->lock);
-    (void)uv_async_send(&jobs->asked);
-    uv_sem_wait(&call.answered);
-    uv_sem_destroy(&call.answered);
+    (void)uv_async_send(&jobs->wakeup);
+    uv_sem_wait(&call.done);
+    uv_sem_destroy(&call.done);
 }
 
 /* ---- lifecycle */
@@ -120,8 +120,8 @@ struct jobs *jobs_new(uv_loop_t *loop, void *owner)
     jobs->loop = loop;
     jobs->owner = owner;
     ASSERT(uv_mutex_init(&jobs->lock) == 0);
-    ASSERT(uv_async_init(loop, &jobs->asked, on_asked) == 0);
-    jobs->asked.data = jobs;
+    ASSERT(uv_async_init(loop, &jobs->wakeup, on_wakeup) == 0);
+    jobs->wakeup.data = jobs;
     return jobs;
 }
 
@@ -144,5 +144,5 @@ void jobs_close(struct jobs *jobs)
     atomic_store(&jobs->closing, true);
     while (jobs->running_count > 0)
         (void)uv_run(jobs->loop, UV_RUN_ONCE);
-    uv_close((uv_handle_t *)&jobs->asked, on_jobs_closed);
+    uv_close((uv_handle_t *)&jobs->wakeup, on_jobs_closed);
 }

@@ -23,6 +23,6 @@ bool jobs_start(struct jobs *jobs, void (*run)(void *context), void (*ended)(voi
                 void *context);
 /* Runs `function` on the event loop and waits for it to return. Call it from a job's thread.
  * `function` must be quick. */
-void jobs_ask(struct jobs *jobs, void (*answer)(void *owner, void *question), void *question);
+void jobs_call(struct jobs *jobs, void (*function)(void *owner, void *argument), void *argument);
 
 #endif

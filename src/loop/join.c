@@ -8,10 +8,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define ASK_MS 500
+#define REQUEST_INTERVAL_MS 500
 /* Rejections needed to conclude that the token is bad. A peer that is starting or overloaded also
  * closes connections. */
-#define REFUSALS_MAX 5
+#define REJECTIONS_MAX 5
 /* How long a node that has keys waits for newer ones before it continues with its own. */
 #define KNOWN_MS_MAX 3000
 
@@ -19,10 +19,10 @@ struct join {
     struct agent *agent;
     struct net *net;
     uv_timer_t timer;
-    unsigned refusals_count;
-    unsigned asked_count;
-    char told[1024]; /* The last failure that was logged. */
-    struct error refused;
+    unsigned rejections_count;
+    unsigned requests_count;
+    char last_logged[1024]; /* The last failure that was logged. */
+    struct error rejection;
     bool joined;
 };
 
@@ -44,7 +44,7 @@ static void on_message(void *context, const struct net_origin *from, struct byte
         if (keys_joined(join->agent, (struct bytes){ring.data, ring.size_bytes}, &error) == 0)
             join->joined = true;
         else
-            join->refused = error;
+            join->rejection = error;
         uv_stop(join->agent->loop);
     }
     buf_fini(&ring);
@@ -57,18 +57,18 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
     struct join *join = context;
     (void)to_id;
     (void)address;
-    if (strcmp(join->told, error->message) != 0) {
+    if (strcmp(join->last_logged, error->message) != 0) {
         agent_log(join->agent, "joining: %s", error->message);
-        (void)snprintf(join->told, sizeof(join->told), "%s", error->message);
+        (void)snprintf(join->last_logged, sizeof(join->last_logged), "%s", error->message);
     }
-    unsigned refusals_max = join->agent->has_keys ? 1 : REFUSALS_MAX;
-    if (error->code == ERROR_DENIED && ++join->refusals_count >= refusals_max) {
-        join->refused = *error;
+    unsigned rejections_max = join->agent->has_keys ? 1 : REJECTIONS_MAX;
+    if (error->code == ERROR_DENIED && ++join->rejections_count >= rejections_max) {
+        join->rejection = *error;
         uv_stop(join->agent->loop);
     }
 }
 
-static void ask(uv_timer_t *timer)
+static void send_request(uv_timer_t *timer)
 {
     struct join *join = timer->data;
     struct agent *agent = join->agent;
@@ -76,8 +76,8 @@ static void ask(uv_timer_t *timer)
     struct buf payload = BUF_INIT;
     if (agent->seeds_count == 0)
         seeds_resolve(agent);
-    if (agent->has_keys && join->asked_count++ * ASK_MS >= KNOWN_MS_MAX) {
-        (void)error_set(&join->refused, ERROR_TIMEOUT, "no seed responded");
+    if (agent->has_keys && join->requests_count++ * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
+        (void)error_set(&join->rejection, ERROR_TIMEOUT, "no seed responded");
         uv_stop(agent->loop);
     }
     wire_put_key_request(&payload, &request);
@@ -100,24 +100,24 @@ int join_run(struct agent *agent, struct error *error)
     const struct net_callbacks callbacks = {
         .context = join, .on_stream_message = on_message, .on_stream_failed = on_failed};
     join->agent = agent;
-    if (net_open_guest(agent->loop, &agent->token, &agent->identity, &callbacks, &join->net,
-                       error) < 0) {
+    if (net_open_joiner(agent->loop, &agent->token, &agent->identity, &callbacks, &join->net,
+                        error) < 0) {
         mem_free(join);
         return -1;
     }
     agent_log(agent, "requesting admission from the nodes given with --join");
     ASSERT(uv_timer_init(agent->loop, &join->timer) == 0);
     join->timer.data = join;
-    (void)uv_timer_start(&join->timer, ask, 0, ASK_MS);
-    while (!join->joined && join->refused.code == ERROR_NONE && !agent->closing)
+    (void)uv_timer_start(&join->timer, send_request, 0, REQUEST_INTERVAL_MS);
+    while (!join->joined && join->rejection.code == ERROR_NONE && !agent->closing)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     int result = 0;
-    if (join->refused.code != ERROR_NONE && agent->has_keys) {
+    if (join->rejection.code != ERROR_NONE && agent->has_keys) {
         agent_log(agent,
                   "cannot get newer keys with the token (%s); continuing with the keys on disk",
-                  join->refused.message);
-    } else if (join->refused.code != ERROR_NONE) {
-        *error = join->refused;
+                  join->rejection.message);
+    } else if (join->rejection.code != ERROR_NONE) {
+        *error = join->rejection;
         result = -1;
     }
     net_close(join->net, NULL, NULL);

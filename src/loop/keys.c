@@ -30,10 +30,10 @@ static void set_cluster_id(struct agent *agent, const uint8_t id[static SEAL_CLU
 
 static int take_ring(struct agent *agent, struct bytes ring, struct error *error)
 {
-    struct wire_ring_key keys[BRAIN_KEYS_MAX];
+    struct wire_ring_key keys[CORE_KEYS_MAX];
     uint8_t id[SEAL_CLUSTER_ID_BYTES];
     size_t count = 0;
-    if (brain_keys_decode(ring, keys, &count, error) != 0)
+    if (core_keys_decode(ring, keys, &count, error) != 0)
         return -1;
     memcpy(id, agent->cluster.id, sizeof(id));
     for (size_t i = 0; i < count; i++) {
@@ -48,7 +48,7 @@ static int take_ring(struct agent *agent, struct bytes ring, struct error *error
         buf_clear(&agent->ring);
         buf_append(&agent->ring, ring.data, ring.size_bytes);
     }
-    secrets_take(agent);
+    secrets_reload(agent);
     agent->has_keys = true;
     return 0;
 }
@@ -63,13 +63,13 @@ static void write_key_file(const struct agent *agent)
         agent_log(agent, "%s; until this is fixed, `shoal token` uses an older key", error.message);
 }
 
-void keys_make(struct agent *agent, struct wire_ring_key *ret_key)
+void keys_generate(struct agent *agent, struct wire_ring_key *ret_key)
 {
     struct seal_key key;
     do {
         seal_random_bytes(&key.id, sizeof(key.id));
     } while (key.id == 0 || seal_cluster_find_key(&agent->cluster, key.id) != NULL ||
-             (agent->brain != NULL && brain_key_was_removed(agent->brain, key.id)));
+             (agent->core != NULL && core_key_was_removed(agent->core, key.id)));
     seal_random_bytes(key.bytes, sizeof(key.bytes));
     *ret_key = (struct wire_ring_key){.fingerprint = seal_key_fingerprint(&key),
                                       .id = key.id,
@@ -207,7 +207,7 @@ static int consider_token(struct agent *agent, bool stored, struct error *error)
     return 0;
 }
 
-static int make_cluster(struct agent *agent, struct error *error)
+static int create_cluster(struct agent *agent, struct error *error)
 {
     struct seal_cluster cluster;
     struct wire_ring_key key, others[AGENT_PURPOSES];
@@ -222,10 +222,11 @@ static int make_cluster(struct agent *agent, struct error *error)
                   "the state in %s has no keys: generating new ones; Secrets encrypted with the "
                   "old keys cannot be decrypted",
                   agent->options->data_dir);
-    keys_make(agent, &key);
+    keys_generate(agent, &key);
     key.phase = WIRE_KEY_PHASE_USED;
     for (size_t i = 0; i < AGENT_PURPOSES; i++)
-        secrets_make(agent, (enum wire_key_purpose)(WIRE_KEY_PURPOSE_AUTHORITY + i), &others[i]);
+        secrets_generate(agent, (enum wire_key_purpose)(WIRE_KEY_PURPOSE_AUTHORITY + i),
+                         &others[i]);
     wire_key_ring_encode(&ring, &encoded);
     int result = take_ring(agent, (struct bytes){encoded.data, encoded.size_bytes}, error);
     buf_fini(&encoded);
@@ -247,7 +248,7 @@ int keys_load(struct agent *agent, struct disk_batch *batch, struct error *error
                          "joining a cluster needs its token: run `shoal token` on a member, put "
                          "the output into a file of "
                          "mode 0600 here and add --token-file FILE");
-    return make_cluster(agent, error) < 0 ? -1 : put(agent, batch, error);
+    return create_cluster(agent, error) < 0 ? -1 : put(agent, batch, error);
 }
 
 int keys_joined(struct agent *agent, struct bytes ring, struct error *error)
@@ -265,8 +266,8 @@ int keys_joined(struct agent *agent, struct bytes ring, struct error *error)
 int keys_publish(struct agent *agent, struct error *error)
 {
     struct bytes name = text_bytes("ring");
-    if (brain_restore(agent->brain, EFFECT_TABLE_KEYS, name,
-                      (struct bytes){agent->ring.data, agent->ring.size_bytes}, error) < 0)
+    if (core_restore(agent->core, EFFECT_TABLE_KEYS, name,
+                     (struct bytes){agent->ring.data, agent->ring.size_bytes}, error) < 0)
         return -1;
     write_key_file(agent);
     return 0;
@@ -285,9 +286,9 @@ void keys_changed(struct agent *agent, const struct effect *effect)
     }
     net_set_cluster(agent->net, &agent->cluster);
     write_key_file(agent);
-    if (agent->gate != NULL)
-        gate_tend(agent);
-    configs_look_again(agent);
+    if (agent->api_port != NULL)
+        api_port_reconcile(agent);
+    configs_refresh(agent);
     uint8_t now_sealing = seal_cluster_primary(&agent->cluster)->id;
     agent_log(agent, "cluster keys: %u held, %s with key %u", agent->cluster.keys_count,
               now_sealing != sealing ? "now sealing" : "sealing", now_sealing);
@@ -298,14 +299,14 @@ void keys_unknown(struct agent *agent, const struct address *from, uint64_t send
 {
     char address[ADDRESS_TEXT_BYTES_MAX], who[64] = "a stream";
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (agent->brain == NULL || now_boot_ms < agent->unknown_key_log_boot_ms)
+    if (agent->core == NULL || now_boot_ms < agent->unknown_key_log_boot_ms)
         return;
     agent->unknown_key_log_boot_ms = now_boot_ms + UNKNOWN_LOG_MS;
     (void)address_format(from, address);
     if (sender_id != 0)
         (void)snprintf(who, sizeof(who), "a packet claiming to be from node %016" PRIx64,
                        sender_id);
-    if (brain_key_was_removed(agent->brain, key_id))
+    if (core_key_was_removed(agent->core, key_id))
         agent_log(
             agent,
             "%s from %s uses key %u, which this cluster has removed: that node missed a key "

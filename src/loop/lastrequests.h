@@ -9,10 +9,10 @@
 /* Starts draining. Calls `done` exactly once: when the last request has finished, after 30 s, or
  * when the agent stops. Returns false without calling it if the node is already leaving. `context`
  * is the agent. */
-bool lastrequests_await(void *context, void (*done)(void *user), void *user);
+bool ingress_drain_await(void *context, void (*done)(void *user), void *user);
 /* Reopens the ports when the node does not leave after all. Implements `struct api_host`. */
-void lastrequests_cancel(void *context);
+void ingress_drain_cancel(void *context);
 /* Call it before the event loop stops. */
-void lastrequests_close(struct agent *agent);
+void ingress_drain_close(struct agent *agent);
 
 #endif

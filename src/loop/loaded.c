@@ -18,19 +18,19 @@
 
 /* There is one object per image name. */
 #define KEY_PREFIX "images.shoal.dev//"
-#define LOOK_MS    100
+#define CHECK_MS   100
 
 /* ---- the objects */
 
-static void make_key(const char *name, char key[static SPEC_KEY_TEXT_BYTES_MAX])
+static void format_key(const char *name, char key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    struct spec_key parts;
-    spec_loaded_image_key(name, &parts);
-    (void)spec_key_format(&parts, key);
+    struct model_key parts;
+    model_loaded_image_key(name, &parts);
+    (void)model_key_format(&parts, key);
 }
 
 /* Parses an object that any node may have written. Returns false if it is invalid. */
-static bool parse(const struct brain_object *object, struct loaded_image *ret_image)
+static bool parse(const struct core_object *object, struct loaded_image *ret_image)
 {
     json_t *root = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
     const char *name = json_string_value(json_object_get(root, "image"));
@@ -53,60 +53,60 @@ static bool parse(const struct brain_object *object, struct loaded_image *ret_im
 bool loaded_find(struct agent *agent, const struct image_reference *reference,
                  struct loaded_image *ret_image)
 {
-    struct brain_object object;
+    struct core_object object;
     char name[IMAGE_REFERENCE_BYTES_MAX];
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (reference->digest[0] != '\0')
         return false; /* A digest identifies the contents, so any source will do. */
-    make_key(image_reference_format(reference, name), key);
-    return brain_object(agent->brain, key, &object) && parse(&object, ret_image) &&
+    format_key(image_reference_format(reference, name), key);
+    return core_object(agent->core, key, &object) && parse(&object, ret_image) &&
            strcmp(ret_image->name, name) == 0;
 }
 
 /* ---- announcing images */
 
-struct telling {
+struct announcement {
     struct agent *agent;
-    struct image_texts digests; /* Manifest digests. */
-    size_t writes_count;        /* Writes still pending. */
+    struct image_strings digests; /* Manifest digests. */
+    size_t writes_count;          /* Writes still pending. */
     void (*done)(void *user);
     void *user;
 };
 
 static void finish(void *context)
 {
-    struct telling *telling = context;
-    telling->done(telling->user);
-    image_texts_fini(&telling->digests);
-    mem_free(telling);
+    struct announcement *announcement = context;
+    announcement->done(announcement->user);
+    image_strings_fini(&announcement->digests);
+    mem_free(announcement);
 }
 
-struct keepers_question {
+struct replicas_query {
     struct ranking ranking;
     uint64_t self;
 };
 
-static void answer_keepers(void *owner, void *context)
+static void rank_replicas(void *owner, void *context)
 {
     const struct agent *agent = owner;
-    struct keepers_question *question = context;
-    question->self = ranking_add_members(&question->ranking, agent->brain);
+    struct replicas_query *query = context;
+    query->self = ranking_add_members(&query->ranking, agent->core);
 }
 
 /* Returns true if another node has the image, or if there is no other eligible node. */
-static bool is_copied(const struct telling *telling, const char *digest)
+static bool is_copied(const struct announcement *announcement, const char *digest)
 {
-    struct jobs *jobs = telling->agent->jobs;
-    struct keepers_question question = {.ranking = {.digest = digest,
-                                                    .count_max = LOADED_KEEPERS_MAX,
-                                                    .architecture = ARCHITECTURE}};
+    struct jobs *jobs = announcement->agent->jobs;
+    struct replicas_query query = {.ranking = {.digest = digest,
+                                               .count_max = LOADED_REPLICAS_MAX,
+                                               .architecture = ARCHITECTURE}};
     bool alone = true;
-    jobs_ask(jobs, answer_keepers, &question);
-    for (size_t i = 0; i < question.ranking.count; i++) {
-        if (question.ranking.nodes[i] == question.self)
+    jobs_call(jobs, rank_replicas, &query);
+    for (size_t i = 0; i < query.ranking.count; i++) {
+        if (query.ranking.nodes[i] == query.self)
             continue;
         alone = false;
-        if (peers_has_blob(jobs, question.ranking.nodes[i], digest, jobs_closing(jobs)))
+        if (peers_has_blob(jobs, query.ranking.nodes[i], digest, jobs_closing(jobs)))
             return true; /* The manifest is stored last. */
     }
     return alone;
@@ -114,71 +114,72 @@ static bool is_copied(const struct telling *telling, const char *digest)
 
 static void wait_for_copies(void *context)
 {
-    const struct telling *telling = context;
-    const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
-    const atomic_bool *closing = jobs_closing(telling->agent->jobs);
-    int looks_left = LOADED_COPY_MS_MAX / LOOK_MS;
-    for (size_t i = 0; i < telling->digests.count; i++)
-        while (!atomic_load(closing) && !is_copied(telling, telling->digests.items[i]) &&
-               looks_left-- > 0)
+    const struct announcement *announcement = context;
+    const struct timespec pause = {.tv_nsec = CHECK_MS * 1000000L};
+    const atomic_bool *closing = jobs_closing(announcement->agent->jobs);
+    int checks_left = LOADED_COPY_MS_MAX / CHECK_MS;
+    for (size_t i = 0; i < announcement->digests.count; i++)
+        while (!atomic_load(closing) && !is_copied(announcement, announcement->digests.items[i]) &&
+               checks_left-- > 0)
             (void)nanosleep(&pause, NULL);
 }
 
-static void release(struct telling *telling)
+static void release(struct announcement *announcement)
 {
-    if (--telling->writes_count > 0)
+    if (--announcement->writes_count > 0)
         return;
-    struct agent *agent = telling->agent;
-    if (agent->closing || telling->digests.count == 0 ||
-        !jobs_start(agent->jobs, wait_for_copies, finish, telling))
-        finish(telling);
+    struct agent *agent = announcement->agent;
+    if (agent->closing || announcement->digests.count == 0 ||
+        !jobs_start(agent->jobs, wait_for_copies, finish, announcement))
+        finish(announcement);
 }
 
 static void on_written(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    struct telling *telling = user;
+    struct announcement *announcement = user;
     (void)object;
     if (code != ERROR_NONE)
-        agent_log(telling->agent, "cannot announce a loaded image: %s", message);
-    release(telling);
+        agent_log(announcement->agent, "cannot announce a loaded image: %s", message);
+    release(announcement);
 }
 
 /* Puts the files of a pipeline step into the namespace in their image name, because they belong to
  * its runs. */
 static json_t *metadata_of(const char *name, const char *key)
 {
-    const size_t begin = strlen(SPEC_FILES_IMAGE);
+    const size_t begin = strlen(MODEL_FILES_IMAGE);
     json_t *metadata = json_pack("{s:s}", "name", strrchr(key, '/') + 1);
-    if (strncmp(name, SPEC_FILES_IMAGE, begin) == 0)
+    if (strncmp(name, MODEL_FILES_IMAGE, begin) == 0)
         (void)json_object_set_new(metadata, "namespace",
                                   json_stringn(name + begin, strcspn(name + begin, ":")));
     return metadata;
 }
 
-static void write_object(struct telling *telling, const char *name, const char *digest)
+static void write_object(struct announcement *announcement, const char *name, const char *digest)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     char node[17];
-    make_key(name, key);
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, telling->agent->identity.id);
+    format_key(name, key);
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, announcement->agent->identity.id);
     json_t *json = json_pack("{s:s, s:s, s:o, s:s, s:s, s:s, s:s}", "apiVersion", "shoal.dev/v1",
                              "kind", "LoadedImage", "metadata", metadata_of(name, key), "image",
                              name, "manifest", digest, "node", node, "architecture", ARCHITECTURE);
     char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL);
-    const struct brain_request request = {
-        .verb = BRAIN_APPLY, .key = key, .body = {(const uint8_t *)text, strlen(text)}};
-    telling->writes_count++;
-    host_submit(telling->agent, &request, on_written, telling);
+    const struct core_request request = {
+        .verb = CORE_APPLY, .key = key, .body = {(const uint8_t *)text, strlen(text)}};
+    announcement->writes_count++;
+    host_submit(announcement->agent, &request, on_written, announcement);
     free(text);
     json_decref(json);
 }
 
-void loaded_tell(struct agent *agent, struct image_texts *references, void (*done)(void *user),
-                 void *user)
+void loaded_announce(struct agent *agent, struct image_strings *references,
+                     void (*done)(void *user), void *user)
 {
-    struct telling *telling = MEM_NEW(struct telling);
-    *telling = (struct telling){.agent = agent, .writes_count = 1, .done = done, .user = user};
+    struct announcement *announcement = MEM_NEW(struct announcement);
+    *announcement =
+        (struct announcement){.agent = agent, .writes_count = 1, .done = done, .user = user};
     for (size_t i = 0; i < references->count; i++) {
         struct image_reference reference;
         struct image_known known;
@@ -187,13 +188,13 @@ void loaded_tell(struct agent *agent, struct image_texts *references, void (*don
         if (image_reference_parse(references->items[i], &reference, &ignored) < 0 ||
             reference.digest[0] != '\0' || !image_store_has(agent->images, &reference, &known))
             continue; /* An unnamed image needs no object. */
-        image_texts_add(&telling->digests, known.manifest_digest);
+        image_strings_add(&announcement->digests, known.manifest_digest);
         if (!loaded_find(agent, &reference, &before) ||
             strcmp(before.digest, known.manifest_digest) != 0)
-            write_object(telling, references->items[i], known.manifest_digest);
+            write_object(announcement, references->items[i], known.manifest_digest);
     }
-    image_texts_fini(references);
-    release(telling);
+    image_strings_fini(references);
+    release(announcement);
 }
 
 void loaded_forget(struct agent *agent, const struct image_reference *reference,
@@ -202,15 +203,15 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
                    void *user)
 {
     char name[IMAGE_REFERENCE_BYTES_MAX];
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    make_key(image_reference_format(reference, name), key);
-    const struct brain_request request = {.verb = BRAIN_DELETE, .key = key};
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    format_key(image_reference_format(reference, name), key);
+    const struct core_request request = {.verb = CORE_DELETE, .key = key};
     host_submit(agent, &request, reply, user);
 }
 
 /* ---- keeping replicas */
 
-static bool keep(void *context, const struct brain_object *object)
+static bool keep(void *context, const struct core_object *object)
 {
     struct agent *agent = context;
     struct loaded_image image;
@@ -219,19 +220,19 @@ static bool keep(void *context, const struct brain_object *object)
     struct error ignored = ERROR_INIT;
     if (!parse(object, &image) || image_reference_parse(image.digest, &reference, &ignored) < 0)
         return true;
-    struct ranking keepers = {.digest = image.digest,
-                              .count_max = LOADED_KEEPERS_MAX,
-                              .architecture = image.architecture};
-    uint64_t self = ranking_add_members(&keepers, agent->brain);
-    if (ranking_has(&keepers, self) && !image_store_has(agent->images, &reference, &known))
+    struct ranking replicas = {.digest = image.digest,
+                               .count_max = LOADED_REPLICAS_MAX,
+                               .architecture = image.architecture};
+    uint64_t self = ranking_add_members(&replicas, agent->core);
+    if (ranking_has(&replicas, self) && !image_store_has(agent->images, &reference, &known))
         pulls_keep(agent, &image);
     return true;
 }
 
-void loaded_review(struct agent *agent)
+void loaded_reconcile(struct agent *agent)
 {
     pulls_keep_begin(agent);
-    brain_each_object(agent->brain, KEY_PREFIX, keep, agent);
+    core_each_object(agent->core, KEY_PREFIX, keep, agent);
     pulls_keep_end(agent);
 }
 
@@ -240,5 +241,5 @@ void loaded_changed(struct agent *agent, struct bytes key)
     size_t prefix_bytes = strlen(KEY_PREFIX);
     if (key.size_bytes > prefix_bytes && memcmp(key.data, KEY_PREFIX, prefix_bytes) == 0 &&
         agent->pulls != NULL)
-        pulls_review_soon(agent);
+        pulls_reconcile_soon(agent);
 }

@@ -6,7 +6,7 @@
 
 #include "agent_internal.h"
 
-#define LOADED_KEEPERS_MAX 3
+#define LOADED_REPLICAS_MAX 3
 
 struct loaded_image {
     char name[IMAGE_REFERENCE_BYTES_MAX]; /* Canonical form. */
@@ -21,8 +21,8 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
 
 /* Announces locally loaded images. Calls `done` once the objects are written and at least one other
  * node has the images, or after LOADED_COPY_MS_MAX. Takes ownership of `references`. */
-void loaded_tell(struct agent *agent, struct image_texts *references, void (*done)(void *user),
-                 void *user);
+void loaded_announce(struct agent *agent, struct image_strings *references,
+                     void (*done)(void *user), void *user);
 #define LOADED_COPY_MS_MAX 60000
 
 /* Deletes the name from the cluster. `reply` is called later on the event loop, with
@@ -34,7 +34,7 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
 
 /* Fetches the images that this node should keep. Runs periodically and after a LoadedImage
  * changes. */
-void loaded_review(struct agent *agent);
+void loaded_reconcile(struct agent *agent);
 void loaded_changed(struct agent *agent, struct bytes key);
 
 #endif

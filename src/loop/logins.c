@@ -21,9 +21,9 @@ static void append(const char *namespace_name, const char *name, struct buf *sec
         buf_printf(secrets, "%s%s/%s", secrets->size_bytes > 0 ? "," : "", namespace_name, name);
 }
 
-void logins_name(struct agent *agent, const struct spec_pod *pod, struct buf *secrets)
+void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct buf *secrets)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct error ignored = ERROR_INIT;
     for (size_t i = 0; i < pod->pull_secrets.count; i++)
         append(pod->namespace_name, pod->pull_secrets.items[i], secrets);
@@ -56,7 +56,7 @@ static json_t *load_key(const json_t *secret, const char *key)
 
 static void read_one(struct agent *agent, const char *name, json_t *logins, struct buf *missing)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
     (void)snprintf(key, sizeof(key), "secrets/%s", name);
     json_t *secret = configs_object(agent, key, &error);
@@ -76,27 +76,27 @@ static void read_one(struct agent *agent, const char *name, json_t *logins, stru
     json_decref(secret);
 }
 
-struct question {
-    char name[SPEC_KEY_TEXT_BYTES_MAX]; /* "namespace/name" */
+struct query {
+    char name[MODEL_KEY_TEXT_BYTES_MAX]; /* "namespace/name" */
     json_t *logins;
     struct buf *missing;
 };
 
-static void answer(void *owner, void *context)
+static void read_on_loop(void *owner, void *context)
 {
-    const struct question *question = context;
-    read_one(owner, question->name, question->logins, question->missing);
+    const struct query *query = context;
+    read_one(owner, query->name, query->logins, query->missing);
 }
 
-json_t *logins_read(struct agent *agent, const char *secrets, struct buf *missing)
+json_t *pull_secrets_read(struct agent *agent, const char *secrets, struct buf *missing)
 {
-    struct question question = {.logins = json_array(), .missing = missing};
+    struct query query = {.logins = json_array(), .missing = missing};
     /* Read one Secret per event loop iteration, because each may be a megabyte. */
     for (size_t i = 0; i < POD_PULL_SECRETS_MAX && secrets[0] != '\0'; i++) {
         size_t size_bytes = strcspn(secrets, ",");
-        (void)snprintf(question.name, sizeof(question.name), "%.*s", (int)size_bytes, secrets);
-        jobs_ask(agent->jobs, answer, &question);
+        (void)snprintf(query.name, sizeof(query.name), "%.*s", (int)size_bytes, secrets);
+        jobs_call(agent->jobs, read_on_loop, &query);
         secrets += size_bytes + (secrets[size_bytes] == ',');
     }
-    return question.logins;
+    return query.logins;
 }

@@ -9,10 +9,10 @@
 
 /* Appends the pod's pull secrets as "NAMESPACE/NAME,...". As in Kubernetes, a pod without any uses
  * those of its service account. */
-void logins_name(struct agent *agent, const struct spec_pod *pod, struct buf *secrets);
+void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct buf *secrets);
 
 /* Returns a new array with the current Docker config.json of each Secret. Appends a message to
  * `missing` for each Secret that is absent or invalid. Call it from a job's thread. */
-json_t *logins_read(struct agent *agent, const char *secrets, struct buf *missing);
+json_t *pull_secrets_read(struct agent *agent, const char *secrets, struct buf *missing);
 
 #endif

@@ -30,13 +30,13 @@ static int set_amount(struct wire_resources *capacity, const char *name, const c
 {
     uint64_t amount = 0;
     if (strcmp(name, "cpu") == 0) {
-        if (spec_quantity_parse_milli(value, &amount) != SPEC_QUANTITY_OK)
+        if (model_quantity_parse_milli(value, &amount) != MODEL_QUANTITY_OK)
             return error_set(error, ERROR_INVALID,
                              "--capacity: invalid cpu quantity '%s'; examples: 4, 500m", value);
         capacity->cpu_milli = amount;
         return 0;
     }
-    if (spec_quantity_parse_whole(value, &amount) != SPEC_QUANTITY_OK)
+    if (model_quantity_parse_whole(value, &amount) != MODEL_QUANTITY_OK)
         return error_set(error, ERROR_INVALID,
                          "--capacity: invalid quantity '%s' for %s; examples: 8Gi, 500M", value,
                          name);
@@ -75,7 +75,7 @@ static int apply_option(const char *option, struct wire_resources *capacity, str
     return result;
 }
 
-int machine_forbidden(const char *list, spec_privileges_t *ret_forbidden, struct error *error)
+int host_forbidden(const char *list, model_privileges_t *ret_forbidden, struct error *error)
 {
     char *copy = mem_strdup(list != NULL ? list : "");
     char *rest = NULL;
@@ -83,12 +83,12 @@ int machine_forbidden(const char *list, spec_privileges_t *ret_forbidden, struct
     *ret_forbidden = 0;
     for (char *name = strtok_r(copy, ", ", &rest); name != NULL && result == 0;
          name = strtok_r(NULL, ", ", &rest)) {
-        spec_privileges_t found = spec_privilege_find(name);
+        model_privileges_t found = model_privilege_find(name);
         *ret_forbidden |= found;
         if (found != 0)
             continue;
         struct buf names = BUF_INIT;
-        spec_privileges_list(&names);
+        model_privileges_list(&names);
         result =
             error_set(error, ERROR_INVALID, "--forbid: unknown value '%.64s'; valid values are %s",
                       name, buf_text(&names));
@@ -98,7 +98,7 @@ int machine_forbidden(const char *list, spec_privileges_t *ret_forbidden, struct
     return result;
 }
 
-uint64_t machine_pods_memory_bytes(void)
+uint64_t host_pods_memory_bytes(void)
 {
     struct sysinfo info;
     if (sysinfo(&info) != 0)
@@ -123,7 +123,7 @@ static uint64_t read_number(const char *path)
     return number;
 }
 
-uint64_t machine_pods_pids(void)
+uint64_t host_pods_pids(void)
 {
     uint64_t pids_max = read_number("/proc/sys/kernel/pid_max");
     uint64_t threads_max = read_number("/proc/sys/kernel/threads-max");
@@ -131,11 +131,11 @@ uint64_t machine_pods_pids(void)
     return most / 4 * 3;
 }
 
-int machine_capacity(const struct agent *agent, struct wire_resources *ret_capacity,
-                     struct error *error)
+int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity,
+                  struct error *error)
 {
     struct wire_resources capacity = {.pods = PODS_DEFAULT,
-                                      .memory_bytes = machine_pods_memory_bytes()};
+                                      .memory_bytes = host_pods_memory_bytes()};
     struct statvfs disk;
     cpu_set_t cpus;
     long online = sysconf(_SC_NPROCESSORS_ONLN);
@@ -148,7 +148,7 @@ int machine_capacity(const struct agent *agent, struct wire_resources *ret_capac
     if (agent->options->capacity != NULL &&
         apply_option(agent->options->capacity, &capacity, error) < 0)
         return -1;
-    devices_offer(agent, &capacity);
+    devices_advertise(agent, &capacity);
     *ret_capacity = capacity;
     return 0;
 }
@@ -174,7 +174,8 @@ static bool address_towards(const struct address *peer, struct address *ret_addr
 }
 
 /* A documentation address (RFC 5737), which is reached through the default route. */
-static const struct address somewhere = {.ip = {[10] = 0xff, 0xff, 192, 0, 2, 1}, .port = 9};
+static const struct address default_route_probe = {.ip = {[10] = 0xff, 0xff, 192, 0, 2, 1},
+                                                   .port = 9};
 
 static bool first_of_host(struct address *ret_address)
 {
@@ -211,7 +212,7 @@ static bool is_loopback(const struct address *address)
 }
 
 /* Tests whether the host has the address by binding to it. */
-static bool is_here(const struct address *address)
+static bool is_local(const struct address *address)
 {
     struct sockaddr_in6 at = {.sin6_family = AF_INET6};
     memcpy(&at.sin6_addr, address->ip, sizeof(address->ip));
@@ -224,7 +225,7 @@ static bool is_here(const struct address *address)
 
 /* Returns true if peers could use the address. An interface that has lost its address would borrow
  * another interface's, such as the pod gateway. */
-static bool is_outward(const struct agent *agent, const struct address *address)
+static bool is_external(const struct agent *agent, const struct address *address)
 {
     struct address gateway;
     podnet_gateway(agent->podnet, &gateway);
@@ -238,43 +239,44 @@ struct search {
 };
 
 /* Stops at the first peer that has a route. */
-static bool visit_member(void *context, const struct brain_member *member)
+static bool visit_member(void *context, const struct core_member *member)
 {
     struct search *search = context;
     struct address peer = {.port = member->record->address.port};
     memcpy(peer.ip, member->record->address.ip, sizeof(peer.ip));
-    return member->self || member->status == BRAIN_MEMBER_LEFT ||
-           !address_towards(&peer, &search->found) || !is_outward(search->agent, &search->found);
+    return member->self || member->status == CORE_MEMBER_LEFT ||
+           !address_towards(&peer, &search->found) || !is_external(search->agent, &search->found);
 }
 
 /* Infers from the routing table the address at which peers reach this node. */
-static bool find_own(const struct agent *agent, struct address *ret_address)
+static bool find_own_address(const struct agent *agent, struct address *ret_address)
 {
     struct search search = {.agent = agent};
-    brain_each_member(agent->brain, visit_member, &search);
-    if (!is_outward(agent, &search.found))
-        (void)address_towards(&somewhere, &search.found);
-    if (!is_outward(agent, &search.found) &&
+    core_each_member(agent->core, visit_member, &search);
+    if (!is_external(agent, &search.found))
+        (void)address_towards(&default_route_probe, &search.found);
+    if (!is_external(agent, &search.found) &&
         !(is_loopback(&agent->advertise) && first_of_host(&search.found)))
         return false;
     *ret_address = search.found;
     ret_address->port = agent->advertise.port;
-    return is_outward(agent, ret_address);
+    return is_external(agent, ret_address);
 }
 
-bool machine_moved(const struct agent *agent, struct address *ret_address)
+bool host_address_changed(const struct agent *agent, struct address *ret_address)
 {
     struct address bound = net_address(agent->net);
-    if (agent->options->advertise != NULL || !is_wildcard(&bound) || !find_own(agent, ret_address))
+    if (agent->options->advertise != NULL || !is_wildcard(&bound) ||
+        !find_own_address(agent, ret_address))
         return false;
     /* Among several addresses, keep the advertised one, but switch back to a lost address that
      * returns. */
-    bool kept = !is_loopback(&agent->advertise) && is_here(&agent->advertise) &&
+    bool kept = !is_loopback(&agent->advertise) && is_local(&agent->advertise) &&
                 !address_equal(ret_address, &agent->lost_address);
     return !kept && !address_equal(ret_address, &agent->advertise);
 }
 
-int machine_advertise(struct agent *agent, const struct address *bound, struct error *error)
+int host_advertise(struct agent *agent, const struct address *bound, struct error *error)
 {
     agent->advertise = *bound;
     if (agent->options->advertise != NULL)
@@ -286,7 +288,8 @@ int machine_advertise(struct agent *agent, const struct address *bound, struct e
     for (size_t i = 0; i < agent->seeds_count; i++)
         if (address_towards(&agent->seeds[i], &agent->advertise))
             return 0;
-    if (address_towards(&somewhere, &agent->advertise) || first_of_host(&agent->advertise))
+    if (address_towards(&default_route_probe, &agent->advertise) ||
+        first_of_host(&agent->advertise))
         return 0;
     return address_parse("127.0.0.1", bound->port, &agent->advertise, error);
 }

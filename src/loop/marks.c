@@ -11,7 +11,7 @@
 #include "devices.h"
 #include "spec/field.h"
 
-#define MARKS_KEY "marks" /* JSON in DISK_META. */
+#define LABELS_KEY "marks" /* JSON in DISK_META. */
 
 static struct bytes text_bytes(const char *text)
 {
@@ -21,8 +21,8 @@ static struct bytes text_bytes(const char *text)
 /* ---- labels */
 
 /* Lists the built-in labels and those from flags. */
-static size_t first_labels(const struct agent *agent,
-                           struct wire_pair labels[static WIRE_MEMBER_LABELS_COUNT_MAX])
+static size_t initial_labels(const struct agent *agent,
+                             struct wire_label labels[static WIRE_MEMBER_LABELS_COUNT_MAX])
 {
     const struct agent_options *options = agent->options;
     const char *const fixed[][2] = {
@@ -34,15 +34,15 @@ static size_t first_labels(const struct agent *agent,
     size_t count = 0;
     for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
         if (fixed[i][1] != NULL)
-            labels[count++] = (struct wire_pair){.name = text_bytes(fixed[i][0]),
-                                                 .value = text_bytes(fixed[i][1])};
+            labels[count++] = (struct wire_label){.name = text_bytes(fixed[i][0]),
+                                                  .value = text_bytes(fixed[i][1])};
     for (size_t i = 0; i < options->labels_count; i++)
-        labels[count++] = (struct wire_pair){.name = text_bytes(options->labels[i].name),
-                                             .value = text_bytes(options->labels[i].value)};
+        labels[count++] = (struct wire_label){.name = text_bytes(options->labels[i].name),
+                                              .value = text_bytes(options->labels[i].value)};
     return count;
 }
 
-static size_t find_label(const struct wire_pair *labels, size_t count, const char *name)
+static size_t find_label(const struct wire_label *labels, size_t count, const char *name)
 {
     size_t at = 0;
     while (at < count && (labels[at].name.size_bytes != strlen(name) ||
@@ -51,7 +51,7 @@ static size_t find_label(const struct wire_pair *labels, size_t count, const cha
     return at;
 }
 
-static bool is_text(struct bytes bytes, const char *text)
+static bool equals_string(struct bytes bytes, const char *text)
 {
     return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
@@ -60,14 +60,14 @@ static bool is_text(struct bytes bytes, const char *text)
  * null}. */
 static json_t *changed_labels(const struct agent *agent, const json_t *node)
 {
-    struct wire_pair first[WIRE_MEMBER_LABELS_COUNT_MAX];
-    size_t count = first_labels(agent, first);
+    struct wire_label first[WIRE_MEMBER_LABELS_COUNT_MAX];
+    size_t count = initial_labels(agent, first);
     json_t *labels = field_at(node, "metadata.labels"), *changes = json_object(), *value = NULL;
     const char *name = NULL;
     json_object_foreach(labels, name, value)
     {
         size_t at = find_label(first, count, name);
-        if (at == count || !is_text(first[at].value, json_text(value)))
+        if (at == count || !equals_string(first[at].value, json_text(value)))
             (void)json_object_set(changes, name, value);
     }
     for (size_t i = 0; i < count; i++) {
@@ -81,77 +81,77 @@ static json_t *changed_labels(const struct agent *agent, const json_t *node)
 
 /* ---- the member record */
 
-void marks_fill(const struct agent *agent, struct marks *marks, struct wire_member *ret_record)
+void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record)
 {
     json_t *value = NULL;
     const char *name = NULL;
-    size_t count = first_labels(agent, marks->labels);
-    json_object_foreach(json_object_get(agent->marks, "labels"), name, value)
+    size_t count = initial_labels(agent, labels->labels);
+    json_object_foreach(json_object_get(agent->labels, "labels"), name, value)
     {
-        size_t at = find_label(marks->labels, count, name);
+        size_t at = find_label(labels->labels, count, name);
         if (json_is_null(value) && at < count)
-            marks->labels[at] = marks->labels[--count];
+            labels->labels[at] = labels->labels[--count];
         else if (json_is_string(value) && at < WIRE_MEMBER_LABELS_COUNT_MAX) {
-            marks->labels[at] =
-                (struct wire_pair){.name = text_bytes(name), .value = text_bytes(json_text(value))};
+            labels->labels[at] = (struct wire_label){.name = text_bytes(name),
+                                                     .value = text_bytes(json_text(value))};
             count += at == count;
         }
     }
-    const json_t *taints = json_object_get(agent->marks, "taints");
+    const json_t *taints = json_object_get(agent->labels, "taints");
     size_t taints_count = json_array_size(taints);
     if (taints_count > WIRE_MEMBER_TAINTS_COUNT_MAX)
         taints_count = WIRE_MEMBER_TAINTS_COUNT_MAX;
     for (size_t i = 0; i < taints_count; i++) {
         const json_t *taint = json_array_get(taints, i);
-        marks->taints[i] = (struct wire_taint){.name = text_bytes(field_text(taint, "key")),
-                                               .value = text_bytes(field_text(taint, "value")),
-                                               .effect = text_bytes(field_text(taint, "effect"))};
+        labels->taints[i] = (struct wire_taint){.name = text_bytes(field_text(taint, "key")),
+                                                .value = text_bytes(field_text(taint, "value")),
+                                                .effect = text_bytes(field_text(taint, "effect"))};
     }
-    ret_record->labels = marks->labels;
+    ret_record->labels = labels->labels;
     ret_record->labels_count = count;
-    ret_record->taints = marks->taints;
+    ret_record->taints = labels->taints;
     ret_record->taints_count = taints_count;
-    ret_record->unschedulable = field_true(agent->marks, "unschedulable");
+    ret_record->unschedulable = field_true(agent->labels, "unschedulable");
 }
 
 /* ---- persistence */
 
-int marks_load(struct agent *agent, struct error *error)
+int labels_load(struct agent *agent, struct error *error)
 {
     struct buf text = BUF_INIT;
-    int result = disk_get(agent->disk, DISK_META, text_bytes(MARKS_KEY), &text, error);
+    int result = disk_get(agent->disk, DISK_META, text_bytes(LABELS_KEY), &text, error);
     if (result == 0)
-        agent->marks = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
+        agent->labels = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
     buf_fini(&text);
     return result < 0 && error->code != ERROR_NOT_FOUND ? -1 : 0;
 }
 
-void marks_set(void *context, const json_t *node)
+void labels_set(void *context, const json_t *node)
 {
     struct agent *agent = context;
     json_t *taints = field_at(node, "spec.taints");
-    json_decref(agent->marks);
-    agent->marks = json_pack("{s:o, s:O?, s:b}", "labels", changed_labels(agent, node), "taints",
-                             taints, "unschedulable", (int)field_true(node, "spec.unschedulable"));
-    char *text = json_dumps(agent->marks, JSON_COMPACT);
-    disk_batch_put(agent->filling, DISK_META, text_bytes(MARKS_KEY), text_bytes(text));
+    json_decref(agent->labels);
+    agent->labels = json_pack("{s:o, s:O?, s:b}", "labels", changed_labels(agent, node), "taints",
+                              taints, "unschedulable", (int)field_true(node, "spec.unschedulable"));
+    char *text = json_dumps(agent->labels, JSON_COMPACT);
+    disk_batch_put(agent->filling, DISK_META, text_bytes(LABELS_KEY), text_bytes(text));
     agent->filling_urgent = true;
     free(text);
-    marks_tell(agent);
+    labels_report(agent);
 }
 
-void marks_tell(struct agent *agent)
+void labels_report(struct agent *agent)
 {
-    struct marks marks;
-    struct brain_member self;
+    struct labels labels;
+    struct core_member self;
     struct buf encoded = BUF_INIT;
-    if (!brain_member(agent->brain, agent->identity.id, &self))
+    if (!core_member(agent->core, agent->identity.id, &self))
         return;
     struct wire_member record = *self.record;
-    marks_fill(agent, &marks, &record);
-    devices_offer(agent, &record.capacity);
+    labels_fill(agent, &labels, &record);
+    devices_advertise(agent, &record.capacity);
     wire_member_encode(&record, &encoded);
-    agent_step(agent, &(struct event){.kind = EVENT_MARKED,
+    agent_step(agent, &(struct event){.kind = EVENT_NODE_METADATA,
                                       .payload = {encoded.data, encoded.size_bytes}});
     buf_fini(&encoded);
 }

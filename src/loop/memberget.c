@@ -8,17 +8,17 @@
 #include "spec/field.h"
 
 /* Maximum size of an error response. */
-#define REFUSAL_BYTES_MAX 4096
+#define ERROR_BYTES_MAX 4096
 
-struct connection_question {
+struct connection_query {
     uint64_t node;
     int fd; /* The event loop's end of the connection. */
 };
 
-static void answer_connect(void *owner, void *context)
+static void connect_on_loop(void *owner, void *context)
 {
-    const struct connection_question *question = context;
-    bridge_open(owner, question->node, question->fd);
+    const struct connection_query *query = context;
+    bridge_open(owner, query->node, query->fd);
 }
 
 static int connect_to(struct jobs *jobs, uint64_t node, struct error *error)
@@ -26,16 +26,16 @@ static int connect_to(struct jobs *jobs, uint64_t node, struct error *error)
     int fds[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0)
         return error_set(error, ERROR_UNAVAILABLE, "cannot create a socket pair");
-    struct connection_question question = {.node = node, .fd = fds[1]};
-    jobs_ask(jobs, answer_connect, &question);
+    struct connection_query query = {.node = node, .fd = fds[1]};
+    jobs_call(jobs, connect_on_loop, &query);
     return fds[0];
 }
 
-static int refuse(struct http_exchange *exchange, struct error *error)
+static int fail_with_response(struct http_exchange *exchange, struct error *error)
 {
     struct buf body = BUF_INIT;
     struct error ignored = ERROR_INIT;
-    json_t *json = http_read_all(exchange, REFUSAL_BYTES_MAX, &body, &ignored) == 0
+    json_t *json = http_read_all(exchange, ERROR_BYTES_MAX, &body, &ignored) == 0
                        ? json_loadb(buf_text(&body), body.size_bytes, 0, NULL)
                        : NULL;
     const char *message = field_text(json, "message");
@@ -47,9 +47,9 @@ static int refuse(struct http_exchange *exchange, struct error *error)
     return -1;
 }
 
-int member_get(struct jobs *jobs, uint64_t node, const struct peer_target *target,
-               uint32_t head_ms_max, const atomic_bool *cancelled,
-               struct http_exchange **ret_exchange, struct error *error)
+int peer_get(struct jobs *jobs, uint64_t node, const struct peer_target *target,
+             uint32_t head_ms_max, const atomic_bool *cancelled,
+             struct http_exchange **ret_exchange, struct error *error)
 {
     struct http_exchange *exchange = NULL;
     struct http_url url = {.host = "member", .port = 80};
@@ -62,11 +62,11 @@ int member_get(struct jobs *jobs, uint64_t node, const struct peer_target *targe
     if (fd < 0)
         return -1;
     const struct http_request request = {
-        .url = &url, .connected_fd = fd, .silence_ms_max = head_ms_max, .cancelled = cancelled};
+        .url = &url, .connected_fd = fd, .idle_timeout_ms = head_ms_max, .cancelled = cancelled};
     if (http_begin(&request, &exchange, error) < 0)
         return -1;
     if (http_status(exchange) != 200)
-        return refuse(exchange, error);
+        return fail_with_response(exchange, error);
     *ret_exchange = exchange;
     return 0;
 }

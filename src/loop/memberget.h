@@ -8,8 +8,8 @@
 
 /* Sends an anonymous GET. Any status but 200 fails with ERROR_NOT_FOUND and the response's message.
  * Fails with ERROR_INVALID if the target is invalid or too long. */
-int member_get(struct jobs *jobs, uint64_t node, const struct peer_target *target,
-               uint32_t head_ms_max, const atomic_bool *cancelled,
-               struct http_exchange **ret_exchange, struct error *error);
+int peer_get(struct jobs *jobs, uint64_t node, const struct peer_target *target,
+             uint32_t head_ms_max, const atomic_bool *cancelled,
+             struct http_exchange **ret_exchange, struct error *error);
 
 #endif

@@ -19,10 +19,10 @@
 #include "service/service.h"
 
 /* A client that checks all nodes waits no longer than this for each. */
-#define ANSWER_MS_MAX 1000
+#define RESPONSE_MS_MAX 1000
 /* Retry interval while this node's DNS server refuses connections. It starts in tens of
  * milliseconds. */
-#define AGAIN_MS 50
+#define RETRY_MS 50
 /* In a large cluster, a sample is enough to find the problem. */
 #define MEMBERS_MAX  256
 #define SERVICES_MAX 32
@@ -33,18 +33,18 @@ struct probe {
     char what[16]; /* "machine", "pods", "names", "service", "node port", "outside" */
     char to[320];
     struct sockaddr_in at;
-    const char *hint;     /* A description of the network path, or NULL. */
-    bool plain;           /* The path uses VXLAN, which can be read and forged in transit. */
-    const char *name;     /* The name to query over UDP, or NULL to test only a TCP connection. */
-    const char *wrong;    /* What is wrong with the DNS answer, or NULL. */
-    bool may_be_starting; /* Targets this node's DNS server, which the check starts if needed. */
+    const char *hint; /* A description of the network path, or NULL. */
+    bool plain;       /* The path uses VXLAN, which can be read and forged in transit. */
+    const char *name; /* The name to query over UDP, or NULL to test only a TCP connection. */
+    const char *dns_problem; /* What is wrong with the DNS answer, or NULL. */
+    bool may_be_starting;    /* Targets this node's DNS server, which the check starts if needed. */
     int fd;
-    bool answered;
+    bool is_done;
     int errnum;
     uint32_t took_ms;
 };
 
-struct netcheck {
+struct net_check {
     uv_work_t work;
     struct agent *agent;
     void (*done)(void *user, json_t *probes);
@@ -56,7 +56,7 @@ struct netcheck {
 
 /* ---- listing the probes, on the event loop */
 
-static struct probe *add(struct netcheck *check, const char *what, uint32_t ip, uint16_t port)
+static struct probe *add(struct net_check *check, const char *what, uint32_t ip, uint16_t port)
 {
     MEM_GROW(check->probes, check->count, check->capacity);
     struct probe *probe = &check->probes[check->count++];
@@ -72,31 +72,31 @@ static uint32_t number_of(const uint8_t ip[static 16])
     return (uint32_t)ip[12] << 24 | (uint32_t)ip[13] << 16 | (uint32_t)ip[14] << 8 | ip[15];
 }
 
-static const char *hint_of(const struct agent *agent, const struct address *machine)
+static const char *hint_of(const struct agent *agent, const struct address *node)
 {
-    enum podnet_way way;
-    if (!podnet_way(agent->podnet, machine, &way))
+    enum podnet_path path;
+    if (!podnet_path(agent->podnet, node, &path))
         return "its pod subnet is not known yet";
-    return way == PODNET_WAY_NONE
+    return path == PODNET_PATH_NONE
                ? "there is no route, or the route requires WireGuard and a kernel lacks it"
-           : way == PODNET_WAY_WIREGUARD ? "packets use WireGuard, UDP port 7602"
-           : way == PODNET_WAY_VXLAN     ? "packets use VXLAN, UDP port 7601"
-                                         : "packets are routed directly to the node";
+           : path == PODNET_PATH_WIREGUARD ? "packets use WireGuard, UDP port 7602"
+           : path == PODNET_PATH_VXLAN     ? "packets use VXLAN, UDP port 7601"
+                                           : "packets are routed directly to the node";
 }
 
 /* A DNS server listens on each node's pod gateway. */
-static bool add_member(void *context, const struct brain_member *member)
+static bool add_member(void *context, const struct core_member *member)
 {
-    struct netcheck *check = context;
+    struct net_check *check = context;
     const struct wire_member *record = member->record;
-    struct address machine = {.port = 0};
+    struct address node = {.port = 0};
     struct subnet subnet;
-    if (member->status != BRAIN_MEMBER_ALIVE && member->status != BRAIN_MEMBER_SUSPECT)
+    if (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT)
         return true;
-    memcpy(machine.ip, record->address.ip, sizeof(machine.ip));
+    memcpy(node.ip, record->address.ip, sizeof(node.ip));
     struct probe *probes[2] = {NULL, NULL};
-    if (!member->self && address_is_ipv4(&machine)) {
-        probes[0] = add(check, "machine", number_of(machine.ip), record->address.port);
+    if (!member->self && address_is_ipv4(&node)) {
+        probes[0] = add(check, "machine", number_of(node.ip), record->address.port);
         (void)snprintf(probes[0]->to, sizeof(probes[0]->to), "%.*s", (int)record->name.size_bytes,
                        (const char *)record->name.data);
     }
@@ -106,26 +106,26 @@ static bool add_member(void *context, const struct brain_member *member)
         (void)snprintf(probes[1]->to, sizeof(probes[1]->to), "%.*s", (int)record->name.size_bytes,
                        (const char *)record->name.data);
         probes[1]->hint = member->self ? "the DNS server (shoal edge) does not respond"
-                                       : hint_of(check->agent, &machine);
+                                       : hint_of(check->agent, &node);
         probes[1]->may_be_starting = member->self;
         probes[1]->name = member->self ? KNOWN_NAME : NULL;
-        enum podnet_way way;
+        enum podnet_path path;
         probes[1]->plain =
-            podnet_way(check->agent->podnet, &machine, &way) && way == PODNET_WAY_VXLAN;
+            podnet_path(check->agent->podnet, &node, &path) && path == PODNET_PATH_VXLAN;
     }
     return ++check->members_count < MEMBERS_MAX;
 }
 
 static bool add_service(void *context, const struct service *service)
 {
-    struct netcheck *check = context;
-    const struct spec_service *spec = service->spec;
+    struct net_check *check = context;
+    const struct model_service *spec = service->spec;
     bool ready = false;
     for (size_t i = 0; i < service->endpoints_count; i++)
         ready = ready || service->endpoints[i].ready;
     /* With the traffic policy Local, nodes without a pod of the Service do not respond. */
     for (size_t i = 0; i < spec->ports_count && ready && !spec->internal_local; i++) {
-        if (spec->ports[i].protocol != SPEC_PROTOCOL_TCP || service->cluster_ip == 0)
+        if (spec->ports[i].protocol != MODEL_PROTOCOL_TCP || service->cluster_ip == 0)
             continue;
         struct probe *probe = add(check, "service", service->cluster_ip, spec->ports[i].port);
         (void)snprintf(probe->to, sizeof(probe->to), "%s/%s", service->namespace_name,
@@ -150,7 +150,7 @@ static uint64_t now_ms(void)
 }
 
 /* Sends a query for the address of the name (RFC 1035 4.1). */
-static ssize_t ask_name(const struct probe *probe)
+static ssize_t send_query(const struct probe *probe)
 {
     uint8_t query[DNS_HEADER_BYTES + DNS_NAME_BYTES_MAX + 4] = {[1] = 1, [2] = 1, [5] = 1};
     struct dns_name name;
@@ -169,57 +169,57 @@ static void begin(struct probe *probe)
     if (probe->fd < 0 ||
         (connect(probe->fd, (const struct sockaddr *)&probe->at, sizeof(probe->at)) < 0 &&
          errno != EINPROGRESS) ||
-        (probe->name != NULL && ask_name(probe) < 0)) {
-        probe->answered = true;
+        (probe->name != NULL && send_query(probe) < 0)) {
+        probe->is_done = true;
         probe->errnum = errno;
     }
 }
 
-static void read_answer(struct probe *probe)
+static void read_response(struct probe *probe)
 {
-    uint8_t answer[DNS_DATAGRAM_BYTES_MAX];
+    uint8_t response[DNS_DATAGRAM_BYTES_MAX];
     struct dns_reader reader;
-    ssize_t size_bytes = recv(probe->fd, answer, sizeof(answer), 0);
+    ssize_t size_bytes = recv(probe->fd, response, sizeof(response), 0);
     if (size_bytes < 0)
         probe->errnum = errno;
-    else if (!dns_reader_init(&reader, (struct bytes){answer, (size_t)size_bytes}) ||
+    else if (!dns_reader_init(&reader, (struct bytes){response, (size_t)size_bytes}) ||
              reader.code != DNS_CODE_OK || reader.answers_count == 0)
-        probe->wrong = "the DNS server cannot resolve " KNOWN_NAME;
+        probe->dns_problem = "the DNS server cannot resolve " KNOWN_NAME;
 }
 
-static void look(struct probe *probe, uint64_t began_ms)
+static void finish_probe(struct probe *probe, uint64_t began_ms)
 {
     socklen_t size_bytes = sizeof(probe->errnum);
-    probe->answered = true;
+    probe->is_done = true;
     probe->took_ms = (uint32_t)(now_ms() - began_ms);
     if (getsockopt(probe->fd, SOL_SOCKET, SO_ERROR, &probe->errnum, &size_bytes) < 0)
         probe->errnum = errno;
     if (probe->name != NULL && probe->errnum == 0)
-        read_answer(probe);
+        read_response(probe);
 }
 
 /* Runs all probes that have no result yet, and waits for them. */
-static void try_unanswered(struct netcheck *check, uint64_t began_ms)
+static void run_pending(struct net_check *check, uint64_t began_ms)
 {
     struct pollfd *waits = MEM_NEW_ARRAY(struct pollfd, check->count + 1);
     uint64_t passed_ms = now_ms() - began_ms;
     size_t left_count = 1;
     for (size_t i = 0; i < check->count; i++)
-        if (!check->probes[i].answered)
+        if (!check->probes[i].is_done)
             begin(&check->probes[i]);
-    while (left_count > 0 && passed_ms < ANSWER_MS_MAX) {
+    while (left_count > 0 && passed_ms < RESPONSE_MS_MAX) {
         left_count = 0;
         for (size_t i = 0; i < check->count; i++) {
             const struct probe *probe = &check->probes[i];
-            waits[i] = (struct pollfd){.fd = probe->answered ? -1 : probe->fd,
+            waits[i] = (struct pollfd){.fd = probe->is_done ? -1 : probe->fd,
                                        .events = probe->name != NULL ? POLLIN : POLLOUT};
-            left_count += !probe->answered;
+            left_count += !probe->is_done;
         }
         if (left_count > 0)
-            (void)poll(waits, check->count, (int)(ANSWER_MS_MAX - passed_ms));
+            (void)poll(waits, check->count, (int)(RESPONSE_MS_MAX - passed_ms));
         for (size_t i = 0; i < check->count; i++)
             if (waits[i].fd >= 0 && waits[i].revents != 0)
-                look(&check->probes[i], began_ms);
+                finish_probe(&check->probes[i], began_ms);
         passed_ms = now_ms() - began_ms;
     }
     for (size_t i = 0; i < check->count; i++) {
@@ -232,14 +232,14 @@ static void try_unanswered(struct netcheck *check, uint64_t began_ms)
 
 /* Resets probes that were refused by a DNS server that may be starting. Returns true if there were
  * any. */
-static bool forget_refusals(struct netcheck *check)
+static bool reset_refused_probes(struct net_check *check)
 {
     bool any = false;
     for (size_t i = 0; i < check->count; i++) {
         struct probe *probe = &check->probes[i];
         if (!probe->may_be_starting || probe->errnum != ECONNREFUSED)
             continue;
-        probe->answered = false;
+        probe->is_done = false;
         probe->errnum = 0;
         any = true;
     }
@@ -248,19 +248,19 @@ static bool forget_refusals(struct netcheck *check)
 
 static void work(uv_work_t *request)
 {
-    struct netcheck *check = request->data;
+    struct net_check *check = request->data;
     uint64_t began_ms = now_ms();
-    try_unanswered(check, began_ms);
+    run_pending(check, began_ms);
     /* Leave time for the response to the last attempt. */
-    while (now_ms() - began_ms + 2 * AGAIN_MS < ANSWER_MS_MAX && forget_refusals(check)) {
-        uv_sleep(AGAIN_MS);
-        try_unanswered(check, began_ms);
+    while (now_ms() - began_ms + 2 * RETRY_MS < RESPONSE_MS_MAX && reset_refused_probes(check)) {
+        uv_sleep(RETRY_MS);
+        run_pending(check, began_ms);
     }
 }
 
 /* ---- reporting, on the event loop */
 
-static json_t *present(const struct probe *probe)
+static json_t *probe_to_json(const struct probe *probe)
 {
     char address[INET_ADDRSTRLEN] = "";
     struct buf error = BUF_INIT;
@@ -272,12 +272,12 @@ static json_t *present(const struct probe *probe)
         (void)json_object_set_new(json, "plain", json_true());
     if (probe->errnum == ECONNREFUSED)
         (void)json_object_set_new(json, "refused", json_true());
-    if (!probe->answered)
+    if (!probe->is_done)
         buf_append_text(&error, "no response within 1 s: packets are being dropped in transit");
     else if (probe->errnum != 0)
         buf_append_text(&error, strerror(probe->errnum));
-    else if (probe->wrong != NULL)
-        buf_append_text(&error, probe->wrong);
+    else if (probe->dns_problem != NULL)
+        buf_append_text(&error, probe->dns_problem);
     if (error.size_bytes > 0 && probe->hint != NULL)
         buf_printf(&error, " (%s)", probe->hint);
     if (error.size_bytes > 0)
@@ -300,13 +300,14 @@ static bool has_route_outside(void)
 }
 
 /* Reports external connectivity, which is inferred from the pods' own traffic. */
-static json_t *present_outside(const struct agent *agent)
+static json_t *external_to_json(const struct agent *agent)
 {
-    struct brain_member self;
+    struct core_member self;
     json_t *json = json_pack("{s:s, s:s}", "what", "outside", "to", "external networks");
-    if (brain_member(agent->brain, agent->identity.id, &self) && self.cut_off.size_bytes > 0)
+    if (core_member(agent->core, agent->identity.id, &self) && self.network_problem.size_bytes > 0)
         (void)json_object_set_new(
-            json, "error", json_stringn((const char *)self.cut_off.data, self.cut_off.size_bytes));
+            json, "error",
+            json_stringn((const char *)self.network_problem.data, self.network_problem.size_bytes));
     else if (!has_route_outside())
         (void)json_object_set_new(json, "error", json_string("the host has no default route"));
     return json;
@@ -314,29 +315,29 @@ static json_t *present_outside(const struct agent *agent)
 
 static void on_worked(uv_work_t *request, int status)
 {
-    struct netcheck *check = request->data;
+    struct net_check *check = request->data;
     json_t *probes = json_array();
     (void)status;
     for (size_t i = 0; i < check->count; i++)
-        (void)json_array_append_new(probes, present(&check->probes[i]));
-    (void)json_array_append_new(probes, present_outside(check->agent));
+        (void)json_array_append_new(probes, probe_to_json(&check->probes[i]));
+    (void)json_array_append_new(probes, external_to_json(check->agent));
     check->done(check->user, probes);
     mem_free(check->probes);
     mem_free(check);
 }
 
-void netcheck_begin(void *context, void (*done)(void *user, json_t *probes), void *user)
+void net_check_begin(void *context, void (*done)(void *user, json_t *probes), void *user)
 {
     struct agent *agent = context;
-    struct netcheck *check = MEM_NEW(struct netcheck);
+    struct net_check *check = MEM_NEW(struct net_check);
     struct arena arena;
-    *check = (struct netcheck){.agent = agent, .done = done, .user = user};
+    *check = (struct net_check){.agent = agent, .done = done, .user = user};
     check->work.data = check;
-    runtime_start_edge(agent->runtime);
-    brain_each_member(agent->brain, add_member, check);
+    runtime_start_ingress_proxy(agent->runtime);
+    core_each_member(agent->core, add_member, check);
     arena_init(&arena, SIZE_MAX);
-    (void)add_service(check, apiservice_make(agent, &arena));
+    (void)add_service(check, api_service_build(agent, &arena));
     arena_fini(&arena);
-    services_each(brain_services(agent->brain), NULL, add_service, check);
+    services_each(core_services(agent->core), NULL, add_service, check);
     ASSERT(uv_queue_work(agent->loop, &check->work, work, on_worked) == 0);
 }

@@ -6,6 +6,6 @@
 
 /* Runs all probes concurrently in a worker, for at most a second. Then calls `done` on the event
  * loop with an array that it takes ownership of. `context` is the agent. */
-void netcheck_begin(void *context, void (*done)(void *user, json_t *probes), void *user);
+void net_check_begin(void *context, void (*done)(void *user, json_t *probes), void *user);
 
 #endif

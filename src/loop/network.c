@@ -28,7 +28,7 @@ static void choose_name(const struct agent *agent, char name[static PODNET_NAME_
 
 static struct address virtual_network(void)
 {
-    const uint32_t ip = SPEC_SERVICE_NETWORK;
+    const uint32_t ip = MODEL_SERVICE_NETWORK;
     return (struct address){
         .ip = {[10] = 0xff, 0xff, (uint8_t)(ip >> 24), (uint8_t)(ip >> 16), (uint8_t)(ip >> 8)}};
 }
@@ -44,11 +44,11 @@ int network_open(struct agent *agent, struct error *error)
     config.prefix_bits = agent->pod_subnet.prefix_bits;
     config.encrypts = agent->options->encrypts;
     config.virtual_network = virtual_network();
-    config.virtual_bits = SPEC_SERVICE_PREFIX_BITS;
+    config.virtual_bits = MODEL_SERVICE_PREFIX_BITS;
     if (podnet_open(&config, &agent->podnet, error) < 0)
         return -1;
     /* Pods must not reach the gossip port. */
-    return net_shut_out(agent->net, &config.subnet, config.prefix_bits, error);
+    return net_block_subnet(agent->net, &config.subnet, config.prefix_bits, error);
 }
 
 /* ---- runtime callbacks */

@@ -13,7 +13,7 @@
 #define FAILED_MS 5000
 
 struct server {
-    char name[SPEC_NAME_CHARS_MAX + 1];
+    char name[MODEL_NAME_CHARS_MAX + 1];
     struct net_resolve *resolve;          /* The lookup in progress, or NULL. */
     char address[ADDRESS_TEXT_BYTES_MAX]; /* "" if the lookup failed with `error`. */
     struct error error;
@@ -21,7 +21,7 @@ struct server {
     struct agent *agent;
 };
 
-struct nfsservers {
+struct nfs_servers {
     struct server servers[SERVERS_MAX]; /* Unused entries have an empty name. */
 };
 
@@ -40,7 +40,7 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
 }
 
 /* Returns the entry for the name, or a free or expired one. Returns NULL if all are in use. */
-static struct server *entry_of(struct nfsservers *servers, const char *name)
+static struct server *entry_of(struct nfs_servers *servers, const char *name)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     struct server *free_one = NULL;
@@ -57,19 +57,19 @@ static struct server *entry_of(struct nfsservers *servers, const char *name)
     return free_one;
 }
 
-bool nfsservers_find_service(const struct agent *agent, const char *name,
-                             char text[static ADDRESS_TEXT_BYTES_MAX])
+bool nfs_servers_find_service(const struct agent *agent, const char *name,
+                              char text[static ADDRESS_TEXT_BYTES_MAX])
 {
-    char service[SPEC_NAME_CHARS_MAX + 1], namespace_name[SPEC_NAME_CHARS_MAX + 1], rest[64];
-    char key_text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
+    char service[MODEL_NAME_CHARS_MAX + 1], namespace_name[MODEL_NAME_CHARS_MAX + 1], rest[64];
+    char key_text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
     struct address address;
     struct error ignored = ERROR_INIT;
     if (sscanf(name, "%253[^.].%253[^.].%63s", service, namespace_name, rest) != 3 ||
         (strcmp(rest, "svc") != 0 && strcmp(rest, "svc." CLUSTER_DOMAIN) != 0) ||
-        !spec_key_set(&key, SPEC_KIND_SERVICE, namespace_name, service) ||
-        !brain_object(agent->brain, spec_key_format(&key, key_text), &object))
+        !model_key_set(&key, MODEL_KIND_SERVICE, namespace_name, service) ||
+        !core_object(agent->core, model_key_format(&key, key_text), &object))
         return false;
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     bool found = address_parse(field_text(json, "spec.clusterIP"), 0, &address, &ignored) == 0;
@@ -88,11 +88,11 @@ static int find(struct agent *agent, const char *name, json_t *found, struct err
         return 0;
     if (address_parse(name, 0, &address, &ignored) == 0)
         return json_object_set_new(found, name, json_string(name));
-    if (nfsservers_find_service(agent, name, text))
+    if (nfs_servers_find_service(agent, name, text))
         return json_object_set_new(found, name, json_string(text));
-    if (agent->nfsservers == NULL)
-        agent->nfsservers = MEM_NEW(struct nfsservers);
-    struct server *server = entry_of(agent->nfsservers, name);
+    if (agent->nfs_servers == NULL)
+        agent->nfs_servers = MEM_NEW(struct nfs_servers);
+    struct server *server = entry_of(agent->nfs_servers, name);
     if (server == NULL)
         return error_set(error, ERROR_UNAVAILABLE, "node %s is resolving too many NFS servers",
                          agent->name);
@@ -109,18 +109,18 @@ static int find(struct agent *agent, const char *name, json_t *found, struct err
     return error_prefix(error, "NFS server %s", name);
 }
 
-int nfsservers_find(struct agent *agent, struct podspec *podspec, struct error *error)
+int nfs_servers_find(struct agent *agent, struct podspec *podspec, struct error *error)
 {
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     podspec->servers = json_object();
     for (size_t i = 0; i < spec->volumes_count; i++) {
-        const struct spec_volume *volume = &spec->volumes[i];
+        const struct model_volume *volume = &spec->volumes[i];
         const char *name =
-            volume->kind == SPEC_VOLUME_NFS ? volume->server
-            : volume->kind == SPEC_VOLUME_CLAIM
+            volume->kind == MODEL_VOLUME_NFS ? volume->server
+            : volume->kind == MODEL_VOLUME_CLAIM
                 ? field_text(json_object_get(podspec->claims, volume->claim), "server")
                 : "";
-        if (name[0] != '\0' && spec->own_users)
+        if (name[0] != '\0' && spec->user_namespace)
             return error_set(error, ERROR_UNSUPPORTED,
                              "volume %s is on an NFS server, which does not support user "
                              "namespaces: hostUsers must not be false",
@@ -131,11 +131,11 @@ int nfsservers_find(struct agent *agent, struct podspec *podspec, struct error *
     return 0;
 }
 
-void nfsservers_close(struct agent *agent)
+void nfs_servers_close(struct agent *agent)
 {
-    for (size_t i = 0; agent->nfsservers != NULL && i < SERVERS_MAX; i++)
-        if (agent->nfsservers->servers[i].resolve != NULL)
-            net_resolve_cancel(agent->nfsservers->servers[i].resolve);
-    mem_free(agent->nfsservers);
-    agent->nfsservers = NULL;
+    for (size_t i = 0; agent->nfs_servers != NULL && i < SERVERS_MAX; i++)
+        if (agent->nfs_servers->servers[i].resolve != NULL)
+            net_resolve_cancel(agent->nfs_servers->servers[i].resolve);
+    mem_free(agent->nfs_servers);
+    agent->nfs_servers = NULL;
 }

@@ -6,16 +6,16 @@
 #include "agent_internal.h"
 #include "podspec.h"
 
-struct nfsservers;
+struct nfs_servers;
 
 /* Fills in `podspec->servers`; requires `podspec->claims`. Fails with ERROR_UNAVAILABLE while a
  * name is being resolved; waiting pods are retried afterward. */
-int nfsservers_find(struct agent *agent, struct podspec *podspec, struct error *error);
+int nfs_servers_find(struct agent *agent, struct podspec *podspec, struct error *error);
 /* Resolves "nfs.storage.svc" or "nfs.storage.svc.cluster.local" to the Service's address, which the
  * host's resolver cannot do. Returns false if no Service has that name. */
-bool nfsservers_find_service(const struct agent *agent, const char *name,
-                             char text[static ADDRESS_TEXT_BYTES_MAX]);
+bool nfs_servers_find_service(const struct agent *agent, const char *name,
+                              char text[static ADDRESS_TEXT_BYTES_MAX]);
 /* Call it before the event loop stops. */
-void nfsservers_close(struct agent *agent);
+void nfs_servers_close(struct agent *agent);
 
 #endif

@@ -15,7 +15,7 @@ struct search {
     enum request_place place;
 };
 
-static bool visit_member(void *context, const struct brain_member *member)
+static bool visit_member(void *context, const struct core_member *member)
 {
     struct search *search = context;
     const struct address *address = search->address;
@@ -68,7 +68,7 @@ static enum request_place locate(void *context, const struct address *address)
 {
     struct agent *agent = context;
     struct search search = {address, REQUEST_OUTSIDE};
-    brain_each_member(agent->brain, visit_member, &search);
+    core_each_member(agent->core, visit_member, &search);
     if (search.place == REQUEST_POD_NETWORK || search.place == REQUEST_RESERVED)
         return search.place;
     if (address->port == PODNET_GOSSIP_PORT)
@@ -83,18 +83,18 @@ static enum request_place locate(void *context, const struct address *address)
 int outbound_route(struct agent *agent, const char *key, struct address *to, struct error *error)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
-    struct brain_object object;
-    struct spec_key parsed;
+    struct core_object object;
+    struct model_key parsed;
     void *memory;
-    if (!spec_key_parse(key, &parsed) || !brain_object(agent->brain, key, &object))
+    if (!model_key_parse(key, &parsed) || !core_object(agent->core, key, &object))
         return error_set(error, ERROR_NOT_FOUND, "%s not found", key);
     const struct tenant_request request = {.namespace_name = parsed.namespace_name,
-                                           .labels = spec_labels_decode(object.body, &memory),
+                                           .labels = model_labels_decode(object.body, &memory),
                                            .locate = locate,
                                            .context = agent};
     (void)address_format(to, text);
-    const char *problem = brain_route_request(agent->brain, &request, to);
-    spec_labels_free(memory);
+    const char *problem = core_route_request(agent->core, &request, to);
+    model_labels_free(memory);
     return problem == NULL
                ? 0
                : error_set(error, ERROR_DENIED, "cannot connect to %s: %s", text, problem);

@@ -49,7 +49,7 @@ static bool count_member(void *context, struct bytes key, struct bytes value)
     return ++*count < 2;
 }
 
-void peerfile_recall(struct agent *agent)
+void peer_file_load(struct agent *agent)
 {
     char text[FILE_BYTES_MAX], *rest = NULL;
     struct error ignored = ERROR_INIT;
@@ -78,7 +78,7 @@ struct listing {
     struct buf text;
 };
 
-static bool list_member(void *context, const struct brain_member *member)
+static bool list_member(void *context, const struct core_member *member)
 {
     struct listing *listing = context;
     char text[ADDRESS_TEXT_BYTES_MAX];
@@ -87,8 +87,8 @@ static bool list_member(void *context, const struct brain_member *member)
     struct address address = {.port = member->record->address.port};
     memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
     if (listing->count < PEERS_MAX && !member->self && !member->banned &&
-        member->status != BRAIN_MEMBER_LEFT &&
-        (member->status == BRAIN_MEMBER_DEAD) == listing->wants_dead &&
+        member->status != CORE_MEMBER_LEFT &&
+        (member->status == CORE_MEMBER_DEAD) == listing->wants_dead &&
         !address_equal(&address, &listing->agent->advertise)) {
         buf_printf(&listing->text, "%s\n", address_format(&address, text));
         listing->count++;
@@ -96,16 +96,16 @@ static bool list_member(void *context, const struct brain_member *member)
     return listing->count < PEERS_MAX;
 }
 
-void peerfile_update(const struct agent *agent)
+void peer_file_update(const struct agent *agent)
 {
     char stored[FILE_BYTES_MAX];
     struct listing listing = {.agent = agent, .text = BUF_INIT};
-    if (!brain_has_synchronized(agent->brain)) /* The peers are not known yet. */
+    if (!core_has_synchronized(agent->core)) /* The peers are not known yet. */
         return;
     buf_printf(&listing.text, "%s\n", agent->cluster_id);
-    brain_each_member(agent->brain, list_member, &listing);
+    core_each_member(agent->core, list_member, &listing);
     listing.wants_dead = true;
-    brain_each_member(agent->brain, list_member, &listing);
+    core_each_member(agent->core, list_member, &listing);
     read_file(agent, stored);
     if (strcmp(stored, buf_text(&listing.text)) != 0)
         write_file(agent, &listing.text);

@@ -8,8 +8,8 @@
 
 /* Uses the stored addresses as seeds if the agent has no --join and its state lists no other node.
  * Call it after opening the state. Ignores a missing file or one from another cluster. */
-void peerfile_recall(struct agent *agent);
+void peer_file_load(struct agent *agent);
 /* Updates the file. If that fails, the next call tries again. */
-void peerfile_update(const struct agent *agent);
+void peer_file_update(const struct agent *agent);
 
 #endif

@@ -13,7 +13,7 @@
 #include "ranking.h"
 
 /* Nodes that may fetch a blob from the registry. Two of them may fail. */
-#define HOMES_MAX 3
+#define COORDINATORS_MAX 3
 /* Nodes to try among those that run the image. One may be stopping. */
 #define HOLDERS_MAX    2
 #define CANDIDATES_MAX (HOLDERS_MAX + RANKING_MAX + 1)
@@ -33,12 +33,12 @@ struct peers {
     char running[IMAGE_DIGEST_BYTES_MAX];
     uint64_t failed[FAILED_MAX];
     size_t failed_count;
-    bool doubted; /* A peer sent bad data, so only the registry is used. */
+    bool distrusted; /* A peer sent bad data, so only the registry is used. */
 };
 
 /* ---- choosing peers, on the event loop */
 
-struct question {
+struct query {
     const struct peers_options *options;
     const char *digest;
     const char *running; /* See `struct peers`. */
@@ -53,58 +53,58 @@ struct holders {
     struct ranking ranking;
 };
 
-static bool add_holder(void *context, const struct wire_claim *claim)
+static bool add_holder(void *context, const struct wire_assignment *assignment)
 {
     struct holders *holders = context;
     size_t size_bytes = strlen(holders->running);
-    for (size_t i = 0; i < claim->containers_count; i++) {
-        const struct bytes id = claim->containers[i].image_id;
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct bytes id = assignment->containers[i].image_id;
         if (id.size_bytes == size_bytes && memcmp(id.data, holders->running, size_bytes) == 0)
-            ranking_add(&holders->ranking, claim->node);
+            ranking_add(&holders->ranking, assignment->node);
     }
     return true;
 }
 
-static void add(struct question *question, uint64_t node, uint64_t self)
+static void add(struct query *query, uint64_t node, uint64_t self)
 {
     bool known = node == self || node == 0;
-    for (size_t i = 0; i < question->count; i++)
-        known = known || question->nodes[i] == node;
+    for (size_t i = 0; i < query->count; i++)
+        known = known || query->nodes[i] == node;
     if (!known)
-        question->nodes[question->count++] = node;
+        query->nodes[query->count++] = node;
 }
 
-static void answer_whom(void *owner, void *context)
+static void choose_peers_on_loop(void *owner, void *context)
 {
     const struct agent *agent = owner;
-    struct question *question = context;
-    const struct loaded_image *loaded = question->options->loaded;
+    struct query *query = context;
+    const struct loaded_image *loaded = query->options->loaded;
     struct holders holders = {
-        .running = question->running,
-        .ranking = {.digest = question->digest, .count_max = HOLDERS_MAX},
+        .running = query->running,
+        .ranking = {.digest = query->digest, .count_max = HOLDERS_MAX},
     };
     /* Three nodes keep a loaded image in full. A new node may have displaced one that still has
      * it. */
-    struct ranking homes = {.digest = question->digest, .count_max = HOMES_MAX};
+    struct ranking coordinators = {.digest = query->digest, .count_max = COORDINATORS_MAX};
     if (loaded != NULL)
-        homes = (struct ranking){.digest = loaded->digest,
-                                 .count_max = RANKING_MAX,
-                                 .architecture = loaded->architecture};
+        coordinators = (struct ranking){.digest = loaded->digest,
+                                        .count_max = RANKING_MAX,
+                                        .architecture = loaded->architecture};
     if (agent->closing)
         return;
-    uint64_t self = ranking_add_members(&homes, agent->brain);
-    if (question->running[0] != '\0')
-        brain_each_claim(agent->brain, add_holder, &holders);
+    uint64_t self = ranking_add_members(&coordinators, agent->core);
+    if (query->running[0] != '\0')
+        core_each_assignment(agent->core, add_holder, &holders);
     for (size_t i = 0; i < holders.ranking.count; i++)
-        add(question, holders.ranking.nodes[i], self);
-    question->holders_count = question->count;
-    for (size_t i = 0; i < homes.count; i++) {
-        if (homes.nodes[i] == self && loaded == NULL)
+        add(query, holders.ranking.nodes[i], self);
+    query->holders_count = query->count;
+    for (size_t i = 0; i < coordinators.count; i++) {
+        if (coordinators.nodes[i] == self && loaded == NULL)
             return; /* This node is the coordinator, so the registry is next. */
-        add(question, homes.nodes[i], self);
+        add(query, coordinators.nodes[i], self);
     }
     if (loaded != NULL)
-        add(question, loaded->node, self);
+        add(query, loaded->node, self);
 }
 
 /* ---- requesting from one peer */
@@ -112,7 +112,7 @@ static void answer_whom(void *owner, void *context)
 /* Records whether any bytes reached the sink, and whether the sink caused a failure. */
 struct transfer {
     const struct image_sink *sink;
-    bool begun, refused;
+    bool begun, rejected;
 };
 
 static int copy_body(struct http_exchange *exchange, struct transfer *transfer, struct error *error)
@@ -124,7 +124,7 @@ static int copy_body(struct http_exchange *exchange, struct transfer *transfer, 
         transfer->begun = transfer->begun || piece.size_bytes > 0;
         if (piece.size_bytes > 0 && transfer->sink->write(transfer->sink->context, piece.data,
                                                           piece.size_bytes, error) < 0) {
-            transfer->refused = true;
+            transfer->rejected = true;
             return -1;
         }
     } while (piece.size_bytes > 0);
@@ -138,23 +138,23 @@ bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
     struct error ignored = ERROR_INIT;
     struct peer_target target = PEER_TARGET("/shoal/v1/blobs");
     peer_target_segment(&target, digest);
-    bool has = member_get(jobs, node, &target, HEAD_MS_MAX, cancelled, &exchange, &ignored) == 0;
+    bool has = peer_get(jobs, node, &target, HEAD_MS_MAX, cancelled, &exchange, &ignored) == 0;
     if (has)
         http_end(exchange);
     peer_target_fini(&target);
     return has;
 }
 
-static int ask(struct peers *peers, uint64_t node, const struct peer_target *target,
-               struct transfer *transfer, struct error *error)
+static int fetch_from_peer(struct peers *peers, uint64_t node, const struct peer_target *target,
+                           struct transfer *transfer, struct error *error)
 {
     struct http_exchange *exchange = NULL;
     uint32_t head_ms_max = peers->options.registry != NULL ? HEAD_MS_MAX : HEAD_LOADED_MS_MAX;
-    if (member_get(peers->options.jobs, node, target, head_ms_max, peers->options.cancelled,
-                   &exchange, error) < 0)
+    if (peer_get(peers->options.jobs, node, target, head_ms_max, peers->options.cancelled,
+                 &exchange, error) < 0)
         return -1;
-    http_set_silence(exchange, BODY_MS_MAX);
-    atomic_store(&peers->options.news->node, node);
+    http_set_idle_timeout(exchange, BODY_MS_MAX);
+    atomic_store(&peers->options.progress->node, node);
     int result = copy_body(exchange, transfer, error);
     http_end(exchange);
     return result;
@@ -192,17 +192,17 @@ static void learn_digest(struct peers *peers, const struct buf *manifest)
     pthread_mutex_unlock(&peers->lock);
 }
 
-static void ask_whom(struct peers *peers, struct question *question,
-                     char running[static IMAGE_DIGEST_BYTES_MAX])
+static void choose_peers(struct peers *peers, struct query *query,
+                         char running[static IMAGE_DIGEST_BYTES_MAX])
 {
     pthread_mutex_lock(&peers->lock);
     memcpy(running, peers->running, sizeof(peers->running));
-    bool doubted = peers->doubted && peers->options.registry != NULL;
+    bool distrusted = peers->distrusted && peers->options.registry != NULL;
     pthread_mutex_unlock(&peers->lock);
-    question->options = &peers->options;
-    question->running = running;
-    if (!doubted)
-        jobs_ask(peers->options.jobs, answer_whom, question);
+    query->options = &peers->options;
+    query->running = running;
+    if (!distrusted)
+        jobs_call(peers->options.jobs, choose_peers_on_loop, query);
 }
 
 static struct peer_target blob_target(const struct peers *peers, const char *digest,
@@ -225,26 +225,26 @@ static struct peer_target blob_target(const struct peers *peers, const char *dig
 
 /* Returns 0 if a peer sent the whole blob, 1 if no peer has it, and -1 if the transfer was
  * interrupted or the sink rejected the data. */
-static int from_members(struct peers *peers, const char *digest, uint64_t size_bytes,
-                        uint64_t offset_bytes, const struct image_sink *sink, struct error *error)
+static int from_peers(struct peers *peers, const char *digest, uint64_t size_bytes,
+                      uint64_t offset_bytes, const struct image_sink *sink, struct error *error)
 {
-    struct question question = {.digest = digest};
+    struct query query = {.digest = digest};
     struct transfer transfer = {.sink = sink};
     char running[IMAGE_DIGEST_BYTES_MAX];
-    ask_whom(peers, &question, running);
-    for (size_t i = 0; i < question.count; i++) {
-        uint64_t node = question.nodes[i];
+    choose_peers(peers, &query, running);
+    for (size_t i = 0; i < query.count; i++) {
+        uint64_t node = query.nodes[i];
         /* A manifest has no size here. It is requested from the registry directly. */
         bool may_fetch =
-            i >= question.holders_count && peers->options.registry != NULL && size_bytes > 0;
+            i >= query.holders_count && peers->options.registry != NULL && size_bytes > 0;
         if (has_failed(peers, node))
             continue;
         struct peer_target target = blob_target(peers, digest, size_bytes, offset_bytes, may_fetch);
-        int result = ask(peers, node, &target, &transfer, error);
+        int result = fetch_from_peer(peers, node, &target, &transfer, error);
         peer_target_fini(&target);
         if (result == 0)
             return 0;
-        if (transfer.refused)
+        if (transfer.rejected)
             return -1;
         if (error->code != ERROR_NOT_FOUND)
             remember_failure(peers, node);
@@ -254,7 +254,7 @@ static int from_members(struct peers *peers, const char *digest, uint64_t size_b
     return 1;
 }
 
-static int not_there(const struct peers *peers, struct error *error)
+static int not_found(const struct peers *peers, struct error *error)
 {
     return error_set(error, ERROR_NOT_FOUND,
                      "the image was loaded manually and no live node has it: load \"%s\" again",
@@ -267,12 +267,12 @@ static int blob(void *context, const struct image_reference *reference, const ch
 {
     struct peers *peers = context;
     const struct image_source *registry = peers->options.registry;
-    int result = from_members(peers, digest, size_bytes, offset_bytes, sink, error);
+    int result = from_peers(peers, digest, size_bytes, offset_bytes, sink, error);
     if (result <= 0)
         return result;
     if (registry == NULL)
-        return not_there(peers, error);
-    atomic_store(&peers->options.news->node, 0);
+        return not_found(peers, error);
+    atomic_store(&peers->options.progress->node, 0);
     return registry->blob(registry->context, reference, digest, size_bytes, offset_bytes, sink,
                           error);
 }
@@ -294,10 +294,11 @@ static int manifest(void *context, const struct image_reference *reference, stru
     /* Only the registry can resolve a tag. It is also tried first for a digest, because peers
      * cannot authorize access. An image that the workload already runs needs no authorization. */
     int result = 1;
-    if (reference->digest[0] != '\0' && (registry == NULL || peers->options.twin_digest[0] != '\0'))
-        result = from_members(peers, reference->digest, 0, 0, &sink, error);
+    if (reference->digest[0] != '\0' &&
+        (registry == NULL || peers->options.pinned_digest[0] != '\0'))
+        result = from_peers(peers, reference->digest, 0, 0, &sink, error);
     if (result > 0 && registry == NULL)
-        return not_there(peers, error);
+        return not_found(peers, error);
     if (result != 0 && registry != NULL) {
         buf_clear(text);
         result = registry->manifest(registry->context, reference, text, error);
@@ -307,16 +308,16 @@ static int manifest(void *context, const struct image_reference *reference, stru
     return result;
 }
 
-static bool doubt(void *context, const char *digest)
+static bool distrust(void *context, const char *digest)
 {
     struct peers *peers = context;
-    uint64_t node = atomic_load(&peers->options.news->node);
+    uint64_t node = atomic_load(&peers->options.progress->node);
     (void)digest;
     if (node != 0)
         remember_failure(peers, node);
     pthread_mutex_lock(&peers->lock);
-    bool first = !peers->doubted && node != 0;
-    peers->doubted = true;
+    bool first = !peers->distrusted && node != 0;
+    peers->distrusted = true;
     pthread_mutex_unlock(&peers->lock);
     return first;
 }
@@ -325,11 +326,11 @@ struct peers *peers_new(const struct peers_options *options)
 {
     struct peers *peers = MEM_NEW(struct peers);
     peers->options = *options;
-    memcpy(peers->running, options->twin_digest, strlen(options->twin_digest) + 1);
+    memcpy(peers->running, options->pinned_digest, strlen(options->pinned_digest) + 1);
     peers->source = (struct image_source){.context = peers,
                                           .manifest = manifest,
                                           .blob = blob,
-                                          .doubt = doubt,
+                                          .report_corrupt = distrust,
                                           .authorizes = options->authorizes};
     ASSERT(pthread_mutex_init(&peers->lock, NULL) == 0);
     return peers;

@@ -12,7 +12,7 @@
 #include "loaded.h"
 
 /* Progress that the event loop reads. */
-struct peers_news {
+struct peers_progress {
     atomic_uint_fast64_t node; /* The node that is sending, or 0 for the registry. */
 };
 
@@ -22,11 +22,11 @@ struct peers_options {
     const char *image;   /* The name in the registry. */
     const char *secrets; /* Pull secrets (logins.h) for peers that contact the registry. */
     const struct image_source *registry; /* NULL for a manually loaded image. */
-    const char *twin_digest;             /* The manifest that the pod's version already runs. */
+    const char *pinned_digest;           /* The manifest that the pod's version already runs. */
     const struct loaded_image *loaded;   /* Set for a manually loaded image. */
     bool authorizes;                     /* See `struct image_source`. */
     const atomic_bool *cancelled;
-    struct peers_news *news;
+    struct peers_progress *progress;
 };
 
 struct peers;

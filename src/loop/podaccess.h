@@ -7,16 +7,16 @@
 #include "agent_internal.h"
 #include "podspec.h"
 
-#define PODACCESS_PATH "/var/run/secrets/kubernetes.io/serviceaccount"
+#define SERVICE_ACCOUNT_PATH "/var/run/secrets/kubernetes.io/serviceaccount"
 /* Tokens are renewed within the first fifth of their lifetime, which is at least 600 s. */
-#define PODACCESS_RENEW_MS 300000
+#define SERVICE_ACCOUNT_RENEW_MS 300000
 
 /* Adds the variables, and the token volume unless the pod or its account opts out. Call it before
  * reading the pod's objects. */
-void podaccess_add(const struct agent *agent, struct podspec *podspec);
+void service_account_add(const struct agent *agent, struct podspec *podspec);
 /* Adds the token or CA certificate that `name` (spec/config.h) refers to. Returns false if `name`
  * refers to a stored object. */
-bool podaccess_read(const struct agent *agent, const struct spec_pod *spec,
-                    const struct podspec_place *place, const char *name, json_t *configs);
+bool service_account_read(const struct agent *agent, const struct model_pod *spec,
+                          const struct podspec_place *place, const char *name, json_t *configs);
 
 #endif

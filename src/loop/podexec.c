@@ -4,9 +4,9 @@
 #include "runtime/dial.h"
 #include "runtime/exec.h"
 
-int podexec_open(void *context, const uint8_t pod_uid[static 16],
-                 const struct api_exec_options *options, const struct api_exec_callbacks *callbacks,
-                 void **ret_exec, struct error *error)
+int pod_exec_open(void *context, const uint8_t pod_uid[static 16],
+                  const struct api_exec_options *options,
+                  const struct api_exec_callbacks *callbacks, void **ret_exec, struct error *error)
 {
     struct agent *agent = context;
     struct runtime_exec *exec = NULL;
@@ -23,7 +23,7 @@ int podexec_open(void *context, const uint8_t pod_uid[static 16],
     const struct runtime_exec_callbacks passed = {
         .user = callbacks->user,
         .on_output = callbacks->on_output,
-        .on_writable = callbacks->on_input_taken,
+        .on_writable = callbacks->on_input_sent,
         .on_ended = callbacks->on_ended,
     };
     pod_id_format(pod_uid, id);
@@ -37,37 +37,37 @@ int podexec_open(void *context, const uint8_t pod_uid[static 16],
     return 0;
 }
 
-void podexec_write(void *context, void *exec, struct bytes data)
+void pod_exec_write(void *context, void *exec, struct bytes data)
 {
     (void)context;
     runtime_exec_write(exec, data);
 }
 
-size_t podexec_queued_bytes(void *context, void *exec)
+size_t pod_exec_queued_bytes(void *context, void *exec)
 {
     (void)context;
     return runtime_exec_queued_bytes(exec);
 }
 
-void podexec_end_input(void *context, void *exec)
+void pod_exec_end_input(void *context, void *exec)
 {
     (void)context;
-    runtime_exec_end_input(exec);
+    runtime_exec_close_input(exec);
 }
 
-void podexec_pause(void *context, void *exec, bool paused)
+void pod_exec_pause(void *context, void *exec, bool paused)
 {
     (void)context;
     runtime_exec_pause(exec, paused);
 }
 
-void podexec_resize(void *context, void *exec, uint16_t rows, uint16_t columns)
+void pod_exec_resize(void *context, void *exec, uint16_t rows, uint16_t columns)
 {
     (void)context;
     runtime_exec_resize(exec, rows, columns);
 }
 
-void podexec_close(void *context, void *exec)
+void pod_exec_close(void *context, void *exec)
 {
     (void)context;
     runtime_exec_close(exec);
@@ -75,8 +75,8 @@ void podexec_close(void *context, void *exec)
 
 /* ---- port forwarding */
 
-int poddial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port,
-                 const struct api_dial_callbacks *callbacks, void **ret_dial, struct error *error)
+int pod_dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port,
+                  const struct api_dial_callbacks *callbacks, void **ret_dial, struct error *error)
 {
     struct agent *agent = context;
     struct runtime_dial *dial = NULL;
@@ -84,7 +84,7 @@ int poddial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port,
     const struct runtime_dial_callbacks passed = {
         .user = callbacks->user,
         .on_data = callbacks->on_data,
-        .on_writable = callbacks->on_taken,
+        .on_writable = callbacks->on_sent,
         .on_ended = callbacks->on_ended,
     };
     pod_id_format(pod_uid, id);
@@ -94,31 +94,31 @@ int poddial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port,
     return 0;
 }
 
-void poddial_write(void *context, void *dial, struct bytes data)
+void pod_dial_write(void *context, void *dial, struct bytes data)
 {
     (void)context;
     runtime_dial_write(dial, data);
 }
 
-size_t poddial_queued_bytes(void *context, void *dial)
+size_t pod_dial_queued_bytes(void *context, void *dial)
 {
     (void)context;
     return runtime_dial_queued_bytes(dial);
 }
 
-void poddial_shutdown(void *context, void *dial)
+void pod_dial_shutdown(void *context, void *dial)
 {
     (void)context;
     runtime_dial_shutdown(dial);
 }
 
-void poddial_pause(void *context, void *dial, bool paused)
+void pod_dial_pause(void *context, void *dial, bool paused)
 {
     (void)context;
     runtime_dial_pause(dial, paused);
 }
 
-void poddial_close(void *context, void *dial)
+void pod_dial_close(void *context, void *dial)
 {
     (void)context;
     runtime_dial_close(dial);

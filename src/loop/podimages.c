@@ -26,49 +26,50 @@
 
 struct wanted_image {
     const char *name;
-    enum spec_pull_policy policy;
+    enum model_pull_policy policy;
     const char *container; /* The container that runs the image, or NULL for a volume. */
     const char *namespace_name;
 };
 
 /* Returns true if the node has the image and needs no network request. */
-static bool has_it(struct agent *agent, const struct wanted_image *wanted,
-                   const struct image_reference *reference, const struct obtain_order *order)
+static bool has_image(struct agent *agent, const struct wanted_image *wanted,
+                      const struct image_reference *reference, const struct fetch_request *request)
 {
     struct image_known known;
-    struct image_reference twin = {.name = ""};
+    struct image_reference pinned = {.name = ""};
     bool has = image_store_has(agent->images, reference, &known);
-    if (order->twin_digest[0] != '\0') {
-        memcpy(twin.digest, order->twin_digest, sizeof(twin.digest));
-        return image_store_has(agent->images, &twin, &known);
+    if (request->pinned_digest[0] != '\0') {
+        memcpy(pinned.digest, request->pinned_digest, sizeof(pinned.digest));
+        return image_store_has(agent->images, &pinned, &known);
     }
-    if (order->loaded.digest[0] != '\0')
-        return has && strcmp(known.manifest_digest, order->loaded.digest) == 0;
-    return has && (wanted->policy != SPEC_PULL_ALWAYS || !known.is_pulled) &&
-           imagescope_is_granted(agent->options->data_dir, &known, order->secrets);
+    if (request->loaded.digest[0] != '\0')
+        return has && strcmp(known.manifest_digest, request->loaded.digest) == 0;
+    return has && (wanted->policy != MODEL_PULL_ALWAYS || !known.is_pulled) &&
+           image_scope_is_granted(agent->options->data_dir, &known, request->secrets);
 }
 
 /* Returns true if the image is available under its pull policy. Otherwise starts a pull, or sets
  * the reason in `wait`. */
-static bool is_there(struct agent *agent, struct agent_pod *pod, const struct wanted_image *wanted,
-                     const char *secrets, struct pulls_wait *wait)
+static bool is_available(struct agent *agent, struct agent_pod *pod,
+                         const struct wanted_image *wanted, const char *secrets,
+                         struct pulls_wait *wait)
 {
     struct image_reference reference;
     struct error error = ERROR_INIT;
-    struct obtain_order order = {.image = wanted->name, .secrets = secrets};
+    struct fetch_request request = {.image = wanted->name, .secrets = secrets};
     if (image_reference_parse(wanted->name, &reference, &error) < 0 ||
-        imagescope_check_name(reference.name, wanted->namespace_name, &error) < 0) {
+        image_scope_check_name(reference.name, wanted->namespace_name, &error) < 0) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
         (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
         return false;
     }
     if (reference.digest[0] == '\0' && wanted->container != NULL)
-        twin_image(agent, pod, wanted->container, order.twin_digest);
-    bool loaded = loaded_find(agent, &reference, &order.loaded);
-    if (has_it(agent, wanted, &reference, &order))
+        pinned_image_digest(agent, pod, wanted->container, request.pinned_digest);
+    bool loaded = loaded_find(agent, &reference, &request.loaded);
+    if (has_image(agent, wanted, &reference, &request))
         return true;
-    if (wanted->policy != SPEC_PULL_NEVER || loaded)
-        return pulls_join(agent, pod, &order);
+    if (wanted->policy != MODEL_PULL_NEVER || loaded)
+        return pulls_join(agent, pod, &request);
     (void)snprintf(wait->reason, sizeof(wait->reason), "ErrImageNeverPull");
     (void)snprintf(wait->message, sizeof(wait->message),
                    "image \"%s\" is not on node %s and its %s is Never; load it with: shoal image "
@@ -80,29 +81,29 @@ static bool is_there(struct agent *agent, struct agent_pod *pod, const struct wa
 
 /* Returns true if all images are available under their pull policies. Otherwise `ret_wait`
  * describes the pull in progress or the failure. */
-static bool all_are_there(struct agent *agent, struct agent_pod *pod, const struct podspec *podspec,
-                          struct pulls_wait *ret_wait)
+static bool all_are_available(struct agent *agent, struct agent_pod *pod,
+                              const struct podspec *podspec, struct pulls_wait *ret_wait)
 {
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     size_t containers_count = spec->init_containers_count + spec->containers_count;
     struct pulls_wait wait = {.reason = ""};
     struct buf secrets = BUF_INIT;
     bool ready = true;
-    logins_name(agent, spec, &secrets);
+    pull_secrets_list(agent, spec, &secrets);
     for (size_t i = 0; i < containers_count; i++) {
-        const struct spec_container *container = podspec_container(podspec, i);
+        const struct model_container *container = podspec_container(podspec, i);
         const struct wanted_image wanted = {container->image, container->pull_policy,
                                             container->name, spec->namespace_name};
-        ready = is_there(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
+        ready = is_available(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
     }
     for (size_t i = 0; i < spec->volumes_count; i++) {
-        const struct spec_volume *volume = &spec->volumes[i];
+        const struct model_volume *volume = &spec->volumes[i];
         const struct wanted_image wanted = {volume->image, volume->pull_policy, NULL,
                                             spec->namespace_name};
-        if (volume->kind == SPEC_VOLUME_IMAGE)
-            ready = is_there(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
+        if (volume->kind == MODEL_VOLUME_IMAGE)
+            ready = is_available(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
     }
-    ready = stepfiles_are_there(agent, pod, spec, &wait) && ready;
+    ready = step_files_are_available(agent, pod, spec, &wait) && ready;
     buf_fini(&secrets);
     if (!ready && wait.reason[0] == '\0')
         pulls_describe(pod, &wait);
@@ -113,34 +114,34 @@ static bool all_are_there(struct agent *agent, struct agent_pod *pod, const stru
 /* ---- pinning */
 
 /* Pins the image under the container's index and adds it to `podspec`. */
-static int hold_image(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
-                      const struct spec_container *container, struct error *error)
+static int pin_image(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+                     const struct model_container *container, struct error *error)
 {
     char name[PIN_NAME_BYTES];
     struct image **image = &podspec->images[podspec->images_count];
     /* Prefer the digest that other pods of this version run to the tag's current digest. */
-    char twin_digest[IMAGE_DIGEST_BYTES_MAX];
-    twin_image(agent, pod, container->name, twin_digest);
-    if ((twin_digest[0] == '\0' ||
-         image_store_find(agent->images, twin_digest, image, error) < 0) &&
+    char pinned_digest[IMAGE_DIGEST_BYTES_MAX];
+    pinned_image_digest(agent, pod, container->name, pinned_digest);
+    if ((pinned_digest[0] == '\0' ||
+         image_store_find(agent->images, pinned_digest, image, error) < 0) &&
         image_store_find(agent->images, container->image, image, error) < 0)
         return -1;
     pin_name(pod->uid, podspec->images_count++, name);
-    if (imagescope_check(*image, podspec->spec.namespace_name, error) < 0)
+    if (image_scope_check(*image, podspec->spec.namespace_name, error) < 0)
         return -1;
     return image_store_pin(agent->images, name, (*image)->id, error);
 }
 
-static int hold_volume(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
-                       size_t index, struct error *error)
+static int pin_volume(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+                      size_t index, struct error *error)
 {
     char name[PIN_NAME_BYTES];
-    const struct spec_volume *volume = &podspec->spec.volumes[index];
+    const struct model_volume *volume = &podspec->spec.volumes[index];
     struct image **image = &podspec->volume_images[index];
-    if (volume->kind != SPEC_VOLUME_IMAGE)
+    if (volume->kind != MODEL_VOLUME_IMAGE)
         return 0;
     if (image_store_find(agent->images, volume->image, image, error) < 0 ||
-        imagescope_check(*image, podspec->spec.namespace_name, error) < 0)
+        image_scope_check(*image, podspec->spec.namespace_name, error) < 0)
         return -1;
     pin_volume_name(pod->uid, index, name);
     return image_store_pin(agent->images, name, (*image)->id, error);
@@ -158,18 +159,18 @@ static int count_config(const struct image *image, size_t *size_bytes, struct er
                : 0;
 }
 
-static int hold_images(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
-                       struct error *error)
+static int pin_images(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+                      struct error *error)
 {
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     size_t count = spec->init_containers_count + spec->containers_count;
     size_t size_bytes = 0;
     for (size_t i = 0; i < count; i++)
-        if (hold_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0 ||
+        if (pin_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0 ||
             count_config(podspec->images[i], &size_bytes, error) < 0)
             return -1;
     for (size_t i = 0; i < spec->volumes_count; i++)
-        if (hold_volume(agent, podspec, pod, i, error) < 0 ||
+        if (pin_volume(agent, podspec, pod, i, error) < 0 ||
             count_config(podspec->volume_images[i], &size_bytes, error) < 0)
             return -1;
     return 0;
@@ -181,7 +182,7 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
 {
     struct wire_resources capacity = {.pods = 0};
     struct error ignored = ERROR_INIT;
-    (void)machine_capacity(agent, &capacity, &ignored); /* Validated at startup. */
+    (void)host_capacity(agent, &capacity, &ignored); /* Validated at startup. */
     (void)address_format_ip(agent->advertise.ip, host_ip);
     struct address gateway;
     podnet_gateway(agent->podnet, &gateway);
@@ -195,7 +196,7 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
         .cpu_milli = capacity.cpu_milli,
         .memory_bytes = capacity.memory_bytes,
         .ephemeral_bytes = capacity.ephemeral_bytes,
-        .pods_memory_bytes = machine_pods_memory_bytes(),
+        .pods_memory_bytes = host_pods_memory_bytes(),
     };
     (void)snprintf(ret_place->dns_ip, sizeof(ret_place->dns_ip), "%u.%u.%u.%u", gateway.ip[12],
                    gateway.ip[13], gateway.ip[14], gateway.ip[15]);
@@ -205,7 +206,7 @@ int podspec_choose_users(struct agent *agent, const struct podspec *podspec,
                          struct podspec_place *place, struct error *error)
 {
     char id[RUNTIME_POD_ID_CHARS + 1];
-    if (!podspec->spec.own_users)
+    if (!podspec->spec.user_namespace)
         return 0;
     pod_id_format(place->uid, id);
     return runtime_choose_users(agent->runtime, id, &place->users_base, error);
@@ -222,22 +223,22 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     struct podspec *podspec = podspec_new(body, error);
     if (podspec == NULL)
         return -1;
-    servicelinks_add(agent, podspec);
-    podaccess_add(agent, podspec);
-    bool complete = all_are_there(agent, pod, podspec, wait);
+    service_links_add(agent, podspec);
+    service_account_add(agent, podspec);
+    bool complete = all_are_available(agent, pod, podspec, wait);
     int result = complete ? configs_read(agent, podspec, &place, error)
                           : error_set(error, ERROR_UNAVAILABLE, "%s", wait->message);
     if (result == 0)
-        result = spec_config_check(&podspec->spec, podspec->configs, error);
+        result = model_config_check(&podspec->spec, podspec->configs, error);
     if (complete)
         (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
     if (result == 0 &&
-        (claims_read(agent, podspec, error) < 0 || nfsservers_find(agent, podspec, error) < 0)) {
+        (pvc_read(agent, podspec, error) < 0 || nfs_servers_find(agent, podspec, error) < 0)) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
         result = -1;
     }
-    if (result == 0 && hold_images(agent, podspec, pod, error) == 0 &&
-        stepfiles_add(agent, pod, podspec, error) == 0 &&
+    if (result == 0 && pin_images(agent, podspec, pod, error) == 0 &&
+        step_files_add(agent, pod, podspec, error) == 0 &&
         devices_grant(agent->devices, agent->runtime, podspec, error) == 0 &&
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0) {

@@ -16,9 +16,9 @@ static struct runtime_log_options convert(const struct api_log_options *options)
     };
 }
 
-int podlogs_open(void *context, const uint8_t pod_uid[static 16],
-                 const struct api_log_options *options, void (*on_more)(void *user), void *user,
-                 void **ret_log, struct error *error)
+int pod_logs_open(void *context, const uint8_t pod_uid[static 16],
+                  const struct api_log_options *options, void (*on_more)(void *user), void *user,
+                  void **ret_log, struct error *error)
 {
     const struct agent *agent = context;
     char id[RUNTIME_POD_ID_CHARS + 1];
@@ -31,26 +31,26 @@ int podlogs_open(void *context, const uint8_t pod_uid[static 16],
     return 0;
 }
 
-int podlogs_open_ended(void *context, const char *namespace_name, const char *name,
-                       const struct api_log_options *options, void **ret_log, struct error *error)
+int pod_logs_open_ended(void *context, const char *namespace_name, const char *name,
+                        const struct api_log_options *options, void **ret_log, struct error *error)
 {
     const struct agent *agent = context;
     struct runtime_log *log = NULL;
     const struct runtime_log_options converted = convert(options);
-    if (runtime_log_open_ended(agent->runtime, namespace_name, name, &converted, &log, error) < 0)
+    if (runtime_log_open_removed(agent->runtime, namespace_name, name, &converted, &log, error) < 0)
         return -1;
     *ret_log = log;
     return 0;
 }
 
-wall_ms_t podlogs_ended_when(void *context, const char *namespace_name, const char *name)
+wall_ms_t pod_logs_ended_when(void *context, const char *namespace_name, const char *name)
 {
     const struct agent *agent = context;
-    return runtime_log_ended_when(agent->runtime, namespace_name, name);
+    return runtime_log_removed_at(agent->runtime, namespace_name, name);
 }
 
-int podlogs_read(void *context, void *log, struct buf *out, size_t size_bytes_max,
-                 enum api_log_state *ret_state, struct error *error)
+int pod_logs_read(void *context, void *log, struct buf *out, size_t size_bytes_max,
+                  enum api_log_state *ret_state, struct error *error)
 {
     static const enum api_log_state states[] = {
         [RUNTIME_LOG_MORE] = API_LOG_MORE,
@@ -65,7 +65,7 @@ int podlogs_read(void *context, void *log, struct buf *out, size_t size_bytes_ma
     return 0;
 }
 
-void podlogs_close(void *context, void *log)
+void pod_logs_close(void *context, void *log)
 {
     (void)context;
     runtime_log_close(log);

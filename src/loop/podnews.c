@@ -42,9 +42,10 @@ static void container_status(const struct runtime_container_status *from,
     } else {
         to->state = WIRE_CONTAINER_STATE_TERMINATED;
         to->reason = utf8_prefix(from->last.reason, WIRE_CONTAINER_STATUS_REASON_BYTES_MAX);
-        const char *message = from->said[0] != '\0' ? from->said : from->last.message;
+        const char *message =
+            from->termination_message[0] != '\0' ? from->termination_message : from->last.message;
         to->message = utf8_prefix(message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
-        if (from->said[0] != '\0')
+        if (from->termination_message[0] != '\0')
             to->message_rest = utf8_prefix(message + to->message.size_bytes,
                                            WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
         to->exit_code = from->last.exit_code;
@@ -59,54 +60,54 @@ static void container_status(const struct runtime_container_status *from,
     }
 }
 
-bool podnews_is_refusal(const char *reason)
+bool pod_status_is_rejection(const char *reason)
 {
-    static const char *const refusals[] = {
+    static const char *const rejections[] = {
         "CreateContainerConfigError", "CreateContainerError", "ErrImageNeverPull", "ErrImagePull",
         "FailedCreatePodSandBox",     "ImagePullBackOff",     "InvalidImageName",  "StartError"};
-    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++)
-        if (strcmp(reason, refusals[i]) == 0)
+    for (size_t i = 0; i < sizeof(rejections) / sizeof(rejections[0]); i++)
+        if (strcmp(reason, rejections[i]) == 0)
             return true;
     return false;
 }
 
 /* Returns true if the pod or a container is waiting because it could not be started. A container
  * that ran and exited does not count. */
-static bool is_refused(const struct runtime_status *status)
+static bool is_rejected(const struct runtime_status *status)
 {
-    bool refused = podnews_is_refusal(status->reason);
-    for (size_t i = 0; i < status->containers_count && !refused; i++) {
+    bool rejected = pod_status_is_rejection(status->reason);
+    for (size_t i = 0; i < status->containers_count && !rejected; i++) {
         const struct runtime_container_status *container = &status->containers[i];
         if (container->ephemeral != NULL)
             continue;
-        refused = container->state == RUNTIME_CONTAINER_WAITING &&
-                  (podnews_is_refusal(container->reason) ||
-                   (container->has_terminated && podnews_is_refusal(container->last.reason)));
+        rejected = container->state == RUNTIME_CONTAINER_WAITING &&
+                   (pod_status_is_rejection(container->reason) ||
+                    (container->has_terminated && pod_status_is_rejection(container->last.reason)));
     }
-    return refused;
+    return rejected;
 }
 
-static enum wire_claim_state state_of(const struct runtime_status *status)
+static enum wire_assignment_state state_of(const struct runtime_status *status)
 {
     if (status->gone)
-        return WIRE_CLAIM_STATE_RELEASED;
+        return WIRE_ASSIGNMENT_STATE_RELEASED;
     if (status->terminating)
-        return WIRE_CLAIM_STATE_STOPPING;
+        return WIRE_ASSIGNMENT_STATE_STOPPING;
     if (status->phase == RUNTIME_PHASE_SUCCEEDED)
-        return WIRE_CLAIM_STATE_SUCCEEDED;
+        return WIRE_ASSIGNMENT_STATE_SUCCEEDED;
     if (status->phase == RUNTIME_PHASE_FAILED)
-        return WIRE_CLAIM_STATE_FAILED;
+        return WIRE_ASSIGNMENT_STATE_FAILED;
     bool waiting = false;
     for (size_t i = 0; i < status->containers_count; i++)
         waiting = waiting || strcmp(status->containers[i].reason, "CrashLoopBackOff") == 0;
     if (waiting)
-        return WIRE_CLAIM_STATE_WAITING;
-    return status->phase == RUNTIME_PHASE_RUNNING ? WIRE_CLAIM_STATE_RUNNING
-                                                  : WIRE_CLAIM_STATE_STARTING;
+        return WIRE_ASSIGNMENT_STATE_WAITING;
+    return status->phase == RUNTIME_PHASE_RUNNING ? WIRE_ASSIGNMENT_STATE_RUNNING
+                                                  : WIRE_ASSIGNMENT_STATE_STARTING;
 }
 
 /* Takes the pod's reason and message from the first container that has one. */
-static void summarize(const struct runtime_status *status, const struct podnews *told,
+static void summarize(const struct runtime_status *status, const struct pod_status *report,
                       const char **ret_reason, const char **ret_message)
 {
     *ret_reason = status->reason;
@@ -117,7 +118,7 @@ static void summarize(const struct runtime_status *status, const struct podnews 
             continue;
         if (container->state == RUNTIME_CONTAINER_WAITING) {
             *ret_reason = container->reason;
-            *ret_message = i < WIRE_CLAIM_CONTAINERS_COUNT_MAX ? told->messages[i] : "";
+            *ret_message = i < WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX ? report->messages[i] : "";
         } else if (container->state == RUNTIME_CONTAINER_TERMINATED &&
                    container->last.exit_code != 0) {
             *ret_reason = container->last.reason;
@@ -150,71 +151,72 @@ static bool find_manifest(const struct agent *agent, const char *pin,
     return true;
 }
 
-void podnews_say_first(struct podnews *told, const struct brain_pod *pod, const char *line)
+void pod_status_prepend_message(struct pod_status *report, const struct core_pod *pod,
+                                const char *line)
 {
     for (size_t i = 0; i < pod->containers_count; i++) {
-        struct wire_container_status *container = &told->containers[i];
+        struct wire_container_status *container = &report->containers[i];
         if (container->init || container->state != WIRE_CONTAINER_STATE_TERMINATED)
             continue;
-        (void)snprintf(told->said, sizeof(told->said), "%s%.*s%.*s", line,
+        (void)snprintf(report->message, sizeof(report->message), "%s%.*s%.*s", line,
                        (int)container->message.size_bytes, (const char *)container->message.data,
                        (int)container->message_rest.size_bytes,
                        (const char *)container->message_rest.data);
-        container->message = utf8_prefix(told->said, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
-        container->message_rest = utf8_prefix(told->said + container->message.size_bytes,
+        container->message = utf8_prefix(report->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        container->message_rest = utf8_prefix(report->message + container->message.size_bytes,
                                               WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
         return;
     }
 }
 
 /* Lists as many complete device names as fit. */
-static void name_devices(const struct runtime_container_status *from, struct podnews *told,
+static void name_devices(const struct runtime_container_status *from, struct pod_status *report,
                          struct wire_container_status *to)
 {
-    to->devices.data = (const uint8_t *)told->devices + told->devices_bytes;
-    for (size_t i = 0; i < from->held_count; i++) {
-        size_t room_bytes = sizeof(told->devices) - told->devices_bytes;
-        int chars = snprintf(told->devices + told->devices_bytes, room_bytes, "%s%s",
-                             i > 0 ? "," : "", from->held[i]);
-        if (chars < 0 || (size_t)chars >= room_bytes)
+    to->devices.data = (const uint8_t *)report->devices + report->devices_bytes;
+    for (size_t i = 0; i < from->allocated_devices_count; i++) {
+        size_t space_bytes = sizeof(report->devices) - report->devices_bytes;
+        int chars = snprintf(report->devices + report->devices_bytes, space_bytes, "%s%s",
+                             i > 0 ? "," : "", from->allocated_devices[i]);
+        if (chars < 0 || (size_t)chars >= space_bytes)
             return;
-        told->devices_bytes += (size_t)chars;
+        report->devices_bytes += (size_t)chars;
         to->devices.size_bytes += (size_t)chars;
     }
 }
 
-void podnews_of(struct agent *agent, const struct runtime_status *status, struct podnews *told,
-                struct brain_pod *ret_pod)
+void pod_status_from_runtime(struct agent *agent, const struct runtime_status *status,
+                             struct pod_status *report, struct core_pod *ret_pod)
 {
     size_t count = status->containers_count;
-    if (count > WIRE_CLAIM_CONTAINERS_COUNT_MAX)
-        count = WIRE_CLAIM_CONTAINERS_COUNT_MAX;
+    if (count > WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX)
+        count = WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX;
     uint8_t uid[16];
     pod_id_parse(status->id, uid);
-    told->devices_bytes = 0;
+    report->devices_bytes = 0;
     for (size_t i = 0; i < count; i++) {
         char name[PIN_NAME_BYTES];
-        container_status(&status->containers[i], &told->containers[i]);
-        name_devices(&status->containers[i], told, &told->containers[i]);
-        explain(&status->containers[i], told->messages[i], sizeof(told->messages[i]));
+        container_status(&status->containers[i], &report->containers[i]);
+        name_devices(&status->containers[i], report, &report->containers[i]);
+        explain(&status->containers[i], report->messages[i], sizeof(report->messages[i]));
         if (status->containers[i].state == RUNTIME_CONTAINER_WAITING)
-            told->containers[i].message =
-                utf8_prefix(told->messages[i], WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+            report->containers[i].message =
+                utf8_prefix(report->messages[i], WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
         pin_name(uid, i, name);
-        if (find_manifest(agent, name, told->image_ids[i]))
-            told->containers[i].image_id =
-                utf8_prefix(told->image_ids[i], WIRE_CONTAINER_STATUS_IMAGE_ID_BYTES_MAX);
+        if (find_manifest(agent, name, report->image_ids[i]))
+            report->containers[i].image_id =
+                utf8_prefix(report->image_ids[i], WIRE_CONTAINER_STATUS_IMAGE_ID_BYTES_MAX);
     }
-    *ret_pod = (struct brain_pod){
+    *ret_pod = (struct core_pod){
         .state = state_of(status),
         .ready = status->ready,
-        .refused = is_refused(status),
-        .containers = told->containers,
+        .refused = is_rejected(status),
+        .containers = report->containers,
         .containers_count = count,
     };
     memcpy(ret_pod->pod_uid, uid, sizeof(uid));
     static const uint8_t none[16];
     if (memcmp(status->ip.ip, none, sizeof(none)) != 0)
         memcpy(ret_pod->ip, status->ip.ip, sizeof(ret_pod->ip));
-    summarize(status, told, &ret_pod->reason, &ret_pod->message);
+    summarize(status, report, &ret_pod->reason, &ret_pod->message);
 }

@@ -100,7 +100,7 @@ void pin_volume_name(const uint8_t uid[static 16], size_t index, char name[stati
 }
 
 static struct deferred *defer_status(struct agent *agent, const struct agent_pod *pod,
-                                     enum wire_claim_state state, const char *reason,
+                                     enum wire_assignment_state state, const char *reason,
                                      const char *message)
 {
     struct deferred *deferred = agent_defer(agent, EVENT_POD_STATUS);
@@ -112,15 +112,15 @@ static struct deferred *defer_status(struct agent *agent, const struct agent_pod
 }
 
 /* Reports why a pod that is not in the runtime yet is waiting, unless the reason is unchanged. */
-static void tell_waiting(struct agent *agent, struct agent_pod *pod, const char *reason,
-                         const char *message)
+static void report_waiting(struct agent *agent, struct agent_pod *pod, const char *reason,
+                           const char *message)
 {
     if (strcmp(pod->reason, reason) == 0 && strcmp(pod->message, message) == 0)
         return;
     (void)snprintf(pod->reason, sizeof(pod->reason), "%s", reason);
     (void)snprintf(pod->message, sizeof(pod->message), "%s", message);
-    defer_status(agent, pod, WIRE_CLAIM_STATE_WAITING, reason, message)->pod.refused =
-        podnews_is_refusal(reason);
+    defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_WAITING, reason, message)->pod.refused =
+        pod_status_is_rejection(reason);
 }
 
 /* Delivers deferred events to the core, unless a step is in progress. */
@@ -130,14 +130,14 @@ static void flush(struct agent *agent)
         agent_step(agent, &(struct event){.kind = EVENT_TIMER});
 }
 
-void pods_tell_progress(struct agent *agent)
+void pods_report_progress(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
     RB_FOREACH (pod, agent_pods, &agent->pods) {
         struct pulls_wait wait = {.reason = ""};
         pulls_describe(pod, &wait);
         if (wait.reason[0] != '\0')
-            tell_waiting(agent, pod, wait.reason, wait.message);
+            report_waiting(agent, pod, wait.reason, wait.message);
     }
     flush(agent);
 }
@@ -148,16 +148,16 @@ void pods_tell_progress(struct agent *agent)
 static void unpin(struct agent *agent, const uint8_t uid[static 16])
 {
     struct error error = ERROR_INIT;
-    struct image_texts names = {.items = NULL};
+    struct image_strings names = {.items = NULL};
     char id[RUNTIME_POD_ID_CHARS + 1];
     configs_remove(agent, uid);
-    stepfiles_forget(agent, uid);
+    step_files_forget(agent, uid);
     pod_id_format(uid, id);
     image_store_pins(agent->images, &names);
     for (size_t i = 0; i < names.count; i++)
         if (strncmp(names.items[i], id, RUNTIME_POD_ID_CHARS) == 0)
             (void)image_store_unpin(agent->images, names.items[i], &error);
-    image_texts_fini(&names);
+    image_strings_fini(&names);
 }
 
 /* ---- starting */
@@ -166,9 +166,9 @@ static void unpin(struct agent *agent, const uint8_t uid[static 16])
  * reject the pod again, unless the cause was a limit. */
 static void try_later(struct agent_pod *pod)
 {
-    pod->retry_pause_ms = pod->retry_pause_ms == 0 ? REFUSED_RETRY_MS : pod->retry_pause_ms * 2;
-    if (pod->retry_pause_ms > REFUSED_RETRY_MS_MAX)
-        pod->retry_pause_ms = REFUSED_RETRY_MS_MAX;
+    pod->retry_pause_ms = pod->retry_pause_ms == 0 ? REJECTED_RETRY_MS : pod->retry_pause_ms * 2;
+    if (pod->retry_pause_ms > REJECTED_RETRY_MS_MAX)
+        pod->retry_pause_ms = REJECTED_RETRY_MS_MAX;
     pod->retry_boot_ms = agent_now().boot_ms + pod->retry_pause_ms;
 }
 
@@ -185,14 +185,14 @@ static void build_and_start(struct agent *agent, struct agent_pod *pod)
     struct podspec *podspec = NULL;
     struct pulls_wait wait = {.reason = "CreateContainerConfigError"};
     if (podspec_build(agent, pod, &podspec, &wait, &error) < 0) {
-        tell_waiting(agent, pod, wait.reason, error.message);
+        report_waiting(agent, pod, wait.reason, error.message);
         return;
     }
     pulls_leave(pod);
     if (writers_admit(agent, podspec, &error) < 0) {
-        tell_waiting(agent, pod, WRITERS_REASON, error.message);
+        report_waiting(agent, pod, WRITERS_REASON, error.message);
     } else if (runtime_start_pod(agent->runtime, &podspec->pod, &error) < 0) {
-        tell_waiting(agent, pod, "CreateContainerError", error.message);
+        report_waiting(agent, pod, "CreateContainerError", error.message);
         try_later(pod);
     } else {
         pod->in_runtime = true;
@@ -207,8 +207,9 @@ static void try_start(struct agent *agent, struct agent_pod *pod)
     if (quarantine_enter_pod(agent, pod->uid))
         build_and_start(agent, pod);
     else
-        tell_waiting(agent, pod, "Quarantined", "its workload crashed an agent; edit or delete it");
-    brain_leave(agent->brain);
+        report_waiting(agent, pod, "Quarantined",
+                       "its workload crashed an agent; edit or delete it");
+    core_leave(agent->core);
 }
 
 static void start_queued(struct agent *agent);
@@ -223,7 +224,7 @@ static void on_start_timer(uv_timer_t *timer)
     flush(agent);
 }
 
-static void start_in_next_turn(struct agent *agent)
+static void start_soon(struct agent *agent)
 {
     if (agent->closing || uv_is_active((uv_handle_t *)&agent->start_timer))
         return;
@@ -239,18 +240,18 @@ static void start_queued(struct agent *agent)
     struct agent_pod *pod = NULL;
     while (agent->starts_cpu_us < STARTS_CPU_US_MAX &&
            (pod = TAILQ_FIRST(&agent->start_queue)) != NULL) {
-        uint64_t began_us = turns_cpu_us();
+        uint64_t began_us = iterations_cpu_us();
         dequeue(agent, pod);
         if (!pod->in_runtime)
             try_start(agent, pod);
-        uint64_t spent_us = turns_cpu_us() - began_us;
+        uint64_t spent_us = iterations_cpu_us() - began_us;
         agent->starts_cpu_us += spent_us;
         if (!pod->in_runtime && spent_us >= START_COSTLY_US &&
             pod->retry_boot_ms <= agent_now().boot_ms)
             try_later(pod);
     }
     if (agent->starts_cpu_us > 0)
-        start_in_next_turn(agent);
+        start_soon(agent);
 }
 
 void pods_start(struct agent *agent, const struct effect *effect)
@@ -265,7 +266,7 @@ void pods_start(struct agent *agent, const struct effect *effect)
     buf_append(&pod->tag, effect->payload.data, effect->payload.size_bytes);
     buf_append(&pod->body, effect->body.data, effect->body.size_bytes);
     pod->reason[0] = pod->message[0] = '\0';
-    if (pod->remains)
+    if (pod->is_leftover)
         pod->start_when_gone = true;
     else
         enqueue(agent, pod);
@@ -282,19 +283,19 @@ void pods_stop(struct agent *agent, const struct effect *effect)
     pod_id_format(effect->pod_uid, id);
     if (pod == NULL)
         pod = add(agent, effect->pod_uid);
-    if (pod->remains) { /* The pod was never restarted. */
+    if (pod->is_leftover) { /* The pod was never restarted. */
         pod->start_when_gone = false;
-        (void)defer_status(agent, pod, WIRE_CLAIM_STATE_RELEASED, "", "");
+        (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
         return;
     }
-    pod->stop_asked = true;
+    pod->stop_requested = true;
     if (runtime_stop_pod(agent->runtime, id, grace_ms, (const char *)effect->text.data, &error) ==
         0) {
         pod->in_runtime = true;
-        pod->stop_asked = true;
+        pod->stop_requested = true;
         return;
     }
-    (void)defer_status(agent, pod, WIRE_CLAIM_STATE_RELEASED, "", "");
+    (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
     unpin(agent, pod->uid);
     drop(agent, pod);
 }
@@ -324,10 +325,10 @@ void pods_try_waiting(struct agent *agent)
 
 /* Handles the removal of a previous run's leftovers, and starts the pod if that was requested
  * meanwhile. */
-static void on_remains_gone(struct agent *agent, struct agent_pod *pod)
+static void on_leftover_gone(struct agent *agent, struct agent_pod *pod)
 {
     bool start = pod->start_when_gone;
-    pod->remains = pod->start_when_gone = pod->stop_asked = pod->in_runtime = false;
+    pod->is_leftover = pod->start_when_gone = pod->stop_requested = pod->in_runtime = false;
     if (!start) {
         unpin(agent, pod->uid);
         drop(agent, pod);
@@ -338,7 +339,7 @@ static void on_remains_gone(struct agent *agent, struct agent_pod *pod)
 
 static void on_gone(struct agent *agent, struct agent_pod *pod, struct event *event)
 {
-    event->pod.refused = pod != NULL && !pod->stop_asked;
+    event->pod.refused = pod != NULL && !pod->stop_requested;
     unpin(agent, event->pod.pod_uid);
     if (pod != NULL)
         drop(agent, pod);
@@ -353,21 +354,21 @@ static void retry_writers(struct agent *agent)
             enqueue(agent, pod);
     /* Defer the start: the runtime holds a removed pod's ID until its callback returns. */
     if (!TAILQ_EMPTY(&agent->start_queue))
-        start_in_next_turn(agent);
+        start_soon(agent);
 }
 
 static void on_status(void *user, const struct runtime_status *status)
 {
     struct agent *agent = user;
-    struct podnews told;
+    struct pod_status report;
     struct event event = {.kind = EVENT_POD_STATUS};
     if (agent->closing)
         return;
-    podnews_of(agent, status, &told, &event.pod);
+    pod_status_from_runtime(agent, status, &report, &event.pod);
     struct agent_pod *pod = agent_pod_find(agent, event.pod.pod_uid);
-    if (pod != NULL && pod->remains) {
+    if (pod != NULL && pod->is_leftover) {
         if (status->gone) {
-            on_remains_gone(agent, pod);
+            on_leftover_gone(agent, pod);
             retry_writers(agent);
         }
         return;
@@ -376,8 +377,8 @@ static void on_status(void *user, const struct runtime_status *status)
     if (status->gone)
         on_gone(agent, pod, &event);
     else if (pod != NULL && is_healthy)
-        stepfiles_tell(agent, pod, &told, &event.pod);
-    brain_leave(agent->brain);
+        step_files_adjust_status(agent, pod, &report, &event.pod);
+    core_leave(agent->core);
     bool ended = status->gone || status->phase == RUNTIME_PHASE_SUCCEEDED ||
                  status->phase == RUNTIME_PHASE_FAILED;
     agent_step(agent, &event);
@@ -385,7 +386,7 @@ static void on_status(void *user, const struct runtime_status *status)
         retry_writers(agent);
 }
 
-void pods_tell_again(struct agent *agent, const uint8_t uid[static 16])
+void pods_report_again(struct agent *agent, const uint8_t uid[static 16])
 {
     char id[RUNTIME_POD_ID_CHARS + 1];
     struct runtime_status status;
@@ -399,35 +400,35 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
 {
     struct agent *agent = user;
     struct error error = ERROR_INIT;
-    struct podnews told;
+    struct pod_status report;
     struct event event = {
         .kind = EVENT_POD_ADOPTED,
         .payload = {.data = status->tag, .size_bytes = status->tag_bytes},
     };
-    podnews_of(agent, status, &told, &event.pod);
+    pod_status_from_runtime(agent, status, &report, &event.pod);
     struct agent_pod *pod = agent_pod_find(agent, event.pod.pod_uid);
     if (pod == NULL)
         pod = add(agent, event.pod.pod_uid);
     pod->in_runtime = true;
-    bool finished =
-        event.pod.state == WIRE_CLAIM_STATE_SUCCEEDED || event.pod.state == WIRE_CLAIM_STATE_FAILED;
+    bool finished = event.pod.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+                    event.pod.state == WIRE_ASSIGNMENT_STATE_FAILED;
     if (lost && !finished) {
         /* The host rebooted. Remove the leftovers; the core decides whether this node still has the
          * slot. */
-        pod->remains = true;
+        pod->is_leftover = true;
         (void)runtime_stop_pod(agent->runtime, status->id, 0, "the node restarted", &error);
         agent_log(agent, "pod %s is no longer running", status->id);
         return;
     }
-    stepfiles_tell(agent, pod, &told, &event.pod);
+    step_files_adjust_status(agent, pod, &report, &event.pod);
     agent_log(agent, "adopted pod %s", status->id);
     agent_step(agent, &event);
 }
 
-static void unpin_strangers(struct agent *agent)
+static void unpin_unknown_pods(struct agent *agent)
 {
     struct error error = ERROR_INIT;
-    struct image_texts names = {.items = NULL};
+    struct image_strings names = {.items = NULL};
     image_store_pins(agent->images, &names);
     for (size_t i = 0; i < names.count; i++) {
         char id[RUNTIME_POD_ID_CHARS + 1];
@@ -441,18 +442,18 @@ static void unpin_strangers(struct agent *agent)
         configs_remove(agent, uid);
         (void)image_store_unpin(agent->images, names.items[i], &error);
     }
-    image_texts_fini(&names);
+    image_strings_fini(&names);
 }
 
 static void on_adoption_done(void *user)
 {
     struct agent *agent = user;
-    unpin_strangers(agent);
-    stepfiles_settle(agent);
-    network_settle(agent);
-    configs_look_again(agent); /* Tokens may have expired meanwhile. */
+    unpin_unknown_pods(agent);
+    step_files_remove_orphans(agent);
+    network_start_reconciling(agent);
+    configs_refresh(agent); /* Tokens may have expired meanwhile. */
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
-    volumereview_open(agent);
+    volume_review_open(agent);
 }
 
 static void on_problem(void *user, const char *pod_id, const struct error *error)
@@ -474,9 +475,9 @@ static void on_disk_low(void *user, const char *reason)
     agent_step(agent, &event);
 }
 
-static void on_edge(void *user, const char *trouble)
+static void on_ingress_proxy(void *user, const char *problem)
 {
-    edge_serving(user, trouble);
+    ingress_proxy_serving(user, problem);
 }
 
 static void on_unusable(void *user, const struct error *error)
@@ -488,11 +489,11 @@ static void on_unusable(void *user, const struct error *error)
 
 static void on_image_timer(uv_timer_t *timer)
 {
-    devices_look_again(timer->data);
+    devices_rescan(timer->data);
     pods_try_waiting(timer->data);
-    loaded_review(timer->data);
-    stepfiles_review(timer->data);
-    volumeclone_look(timer->data);
+    loaded_reconcile(timer->data);
+    step_files_prune(timer->data);
+    volume_clone_reconcile(timer->data);
     struct agent *agent = timer->data;
     if (agent->api != NULL)
         api_review_volumes(agent->api);
@@ -509,7 +510,7 @@ int pods_open(struct agent *agent, struct error *error)
         .on_problem = on_problem,
         .on_disk_low = on_disk_low,
         .on_unusable = on_unusable,
-        .on_edge = on_edge,
+        .on_ingress_proxy = on_ingress_proxy,
     };
     const struct runtime_config config = {
         .loop = agent->loop,
@@ -518,15 +519,15 @@ int pods_open(struct agent *agent, struct error *error)
         .cgroup_parent = agent->options->cgroup_parent,
         .node_name = agent->name,
         .host_address = agent->advertise,
-        .pods_memory_bytes_max = machine_pods_memory_bytes(),
-        .pods_pids_max = machine_pods_pids(),
+        .pods_memory_bytes_max = host_pods_memory_bytes(),
+        .pods_pids_max = host_pods_pids(),
         .network = network_of_runtime(agent),
-        .vault = podvault_of(agent),
-        .keep_volumes = stepfiles_keep,
+        .cipher = pod_vault_of(agent),
+        .keep_volumes = step_files_save,
         .keep_volumes_user = agent,
     };
     TAILQ_INIT(&agent->start_queue);
-    if (stepfiles_open(agent, error) < 0)
+    if (step_files_open(agent, error) < 0)
         return -1;
     agent->jobs = jobs_new(agent->loop, agent);
     pulls_open(agent);
@@ -539,44 +540,44 @@ int pods_open(struct agent *agent, struct error *error)
 
 /* ---- shutdown */
 
-struct retreat {
+struct teardown {
     uv_timer_t limit;
-    bool over, complete;
+    bool is_done, complete;
 };
 
-static void on_nothing_left(void *user)
+static void on_torn_down(void *user)
 {
-    struct retreat *retreat = user;
-    retreat->over = retreat->complete = true;
+    struct teardown *teardown = user;
+    teardown->is_done = teardown->complete = true;
 }
 
-static void on_retreat_limit(uv_timer_t *timer)
+static void on_teardown_limit(uv_timer_t *timer)
 {
-    struct retreat *retreat = timer->data;
-    retreat->over = true;
+    struct teardown *teardown = timer->data;
+    teardown->is_done = true;
 }
 
-static void on_retreat_closed(uv_handle_t *handle)
+static void on_teardown_closed(uv_handle_t *handle)
 {
     mem_free(handle->data);
 }
 
 /* Removes the shim, the cgroup and then the bridge when no pods remain. Takes milliseconds. The
  * bridge stays if the shim hangs or holds unreported pods. */
-static void leave_nothing(struct agent *agent)
+static void tear_down(struct agent *agent)
 {
     struct error error = ERROR_INIT;
-    struct retreat *retreat = MEM_NEW(struct retreat);
-    ASSERT(uv_timer_init(agent->loop, &retreat->limit) == 0);
-    retreat->limit.data = retreat;
-    (void)uv_timer_start(&retreat->limit, on_retreat_limit, RETREAT_MS_MAX, 0);
-    runtime_shutdown(agent->runtime, 0, on_nothing_left, retreat);
-    while (!retreat->over)
+    struct teardown *teardown = MEM_NEW(struct teardown);
+    ASSERT(uv_timer_init(agent->loop, &teardown->limit) == 0);
+    teardown->limit.data = teardown;
+    (void)uv_timer_start(&teardown->limit, on_teardown_limit, TEARDOWN_MS_MAX, 0);
+    runtime_shutdown(agent->runtime, 0, on_torn_down, teardown);
+    while (!teardown->is_done)
         (void)uv_run(agent->loop, UV_RUN_ONCE);
-    uv_close((uv_handle_t *)&retreat->limit, on_retreat_closed);
-    if (retreat->complete)
-        secretdir_remove(agent->options->run_dir);
-    if (retreat->complete && podnet_destroy(agent->podnet, &error) < 0)
+    uv_close((uv_handle_t *)&teardown->limit, on_teardown_closed);
+    if (teardown->complete)
+        secret_dir_remove(agent->options->run_dir);
+    if (teardown->complete && podnet_destroy(agent->podnet, &error) < 0)
         agent_log(agent, "%s", error.message);
 }
 
@@ -591,11 +592,11 @@ static bool find_address(void *context, const struct service *service)
  * continue, because the agent may only be restarting. */
 static bool forwards(struct agent *agent)
 {
-    bool found = edge_serves_http(agent);
-    if (agent->has_left || brain_is_banned(agent->brain, agent->identity.id))
+    bool found = ingress_proxy_serves_http(agent);
+    if (agent->has_left || core_is_banned(agent->core, agent->identity.id))
         return false;
     if (!found)
-        services_each(brain_services(agent->brain), NULL, find_address, &found);
+        services_each(core_services(agent->core), NULL, find_address, &found);
     return found;
 }
 
@@ -603,7 +604,7 @@ void pods_close(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
     if (runtime_pods_count(agent->runtime) == 0 && !forwards(agent))
-        leave_nothing(agent);
+        tear_down(agent);
     runtime_close(agent->runtime);
     while ((pod = RB_ROOT(&agent->pods)) != NULL)
         drop(agent, pod);

@@ -19,7 +19,7 @@
 /* The largest pod that the runtime accepts, plus space for its tables. */
 #define EXPANDED_BYTES_MAX (4 * RUNTIME_POD_BYTES_MAX)
 
-const char *podspec_keep(struct podspec *podspec, const char *text)
+const char *podspec_strdup(struct podspec *podspec, const char *text)
 {
     return (const char *)arena_copy(&podspec->arena, text, strlen(text)).data;
 }
@@ -58,15 +58,15 @@ static uint32_t ms_of(uint32_t seconds)
 }
 
 /* `command` is the action's command with $(NAME) expanded. */
-static void build_action(struct podspec *podspec, const struct spec_action *spec,
-                         const struct spec_texts *command, struct runtime_action *action)
+static void build_action(struct podspec *podspec, const struct model_action *spec,
+                         const struct model_strings *command, struct runtime_action *action)
 {
     static const enum runtime_action_kind kinds[] = {
-        [SPEC_ACTION_NONE] = RUNTIME_ACTION_NONE, [SPEC_ACTION_EXEC] = RUNTIME_ACTION_EXEC,
-        [SPEC_ACTION_HTTP] = RUNTIME_ACTION_HTTP, [SPEC_ACTION_TCP] = RUNTIME_ACTION_TCP,
-        [SPEC_ACTION_GRPC] = RUNTIME_ACTION_GRPC, [SPEC_ACTION_SLEEP] = RUNTIME_ACTION_SLEEP,
+        [MODEL_ACTION_NONE] = RUNTIME_ACTION_NONE, [MODEL_ACTION_EXEC] = RUNTIME_ACTION_EXEC,
+        [MODEL_ACTION_HTTP] = RUNTIME_ACTION_HTTP, [MODEL_ACTION_TCP] = RUNTIME_ACTION_TCP,
+        [MODEL_ACTION_GRPC] = RUNTIME_ACTION_GRPC, [MODEL_ACTION_SLEEP] = RUNTIME_ACTION_SLEEP,
     };
-    if (spec->kind == SPEC_ACTION_NONE)
+    if (spec->kind == MODEL_ACTION_NONE)
         return;
     struct runtime_http_header *headers =
         arena_alloc(&podspec->arena, spec->headers_count + 1, sizeof(*headers));
@@ -79,9 +79,9 @@ static void build_action(struct podspec *podspec, const struct spec_action *spec
         .argv_count = command->count,
         .host = spec->host != NULL && spec->host[0] != '\0' ? spec->host : NULL,
         .port = spec->port,
-        .path = spec->kind == SPEC_ACTION_HTTP   ? spec->target
-                : spec->kind == SPEC_ACTION_GRPC ? spec->service
-                                                 : NULL,
+        .path = spec->kind == MODEL_ACTION_HTTP   ? spec->target
+                : spec->kind == MODEL_ACTION_GRPC ? spec->service
+                                                  : NULL,
         .headers = headers,
         .headers_count = spec->headers_count,
         .tls = spec->tls,
@@ -89,10 +89,10 @@ static void build_action(struct podspec *podspec, const struct spec_action *spec
     };
 }
 
-static void build_probe(struct podspec *podspec, const struct spec_probe *spec,
-                        const struct spec_texts *command, struct runtime_probe *probe)
+static void build_probe(struct podspec *podspec, const struct model_probe *spec,
+                        const struct model_strings *command, struct runtime_probe *probe)
 {
-    if (spec->action.kind == SPEC_ACTION_NONE)
+    if (spec->action.kind == MODEL_ACTION_NONE)
         return;
     *probe = (struct runtime_probe){
         .initial_delay_ms = ms_of(spec->initial_delay_seconds),
@@ -105,54 +105,54 @@ static void build_probe(struct podspec *podspec, const struct spec_probe *spec,
     build_action(podspec, &spec->action, command, &probe->action);
 }
 
-static void build_mounts(struct podspec *podspec, const struct spec_container *spec,
-                         const struct spec_process *process, struct runtime_container *container)
+static void build_mounts(struct podspec *podspec, const struct model_container *spec,
+                         const struct model_process *process, struct runtime_container *container)
 {
     struct runtime_mount *mounts =
         arena_alloc(&podspec->arena, spec->mounts_count + 1, sizeof(*mounts));
     for (size_t i = 0; i < spec->mounts_count; i++) {
         const char *sub_path = process->sub_paths[i];
-        const struct spec_volume *volume = &podspec->spec.volumes[spec->mounts[i].volume];
+        const struct model_volume *volume = &podspec->spec.volumes[spec->mounts[i].volume];
         mounts[i] = (struct runtime_mount){
             .volume = volume->name,
             .target = spec->mounts[i].path,
             .sub_path = sub_path[0] != '\0' ? sub_path : NULL,
-            .sharing = !spec->mounts[i].is_shared              ? RUNTIME_SHARING_NONE
-                       : volume->kind == SPEC_VOLUME_HOST_PATH ? RUNTIME_SHARING_NODE
-                                                               : RUNTIME_SHARING_POD,
+            .propagation = !spec->mounts[i].is_shared               ? RUNTIME_PROPAGATION_NONE
+                           : volume->kind == MODEL_VOLUME_HOST_PATH ? RUNTIME_PROPAGATION_NODE
+                                                                    : RUNTIME_PROPAGATION_POD,
             .read_only = spec->mounts[i].read_only || volume->read_only ||
-                         volume->kind == SPEC_VOLUME_FILES || volume->kind == SPEC_VOLUME_IMAGE,
+                         volume->kind == MODEL_VOLUME_FILES || volume->kind == MODEL_VOLUME_IMAGE,
         };
     }
     container->mounts = mounts;
     container->mounts_count = spec->mounts_count;
 }
 
-static void build_security(struct podspec *podspec, const struct spec_container *spec,
+static void build_security(struct podspec *podspec, const struct model_container *spec,
                            struct runtime_container *container)
 {
-    const struct spec_security *security = &spec->security;
+    const struct model_security *security = &spec->security;
     size_t groups_count = podspec->spec.supplemental_groups_count;
     uint32_t *groups = arena_alloc(&podspec->arena, groups_count + 1, sizeof(*groups));
     for (size_t i = 0; i < groups_count; i++)
         groups[i] = (uint32_t)podspec->spec.supplemental_groups[i];
-    if (podspec->spec.fs_group != SPEC_ID_NONE)
+    if (podspec->spec.fs_group != MODEL_ID_NONE)
         groups[groups_count++] = (uint32_t)podspec->spec.fs_group;
     container->groups = groups;
     container->groups_count = groups_count;
     container->run_as_uid =
-        security->run_as_user == SPEC_ID_NONE ? RUNTIME_ID_UNSET : security->run_as_user;
+        security->run_as_user == MODEL_ID_NONE ? RUNTIME_ID_UNSET : security->run_as_user;
     container->run_as_gid =
-        security->run_as_group == SPEC_ID_NONE ? RUNTIME_ID_UNSET : security->run_as_group;
+        security->run_as_group == MODEL_ID_NONE ? RUNTIME_ID_UNSET : security->run_as_group;
     container->must_not_be_root = security->run_as_non_root;
     container->read_only_rootfs = security->read_only_root;
     container->privileged = security->privileged;
     container->no_new_privs = security->no_new_privileges;
     container->seccomp = security->seccomp_unconfined           ? RUNTIME_SECCOMP_UNCONFINED
-                         : security->seccomp_profile[0] != '\0' ? RUNTIME_SECCOMP_OWN
+                         : security->seccomp_profile[0] != '\0' ? RUNTIME_SECCOMP_LOCALHOST
                                                                 : RUNTIME_SECCOMP_DEFAULT;
     container->seccomp_profile =
-        container->seccomp == RUNTIME_SECCOMP_OWN ? security->seccomp_profile : NULL;
+        container->seccomp == RUNTIME_SECCOMP_LOCALHOST ? security->seccomp_profile : NULL;
     container->caps_add = security->capabilities_add.items;
     container->caps_add_count = security->capabilities_add.count;
     container->caps_drop = security->capabilities_drop.items;
@@ -164,21 +164,22 @@ static uint32_t milli_of(uint64_t milli)
     return milli > UINT32_MAX ? UINT32_MAX : (uint32_t)milli;
 }
 
-static struct spec_texts texts_of(const struct image_texts *texts)
+static struct model_strings texts_of(const struct image_strings *texts)
 {
-    return (struct spec_texts){.items = (const char *const *)texts->items, .count = texts->count};
+    return (struct model_strings){.items = (const char *const *)texts->items,
+                                  .count = texts->count};
 }
 
-static int build_process(struct podspec *podspec, const struct spec_container *spec,
+static int build_process(struct podspec *podspec, const struct model_container *spec,
                          const struct image *image, struct runtime_container *container,
-                         struct spec_process *process, struct error *error)
+                         struct model_process *process, struct error *error)
 {
-    const struct spec_process_image own = {.entrypoint = texts_of(&image->config.entrypoint),
-                                           .command = texts_of(&image->config.command),
-                                           .env = texts_of(&image->config.env)};
-    struct spec_process_fault fault;
-    if (spec_process_build(&podspec->spec, spec, &own, &podspec->facts, &podspec->arena, process,
-                           &fault, error) < 0)
+    const struct model_process_image own = {.entrypoint = texts_of(&image->config.entrypoint),
+                                            .command = texts_of(&image->config.command),
+                                            .env = texts_of(&image->config.env)};
+    struct model_process_fault fault;
+    if (model_process_build(&podspec->spec, spec, &own, &podspec->facts, &podspec->arena, process,
+                            &fault, error) < 0)
         return error_prefix(error, "container %s: %s", spec->name, fault.field);
     if (process->argv_count == 0)
         return error_set(
@@ -221,16 +222,16 @@ static void build_devices(struct podspec *podspec, const struct podspec_grant *g
     container->devices_count = grant->devices_count;
     container->files = grant->files;
     container->files_count = grant->files_count;
-    container->held = grant->held;
-    container->held_count = grant->held_count;
+    container->allocated_devices = grant->held;
+    container->allocated_devices_count = grant->held_count;
 }
 
 static int build_container(struct podspec *podspec, const struct podspec_place *place, size_t index,
                            struct runtime_container *container, struct error *error)
 {
-    const struct spec_container *spec = podspec_container(podspec, index);
+    const struct model_container *spec = podspec_container(podspec, index);
     const struct image *image = podspec->images[index];
-    struct spec_process process;
+    struct model_process process;
     *container = (struct runtime_container){
         .name = spec->name,
         .init_container = index < podspec->spec.init_containers_count,
@@ -255,7 +256,7 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
                       .disk_limit_bytes = spec->resources.ephemeral_limit_bytes},
         .stop_signal = image_stop_signal(spec->stop_signal[0] != '\0' ? spec->stop_signal
                                                                       : image->config.stop_signal),
-        .oom_score_adj = spec_oom_score_adj(&podspec->spec, spec, place->pods_memory_bytes),
+        .oom_score_adj = model_oom_score_adj(&podspec->spec, spec, place->pods_memory_bytes),
     };
     if (build_process(podspec, spec, image, container, &process, error) < 0)
         return -1;
@@ -273,24 +274,24 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
 
 /* ---- the pod */
 
-static enum runtime_host_path_kind host_path_kind(enum spec_host_path_type type)
+static enum runtime_host_path_kind host_path_kind(enum model_host_path_type type)
 {
     switch (type) {
-    case SPEC_HOST_PATH_DIRECTORY_OR_CREATE:
+    case MODEL_HOST_PATH_DIRECTORY_OR_CREATE:
         return RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE;
-    case SPEC_HOST_PATH_DIRECTORY:
+    case MODEL_HOST_PATH_DIRECTORY:
         return RUNTIME_HOST_PATH_DIRECTORY;
-    case SPEC_HOST_PATH_FILE_OR_CREATE:
+    case MODEL_HOST_PATH_FILE_OR_CREATE:
         return RUNTIME_HOST_PATH_FILE_OR_CREATE;
-    case SPEC_HOST_PATH_FILE:
+    case MODEL_HOST_PATH_FILE:
         return RUNTIME_HOST_PATH_FILE;
-    case SPEC_HOST_PATH_SOCKET:
+    case MODEL_HOST_PATH_SOCKET:
         return RUNTIME_HOST_PATH_SOCKET;
-    case SPEC_HOST_PATH_CHAR_DEVICE:
+    case MODEL_HOST_PATH_CHAR_DEVICE:
         return RUNTIME_HOST_PATH_CHAR_DEVICE;
-    case SPEC_HOST_PATH_BLOCK_DEVICE:
+    case MODEL_HOST_PATH_BLOCK_DEVICE:
         return RUNTIME_HOST_PATH_BLOCK_DEVICE;
-    case SPEC_HOST_PATH_UNCHECKED:
+    case MODEL_HOST_PATH_UNCHECKED:
         return RUNTIME_HOST_PATH_ANY;
     }
     UNREACHABLE();
@@ -302,10 +303,10 @@ static void build_nfs(struct podspec *podspec, const char *server, const char *p
     const char *address = json_string_value(json_object_get(podspec->servers, server));
     volume->kind = RUNTIME_VOLUME_NFS;
     volume->nfs =
-        (struct runtime_nfs){.server = podspec_keep(podspec, server),
-                             .address = address != NULL ? podspec_keep(podspec, address) : NULL,
-                             .path = podspec_keep(podspec, path),
-                             .options = podspec_keep(podspec, options)};
+        (struct runtime_nfs){.server = podspec_strdup(podspec, server),
+                             .address = address != NULL ? podspec_strdup(podspec, address) : NULL,
+                             .path = podspec_strdup(podspec, path),
+                             .options = podspec_strdup(podspec, options)};
 }
 
 static void build_claim(struct podspec *podspec, const char *claim, struct runtime_volume *volume)
@@ -317,7 +318,7 @@ static void build_claim(struct podspec *podspec, const char *claim, struct runti
         return;
     }
     volume->kind = RUNTIME_VOLUME_HOST_PATH;
-    volume->host_path = podspec_keep(podspec, json_text(data));
+    volume->host_path = podspec_strdup(podspec, json_text(data));
     volume->host_path_kind = RUNTIME_HOST_PATH_DIRECTORY;
     volume->persistent = true;
 }
@@ -333,33 +334,33 @@ static void build_image(const struct image *image, struct runtime_volume *volume
 static int build_volumes(struct podspec *podspec, const struct podspec_place *place,
                          struct error *error)
 {
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     struct runtime_volume *volumes =
         arena_alloc(&podspec->arena, spec->volumes_count + 1, sizeof(*volumes));
     for (size_t i = 0; i < spec->volumes_count; i++) {
-        const struct spec_volume *volume = &spec->volumes[i];
+        const struct model_volume *volume = &spec->volumes[i];
         volumes[i] = (struct runtime_volume){.name = volume->name,
                                              .size_limit_bytes = volume->size_limit_bytes};
-        if (volume->kind == SPEC_VOLUME_HOST_PATH) {
+        if (volume->kind == MODEL_VOLUME_HOST_PATH) {
             volumes[i].kind = RUNTIME_VOLUME_HOST_PATH;
             volumes[i].host_path = volume->host_path;
             volumes[i].host_path_kind = host_path_kind(volume->host_path_type);
-        } else if (volume->kind == SPEC_VOLUME_FILES) {
+        } else if (volume->kind == MODEL_VOLUME_FILES) {
             struct buf path = BUF_INIT;
             buf_printf(&path, "%s/%s/%s/%s", volume->secret ? place->run_dir : place->data_dir,
-                       volume->secret ? SECRETDIR_NAME : PODSPEC_CONFIGS_NAME, podspec->id,
+                       volume->secret ? SECRET_DIR_NAME : PODSPEC_CONFIGS_NAME, podspec->id,
                        volume->name);
             volumes[i].kind = RUNTIME_VOLUME_HOST_PATH;
-            volumes[i].host_path = podspec_keep(podspec, buf_text(&path));
+            volumes[i].host_path = podspec_strdup(podspec, buf_text(&path));
             volumes[i].host_path_kind = RUNTIME_HOST_PATH_DIRECTORY;
             volumes[i].has_node_ids = volume->secret;
             buf_fini(&path);
-        } else if (volume->kind == SPEC_VOLUME_CLAIM) {
+        } else if (volume->kind == MODEL_VOLUME_CLAIM) {
             build_claim(podspec, volume->claim, &volumes[i]);
-        } else if (volume->kind == SPEC_VOLUME_NFS) {
+        } else if (volume->kind == MODEL_VOLUME_NFS) {
             build_nfs(podspec, volume->server, volume->path, volume->read_only ? "ro" : "rw",
                       &volumes[i]);
-        } else if (volume->kind == SPEC_VOLUME_IMAGE) {
+        } else if (volume->kind == MODEL_VOLUME_IMAGE) {
             build_image(podspec->volume_images[i], &volumes[i]);
         } else {
             volumes[i].kind = volume->memory ? RUNTIME_VOLUME_MEMORY : RUNTIME_VOLUME_EMPTY_DIR;
@@ -376,23 +377,23 @@ static int build_volumes(struct podspec *podspec, const struct podspec_place *pl
  * or NULL. */
 static const char *domain_of(struct podspec *podspec)
 {
-    const struct spec_pod *spec = &podspec->spec;
-    char text[2 * SPEC_NAME_CHARS_MAX];
+    const struct model_pod *spec = &podspec->spec;
+    char text[2 * MODEL_NAME_CHARS_MAX];
     if (spec->subdomain[0] == '\0')
         return NULL;
     (void)snprintf(text, sizeof(text), "%s.%s.svc." CLUSTER_DOMAIN, spec->subdomain,
                    spec->namespace_name);
-    return podspec_keep(podspec, text);
+    return podspec_strdup(podspec, text);
 }
 
 static void build_pod(struct podspec *podspec, const struct podspec_place *place)
 {
     static const enum runtime_restart_policy policies[] = {
-        [SPEC_RESTART_ALWAYS] = RUNTIME_RESTART_ALWAYS,
-        [SPEC_RESTART_ON_FAILURE] = RUNTIME_RESTART_ON_FAILURE,
-        [SPEC_RESTART_NEVER] = RUNTIME_RESTART_NEVER,
+        [MODEL_RESTART_ALWAYS] = RUNTIME_RESTART_ALWAYS,
+        [MODEL_RESTART_ON_FAILURE] = RUNTIME_RESTART_ON_FAILURE,
+        [MODEL_RESTART_NEVER] = RUNTIME_RESTART_NEVER,
     };
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     struct runtime_env *sysctls =
         arena_alloc(&podspec->arena, spec->sysctls_count + 1, sizeof(*sysctls));
     for (size_t i = 0; i < spec->sysctls_count; i++)
@@ -412,10 +413,10 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
         .users_base = place->users_base,
         .sysctls = sysctls,
         .sysctls_count = spec->sysctls_count,
-        .has_fs_group = spec->fs_group != SPEC_ID_NONE,
-        .fs_group = spec->fs_group != SPEC_ID_NONE ? (uint32_t)spec->fs_group : 0,
+        .has_fs_group = spec->fs_group != MODEL_ID_NONE,
+        .fs_group = spec->fs_group != MODEL_ID_NONE ? (uint32_t)spec->fs_group : 0,
         .resolv_conf =
-            resolver_text(&spec->dns, spec->namespace_name, place->dns_ip, &podspec->arena),
+            resolv_conf_build(&spec->dns, spec->namespace_name, place->dns_ip, &podspec->arena),
         .hosts_extra = spec->hosts[0] != '\0' ? spec->hosts : NULL,
         .restart_policy = policies[spec->restart_policy],
         .grace_ms = ms_of(spec->grace_seconds),
@@ -427,11 +428,11 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
 static int build_ports(struct podspec *podspec, struct error *error)
 {
     static const uint8_t protocols[] = {
-        [SPEC_PROTOCOL_TCP] = IPPROTO_TCP,
-        [SPEC_PROTOCOL_UDP] = IPPROTO_UDP,
-        [SPEC_PROTOCOL_SCTP] = IPPROTO_SCTP,
+        [MODEL_PROTOCOL_TCP] = IPPROTO_TCP,
+        [MODEL_PROTOCOL_UDP] = IPPROTO_UDP,
+        [MODEL_PROTOCOL_SCTP] = IPPROTO_SCTP,
     };
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     size_t total = 0;
     size_t count = 0;
     for (size_t i = 0; i < spec->containers_count; i++)
@@ -439,7 +440,7 @@ static int build_ports(struct podspec *podspec, struct error *error)
     struct runtime_port *ports = arena_alloc(&podspec->arena, total + 1, sizeof(*ports));
     for (size_t i = 0; i < spec->containers_count && !spec->host_network; i++)
         for (size_t j = 0; j < spec->containers[i].ports_count; j++) {
-            const struct spec_port *port = &spec->containers[i].ports[j];
+            const struct model_port *port = &spec->containers[i].ports[j];
             if (port->host_port == 0)
                 continue;
             ports[count] = (struct runtime_port){.pod_port = port->container_port,
@@ -454,9 +455,9 @@ static int build_ports(struct podspec *podspec, struct error *error)
     return 0;
 }
 
-const struct spec_container *podspec_container(const struct podspec *podspec, size_t index)
+const struct model_container *podspec_container(const struct podspec *podspec, size_t index)
 {
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     return index < spec->init_containers_count
                ? &spec->init_containers[index]
                : &spec->containers[index - spec->init_containers_count];
@@ -464,7 +465,7 @@ const struct spec_container *podspec_container(const struct podspec *podspec, si
 
 /* Checks that the pod fits the podspec's arrays. The API's limit on volumes does not cover those
  * from volumeClaimTemplates. */
-static int check_counts(const struct spec_pod *spec, struct error *error)
+static int check_counts(const struct model_pod *spec, struct error *error)
 {
     if (spec->init_containers_count + spec->containers_count > POD_CONTAINERS_MAX ||
         spec->volumes_count > POD_VOLUMES_MAX)
@@ -477,25 +478,25 @@ struct podspec *podspec_new(struct bytes canonical, struct error *error)
 {
     struct podspec *podspec = MEM_NEW(struct podspec);
     arena_init(&podspec->arena, SIZE_MAX); /* Limited by `check_size`. */
-    if (spec_pod_decode(canonical, &podspec->spec, error) == 0 &&
+    if (model_pod_decode(canonical, &podspec->spec, error) == 0 &&
         check_counts(&podspec->spec, error) == 0)
         return podspec;
     podspec_free(podspec);
     return NULL;
 }
 
-void podspec_settle(struct podspec *podspec, const struct podspec_place *place)
+void podspec_set_facts(struct podspec *podspec, const struct podspec_place *place)
 {
     const char *slash = strchr(place->key, '/');
     ASSERT(slash != NULL);
     format_id(place->uid, podspec->id);
     podspec_format_uid(place->uid, podspec->uid);
     podspec->users_base = place->users_base;
-    podspec->facts = (struct spec_pod_facts){
-        .pod_name = podspec_keep(podspec, slash + 1),
+    podspec->facts = (struct model_pod_facts){
+        .pod_name = podspec_strdup(podspec, slash + 1),
         .pod_uid = podspec->uid,
-        .node_name = podspec_keep(podspec, place->node_name),
-        .host_ip = podspec_keep(podspec, place->host_ip),
+        .node_name = podspec_strdup(podspec, place->node_name),
+        .host_ip = podspec_strdup(podspec, place->host_ip),
         .pod_ip = RUNTIME_ENV_POD_IP,
         .cpu_milli = place->cpu_milli,
         .memory_bytes = place->memory_bytes,
@@ -509,7 +510,7 @@ int podspec_translate(struct podspec *podspec, const struct podspec_place *place
 {
     size_t count = podspec->images_count;
     ASSERT(count == podspec->spec.init_containers_count + podspec->spec.containers_count);
-    podspec_settle(podspec, place);
+    podspec_set_facts(podspec, place);
     build_pod(podspec, place);
     if (build_volumes(podspec, place, error) < 0 || build_ports(podspec, error) < 0)
         return -1;
@@ -531,7 +532,7 @@ void podspec_free(struct podspec *podspec)
         image_free(podspec->images[i]);
     for (size_t i = 0; i < RUNTIME_VOLUMES_MAX; i++)
         image_free(podspec->volume_images[i]);
-    spec_pod_fini(&podspec->spec);
+    model_pod_fini(&podspec->spec);
     json_decref(podspec->configs);
     json_decref(podspec->claims);
     json_decref(podspec->servers);

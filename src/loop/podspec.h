@@ -31,7 +31,7 @@ struct podspec_grant {
 };
 
 struct podspec {
-    struct spec_pod spec;
+    struct model_pod spec;
     /* One per container, init containers first. Owned. */
     struct image *images[RUNTIME_CONTAINERS_MAX];
     size_t images_count;
@@ -45,9 +45,9 @@ struct podspec {
     struct arena arena;
     char id[RUNTIME_POD_ID_CHARS + 1];
     char uid[37];
-    struct spec_pod_facts facts; /* Set by `podspec_set_facts`. */
-    uint32_t users_base;         /* Set by `podspec_set_facts`. */
-    struct runtime_pod pod;      /* Set by `podspec_translate`. */
+    struct model_pod_facts facts; /* Set by `podspec_set_facts`. */
+    uint32_t users_base;          /* Set by `podspec_set_facts`. */
+    struct runtime_pod pod;       /* Set by `podspec_translate`. */
 };
 
 /* The pod's identity and the node that it runs on. */
@@ -70,13 +70,13 @@ struct podspec_place {
 struct podspec *podspec_new(struct bytes canonical, struct error *error);
 void podspec_free(struct podspec *podspec); /* Accepts NULL. */
 /* Returns a container by index, counting init containers first. */
-const struct spec_container *podspec_container(const struct podspec *podspec, size_t index);
+const struct model_container *podspec_container(const struct podspec *podspec, size_t index);
 /* Returns a copy of the string that lives as long as the podspec. */
-const char *podspec_keep(struct podspec *podspec, const char *text);
+const char *podspec_strdup(struct podspec *podspec, const char *text);
 /* Formats a UID as Kubernetes does: 8-4-4-4-12. */
 void podspec_format_uid(const uint8_t uid[static 16], char text[static 37]);
 /* Fills in `id`, `uid` and `facts`. */
-void podspec_settle(struct podspec *podspec, const struct podspec_place *place);
+void podspec_set_facts(struct podspec *podspec, const struct podspec_place *place);
 /* Calls `podspec_set_facts` and fills in `pod`. Requires the images of all containers. */
 int podspec_translate(struct podspec *podspec, const struct podspec_place *place,
                       struct error *error);

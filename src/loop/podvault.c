@@ -31,8 +31,8 @@ static bool open_description(void *user, const char *pod_id, struct bytes sealed
     return opened;
 }
 
-struct runtime_vault podvault_of(struct agent *agent)
+struct runtime_cipher pod_vault_of(struct agent *agent)
 {
-    return (struct runtime_vault){
+    return (struct runtime_cipher){
         .user = agent, .seal = seal_description, .open = open_description};
 }

@@ -35,19 +35,19 @@ struct policy_feed {
 
 _Static_assert(POLICY_ANY == PODNET_ANY, "set indexes are copied unchanged");
 
-static struct podnet_fence fence_of(struct arena *arena, const struct policy_fence *fence)
+static struct podnet_policy_rule convert_rule(struct arena *arena, const struct policy_rule *rule)
 {
-    static const uint8_t protocols[] = {[SPEC_PROTOCOL_TCP] = IPPROTO_TCP,
-                                        [SPEC_PROTOCOL_UDP] = IPPROTO_UDP,
-                                        [SPEC_PROTOCOL_SCTP] = IPPROTO_SCTP};
-    struct podnet_grant *grants = arena_alloc(arena, fence->grants_count + 1, sizeof(*grants));
-    for (size_t i = 0; i < fence->grants_count; i++)
-        grants[i] = (struct podnet_grant){fence->grants[i].peers, fence->grants[i].ports,
-                                          protocols[fence->grants[i].protocol]};
-    return (struct podnet_fence){.outbound = fence->direction == SPEC_POLICY_EGRESS,
-                                 .pods = fence->pods,
-                                 .grants = grants,
-                                 .grants_count = fence->grants_count};
+    static const uint8_t protocols[] = {[MODEL_PROTOCOL_TCP] = IPPROTO_TCP,
+                                        [MODEL_PROTOCOL_UDP] = IPPROTO_UDP,
+                                        [MODEL_PROTOCOL_SCTP] = IPPROTO_SCTP};
+    struct podnet_grant *grants = arena_alloc(arena, rule->grants_count + 1, sizeof(*grants));
+    for (size_t i = 0; i < rule->grants_count; i++)
+        grants[i] = (struct podnet_grant){rule->grants[i].peers, rule->grants[i].ports,
+                                          protocols[rule->grants[i].protocol]};
+    return (struct podnet_policy_rule){.outbound = rule->direction == MODEL_POLICY_EGRESS,
+                                       .pods = rule->pods,
+                                       .grants = grants,
+                                       .grants_count = rule->grants_count};
 }
 
 struct podnet_policies policies_convert(const struct policy_result *result, struct arena *arena)
@@ -55,14 +55,15 @@ struct podnet_policies policies_convert(const struct policy_result *result, stru
     struct podnet_tenant *tenants =
         arena_alloc(arena, result->namespaces_count + 1, sizeof(*tenants));
     for (size_t i = 0; i < result->namespaces_count; i++) {
-        const struct policy_namespace *space = &result->namespaces[i];
-        struct podnet_fence *fences = arena_alloc(arena, space->fences_count + 1, sizeof(*fences));
-        for (size_t j = 0; j < space->fences_count; j++)
-            fences[j] = fence_of(arena, &space->fences[j]);
-        tenants[i] = (struct podnet_tenant){.pods = space->pods,
-                                            .isolated = space->problem != NULL,
-                                            .fences = fences,
-                                            .fences_count = space->fences_count};
+        const struct policy_namespace *namespace_policy = &result->namespaces[i];
+        struct podnet_policy_rule *rules =
+            arena_alloc(arena, namespace_policy->rules_count + 1, sizeof(*rules));
+        for (size_t j = 0; j < namespace_policy->rules_count; j++)
+            rules[j] = convert_rule(arena, &namespace_policy->rules[j]);
+        tenants[i] = (struct podnet_tenant){.pods = namespace_policy->pods,
+                                            .isolated = namespace_policy->problem != NULL,
+                                            .rules = rules,
+                                            .rules_count = namespace_policy->rules_count};
     }
     return (struct podnet_policies){.tenants = tenants,
                                     .tenants_count = result->namespaces_count,
@@ -76,8 +77,8 @@ struct podnet_policies policies_convert(const struct policy_result *result, stru
 static void install(void *context)
 {
     struct policy_feed *feed = context;
-    (void)podnet_set_fences(feed->agent->podnet, feed->result.active ? &feed->policies : NULL,
-                            &feed->error);
+    (void)podnet_set_policies(feed->agent->podnet, feed->result.active ? &feed->policies : NULL,
+                              &feed->error);
 }
 
 static void work(uv_work_t *request)
@@ -98,32 +99,33 @@ static const char *problem_of(const struct policy_feed *feed, size_t index)
                : feed->result.namespaces[index].problem;
 }
 
-static void report(const struct policy_feed *feed, const struct policy_namespace *space,
+static void report(const struct policy_feed *feed, const struct policy_namespace *namespace_policy,
                    const char *problem)
 {
-    char key_text[SPEC_KEY_TEXT_BYTES_MAX], uid[SPEC_UID_TEXT_BYTES];
+    char key_text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     struct agent *agent = feed->agent;
-    struct spec_key key;
-    struct brain_object object;
+    struct model_key key;
+    struct core_object object;
     struct buf message = BUF_INIT;
     bool isolated = feed->error.code == ERROR_NONE;
-    if (!spec_key_set(&key, SPEC_KIND_NETWORKPOLICY, space->name, space->policy_name) ||
-        !brain_object(agent->brain, spec_key_format(&key, key_text), &object))
+    if (!model_key_set(&key, MODEL_KIND_NETWORKPOLICY, namespace_policy->name,
+                       namespace_policy->policy_name) ||
+        !core_object(agent->core, model_key_format(&key, key_text), &object))
         return; /* The policy was deleted meanwhile. */
-    buf_printf(&message, "namespace %s is %s on node %s: %s", space->name,
+    buf_printf(&message, "namespace %s is %s on node %s: %s", namespace_policy->name,
                isolated ? "isolated" : "not protected by its current policies", agent->name,
                problem);
     if (isolated)
         agent_log(agent, "%s", buf_text(&message));
-    api_object_event(agent->api, &(struct api_object_event){.kind = &spec_kind_networkpolicy,
-                                                            .namespace_name = space->name,
-                                                            .name = space->policy_name,
-                                                            .uid = spec_uid_format(object.uid, uid),
-                                                            .container = "",
-                                                            .warning = true,
-                                                            .reason = isolated ? "NamespaceIsolated"
-                                                                               : "NotEnforced",
-                                                            .message = buf_text(&message)});
+    api_object_event(agent->api, &(struct api_object_event){
+                                     .kind = &model_kind_networkpolicy,
+                                     .namespace_name = namespace_policy->name,
+                                     .name = namespace_policy->policy_name,
+                                     .uid = model_uid_format(object.uid, uid),
+                                     .container = "",
+                                     .warning = true,
+                                     .reason = isolated ? "NamespaceIsolated" : "NotEnforced",
+                                     .message = buf_text(&message)});
     buf_fini(&message);
 }
 
@@ -160,7 +162,7 @@ static void report_isolation(const struct policy_feed *feed)
 
 static void on_timer(uv_timer_t *timer);
 
-static void plan(struct policy_feed *feed, uint64_t delay_ms)
+static void schedule(struct policy_feed *feed, uint64_t delay_ms)
 {
     if (!feed->working && !feed->stopped)
         (void)uv_timer_start(&feed->timer, on_timer, delay_ms, 0);
@@ -180,36 +182,36 @@ static void on_worked(uv_work_t *request, int status)
     report_isolation(feed);
     if (failed)
         feed->revision = 0;
-    plan(feed, failed ? RETRY_MS : GATHER_MS);
+    schedule(feed, failed ? RETRY_MS : GATHER_MS);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
     struct policy_feed *feed = timer->data;
-    struct brain *brain = feed->agent->brain;
+    struct core *core = feed->agent->core;
     /* Keep the previous agent's rules until this agent knows about all pods. */
-    uint64_t revision = 1 + services_policies_revision(brain_services(brain));
+    uint64_t revision = 1 + services_policies_revision(core_services(core));
     if (revision == feed->revision || !feed->agent->listening)
         return;
     arena_clear(&feed->arena);
     static const char *const sources[] = {"networkpolicies.networking.k8s.io/", NULL};
-    brain_enter_newest(brain, sources, agent_now().wall_ms);
+    core_enter_newest(core, sources, agent_now().wall_ms);
     crashes_capture(&feed->suspect);
-    feed->result = brain_fences(brain, &feed->arena);
+    feed->result = core_network_policies(core, &feed->arena);
     feed->revision = revision;
     feed->error = ERROR_INIT;
     feed->policies = policies_convert(&feed->result, &feed->arena);
-    brain_leave(brain);
+    core_leave(core);
     feed->working = true;
     ASSERT(uv_queue_work(feed->agent->loop, &feed->work, work, on_worked) == 0);
 }
 
-void policies_look(struct agent *agent)
+void policies_update(struct agent *agent)
 {
     /* Further changes do not postpone a pending update, but they do bring a retry forward. */
     if (agent->policies != NULL && (!uv_is_active((uv_handle_t *)&agent->policies->timer) ||
                                     uv_timer_get_due_in(&agent->policies->timer) > GATHER_MS))
-        plan(agent->policies, GATHER_MS);
+        schedule(agent->policies, GATHER_MS);
 }
 
 uint32_t policies_budget_percent(const struct agent *agent)
@@ -217,12 +219,12 @@ uint32_t policies_budget_percent(const struct agent *agent)
     return agent->policies != NULL ? agent->policies->result.budget_percent : 0;
 }
 
-void policies_again(struct agent *agent)
+void policies_reinstall(struct agent *agent)
 {
     if (agent->policies == NULL)
         return;
     agent->policies->revision = 0;
-    policies_look(agent);
+    policies_update(agent);
 }
 
 void policies_open(struct agent *agent)

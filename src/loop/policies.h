@@ -17,11 +17,11 @@ struct podnet_policies policies_convert(const struct policy_result *result, stru
 void policies_open(struct agent *agent);
 /* Schedules an update after the core's Service and policy table was refreshed. Cheap if nothing
  * changed. */
-void policies_look(struct agent *agent);
+void policies_update(struct agent *agent);
 /* Returns `policy_result.budget_percent`, or 0 in safe mode. */
 uint32_t policies_budget_percent(const struct agent *agent);
 /* Installs the rules again after something removed them. */
-void policies_again(struct agent *agent);
+void policies_reinstall(struct agent *agent);
 /* Call `policies_release` after the event loop has stopped. */
 void policies_close(struct agent *agent);
 void policies_release(struct agent *agent);

@@ -15,10 +15,10 @@
 
 struct prune {
     struct agent *agent;
-    char *name;                /* The image to remove, or NULL for all unused images. */
-    struct image_texts wanted; /* Canonical names and digests to keep. */
+    char *name;                  /* The image to remove, or NULL for all unused images. */
+    struct image_strings wanted; /* Canonical names and digests to keep. */
     uint64_t before_wall_s;
-    struct image_texts removed;
+    struct image_strings removed;
     uint64_t freed_bytes;
     struct error error;
     void (*done)(void *user, const char *names, uint64_t freed_bytes, const struct error *error);
@@ -29,7 +29,7 @@ struct prune {
 
 /* Adds every value of `member`, such as "\"image\":\"", found at any depth of a canonical JSON
  * object. */
-static void add_values(struct image_texts *wanted, struct bytes body, const char *member)
+static void add_values(struct image_strings *wanted, struct bytes body, const char *member)
 {
     const char *at = (const char *)body.data;
     const char *end = at + body.size_bytes;
@@ -47,15 +47,15 @@ static void add_values(struct image_texts *wanted, struct bytes body, const char
         text[quote - at] = '\0';
         if (image_reference_parse(text, &reference, &ignored) < 0)
             continue;
-        image_texts_add(wanted, reference.digest[0] != '\0'
-                                    ? reference.digest
-                                    : image_reference_format(&reference, text));
+        image_strings_add(wanted, reference.digest[0] != '\0'
+                                      ? reference.digest
+                                      : image_reference_format(&reference, text));
     }
 }
 
 /* Adds every digest in the body. This covers manually loaded images and those in a workload's
  * history. */
-static void add_digests(struct image_texts *wanted, struct bytes body)
+static void add_digests(struct image_strings *wanted, struct bytes body)
 {
     static const char begin[] = "sha256:";
     const char *at = (const char *)body.data;
@@ -65,19 +65,19 @@ static void add_digests(struct image_texts *wanted, struct bytes body)
         size_t left_bytes = (size_t)(end - at);
         memcpy(digest, at, left_bytes < sizeof(digest) - 1 ? left_bytes : sizeof(digest) - 1);
         if (image_digest_is_valid(digest))
-            image_texts_add(wanted, digest);
+            image_strings_add(wanted, digest);
         at += strlen(begin);
     }
 }
 
-static void add_body(struct image_texts *wanted, struct bytes body)
+static void add_body(struct image_strings *wanted, struct bytes body)
 {
     add_values(wanted, body, "\"image\":\"");
     add_values(wanted, body, "\"reference\":\""); /* Image volumes. */
     add_digests(wanted, body);
 }
 
-static bool add_version(void *context, const struct brain_object *object, bool lost)
+static bool add_version(void *context, const struct core_object *object, bool lost)
 {
     struct prune *prune = context;
     (void)lost;
@@ -85,11 +85,11 @@ static bool add_version(void *context, const struct brain_object *object, bool l
     return true;
 }
 
-static bool add_object(void *context, const struct brain_object *object)
+static bool add_object(void *context, const struct core_object *object)
 {
     struct prune *prune = context;
     add_body(&prune->wanted, object->body);
-    brain_each_version(prune->agent->brain, object->key, add_version, prune);
+    core_each_version(prune->agent->core, object->key, add_version, prune);
     return true;
 }
 
@@ -99,14 +99,14 @@ static void run(void *context)
 {
     struct prune *prune = context;
     struct image_store *store = prune->agent->images;
-    image_texts_sort(&prune->wanted);
+    image_strings_sort(&prune->wanted);
     if (prune->name == NULL) {
         (void)image_store_prune(store, &prune->wanted, prune->before_wall_s, &prune->removed,
                                 &prune->freed_bytes, &prune->error);
         return;
     }
     if (image_store_remove(store, prune->name, &prune->error) == 0) {
-        image_texts_add(&prune->removed, prune->name);
+        image_strings_add(&prune->removed, prune->name);
         (void)image_store_gc(store, &prune->freed_bytes, &prune->error);
     }
 }
@@ -120,8 +120,8 @@ static void finish(void *context)
     prune->done(prune->user, buf_text(&names), prune->freed_bytes,
                 prune->error.code != ERROR_NONE ? &prune->error : NULL);
     buf_fini(&names);
-    image_texts_fini(&prune->removed);
-    image_texts_fini(&prune->wanted);
+    image_strings_fini(&prune->removed);
+    image_strings_fini(&prune->wanted);
     mem_free(prune->name);
     mem_free(prune);
 }
@@ -149,13 +149,14 @@ static void prune_all(struct prune *prune, uint64_t before_wall_s)
 {
     prune->before_wall_s = before_wall_s;
     /* Quarantined objects keep their images too. */
-    brain_each_raw_object_after(prune->agent->brain, "", "", add_object, prune);
+    core_each_raw_object_after(prune->agent->core, "", "", add_object, prune);
     start(prune);
 }
 
 /* ---- on request */
 
-static void on_untold(void *user, enum error_code code, const char *message, struct bytes object)
+static void on_name_deleted(void *user, enum error_code code, const char *message,
+                            struct bytes object)
 {
     struct prune *prune = user;
     (void)object;
@@ -201,13 +202,13 @@ void prune_or_remove(void *context, const char *name,
     if (check_removal(agent, name, &reference, &prune->error) < 0)
         finish(prune);
     else
-        loaded_forget(agent, &reference, on_untold, prune);
+        loaded_forget(agent, &reference, on_name_deleted, prune);
 }
 
 /* ---- on low disk space */
 
-static void on_room_made(void *user, const char *names, uint64_t freed_bytes,
-                         const struct error *error)
+static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
+                      const struct error *error)
 {
     struct agent *agent = user;
     size_t count = 0;
@@ -229,5 +230,5 @@ void prune_if_full(struct agent *agent)
         disk.f_bavail * 100 >= disk.f_blocks * PRUNE_FREE_PERCENT)
         return;
     agent->prune_boot_ms = now_boot_ms + PAUSE_MS;
-    prune_all(prune_new(agent, on_room_made, agent), agent_now().wall_ms / 1000 - NEW_S);
+    prune_all(prune_new(agent, on_pruned, agent), agent_now().wall_ms / 1000 - NEW_S);
 }

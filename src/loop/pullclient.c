@@ -3,12 +3,12 @@
 #include "base/memory.h"
 #include "pulls.h"
 
-#define LOOK_MS 200
+#define CHECK_MS 200
 
 struct waiting {
     struct pull *pull;
     uv_timer_t timer;
-    void (*tell)(void *user, const struct api_pull *state);
+    void (*on_progress)(void *user, const struct api_pull *state);
     void *user;
 };
 
@@ -17,7 +17,7 @@ static void on_closed(uv_handle_t *handle)
     mem_free(handle->data);
 }
 
-void pullclient_leave(void *context, void *handle)
+void pull_client_leave(void *context, void *handle)
 {
     struct waiting *waiting = handle;
     (void)context;
@@ -25,34 +25,34 @@ void pullclient_leave(void *context, void *handle)
     uv_close((uv_handle_t *)&waiting->timer, on_closed);
 }
 
-static void on_look(uv_timer_t *timer)
+static void on_check(uv_timer_t *timer)
 {
     struct waiting *waiting = timer->data;
     struct api_pull state;
-    pulls_look(waiting->pull, &state);
+    pulls_get_state(waiting->pull, &state);
     /* Calls `pull_client_leave` once the pull has finished. */
-    waiting->tell(waiting->user, &state);
+    waiting->on_progress(waiting->user, &state);
 }
 
-int pullclient_join(void *context, const char *image,
-                    void (*tell)(void *user, const struct api_pull *state), void *user,
-                    void **ret_handle, struct error *error)
+int pull_client_join(void *context, const char *image,
+                     void (*on_progress)(void *user, const struct api_pull *state), void *user,
+                     void **ret_handle, struct error *error)
 {
     struct agent *agent = context;
     struct image_reference reference;
-    struct obtain_order order = {.image = image, .secrets = ""};
+    struct fetch_request request = {.image = image, .secrets = ""};
     if (image_reference_parse(image, &reference, error) < 0)
         return -1;
     if (agent->pulls == NULL || agent->closing)
         return error_set(error, ERROR_UNAVAILABLE, "the agent is starting or stopping");
-    (void)loaded_find(agent, &reference, &order.loaded);
+    (void)loaded_find(agent, &reference, &request.loaded);
     struct waiting *waiting = MEM_NEW(struct waiting);
-    waiting->pull = pulls_hold(agent, &order);
-    waiting->tell = tell;
+    waiting->pull = pulls_hold(agent, &request);
+    waiting->on_progress = on_progress;
     waiting->user = user;
     ASSERT(uv_timer_init(agent->loop, &waiting->timer) == 0);
     waiting->timer.data = waiting;
-    (void)uv_timer_start(&waiting->timer, on_look, LOOK_MS, LOOK_MS);
+    (void)uv_timer_start(&waiting->timer, on_check, CHECK_MS, CHECK_MS);
     *ret_handle = waiting;
     return 0;
 }

@@ -21,7 +21,7 @@
 #define PAUSE_FIRST_MS 10000
 #define PAUSE_MAX_MS   300000
 /* Pulls from peers are retried sooner, because a new node may not know all peers yet. */
-#define PAUSE_MEMBERS_MS 1000
+#define PAUSE_PEERS_MS 1000
 
 enum pull_state {
     PULL_QUEUED,
@@ -34,13 +34,13 @@ struct pull {
     TAILQ_ENTRY(pull) entry; /* In request order. */
     struct pulls *pulls;
     char *image, *secrets;
-    struct obtain_order order; /* Points to `image` and `secrets`. */
-    bool kept, still_kept;     /* A replica for the cluster; counts as a waiting pod. */
+    struct fetch_request request; /* Points to `image` and `secrets`. */
+    bool kept, still_kept;        /* A replica for the cluster; counts as a waiting pod. */
     enum pull_state state;
     size_t pods_count; /* Number of waiters. */
     struct image_progress progress;
-    struct peers_news news; /* The current sender. */
-    bool succeeded;         /* The running job owns this field and `error`. */
+    struct peers_progress peer_progress; /* The current sender. */
+    bool succeeded;                      /* The running job owns this field and `error`. */
     struct error error;
     unsigned int failures_count;
     boot_ms_t failed_boot_ms, next_boot_ms;
@@ -63,8 +63,8 @@ struct pulls {
 static void run(void *context)
 {
     struct pull *pull = context;
-    pull->succeeded =
-        obtain(pull->pulls->agent, &pull->order, &pull->progress, &pull->news, &pull->error) == 0;
+    pull->succeeded = fetch_image(pull->pulls->agent, &pull->request, &pull->progress,
+                                  &pull->peer_progress, &pull->error) == 0;
 }
 
 static void on_ended(void *context);
@@ -142,37 +142,37 @@ static void forget(struct pull *pull)
 
 static void on_tick(uv_timer_t *timer);
 
-static struct pull *find_or_make(struct pulls *pulls, const struct obtain_order *order)
+static struct pull *find_or_create(struct pulls *pulls, const struct fetch_request *request)
 {
     struct pull *pull = NULL;
     TAILQ_FOREACH (pull, &pulls->list, entry)
-        if (obtain_order_equal(&pull->order, order))
+        if (fetch_request_equal(&pull->request, request))
             return pull;
     pull = MEM_NEW(struct pull);
     pull->pulls = pulls;
-    pull->order = *order;
-    pull->order.image = pull->image = mem_strdup(order->image);
-    pull->order.secrets = pull->secrets = mem_strdup(order->secrets);
+    pull->request = *request;
+    pull->request.image = pull->image = mem_strdup(request->image);
+    pull->request.secrets = pull->secrets = mem_strdup(request->secrets);
     TAILQ_INSERT_TAIL(&pulls->list, pull, entry);
     if (uv_is_active((uv_handle_t *)&pulls->tick) == 0)
         (void)uv_timer_start(&pulls->tick, on_tick, TICK_MS, TICK_MS);
     return pull;
 }
 
-struct pull *pulls_hold(struct agent *agent, const struct obtain_order *order)
+struct pull *pulls_hold(struct agent *agent, const struct fetch_request *request)
 {
-    struct pull *pull = find_or_make(agent->pulls, order);
+    struct pull *pull = find_or_create(agent->pulls, request);
     pull->pods_count++;
     start_queued(agent->pulls);
     return pull;
 }
 
-bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct obtain_order *order)
+bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_request *request)
 {
     for (size_t i = 0; i < pod->pulls_count; i++)
-        if (obtain_order_equal(&pod->pulls[i]->order, order))
+        if (fetch_request_equal(&pod->pulls[i]->request, request))
             return pod->pulls[i]->state == PULL_DONE;
-    struct pull *pull = pulls_hold(agent, order);
+    struct pull *pull = pulls_hold(agent, request);
     pod->pulls = mem_realloc(pod->pulls, pod->pulls_count + 1, sizeof(pod->pulls[0]));
     pod->pulls[pod->pulls_count++] = pull;
     return pull->state == PULL_DONE;
@@ -197,7 +197,7 @@ void pulls_leave(struct agent_pod *pod)
     pod->pulls_count = 0;
 }
 
-void pulls_login_changed(struct agent *agent, const char *secret)
+void pulls_secret_changed(struct agent *agent, const char *secret)
 {
     struct pull *pull = NULL;
     if (agent->pulls == NULL)
@@ -218,9 +218,9 @@ void pulls_keep_begin(struct agent *agent)
 
 void pulls_keep(struct agent *agent, const struct loaded_image *image)
 {
-    struct obtain_order order = {.loaded = *image, .secrets = ""};
-    order.image = order.loaded.name;
-    struct pull *pull = find_or_make(agent->pulls, &order);
+    struct fetch_request request = {.loaded = *image, .secrets = ""};
+    request.image = request.loaded.name;
+    struct pull *pull = find_or_create(agent->pulls, &request);
     pull->still_kept = true;
     pull->pods_count += !pull->kept;
     pull->kept = true;
@@ -243,11 +243,11 @@ void pulls_keep_end(struct agent *agent)
 static void on_review(uv_timer_t *timer)
 {
     const struct pulls *pulls = timer->data;
-    loaded_review(pulls->agent);
+    loaded_reconcile(pulls->agent);
     pods_try_waiting(pulls->agent); /* A pod may be waiting for a newly announced image. */
 }
 
-void pulls_review_soon(struct agent *agent)
+void pulls_reconcile_soon(struct agent *agent)
 {
     (void)uv_timer_start(&agent->pulls->review, on_review, 0, 0);
 }
@@ -262,11 +262,10 @@ static uint64_t megabytes(uint64_t size_bytes)
 /* Formats the sender as ", from m2", or as "" for the registry. */
 static void name_sender(const struct pull *pull, char text[static 80])
 {
-    struct brain_member member;
-    uint64_t node = atomic_load(&pull->news.node);
+    struct core_member member;
+    uint64_t node = atomic_load(&pull->peer_progress.node);
     text[0] = '\0';
-    if (node != 0 && brain_member(pull->pulls->agent->brain, node, &member) &&
-        member.record != NULL)
+    if (node != 0 && core_member(pull->pulls->agent->core, node, &member) && member.record != NULL)
         (void)snprintf(text, 80, ", from %.*s", (int)member.record->name.size_bytes,
                        (const char *)member.record->name.data);
 }
@@ -297,7 +296,7 @@ static void describe(const struct pull *pull, struct pulls_wait *wait)
                        (unsigned long long)megabytes(total_bytes), sender);
 }
 
-void pulls_look(const struct pull *pull, struct api_pull *ret_state)
+void pulls_get_state(const struct pull *pull, struct api_pull *ret_state)
 {
     *ret_state = (struct api_pull){
         .done_bytes = atomic_load(&pull->progress.done_bytes),
@@ -323,7 +322,7 @@ void pulls_describe(const struct agent_pod *pod, struct pulls_wait *wait)
 
 static void fail(struct pull *pull)
 {
-    uint64_t pause_ms = pull->order.loaded.digest[0] != '\0' ? PAUSE_MEMBERS_MS : PAUSE_FIRST_MS;
+    uint64_t pause_ms = pull->request.loaded.digest[0] != '\0' ? PAUSE_PEERS_MS : PAUSE_FIRST_MS;
     for (unsigned int i = 0; i < pull->failures_count && pause_ms < PAUSE_MAX_MS; i++)
         pause_ms *= 2;
     pull->failures_count++;
@@ -373,7 +372,7 @@ static void on_tick(uv_timer_t *timer)
         if (pull->state == PULL_FAILED && now_boot_ms >= pull->next_boot_ms)
             pull->state = PULL_QUEUED;
     start_queued(pulls);
-    pods_tell_progress(pulls->agent);
+    pods_report_progress(pulls->agent);
 }
 
 void pulls_open(struct agent *agent)

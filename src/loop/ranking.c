@@ -55,20 +55,20 @@ struct add {
     uint64_t self;
 };
 
-static bool add_member(void *context, const struct brain_member *member)
+static bool add_member(void *context, const struct core_member *member)
 {
     struct add *add = context;
     if (member->self)
         add->self = member->node;
-    if ((member->self || member->status == BRAIN_MEMBER_ALIVE) &&
+    if ((member->self || member->status == CORE_MEMBER_ALIVE) &&
         ranking_fits(add->ranking, member->record))
         ranking_add(add->ranking, member->node);
     return true;
 }
 
-uint64_t ranking_add_members(struct ranking *ranking, const struct brain *brain)
+uint64_t ranking_add_members(struct ranking *ranking, const struct core *core)
 {
     struct add add = {.ranking = ranking};
-    brain_each_member(brain, add_member, &add);
+    core_each_member(core, add_member, &add);
     return add.self;
 }

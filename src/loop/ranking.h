@@ -25,7 +25,7 @@ void ranking_add(struct ranking *ranking, uint64_t node);
 bool ranking_fits(const struct ranking *ranking, const struct wire_member *record);
 /* Adds this node and all live peers that have the required architecture. Returns this node's ID.
  * O(n). */
-uint64_t ranking_add_members(struct ranking *ranking, const struct brain *brain);
+uint64_t ranking_add_members(struct ranking *ranking, const struct core *core);
 bool ranking_has(const struct ranking *ranking, uint64_t node);
 
 #endif

@@ -2,18 +2,18 @@
 
 #include "edge_entries.h"
 
-static void put_list(struct buf *text, const char *before, const struct spec_texts *items)
+static void put_list(struct buf *text, const char *before, const struct model_strings *items)
 {
     for (size_t i = 0; i < items->count; i++)
         buf_printf(text, "%s%s", before, items->items[i]);
 }
 
-const char *resolver_text(const struct spec_dns *dns, const char *namespace_name,
-                          const char *dns_ip, struct arena *arena)
+const char *resolv_conf_build(const struct model_dns *dns, const char *namespace_name,
+                              const char *dns_ip, struct arena *arena)
 {
-    bool cluster = dns->policy == SPEC_DNS_CLUSTER;
+    bool cluster = dns->policy == MODEL_DNS_CLUSTER;
     struct buf text = BUF_INIT;
-    if (dns->policy == SPEC_DNS_MACHINE)
+    if (dns->policy == MODEL_DNS_HOST)
         return NULL;
     if (cluster || dns->searches.count > 0)
         buf_append_text(&text, "search");

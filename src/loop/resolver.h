@@ -6,7 +6,7 @@
 #include "spec/pod.h"
 
 /* Returns the contents in `arena`, or NULL if the pod uses the host's file. */
-const char *resolver_text(const struct spec_dns *dns, const char *namespace_name,
-                          const char *dns_ip, struct arena *arena);
+const char *resolv_conf_build(const struct model_dns *dns, const char *namespace_name,
+                              const char *dns_ip, struct arena *arena);
 
 #endif

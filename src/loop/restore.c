@@ -16,12 +16,12 @@ static struct bytes text_bytes(const char *text)
 }
 
 /* Returns an edit that removes all node-specific state and keeps the cluster's. */
-static struct disk_edit leave_identity(struct disk_batch *changes)
+static struct disk_edit omit_identity(struct disk_batch *changes)
 {
     disk_batch_delete(changes, DISK_META, text_bytes("node-seed"));
     disk_batch_delete(changes, DISK_META, text_bytes("generation"));
     return (struct disk_edit){.tables_emptied =
-                                  1U << DISK_CLAIMS | 1U << DISK_PODS | 1U << DISK_REGISTERS,
+                                  1U << DISK_ASSIGNMENTS | 1U << DISK_PODS | 1U << DISK_REGISTERS,
                               .changes = changes};
 }
 
@@ -47,14 +47,14 @@ int backup_copy(struct disk *disk, const char *data_dir, const char *file, bool 
     if (with_keys)
         result = add_ring(data_dir, changes, error);
     else
-        edit = leave_identity(changes);
+        edit = omit_identity(changes);
     if (result == 0)
         result = disk_backup_edited(disk, file, &edit, error);
     disk_batch_free(changes);
     return result;
 }
 
-int backup_of_stopped(const char *data_dir, const char *file, bool with_keys, struct error *error)
+int backup_offline(const char *data_dir, const char *file, bool with_keys, struct error *error)
 {
     char path[4096];
     struct disk *disk = NULL;
@@ -72,7 +72,7 @@ int backup_of_stopped(const char *data_dir, const char *file, bool with_keys, st
 /* ---- reading objects */
 
 struct reading {
-    struct wire_ring_key keys[2 * BRAIN_KEYS_MAX]; /* Data keys only. */
+    struct wire_ring_key keys[2 * CORE_KEYS_MAX]; /* Data keys only. */
     size_t keys_count;
     backup_object_visit visit;
     void *context;
@@ -95,8 +95,8 @@ static bool find_key(void *context, enum wire_key_purpose purpose, uint64_t fing
 static void add_keys(struct reading *reading, const struct buf *ring)
 {
     reading->keys_count +=
-        brain_keys_of_purpose((struct bytes){ring->data, ring->size_bytes}, WIRE_KEY_PURPOSE_DATA,
-                              reading->keys + reading->keys_count);
+        core_keys_of_purpose((struct bytes){ring->data, ring->size_bytes}, WIRE_KEY_PURPOSE_DATA,
+                             reading->keys + reading->keys_count);
 }
 
 /* Loads the keys in the backup and those of this node. */
@@ -119,8 +119,8 @@ static void visit_object(struct reading *reading, const struct wire_object *obje
     struct error ignored = ERROR_INIT;
     struct buf key = BUF_INIT;
     buf_append(&key, object->key.data, object->key.size_bytes);
-    const struct spec_kind_info *kind = spec_key_kind(buf_text(&key));
-    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
+    const struct model_kind_info *kind = model_key_kind(buf_text(&key));
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     if (kind != NULL && json_is_object(json)) {
         bool is_sealed = kind->sealed && vault_open(&host, buf_text(&key), json, &ignored) < 0;
         reading->visit(reading->context, buf_text(&key), object->uid, object->version.hlc >> 16,
@@ -212,8 +212,8 @@ static int check_disk_owner(const char *data_dir, const char *file, bool *ret_fo
     return result;
 }
 
-int restore_of_stopped(const char *data_dir, const char *file, bool force, bool *new_identity,
-                       struct buf *ret_unopened, struct error *error)
+int restore_offline(const char *data_dir, const char *file, bool force, bool *new_identity,
+                    struct buf *ret_undecryptable, struct error *error)
 {
     struct disk_restore restore = {.file = file, .force = force};
     const char *directory = data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT;
@@ -221,10 +221,11 @@ int restore_of_stopped(const char *data_dir, const char *file, bool force, bool 
         return -1;
     struct disk_batch *changes = disk_batch_new();
     if (*new_identity)
-        restore.edit = leave_identity(changes);
+        restore.edit = omit_identity(changes);
     int result = volume_distrust_records(directory, error) < 0
                      ? -1
                      : disk_restore_backup(directory, &restore, error);
     disk_batch_free(changes);
-    return result < 0 ? -1 : backup_each_object(file, directory, note_sealed, ret_unopened, error);
+    return result < 0 ? -1
+                      : backup_each_object(file, directory, note_sealed, ret_undecryptable, error);
 }

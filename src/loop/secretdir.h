@@ -5,10 +5,10 @@
 
 #include "base/error.h"
 
-#define SECRETDIR_NAME "secrets"
+#define SECRET_DIR_NAME "secrets"
 
 /* Opens the directory, mounting it if needed. Returns a descriptor or -1. */
-int secretdir_open(const char *run_dir, struct error *error);
-void secretdir_remove(const char *run_dir);
+int secret_dir_open(const char *run_dir, struct error *error);
+void secret_dir_remove(const char *run_dir);
 
 #endif

@@ -5,19 +5,18 @@
 #include "base/assert.h"
 
 /* How long a node that lacks a key waits for a peer's ring before it generates one. */
-#define MAKE_MS 10000
+#define CREATE_MS 10000
 
 static enum wire_key_purpose purpose_at(size_t index)
 {
     return (enum wire_key_purpose)(WIRE_KEY_PURPOSE_AUTHORITY + index);
 }
 
-void secrets_take(struct agent *agent)
+void secrets_reload(struct agent *agent)
 {
     struct bytes ring = {agent->ring.data, agent->ring.size_bytes};
     for (size_t i = 0; i < AGENT_PURPOSES; i++)
-        agent->secrets[i].count =
-            brain_keys_of_purpose(ring, purpose_at(i), agent->secrets[i].keys);
+        agent->secrets[i].count = core_keys_of_purpose(ring, purpose_at(i), agent->secrets[i].keys);
 }
 
 bool keys_secret(const struct agent *agent, enum wire_key_purpose purpose, uint64_t fingerprint,
@@ -43,23 +42,24 @@ bool keys_old(const struct agent *agent, enum wire_key_purpose purpose,
     return true;
 }
 
-void secrets_make(struct agent *agent, enum wire_key_purpose purpose, struct wire_ring_key *ret_key)
+void secrets_generate(struct agent *agent, enum wire_key_purpose purpose,
+                      struct wire_ring_key *ret_key)
 {
-    keys_make(agent, ret_key);
+    keys_generate(agent, ret_key);
     ret_key->purpose = purpose;
     ret_key->phase = WIRE_KEY_PHASE_USED;
 }
 
 /* ---- upgrading from a version without these keys */
 
-static void on_made(void *user, enum error_code code, const char *message, struct bytes object)
+static void on_created(void *user, enum error_code code, const char *message, struct bytes object)
 {
     (void)object;
     if (code != ERROR_NONE && code != ERROR_EXISTS)
         agent_log(user, "cannot create a cluster key: %s", message);
 }
 
-static void make_missing(uv_timer_t *timer)
+static void create_missing(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     bool missing = false;
@@ -68,9 +68,9 @@ static void make_missing(uv_timer_t *timer)
         if (keys_secret(agent, purpose_at(i), 0, &key))
             continue;
         missing = true;
-        secrets_make(agent, purpose_at(i), &key);
-        const struct brain_request request = {.verb = BRAIN_KEY_INSTALL, .ring_key = &key};
-        host_submit(agent, &request, on_made, agent);
+        secrets_generate(agent, purpose_at(i), &key);
+        const struct core_request request = {.verb = CORE_KEY_INSTALL, .ring_key = &key};
+        host_submit(agent, &request, on_created, agent);
         memset(&key, 0, sizeof(key));
     }
     if (!missing)
@@ -79,5 +79,5 @@ static void make_missing(uv_timer_t *timer)
 
 void secrets_open(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->secrets_timer, make_missing, MAKE_MS, MAKE_MS);
+    (void)uv_timer_start(&agent->secrets_timer, create_missing, CREATE_MS, CREATE_MS);
 }

@@ -7,7 +7,7 @@
 #include "podspec.h"
 
 /* Adds the variables before the containers' own, which take precedence. Adds at most
- * RUNTIME_LINKS_MAX, taking Services in name order. */
-void servicelinks_add(const struct agent *agent, struct podspec *podspec);
+ * RUNTIME_SERVICE_LINKS_MAX, taking Services in name order. */
+void service_links_add(const struct agent *agent, struct podspec *podspec);
 
 #endif

@@ -14,7 +14,7 @@
 #include "service/service.h"
 
 /* Objects and workloads processed per loop iteration; about a millisecond. */
-#define STEPS_PER_TURN 500
+#define STEPS_PER_ITERATION 500
 /* Retry interval after a failure, or while a host process holds a port. */
 #define RETRY_MS 30000
 /* First retry after a port was released. Its previous owner needs a moment to close it. */
@@ -43,29 +43,30 @@ struct service_feed {
 
 /* ---- converting a Service to frontends */
 
-static uint8_t protocol_of(enum spec_protocol protocol)
+static uint8_t protocol_of(enum model_protocol protocol)
 {
-    static const uint8_t numbers[] = {[SPEC_PROTOCOL_TCP] = IPPROTO_TCP,
-                                      [SPEC_PROTOCOL_UDP] = IPPROTO_UDP,
-                                      [SPEC_PROTOCOL_SCTP] = IPPROTO_SCTP};
+    static const uint8_t numbers[] = {[MODEL_PROTOCOL_TCP] = IPPROTO_TCP,
+                                      [MODEL_PROTOCOL_UDP] = IPPROTO_UDP,
+                                      [MODEL_PROTOCOL_SCTP] = IPPROTO_SCTP};
     return numbers[protocol];
 }
 
 /* Returns true if the endpoint is outside the pod network: a host-network pod or an external
  * address. */
-static bool is_foreign(const struct service_feed *feed, const struct service_endpoint *endpoint)
+static bool is_outside_pod_network(const struct service_feed *feed,
+                                   const struct service_endpoint *endpoint)
 {
-    struct brain_member member;
+    struct core_member member;
     if (endpoint->pod_name[0] == '\0')
         return true;
-    if (!brain_member(feed->agent->brain, endpoint->node, &member) || member.record == NULL)
+    if (!core_member(feed->agent->core, endpoint->node, &member) || member.record == NULL)
         return false;
     const uint8_t *ip = member.record->address.ip + 12;
     return endpoint->ip ==
            ((uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3]);
 }
 
-static bool is_here(const struct service_feed *feed, const struct service_endpoint *endpoint)
+static bool is_local(const struct service_feed *feed, const struct service_endpoint *endpoint)
 {
     return endpoint->node == feed->agent->identity.id ||
            strcmp(endpoint->node_name, feed->agent->name) == 0;
@@ -80,11 +81,11 @@ static void put_backends(struct service_feed *feed, const struct service *servic
         arena_alloc(&feed->arena, service->endpoints_count + 1, sizeof(backends[0]));
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
-        if (!endpoint->ready || endpoint->ports[port] == 0 || (local && !is_here(feed, endpoint)))
+        if (!endpoint->ready || endpoint->ports[port] == 0 || (local && !is_local(feed, endpoint)))
             continue;
         backends[frontend->backends_count++] =
             (struct podnet_backend){.ip = endpoint->ip, .port = endpoint->ports[port]};
-        frontend->masqueraded = frontend->masqueraded || is_foreign(feed, endpoint);
+        frontend->masqueraded = frontend->masqueraded || is_outside_pod_network(feed, endpoint);
     }
     frontend->backends = backends;
 }
@@ -92,7 +93,7 @@ static void put_backends(struct service_feed *feed, const struct service *servic
 static void put_port(struct service_feed *feed, const struct service *service, size_t port,
                      struct podnet_owner *owner)
 {
-    const struct spec_service *spec = service->spec;
+    const struct model_service *spec = service->spec;
     const struct {
         uint32_t ip;
         uint16_t port;
@@ -161,7 +162,7 @@ static void install(void *context)
         podnet_begin_frontends(podnet);
     if (podnet_set_frontends(podnet, feed->owners, feed->owners_count, &feed->error) == 0 &&
         feed->settle)
-        (void)podnet_settle_frontends(podnet, &feed->error);
+        (void)podnet_sync_frontends(podnet, &feed->error);
 }
 
 static void work(uv_work_t *request)
@@ -182,13 +183,13 @@ static void on_retry(uv_timer_t *timer)
     wake(feed);
 }
 
-static void tell_refused(struct service_feed *feed)
+static void report_port_conflicts(struct service_feed *feed)
 {
     bool any = false;
     for (size_t i = 0; i < feed->owners_count; i++)
         for (size_t j = 0; j < feed->owners[i].frontends_count; j++) {
             const struct podnet_frontend *frontend = &feed->owners[i].frontends[j];
-            if (!frontend->refused)
+            if (!frontend->rejected)
                 continue;
             any = true;
             if (feed->retry_ms == RETRY_MS)
@@ -217,7 +218,7 @@ static void on_worked(uv_work_t *request, int status)
     if (failed)
         (void)uv_timer_start(&feed->retry_timer, on_retry, RETRY_MS, 0);
     else
-        tell_refused(feed);
+        report_port_conflicts(feed);
     if (feed->changed)
         wake(feed);
 }
@@ -226,24 +227,24 @@ static void on_worked(uv_work_t *request, int status)
 static void on_timer(uv_timer_t *timer)
 {
     struct service_feed *feed = timer->data;
-    struct brain *brain = feed->agent->brain;
-    if (!brain_refresh_services(brain, STEPS_PER_TURN)) {
+    struct core *core = feed->agent->core;
+    if (!core_refresh_services(core, STEPS_PER_ITERATION)) {
         wake(feed);
         return;
     }
-    const struct services *services = brain_services(brain);
+    const struct services *services = core_services(core);
     if (feed->changed)
         api_services_changed(feed->agent->api);
     feed->changed = false;
-    policies_look(feed->agent);
+    policies_update(feed->agent);
     arena_clear(&feed->arena);
-    const struct service *api = apiservice_make(feed->agent, &feed->arena);
+    const struct service *api = api_service_build(feed->agent, &feed->arena);
     if (feed->settled && feed->revision == services_revision(services) &&
         feed->api_revision == api->revision)
         return;
     static const char *const sources[] = {"services/", "endpoints/",
                                           "endpointslices.discovery.k8s.io/", NULL};
-    brain_enter_newest(brain, sources, agent_now().wall_ms);
+    core_enter_newest(core, sources, agent_now().wall_ms);
     crashes_capture(&feed->suspect);
     feed->owners_count = 0;
     feed->error = ERROR_INIT;
@@ -256,7 +257,7 @@ static void on_timer(uv_timer_t *timer)
     feed->api_revision = api->revision;
     /* Keep the previous agent's frontends until this agent has synchronized. */
     feed->settle = feed->agent->listening;
-    brain_leave(brain);
+    core_leave(core);
     feed->working = true;
     ASSERT(uv_queue_work(feed->agent->loop, &feed->work, work, on_worked) == 0);
 }

@@ -19,7 +19,7 @@
 
 static const enum disk_table disk_tables[] = {
     [EFFECT_TABLE_MEMBER] = DISK_MEMBERS,     [EFFECT_TABLE_OBJECT] = DISK_OBJECTS,
-    [EFFECT_TABLE_HISTORY] = DISK_HISTORY,    [EFFECT_TABLE_CLAIM] = DISK_CLAIMS,
+    [EFFECT_TABLE_HISTORY] = DISK_HISTORY,    [EFFECT_TABLE_ASSIGNMENT] = DISK_ASSIGNMENTS,
     [EFFECT_TABLE_REGISTER] = DISK_REGISTERS, [EFFECT_TABLE_META] = DISK_META,
 };
 
@@ -111,15 +111,15 @@ static bool restore_one(void *context, struct bytes key, struct bytes value)
         (key.size_bytes < prefix_bytes || memcmp(key.data, EFFECT_META_PREFIX, prefix_bytes) != 0))
         return true;
     restoring->result =
-        brain_restore(restoring->agent->brain, restoring->table, key, value, restoring->error);
+        core_restore(restoring->agent->core, restoring->table, key, value, restoring->error);
     return restoring->result == 0;
 }
 
 int state_restore(struct agent *agent, struct error *error)
 {
-    static const enum effect_table order[] = {EFFECT_TABLE_META,   EFFECT_TABLE_HISTORY,
-                                              EFFECT_TABLE_OBJECT, EFFECT_TABLE_MEMBER,
-                                              EFFECT_TABLE_CLAIM,  EFFECT_TABLE_REGISTER};
+    static const enum effect_table order[] = {EFFECT_TABLE_META,       EFFECT_TABLE_HISTORY,
+                                              EFFECT_TABLE_OBJECT,     EFFECT_TABLE_MEMBER,
+                                              EFFECT_TABLE_ASSIGNMENT, EFFECT_TABLE_REGISTER};
     for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
         struct restoring restoring = {.agent = agent, .table = order[i], .error = error};
         if (disk_each(agent->disk, disk_tables[order[i]], restore_one, &restoring, error) < 0)
@@ -132,7 +132,7 @@ int state_restore(struct agent *agent, struct error *error)
                                 agent->options->data_dir);
     }
     agent->restored_at = agent_now();
-    agent->restored_hlc = brain_hlc(agent->brain);
+    agent->restored_hlc = core_hlc(agent->core);
     return 0;
 }
 

@@ -107,8 +107,8 @@ static void drop_banned(struct agent *agent, struct bytes key)
         return;
     memcpy(text, key.data, key.size_bytes);
     text[key.size_bytes] = '\0';
-    uint64_t node = brain_ban_node(text);
-    if (node != 0 && brain_is_banned(agent->brain, node))
+    uint64_t node = core_ban_node(text);
+    if (node != 0 && core_is_banned(agent->core, node))
         net_forget_peer(agent->net, node);
 }
 
@@ -119,17 +119,17 @@ static void on_object(struct agent *agent, struct bytes key)
         return;
     loaded_changed(agent, key);
     configs_changed(agent, key);
-    volumeclone_changed(agent, key);
-    edge_object_changed(agent, key);
+    volume_clone_changed(agent, key);
+    ingress_proxy_object_changed(agent, key);
 }
 
 static void notify(struct agent *agent, const struct effect *effect)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX] = "";
+    char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
     if (effect->table == EFFECT_TABLE_OBJECT)
         (void)snprintf(key, sizeof(key), "%.*s", (int)effect->key.size_bytes,
                        (const char *)effect->key.data);
-    brain_enter(agent->brain, key);
+    core_enter(agent->core, key);
     if (effect->table == EFFECT_TABLE_OBJECT)
         on_object(agent, effect->key);
     if (effect->table == EFFECT_TABLE_MEMBER) {
@@ -138,7 +138,7 @@ static void notify(struct agent *agent, const struct effect *effect)
     }
     if (agent->api != NULL)
         api_changed(agent->api, effect);
-    brain_leave(agent->brain);
+    core_leave(agent->core);
 }
 
 static void watch(struct agent *agent, const struct effect *effect)
@@ -148,7 +148,7 @@ static void watch(struct agent *agent, const struct effect *effect)
         agent_defer(agent, EVENT_WATCH_LOST)->node = effect->node;
 }
 
-static void carry_out(struct agent *agent, const struct effect *effect)
+static void execute_effect(struct agent *agent, const struct effect *effect)
 {
     bool sends = effect->kind == EFFECT_DATAGRAM || effect->kind == EFFECT_STREAM ||
                  effect->kind == EFFECT_WATCH;
@@ -181,23 +181,23 @@ static void carry_out(struct agent *agent, const struct effect *effect)
         return;
     case EFFECT_KEYS:
         keys_changed(agent, effect);
-        edge_keys_changed(agent);
+        ingress_proxy_keys_changed(agent);
         return;
     case EFFECT_NOTIFY:
         notify(agent, effect);
         return;
     case EFFECT_TRACK:
-        brain_enter(agent->brain, (const char *)effect->key.data);
+        core_enter(agent->core, (const char *)effect->key.data);
         mlflow_send(agent, (const char *)effect->key.data);
-        brain_leave(agent->brain);
+        core_leave(agent->core);
         return;
     case EFFECT_SERVICES:
-        edge_services_changed(agent);
+        ingress_proxy_services_changed(agent);
         services_changed(agent);
         return;
     case EFFECT_FATAL:
         (void)error_set(&agent->fatal, ERROR_CONFLICT, "%s", (const char *)effect->text.data);
-        agent->displaced = brain_is_displaced(agent->brain);
+        agent->displaced = core_is_displaced(agent->core);
         agent_stop(agent);
         return;
     case EFFECT_TRACE:
@@ -218,61 +218,62 @@ static void carry_out(struct agent *agent, const struct effect *effect)
 
 /* Returns free heap pages to the kernel after heavy traffic. Bulk allocations leave holes that the
  * C library keeps: several MiB after 100,000 assignments. */
-static void tidy(struct agent *agent)
+static void trim_heap(struct agent *agent)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (agent->passed_bytes < TIDY_BYTES || now_boot_ms < agent->tidied_boot_ms + TIDY_MS)
+    if (agent->passed_bytes < HEAP_TRIM_BYTES ||
+        now_boot_ms < agent->heap_trimmed_boot_ms + HEAP_TRIM_MS)
         return;
     agent->passed_bytes = 0;
-    agent->tidied_boot_ms = now_boot_ms;
+    agent->heap_trimmed_boot_ms = now_boot_ms;
     (void)malloc_trim(0);
 }
 
 /* The CPU time after which a loop iteration runs no more controllers, and their maximum wait. */
-#define BUSY_TURN_US         20000
+#define BUSY_ITERATION_US    20000
 #define CONTROL_PAUSE_MS_MAX 2000
 
-static void on_brain_timer(uv_timer_t *timer)
+static void on_core_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     agent_step(agent, &(struct event){.kind = EVENT_TIMER});
     /* libuv reruns a due timer before it polls, which would starve the sockets. */
     if (uv_is_active((uv_handle_t *)timer) && uv_timer_get_due_in(timer) == 0)
-        (void)uv_timer_start(timer, on_brain_timer, 1, 0);
-    tidy(agent);
+        (void)uv_timer_start(timer, on_core_timer, 1, 0);
+    trim_heap(agent);
 }
 
 /* Postpones the controllers, for a limited time, once a loop iteration has run long. One iteration
  * can contain many steps, and each would run them. */
 static void pace_control(struct agent *agent, boot_ms_t now_boot_ms)
 {
-    bool is_busy = turns_current_cpu_us(&agent->turns) > BUSY_TURN_US;
+    bool is_busy = iterations_current_cpu_us(&agent->iterations) > BUSY_ITERATION_US;
     if (is_busy && agent->control_paused_boot_ms == 0)
         agent->control_paused_boot_ms = now_boot_ms;
     else if (!is_busy || now_boot_ms > agent->control_paused_boot_ms + CONTROL_PAUSE_MS_MAX)
         agent->control_paused_boot_ms = 0;
-    brain_pause_control(agent->brain, agent->control_paused_boot_ms != 0);
+    core_pause_control(agent->core, agent->control_paused_boot_ms != 0);
 }
 
 static void arm(struct agent *agent)
 {
-    boot_ms_t deadline_boot_ms = brain_deadline(agent->brain);
+    boot_ms_t deadline_boot_ms = core_deadline(agent->core);
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     if (agent->control_paused_boot_ms != 0)
         deadline_boot_ms = now_boot_ms;
     if (deadline_boot_ms == BOOT_MS_NEVER) {
-        (void)uv_timer_stop(&agent->brain_timer);
+        (void)uv_timer_stop(&agent->core_timer);
         return;
     }
     uv_update_time(agent->loop);
-    (void)uv_timer_start(&agent->brain_timer, on_brain_timer,
+    (void)uv_timer_start(&agent->core_timer, on_core_timer,
                          deadline_boot_ms > now_boot_ms ? deadline_boot_ms - now_boot_ms : 0, 0);
 }
 
 void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
                    const char *message)
 {
-    if (!brain_set_problem(agent->brain, reason, level, message))
+    if (!core_set_problem(agent->core, reason, level, message))
         return;
     agent_log(agent, "%s: %s", reason,
               message != NULL && message[0] != '\0' ? message : "resolved");
@@ -293,16 +294,16 @@ void agent_failure(struct agent *agent, const char *reason, const char *what,
 static void step_once(struct agent *agent, const struct event *event)
 {
     struct effects effects;
-    struct brain_clocks clocks;
+    struct core_clocks clocks;
     const struct instant now = system_now();
     pace_control(agent, now.boot_ms);
-    brain_step(agent->brain, now, event, &agent->effects);
-    brain_clocks(agent->brain, &clocks);
+    core_step(agent->core, now, event, &agent->effects);
+    core_clocks(agent->core, &clocks);
     checked_base_ms = clocks.is_checked ? clocks.base_ms : 0;
     /* Executing an effect never steps the core, so the list does not change meanwhile. */
     effects = agent->effects;
     for (size_t i = 0; i < effects.count; i++)
-        carry_out(agent, &effects.items[i]);
+        execute_effect(agent, &effects.items[i]);
     effects_clear(&agent->effects);
 }
 
@@ -322,7 +323,7 @@ static void step_deferred(struct agent *agent, const struct deferred *deferred)
 void agent_step(struct agent *agent, const struct event *event)
 {
     ASSERT(!agent->stepping);
-    if (agent->ended)
+    if (agent->shut_down)
         return;
     agent->stepping = true;
     agent->passed_bytes += event->payload.size_bytes + event->request.body.size_bytes;
@@ -337,5 +338,5 @@ void agent_step(struct agent *agent, const struct event *event)
     state_commit(agent);
     arm(agent);
     host_deliver(agent);
-    doors_arm(agent);
+    listeners_arm(agent);
 }

@@ -12,10 +12,10 @@
 #include "spec/field.h"
 #include "spec/pipeline.h"
 
-int stepfiles_open(struct agent *agent, struct error *error)
+int step_files_open(struct agent *agent, struct error *error)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/" STEPFILES_FOLDER, agent->options->data_dir);
+    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY, agent->options->data_dir);
     return mkdir(path, 0700) < 0 && errno != EEXIST ? error_set_errno(error, errno, "%s", path) : 0;
 }
 
@@ -25,7 +25,7 @@ static bool is_well_formed(const json_t *wanted)
            *digest = NULL;
     const char *step = NULL;
     if (!json_is_object(wanted) || (to != NULL && !podrules_is_label(json_text(to))) ||
-        (from != NULL && !json_is_object(from)) || json_object_size(from) > SPEC_STEPS_MAX)
+        (from != NULL && !json_is_object(from)) || json_object_size(from) > MODEL_STEPS_MAX)
         return false;
     json_object_foreach(from, step, digest)
     {
@@ -37,14 +37,14 @@ static bool is_well_formed(const json_t *wanted)
 
 /* Parses the annotation that lists the pod's input and output files. `ret_wanted` is a new
  * reference, or NULL if there is no annotation. An older build accepted any string in it. */
-static int read_wanted(const struct spec_pod *spec, json_t **ret_wanted, struct error *error)
+static int read_wanted(const struct model_pod *spec, json_t **ret_wanted, struct error *error)
 {
-    const char *text = spec_pairs_get(&spec->annotations, SPEC_ANNOTATION_FILES);
+    const char *text = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_FILES);
     json_t *wanted = text != NULL ? json_loads(text, 0, NULL) : NULL;
     if (text != NULL && !is_well_formed(wanted)) {
         json_decref(wanted);
         return error_set(error, ERROR_INVALID,
-                         "annotation " SPEC_ANNOTATION_FILES
+                         "annotation " MODEL_ANNOTATION_FILES
                          " is invalid; pipelines set it, so remove it from the pod template");
     }
     *ret_wanted = wanted;
@@ -54,13 +54,13 @@ static int read_wanted(const struct spec_pod *spec, json_t **ret_wanted, struct 
 /* ---- checking availability */
 
 /* Returns true if the image with these files is stored locally. Only peers can provide it. */
-static bool is_here(struct agent *agent, struct agent_pod *pod, const char *name,
-                    struct pulls_wait *wait)
+static bool is_available(struct agent *agent, struct agent_pod *pod, const char *name,
+                         struct pulls_wait *wait)
 {
     struct image_reference reference;
     struct image_known known;
     struct error error = ERROR_INIT;
-    struct obtain_order order = {.image = name, .secrets = ""};
+    struct fetch_request request = {.image = name, .secrets = ""};
     if (image_reference_parse(name, &reference, &error) < 0) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
         (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
@@ -68,16 +68,16 @@ static bool is_here(struct agent *agent, struct agent_pod *pod, const char *name
     }
     if (image_store_has(agent->images, &reference, &known))
         return true;
-    if (loaded_find(agent, &reference, &order.loaded))
-        return pulls_join(agent, pod, &order);
+    if (loaded_find(agent, &reference, &request.loaded))
+        return pulls_join(agent, pod, &request);
     (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
     (void)snprintf(wait->message, sizeof(wait->message),
                    "the files of an earlier step (%s) are not known on this node yet", name);
     return false;
 }
 
-bool stepfiles_are_there(struct agent *agent, struct agent_pod *pod, const struct spec_pod *spec,
-                         struct pulls_wait *wait)
+bool step_files_are_available(struct agent *agent, struct agent_pod *pod,
+                              const struct model_pod *spec, struct pulls_wait *wait)
 {
     struct error error = ERROR_INIT;
     json_t *wanted = NULL, *digest = NULL;
@@ -89,9 +89,9 @@ bool stepfiles_are_there(struct agent *agent, struct agent_pod *pod, const struc
     }
     json_object_foreach(json_object_get(wanted, "from"), step, digest)
     {
-        char name[SPEC_FILES_IMAGE_BYTES_MAX];
-        spec_files_image(spec->namespace_name, json_text(digest), name);
-        all = is_here(agent, pod, name, wait) && all;
+        char name[MODEL_FILES_IMAGE_BYTES_MAX];
+        model_files_image(spec->namespace_name, json_text(digest), name);
+        all = is_available(agent, pod, name, wait) && all;
     }
     json_decref(wanted);
     return all;
@@ -99,31 +99,31 @@ bool stepfiles_are_there(struct agent *agent, struct agent_pod *pod, const struc
 
 /* ---- volumes */
 
-static void add_mount(struct podspec *podspec, struct spec_container *container, const char *step,
+static void add_mount(struct podspec *podspec, struct model_container *container, const char *step,
                       bool read_only)
 {
-    struct spec_mount *mounts =
+    struct model_mount *mounts =
         arena_alloc(&podspec->arena, container->mounts_count + 1, sizeof(*mounts));
-    char path[sizeof(SPEC_FILES_PATH) + 1 + SPEC_NAME_CHARS_MAX];
-    (void)snprintf(path, sizeof(path), SPEC_FILES_PATH "/%s", step);
+    char path[sizeof(MODEL_FILES_PATH) + 1 + MODEL_NAME_CHARS_MAX];
+    (void)snprintf(path, sizeof(path), MODEL_FILES_PATH "/%s", step);
     for (size_t i = 0; i < container->mounts_count; i++) {
         mounts[i] = container->mounts[i];
         if (strcmp(mounts[i].path, path) == 0)
             return; /* The user's own mount takes precedence. */
     }
     mounts[container->mounts_count++] =
-        (struct spec_mount){.volume = podspec->spec.volumes_count - 1,
-                            .path = podspec_keep(podspec, path),
-                            .sub_path = "",
-                            .read_only = read_only};
+        (struct model_mount){.volume = podspec->spec.volumes_count - 1,
+                             .path = podspec_strdup(podspec, path),
+                             .sub_path = "",
+                             .read_only = read_only};
     container->mounts = mounts;
 }
 
-static const struct spec_container *add_mounts(struct podspec *podspec,
-                                               const struct spec_container *containers,
-                                               size_t count, const char *step, bool read_only)
+static const struct model_container *add_mounts(struct podspec *podspec,
+                                                const struct model_container *containers,
+                                                size_t count, const char *step, bool read_only)
 {
-    struct spec_container *changed = arena_alloc(&podspec->arena, count + 1, sizeof(*changed));
+    struct model_container *changed = arena_alloc(&podspec->arena, count + 1, sizeof(*changed));
     for (size_t i = 0; i < count; i++) {
         changed[i] = containers[i];
         add_mount(podspec, &changed[i], step, read_only);
@@ -132,11 +132,11 @@ static const struct spec_container *add_mounts(struct podspec *podspec,
 }
 
 /* Adds the volume and mounts it in all containers, under the name of the step that writes it. */
-static void add_volume(struct podspec *podspec, const struct spec_volume *volume, const char *step)
+static void add_volume(struct podspec *podspec, const struct model_volume *volume, const char *step)
 {
-    struct spec_pod *spec = &podspec->spec;
+    struct model_pod *spec = &podspec->spec;
     bool read_only = volume->read_only;
-    struct spec_volume *volumes =
+    struct model_volume *volumes =
         arena_alloc(&podspec->arena, spec->volumes_count + 1, sizeof(*volumes));
     if (spec->volumes_count > 0)
         memcpy(volumes, spec->volumes, spec->volumes_count * sizeof(*volumes));
@@ -153,25 +153,25 @@ static void add_volume(struct podspec *podspec, const struct spec_volume *volume
 static int add_from(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
                     size_t place, const char *step, const char *digest, struct error *error)
 {
-    char name[SPEC_FILES_IMAGE_BYTES_MAX], pin[PIN_NAME_BYTES], volume[32];
+    char name[MODEL_FILES_IMAGE_BYTES_MAX], pin[PIN_NAME_BYTES], volume[32];
     struct image *image = NULL;
-    spec_files_image(podspec->spec.namespace_name, digest, name);
+    model_files_image(podspec->spec.namespace_name, digest, name);
     if (place >= RUNTIME_CONTAINERS_MAX)
         return error_set(error, ERROR_LIMIT, "more than %d containers and steps with files",
                          RUNTIME_CONTAINERS_MAX);
     if (image_store_find(agent->images, name, &image, error) < 0)
         return -1;
     pin_name(pod->uid, place, pin);
-    (void)snprintf(volume, sizeof(volume), STEPFILES_VOLUME "-%zu", place);
+    (void)snprintf(volume, sizeof(volume), STEP_FILES_VOLUME "-%zu", place);
     int result = image_store_pin(agent->images, pin, image->id, error);
     if (result == 0)
         add_volume(
             podspec,
-            &(struct spec_volume){.name = podspec_keep(podspec, volume),
-                                  .kind = SPEC_VOLUME_HOST_PATH,
-                                  .host_path = podspec_keep(podspec, image->lowerdirs.items[0]),
-                                  .host_path_type = SPEC_HOST_PATH_DIRECTORY,
-                                  .read_only = true},
+            &(struct model_volume){.name = podspec_strdup(podspec, volume),
+                                   .kind = MODEL_VOLUME_HOST_PATH,
+                                   .host_path = podspec_strdup(podspec, image->lowerdirs.items[0]),
+                                   .host_path_type = MODEL_HOST_PATH_DIRECTORY,
+                                   .read_only = true},
             step);
     image_free(image);
     return result;
@@ -183,11 +183,12 @@ static int expect_files(const struct agent *agent, const struct agent_pod *pod,
 {
     char id[RUNTIME_POD_ID_CHARS + 1], path[PATH_MAX];
     pod_id_format(pod->uid, id);
-    (void)snprintf(path, sizeof(path), "%s/" STEPFILES_FOLDER "/%s", agent->options->data_dir, id);
+    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY "/%s", agent->options->data_dir,
+                   id);
     if (mkdir(path, 0700) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "%s", path);
-    (void)snprintf(path, sizeof(path), "%s/" STEPFILES_FOLDER "/%s/for", agent->options->data_dir,
-                   id);
+    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY "/%s/for",
+                   agent->options->data_dir, id);
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     ssize_t size_bytes = (ssize_t)strlen(namespace_name);
     bool written = fd >= 0 && write(fd, namespace_name, (size_t)size_bytes) == size_bytes;
@@ -197,8 +198,8 @@ static int expect_files(const struct agent *agent, const struct agent_pod *pod,
     return result;
 }
 
-int stepfiles_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
-                  struct error *error)
+int step_files_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
+                   struct error *error)
 {
     json_t *wanted = NULL, *digest = NULL;
     int result = read_wanted(&podspec->spec, &wanted, error);
@@ -210,8 +211,8 @@ int stepfiles_add(struct agent *agent, const struct agent_pod *pod, struct podsp
         result = expect_files(agent, pod, podspec->spec.namespace_name, error);
     if (result == 0 && to[0] != '\0')
         add_volume(podspec,
-                   &(struct spec_volume){.name = STEPFILES_VOLUME,
-                                         .size_limit_bytes = SPEC_FILES_BYTES_MAX},
+                   &(struct model_volume){.name = STEP_FILES_VOLUME,
+                                          .size_limit_bytes = MODEL_FILES_BYTES_MAX},
                    to);
     json_decref(wanted);
     return result;

@@ -18,38 +18,38 @@
 struct pulls_wait;
 
 /* Creates the directory. */
-int stepfiles_open(struct agent *agent, struct error *error);
+int step_files_open(struct agent *agent, struct error *error);
 /* Removes the files of pods that no longer exist. Call it once the previous agent's pods are
  * adopted. */
-void stepfiles_settle(struct agent *agent);
+void step_files_remove_orphans(struct agent *agent);
 
 /* ---- stepfiles.c: inputs of a starting pod */
 
 /* Returns true if the files from earlier steps are on this node. Otherwise starts fetching them, or
  * sets the reason in `wait`. */
-bool stepfiles_are_there(struct agent *agent, struct agent_pod *pod, const struct spec_pod *spec,
-                         struct pulls_wait *wait);
+bool step_files_are_available(struct agent *agent, struct agent_pod *pod,
+                              const struct model_pod *spec, struct pulls_wait *wait);
 /* Adds the input and output volumes, and pins the input images. Call it after pinning the
  * containers' images, whose pins come first. */
-int stepfiles_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
-                  struct error *error);
+int step_files_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
+                   struct error *error);
 
 /* ---- stepkeep.c: outputs of a finished pod */
 
 /* Implements `runtime_config.keep_volumes`. */
-void stepfiles_keep(void *user, const char *pod_id, const char *folder);
+void step_files_save(void *user, const char *pod_id, const char *directory);
 /* Checks the files in the directory `name` against the limits of a step (ERROR_LIMIT) and resets
  * their times. Blocks. */
-int stepfiles_prepare(int dir_fd, const char *name, struct error *error);
-#define STEPFILES_FOLDER "files"
-#define STEPFILES_VOLUME "shoal-step-files"
+int step_files_prepare(int dir_fd, const char *name, struct error *error);
+#define STEP_FILES_DIRECTORY "files"
+#define STEP_FILES_VOLUME    "shoal-step-files"
 /* Adjusts the status of a succeeded pod that has output files. The pod is reported as running until
  * they are saved, then as succeeded with their digest, or as failed if saving fails. */
-void stepfiles_tell(struct agent *agent, struct agent_pod *pod, struct podnews *told,
-                    struct brain_pod *news);
+void step_files_adjust_status(struct agent *agent, struct agent_pod *pod, struct pod_status *report,
+                              struct core_pod *status);
 /* Removes the pod's files. */
-void stepfiles_forget(struct agent *agent, const uint8_t pod_uid[static 16]);
+void step_files_forget(struct agent *agent, const uint8_t pod_uid[static 16]);
 /* Removes file images that no run refers to anymore. Call it periodically. */
-void stepfiles_review(struct agent *agent);
+void step_files_prune(struct agent *agent);
 
 #endif

@@ -56,11 +56,11 @@ struct search {
     bool taken;
 };
 
-static bool visit(void *context, const struct brain_member *member)
+static bool visit(void *context, const struct core_member *member)
 {
     struct search *search = context;
     struct subnet subnet;
-    search->taken = !member->self && member->status != BRAIN_MEMBER_LEFT &&
+    search->taken = !member->self && member->status != CORE_MEMBER_LEFT &&
                     subnet_decode(member->record->pod_subnet, &subnet) &&
                     subnet_overlaps(&subnet, search->candidate);
     return !search->taken;
@@ -78,8 +78,8 @@ void subnet_choose(const struct agent *agent, struct subnet *ret_subnet)
                                                (uint8_t)(POD_NETWORKS_FIRST + (number >> 8)),
                                                (uint8_t)number}};
         struct search search = {.candidate = &subnet};
-        if (agent->brain != NULL)
-            brain_each_member(agent->brain, visit, &search);
+        if (agent->core != NULL)
+            core_each_member(agent->core, visit, &search);
         if (attempt == 0)
             *ret_subnet = subnet;
         if (search.taken || podnet_is_routed(&subnet.network, subnet.prefix_bits))
@@ -103,15 +103,15 @@ static int parse_given(const struct agent *agent, struct subnet *ret_subnet, str
 
 int subnet_check_given(const struct agent *agent, struct error *error)
 {
-    _Static_assert(SPEC_SERVICE_PREFIX_BITS <= PODNET_PREFIX_BITS_MIN, "no pod subnet is wider");
-    const unsigned host_bits = 32 - SPEC_SERVICE_PREFIX_BITS;
+    _Static_assert(MODEL_SERVICE_PREFIX_BITS <= PODNET_PREFIX_BITS_MIN, "no pod subnet is wider");
+    const unsigned host_bits = 32 - MODEL_SERVICE_PREFIX_BITS;
     struct subnet subnet;
     struct error conflict = ERROR_INIT;
     if (agent->options->pod_cidr == NULL)
         return 0;
     if (parse_given(agent, &subnet, error) < 0)
         return -1;
-    if (number_of(&subnet) >> host_bits == SPEC_SERVICE_NETWORK >> host_bits)
+    if (number_of(&subnet) >> host_bits == MODEL_SERVICE_NETWORK >> host_bits)
         return error_set(error, ERROR_INVALID,
                          "--pod-cidr: %s is in the Service range 10.96.0.0/12; " ADVICE,
                          agent->options->pod_cidr);
@@ -127,7 +127,7 @@ static void path_of(const struct agent *agent, char path[static 4096])
     (void)snprintf(path, 4096, "%s/pod-subnet", agent->options->data_dir);
 }
 
-static bool read_kept(const struct agent *agent, struct subnet *ret_subnet)
+static bool read_saved(const struct agent *agent, struct subnet *ret_subnet)
 {
     char path[4096], text[32] = "";
     struct error ignored = ERROR_INIT;
@@ -141,7 +141,7 @@ static bool read_kept(const struct agent *agent, struct subnet *ret_subnet)
            podnet_parse_cidr(text, &ret_subnet->network, &ret_subnet->prefix_bits, &ignored) == 0;
 }
 
-void subnet_keep(const struct agent *agent, const struct subnet *subnet)
+void subnet_save(const struct agent *agent, const struct subnet *subnet)
 {
     char path[4096], new_path[4104];
     const uint8_t *ip = subnet->network.ip + 12;
@@ -161,9 +161,9 @@ int subnet_open(const struct agent *agent, struct subnet *ret_subnet, struct err
 {
     if (agent->options->pod_cidr != NULL)
         return parse_given(agent, ret_subnet, error);
-    if (read_kept(agent, ret_subnet))
+    if (read_saved(agent, ret_subnet))
         return 0;
     subnet_choose(agent, ret_subnet);
-    subnet_keep(agent, ret_subnet);
+    subnet_save(agent, ret_subnet);
     return 0;
 }

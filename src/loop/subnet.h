@@ -22,7 +22,7 @@ int subnet_open(const struct agent *agent, struct subnet *ret_subnet, struct err
 /* Chooses a subnet that no other node uses. */
 void subnet_choose(const struct agent *agent, struct subnet *ret_subnet);
 /* Saves the subnet for the next start. */
-void subnet_keep(const struct agent *agent, const struct subnet *subnet);
+void subnet_save(const struct agent *agent, const struct subnet *subnet);
 
 /* Convert to and from `pod_subnet` in a member record. Decoding returns false if there is no
  * subnet. */

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-struct turns {
+struct iterations {
     uv_prepare_t prepare;
     uint64_t stalls_count; /* Iterations that took more than 200 ms of CPU time. */
     uint64_t count;
@@ -18,13 +18,13 @@ struct turns {
 };
 
 /* Call it before the loop runs. The caller closes `prepare`. */
-void turns_open(struct turns *turns, uv_loop_t *loop);
+void iterations_open(struct iterations *iterations, uv_loop_t *loop);
 /* Returns the CPU time that the calling thread has used. */
-uint64_t turns_cpu_us(void);
+uint64_t iterations_cpu_us(void);
 /* Returns the CPU time that the current iteration has used so far. */
-uint64_t turns_current_cpu_us(const struct turns *turns);
+uint64_t iterations_current_cpu_us(const struct iterations *iterations);
 /* Both return the maximum over the last 30 to 60 seconds. */
-uint64_t turns_longest_us(const struct turns *turns);
-uint64_t turns_longest_cpu_us(const struct turns *turns);
+uint64_t iterations_longest_us(const struct iterations *iterations);
+uint64_t iterations_longest_cpu_us(const struct iterations *iterations);
 
 #endif

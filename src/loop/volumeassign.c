@@ -9,7 +9,7 @@
 #include "volumefacts.h"
 #include "volumereview.h"
 
-struct assigning {
+struct adoption {
     struct agent *agent;
     struct api_volume_assignment wanted;
     bool displaced; /* Another volume had the new name. */
@@ -19,7 +19,7 @@ struct assigning {
     void *user;
 };
 
-static bool is_here(const struct agent *agent, const char *name)
+static bool volume_exists(const struct agent *agent, const char *name)
 {
     struct buf path = BUF_INIT;
     bool here = volume_find(agent->options->data_dir, name, &path);
@@ -27,15 +27,15 @@ static bool is_here(const struct agent *agent, const char *name)
     return here;
 }
 
-static int check(struct assigning *assigning, struct volume_inquiry *ret_inquiry)
+static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
 {
-    struct agent *agent = assigning->agent;
-    const struct api_volume_assignment *wanted = &assigning->wanted;
-    struct error *error = &assigning->error;
-    if (!is_here(agent, wanted->volume))
+    struct agent *agent = adoption->agent;
+    const struct api_volume_assignment *wanted = &adoption->wanted;
+    struct error *error = &adoption->error;
+    if (!volume_exists(agent, wanted->volume))
         return error_set(error, ERROR_NOT_FOUND, "node %s has no volume %s", agent->name,
                          wanted->volume);
-    if (!volumefacts_assess(agent, wanted->volume, ret_inquiry))
+    if (!volume_facts_assess(agent, wanted->volume, ret_inquiry))
         return error_set(error, ERROR_UNAVAILABLE,
                          "an object related to the volume is quarantined; see `shoal status`");
     enum volume_state state = ret_inquiry->verdict.state;
@@ -44,9 +44,9 @@ static int check(struct assigning *assigning, struct volume_inquiry *ret_inquiry
                          wanted->volume, volume_state_name(state));
     if (ret_inquiry->facts.in_use)
         return error_set(error, ERROR_CONFLICT, "a pod still uses volume %s", wanted->volume);
-    assigning->released = state == VOLUME_RELEASED;
-    assigning->displaced = wanted->is_bound_here && is_here(agent, wanted->name);
-    if (assigning->displaced && !wanted->replace)
+    adoption->released = state == VOLUME_RELEASED;
+    adoption->displaced = wanted->is_bound_here && volume_exists(agent, wanted->name);
+    if (adoption->displaced && !wanted->replace)
         return error_set(error, ERROR_EXISTS, API_ADOPT_HAS_DATA, agent->name);
     return 0;
 }
@@ -55,21 +55,21 @@ static int check(struct assigning *assigning, struct volume_inquiry *ret_inquiry
  * leaves an orphaned volume. */
 static void run(void *context)
 {
-    struct assigning *assigning = context;
-    const struct api_volume_assignment *wanted = &assigning->wanted;
-    const char *data_dir = assigning->agent->options->data_dir;
+    struct adoption *adoption = context;
+    const struct api_volume_assignment *wanted = &adoption->wanted;
+    const char *data_dir = adoption->agent->options->data_dir;
     struct volume_inquiry inquiry = {.name = NULL};
-    uv_mutex_lock(volumereview_lock(assigning->agent));
-    if (check(assigning, &inquiry) == 0) {
+    uv_mutex_lock(volume_review_lock(adoption->agent));
+    if (check(adoption, &inquiry) == 0) {
         /* The volume may be orphaned because this node missed a change to Retain. */
         struct volume_manifest manifest = {.retain = !wanted->discard, .stale = true};
-        (void)snprintf(manifest.claim, sizeof(manifest.claim), "%s", wanted->claim);
-        (void)spec_uid_format(wanted->claim_uid, manifest.uid);
+        (void)snprintf(manifest.pvc, sizeof(manifest.pvc), "%s", wanted->pvc);
+        (void)model_uid_format(wanted->pvc_uid, manifest.uid);
         memcpy(manifest.size, inquiry.manifest.size, sizeof(manifest.size));
-        if (volume_manifest_write(data_dir, wanted->volume, &manifest, &assigning->error) == 0)
-            (void)volume_rename(data_dir, wanted->volume, wanted->name, &assigning->error);
+        if (volume_manifest_write(data_dir, wanted->volume, &manifest, &adoption->error) == 0)
+            (void)volume_rename(data_dir, wanted->volume, wanted->name, &adoption->error);
     }
-    uv_mutex_unlock(volumereview_lock(assigning->agent));
+    uv_mutex_unlock(volume_review_lock(adoption->agent));
 }
 
 static void on_volume_deleted(void *user, enum error_code code, const char *message,
@@ -83,47 +83,47 @@ static void on_volume_deleted(void *user, enum error_code code, const char *mess
 /* Deletes the PersistentVolume with the old name, which no longer has data. */
 static void delete_old_volume(struct agent *agent, const char *name)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    if (spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", name))
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name))
         host_submit(agent,
-                    &(struct brain_request){.verb = BRAIN_DELETE,
-                                            .key = spec_key_format(&key, text),
-                                            .ack = BRAIN_ACK_LOCAL},
+                    &(struct core_request){.verb = CORE_DELETE,
+                                           .key = model_key_format(&key, text),
+                                           .ack = CORE_ACK_LOCAL},
                     on_volume_deleted, agent);
 }
 
 static void on_ended(void *context)
 {
-    struct assigning *assigning = context;
-    struct agent *agent = assigning->agent;
-    const struct api_volume_assignment *wanted = &assigning->wanted;
+    struct adoption *adoption = context;
+    struct agent *agent = adoption->agent;
+    const struct api_volume_assignment *wanted = &adoption->wanted;
     if (agent->closing)
-        (void)error_set(&assigning->error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
-    bool assigned = assigning->error.code == ERROR_NONE;
+        (void)error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
+    bool assigned = adoption->error.code == ERROR_NONE;
     /* The PVC's pods still have the old directory mounted. */
     if (assigned && wanted->is_bound_here) {
-        volumefacts_stop_users(agent, wanted->name);
+        volume_facts_stop_users(agent, wanted->name);
         pods_try_waiting(agent);
     }
-    if (assigned && assigning->released && strcmp(wanted->volume, wanted->name) != 0)
+    if (assigned && adoption->released && strcmp(wanted->volume, wanted->name) != 0)
         delete_old_volume(agent, wanted->volume);
-    volumereview_soon(agent);
-    assigning->done(assigning->user, assigned ? NULL : &assigning->error);
-    mem_free(assigning);
+    volume_review_soon(agent);
+    adoption->done(adoption->user, assigned ? NULL : &adoption->error);
+    mem_free(adoption);
 }
 
-void volumeassign_begin(void *context, const struct api_volume_assignment *assignment,
+void volume_adopt_begin(void *context, const struct api_volume_assignment *assignment,
                         void (*done)(void *user, const struct error *error), void *user)
 {
     struct agent *agent = context;
-    struct assigning *assigning = MEM_NEW(struct assigning);
-    *assigning = (struct assigning){
+    struct adoption *adoption = MEM_NEW(struct adoption);
+    *adoption = (struct adoption){
         .agent = agent, .wanted = *assignment, .error = ERROR_INIT, .done = done, .user = user};
-    if (volumereview_lock(agent) != NULL && !agent->closing &&
-        jobs_start(agent->jobs, run, on_ended, assigning))
+    if (volume_review_lock(agent) != NULL && !agent->closing &&
+        jobs_start(agent->jobs, run, on_ended, adoption))
         return;
-    (void)error_set(&assigning->error, ERROR_UNAVAILABLE, "node %s is not ready; try again",
+    (void)error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is not ready; try again",
                     agent->name);
-    on_ended(assigning);
+    on_ended(adoption);
 }

@@ -5,7 +5,7 @@
 #include "api/adopt.h"
 
 /* Implements `struct api_host`. `context` is the agent. */
-void volumeassign_begin(void *context, const struct api_volume_assignment *assignment,
+void volume_adopt_begin(void *context, const struct api_volume_assignment *assignment,
                         void (*done)(void *user, const struct error *error), void *user);
 
 #endif

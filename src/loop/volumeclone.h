@@ -6,8 +6,8 @@
 #include "agent_internal.h"
 
 /* Handles a write to an object, and schedules a check if it may affect a clone. */
-void volumeclone_changed(struct agent *agent, struct bytes key);
+void volume_clone_changed(struct agent *agent, struct bytes key);
 /* Starts a clone that is due; any others follow it. Call it periodically. */
-void volumeclone_look(struct agent *agent);
+void volume_clone_reconcile(struct agent *agent);
 
 #endif

@@ -5,10 +5,10 @@
 #include "agent_internal.h"
 
 /* These implement `struct api_host`. `context` is the agent. */
-int volumecopy_begin(void *context, const struct api_volume_copy *wanted,
-                     void (*done)(void *user, uint64_t digest, const struct error *error),
-                     void *user, void **ret_copy, struct error *error);
-uint64_t volumecopy_bytes(void *context, void *copy);
-void volumecopy_cancel(void *context, void *copy);
+int volume_receive_begin(void *context, const struct api_volume_copy *wanted,
+                         void (*done)(void *user, uint64_t digest, const struct error *error),
+                         void *user, void **ret_copy, struct error *error);
+uint64_t volume_receive_bytes(void *context, void *copy);
+void volume_receive_cancel(void *context, void *copy);
 
 #endif

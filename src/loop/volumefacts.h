@@ -11,16 +11,16 @@ struct volume_inquiry {
     struct volume_manifest manifest; /* Updated with the facts. */
     struct volume_facts facts;
     struct volume_verdict verdict;
-    bool answered;
+    bool is_complete;
 };
 
 /* Assesses the volume `name`, which must outlive the inquiry. Returns false if an object is
  * quarantined or the agent is stopping. Call it from a job's thread. */
-bool volumefacts_assess(struct agent *agent, const char *name, struct volume_inquiry *ret_inquiry);
+bool volume_facts_assess(struct agent *agent, const char *name, struct volume_inquiry *ret_inquiry);
 /* Returns whether another node has been running at the same time as this one. Call it on the event
  * loop. */
-enum volume_presence volumefacts_presence(const struct agent *agent, uint64_t node);
+enum volume_presence volume_facts_presence(const struct agent *agent, uint64_t node);
 /* Stops the local pods that mount the volume. Call it on the event loop. */
-void volumefacts_stop_users(struct agent *agent, const char *name);
+void volume_facts_stop_users(struct agent *agent, const char *name);
 
 #endif

@@ -5,6 +5,6 @@
 #include <jansson.h>
 
 /* Implements `struct api_host`. `context` is the agent. */
-void volumelist_begin(void *context, void (*done)(void *user, json_t *volumes), void *user);
+void volume_usage_begin(void *context, void (*done)(void *user, json_t *volumes), void *user);
 
 #endif

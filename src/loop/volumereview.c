@@ -24,7 +24,7 @@
 /* Maximum number of bindings restored concurrently. */
 #define RECOVERIES_MAX 16
 
-struct volumereview {
+struct volume_review {
     uv_mutex_t lock;
     json_t *results; /* Results of the last review, by volume name. */
     bool again;      /* Something changed during this review. */
@@ -43,11 +43,11 @@ struct review {
     json_t *results;
     json_t *expected; /* The volumes that should be on this node. */
     struct {
-        char claim[SPEC_KEY_TEXT_BYTES_MAX];
+        char claim[MODEL_KEY_TEXT_BYTES_MAX];
         uint64_t from;
     } recoveries[RECOVERIES_MAX];
     size_t recoveries_count, orphans_count, missing_count;
-    char missing[SPEC_KEY_TEXT_BYTES_MAX]; /* The first PVC with a missing volume. */
+    char missing[MODEL_KEY_TEXT_BYTES_MAX]; /* The first PVC with a missing volume. */
     struct error error;
 };
 
@@ -61,9 +61,9 @@ static void schedule(struct agent *agent, uint64_t delay_ms)
         (void)uv_timer_start(timer, on_timer, delay_ms, 0);
 }
 
-void volumereview_soon(struct agent *agent)
+void volume_review_soon(struct agent *agent)
 {
-    if (agent->volumereview != NULL)
+    if (agent->volume_review != NULL)
         schedule(agent, SOON_MS);
 }
 
@@ -81,7 +81,7 @@ static void plan_recovery(struct review *review, const char *claim, uint64_t fro
     review->undecided = true;
     if (review->recoveries_count == RECOVERIES_MAX)
         return;
-    (void)snprintf(review->recoveries[review->recoveries_count].claim, SPEC_KEY_TEXT_BYTES_MAX,
+    (void)snprintf(review->recoveries[review->recoveries_count].claim, MODEL_KEY_TEXT_BYTES_MAX,
                    "%s", claim);
     review->recoveries[review->recoveries_count++].from = from;
 }
@@ -106,11 +106,12 @@ static int act(struct review *review, struct volume_inquiry *inquiry)
     if (!volume_manifest_equal(manifest, &inquiry->stored) &&
         volume_manifest_write(data_dir, name, manifest, &review->error) < 0)
         return -1;
-    if ((state == VOLUME_BOUND || state == VOLUME_RECOVERED) && !volume_was_made(data_dir, name) &&
-        volume_note_made(data_dir, name, &review->error) < 0)
+    if ((state == VOLUME_BOUND || state == VOLUME_RECOVERED) &&
+        !volume_was_created(data_dir, name) &&
+        volume_note_created(data_dir, name, &review->error) < 0)
         return -1;
     if (state == VOLUME_RECOVERED)
-        plan_recovery(review, manifest->claim, facts->binding.node);
+        plan_recovery(review, manifest->pvc, facts->binding.node);
     return 0;
 }
 
@@ -119,8 +120,8 @@ static bool review_volume(void *context, const char *name, struct bytes about)
     struct review *review = context;
     struct volume_inquiry inquiry;
     (void)about; /* The manifest is read again under the lock. */
-    uv_mutex_lock(&review->agent->volumereview->lock);
-    if (volumefacts_assess(review->agent, name, &inquiry)) {
+    uv_mutex_lock(&review->agent->volume_review->lock);
+    if (volume_facts_assess(review->agent, name, &inquiry)) {
         const char *policy = inquiry.manifest.retain                ? "Retain"
                              : inquiry.manifest.policy_version != 0 ? "Delete"
                                                                     : "";
@@ -132,48 +133,48 @@ static bool review_volume(void *context, const char *name, struct bytes about)
                                             volume_state_name(inquiry.verdict.state), "reason",
                                             inquiry.verdict.reason, "reclaimPolicy", policy));
     }
-    uv_mutex_unlock(&review->agent->volumereview->lock);
+    uv_mutex_unlock(&review->agent->volume_review->lock);
     return !atomic_load(jobs_closing(review->agent->jobs));
 }
 
 /* ---- expected volumes */
 
 /* Collects the bindings to this node and to former nodes with its name. Runs on the event loop. */
-static bool note_expected(void *context, const struct brain_object *object)
+static bool note_expected(void *context, const struct core_object *object)
 {
     struct review *review = context;
     const struct agent *agent = review->agent;
-    struct bound_claim bound;
+    struct bound_pvc bound;
     struct error ignored = ERROR_INIT;
-    size_t name_bytes = strnlen(agent->name, SPEC_NAMESPACE_CHARS_MAX);
+    size_t name_bytes = strnlen(agent->name, MODEL_NAMESPACE_CHARS_MAX);
     char id[17];
     (void)snprintf(id, sizeof(id), "%016llx", (unsigned long long)agent->identity.id);
     if ((memmem(object->body.data, object->body.size_bytes, id, 16) == NULL &&
          memmem(object->body.data, object->body.size_bytes, agent->name, name_bytes) == NULL) ||
-        !claims_of_binding(agent, object, &bound) || bound.binding.anywhere)
+        !pvc_of_binding(agent, object, &bound) || bound.binding.anywhere)
         return true;
     bool own = bound.binding.node == agent->identity.id;
-    if (!own && !claims_names_this_host(agent, &bound.binding))
+    if (!own && !pvc_binding_names_this_node(agent, &bound.binding))
         return true;
-    enum volume_presence presence = volumefacts_presence(agent, bound.binding.node);
+    enum volume_presence presence = volume_facts_presence(agent, bound.binding.node);
     review->undecided = review->undecided || presence == VOLUME_NODE_UNSURE;
     if (own || presence == VOLUME_NODE_GONE)
         (void)json_array_append_new(
             review->expected,
             json_pack("{s:s, s:s, s:I, s:b, s:o*}", "claim", bound.claim.key, "volume",
                       bound.binding.volume, "from", (json_int_t)(own ? 0 : bound.binding.node),
-                      "inherited", (int)claims_is_inherited(agent, &bound), "path",
-                      own ? NULL : claims_described_data(agent, bound.binding.volume, &ignored)));
+                      "inherited", (int)pvc_is_inherited(agent, &bound), "path",
+                      own ? NULL : pvc_static_volume_data(agent, bound.binding.volume, &ignored)));
     return true;
 }
 
 static void list_expected(void *owner, void *context)
 {
     const struct agent *agent = owner;
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!agent->closing)
-        brain_each_object(agent->brain, spec_key_prefix(&spec_kind_volumebinding, NULL, prefix),
-                          note_expected, context);
+        core_each_object(agent->core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+                         note_expected, context);
 }
 
 static bool has_files(const char *path)
@@ -195,15 +196,15 @@ static void check_expected(struct review *review, const json_t *item)
     const char *name = field_text(item, "volume"), *claim = field_text(item, "claim");
     uint64_t from = (uint64_t)field_number(item, "from", 0);
     struct buf path = BUF_INIT;
-    bool here = volume_find(data_dir, name, &path);
+    bool exists = volume_find(data_dir, name, &path);
     buf_fini(&path);
-    if (here)
+    if (exists)
         return;
-    if (field_true(item, "inherited") && !volume_was_made(data_dir, name))
-        (void)volume_note_made(data_dir, name, &review->error);
+    if (field_true(item, "inherited") && !volume_was_created(data_dir, name))
+        (void)volume_note_created(data_dir, name, &review->error);
     if (from != 0 && has_files(field_text(item, "path"))) /* A local PersistentVolume. */
         plan_recovery(review, claim, from);
-    else if ((from != 0 || volume_was_made(data_dir, name)) && review->missing_count++ == 0)
+    else if ((from != 0 || volume_was_created(data_dir, name)) && review->missing_count++ == 0)
         (void)snprintf(review->missing, sizeof(review->missing), "%s", claim);
 }
 
@@ -217,7 +218,7 @@ static void run_review(void *context)
     }
     (void)volume_each(data_dir, review_volume, review, &review->error);
     if (!atomic_load(jobs_closing(review->agent->jobs)))
-        jobs_ask(review->agent->jobs, list_expected, review);
+        jobs_call(review->agent->jobs, list_expected, review);
     for (size_t i = 0; i < json_array_size(review->expected); i++)
         check_expected(review, json_array_get(review->expected, i));
     if (!atomic_load(jobs_closing(review->agent->jobs)))
@@ -230,7 +231,7 @@ static void on_recovered(void *user, const char *claim, const struct error *erro
 {
     struct agent *agent = user;
     char message[ERROR_MESSAGE_BYTES_MAX] = "";
-    agent->volumereview->recoveries_count--;
+    agent->volume_review->recoveries_count--;
     if (error == NULL)
         agent_log(agent, "found the volume of PVC %s on this disk and rebound it",
                   short_name(claim));
@@ -270,7 +271,7 @@ static void report(struct agent *agent, const struct review *review)
 
 static void conclude(struct agent *agent, const struct review *review)
 {
-    struct volumereview *state = agent->volumereview;
+    struct volume_review *state = agent->volume_review;
     if (review->error.code != ERROR_NONE)
         agent_log(agent, "%s", review->error.message);
     json_decref(state->results);
@@ -289,7 +290,7 @@ static void on_reviewed(void *context)
 {
     struct review *review = context;
     review->agent->volumes_reviewing = false;
-    review->agent->volumes_tidied = true;
+    review->agent->volumes_cleaned = true;
     if (!review->agent->closing)
         conclude(review->agent, review);
     json_decref(review->results);
@@ -302,7 +303,7 @@ static void on_reviewed(void *context)
 static void age_trash(void *context)
 {
     const struct agent *agent = context;
-    struct volumereview *state = agent->volumereview;
+    struct volume_review *state = agent->volume_review;
     state->trash_error = ERROR_INIT;
     (void)volume_age_trash(agent->options->data_dir, state->trash_seconds, &state->trash_error);
 }
@@ -310,14 +311,14 @@ static void age_trash(void *context)
 static void on_trash_aged(void *context)
 {
     struct agent *agent = context;
-    agent->volumereview->trash_is_aging = false;
-    if (agent->volumereview->trash_error.code != ERROR_NONE)
-        agent_log(agent, "%s", agent->volumereview->trash_error.message);
+    agent->volume_review->trash_is_aging = false;
+    if (agent->volume_review->trash_error.code != ERROR_NONE)
+        agent_log(agent, "%s", agent->volume_review->trash_error.message);
 }
 
-static void tend_trash(struct agent *agent)
+static void start_trash_job(struct agent *agent)
 {
-    struct volumereview *state = agent->volumereview;
+    struct volume_review *state = agent->volume_review;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     if (state->trash_is_aging || now_boot_ms < state->trash_boot_ms + TRASH_MS)
         return;
@@ -332,19 +333,19 @@ static void tend_trash(struct agent *agent)
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
-    agent->volumereview->again = agent->volumes_reviewing;
+    agent->volume_review->again = agent->volumes_reviewing;
     if (agent->volumes_reviewing || agent->closing)
         return;
-    if (!brain_synced(agent->brain) || agent->api == NULL) {
+    if (!core_synced(agent->core) || agent->api == NULL) {
         schedule(agent, SOON_MS);
         return;
     }
     if (agent->volumes_synced_boot_ms == 0)
         agent->volumes_synced_boot_ms = agent_now().boot_ms;
-    tend_trash(agent);
+    start_trash_job(agent);
     struct review *review = MEM_NEW(struct review);
     *review = (struct review){.agent = agent,
-                              .first = !agent->volumes_tidied,
+                              .first = !agent->volumes_cleaned,
                               .results = json_object(),
                               .expected = json_array(),
                               .error = ERROR_INIT};
@@ -357,33 +358,33 @@ static void on_timer(uv_timer_t *timer)
     schedule(agent, RETRY_MS);
 }
 
-void volumereview_describe(const struct agent *agent, const char *name, json_t *item)
+void volume_review_describe(const struct agent *agent, const char *name, json_t *item)
 {
-    if (agent->volumereview != NULL)
-        (void)json_object_update(item, json_object_get(agent->volumereview->results, name));
+    if (agent->volume_review != NULL)
+        (void)json_object_update(item, json_object_get(agent->volume_review->results, name));
 }
 
-uv_mutex_t *volumereview_lock(const struct agent *agent)
+uv_mutex_t *volume_review_lock(const struct agent *agent)
 {
-    return agent->volumereview != NULL && agent->volumes_synced_boot_ms != 0
-               ? &agent->volumereview->lock
+    return agent->volume_review != NULL && agent->volumes_synced_boot_ms != 0
+               ? &agent->volume_review->lock
                : NULL;
 }
 
-void volumereview_open(struct agent *agent)
+void volume_review_open(struct agent *agent)
 {
-    agent->volumereview = MEM_NEW(struct volumereview);
-    *agent->volumereview = (struct volumereview){.trash_boot_ms = agent_now().boot_ms};
-    ASSERT(uv_mutex_init(&agent->volumereview->lock) == 0);
+    agent->volume_review = MEM_NEW(struct volume_review);
+    *agent->volume_review = (struct volume_review){.trash_boot_ms = agent_now().boot_ms};
+    ASSERT(uv_mutex_init(&agent->volume_review->lock) == 0);
     schedule(agent, 0);
 }
 
-void volumereview_close(struct agent *agent)
+void volume_review_close(struct agent *agent)
 {
-    if (agent->volumereview == NULL)
+    if (agent->volume_review == NULL)
         return;
-    uv_mutex_destroy(&agent->volumereview->lock);
-    json_decref(agent->volumereview->results);
-    mem_free(agent->volumereview);
-    agent->volumereview = NULL;
+    uv_mutex_destroy(&agent->volume_review->lock);
+    json_decref(agent->volume_review->results);
+    mem_free(agent->volume_review);
+    agent->volume_review = NULL;
 }

@@ -7,15 +7,15 @@
 #include "agent_internal.h"
 
 /* Call once the pods of the previous agent are adopted. */
-void volumereview_open(struct agent *agent);
+void volume_review_open(struct agent *agent);
 /* Call it after `jobs_close`. */
-void volumereview_close(struct agent *agent);
+void volume_review_close(struct agent *agent);
 /* Schedules a review soon. */
-void volumereview_soon(struct agent *agent);
+void volume_review_soon(struct agent *agent);
 /* Adds "state", "reason" and "reclaimPolicy" from the last review to the volume's `item`. */
-void volumereview_describe(const struct agent *agent, const char *name, json_t *item);
+void volume_review_describe(const struct agent *agent, const char *name, json_t *item);
 /* Returns the lock that a job holds while it assesses a volume and acts on the result, or NULL if
  * the node is not synchronized yet. The event loop never takes it. */
-uv_mutex_t *volumereview_lock(const struct agent *agent);
+uv_mutex_t *volume_review_lock(const struct agent *agent);
 
 #endif

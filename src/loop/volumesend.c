@@ -15,10 +15,10 @@
 #include "volume/volume.h"
 
 /* Freed when the thread has exited and the event loop's side is closed. */
-struct volumesend {
+struct volume_send {
     struct agent *agent;
     char *path;
-    char volume[SPEC_NAME_CHARS_MAX + 1];
+    char volume[MODEL_NAME_CHARS_MAX + 1];
     struct volume_receipt receipt;
     int out_fd; /* The thread's end of the pipe. */
     int in_fd;
@@ -35,7 +35,7 @@ struct volumesend {
  * local copy becomes an orphaned volume. */
 static void pack(void *context)
 {
-    struct volumesend *send = context;
+    struct volume_send *send = context;
     const char *data_dir = send->agent->options->data_dir;
     struct error ignored = ERROR_INIT;
     int fd = open(send->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -49,7 +49,7 @@ static void pack(void *context)
     (void)close(send->out_fd);
 }
 
-static void release(struct volumesend *send)
+static void release(struct volume_send *send)
 {
     if (!send->packed || !send->poll_closed)
         return;
@@ -59,7 +59,7 @@ static void release(struct volumesend *send)
 
 static void on_packed(void *context)
 {
-    struct volumesend *send = context;
+    struct volume_send *send = context;
     send->packed = true;
     if (!send->closed)
         send->on_more(send->user); /* May close `send`. */
@@ -71,7 +71,7 @@ static void on_packed(void *context)
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-    struct volumesend *send = poll->data;
+    struct volume_send *send = poll->data;
     (void)status, (void)events;
     (void)uv_poll_stop(poll);
     send->on_more(send->user);
@@ -79,14 +79,14 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 /* Finds the path of the PVC's data, and checks that it is moving to node `to` and is not in use. */
 static int find_data(struct agent *agent, const char *claim_key, uint64_t to, struct buf *path,
-                     struct spec_binding *ret_binding, struct error *error)
+                     struct model_binding *ret_binding, struct error *error)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object claim, object;
-    struct spec_binding binding;
-    if (!brain_object(agent->brain, claim_key, &claim) ||
-        !spec_binding_key(claim_key, claim.uid, key) || !brain_object(agent->brain, key, &object) ||
-        !spec_binding_read(object.body, &binding))
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object claim, object;
+    struct model_binding binding;
+    if (!core_object(agent->core, claim_key, &claim) ||
+        !model_binding_key(claim_key, claim.uid, key) || !core_object(agent->core, key, &object) ||
+        !model_binding_read(object.body, &binding))
         return error_set(error, ERROR_NOT_FOUND, "claim not found on node %s", agent->name);
     if (binding.node != agent->identity.id || binding.moving_to != to || to == 0)
         return error_set(error, ERROR_UNAVAILABLE, "node %s does not know about the move yet",
@@ -94,7 +94,7 @@ static int find_data(struct agent *agent, const char *claim_key, uint64_t to, st
     if (!volume_find(agent->options->data_dir, binding.volume, path))
         return error_set(error, ERROR_NOT_FOUND, "the data of volume %s is missing on %s",
                          binding.volume, agent->name);
-    if (claims_check_owner(agent, claim_key, binding.claim_uid, binding.volume, error) < 0)
+    if (pvc_check_owner(agent, claim_key, binding.claim_uid, binding.volume, error) < 0)
         return -1;
     if (runtime_uses_path(agent->runtime, buf_text(path)))
         return error_set(error, ERROR_UNAVAILABLE, "a pod on %s still uses the data", agent->name);
@@ -102,7 +102,7 @@ static int find_data(struct agent *agent, const char *claim_key, uint64_t to, st
     return 0;
 }
 
-static int begin(struct volumesend *send, struct error *error)
+static int begin(struct volume_send *send, struct error *error)
 {
     int fds[2];
     if (pipe2(fds, O_CLOEXEC) < 0)
@@ -122,21 +122,21 @@ static int begin(struct volumesend *send, struct error *error)
     return error_set(error, ERROR_UNAVAILABLE, "node %s cannot start a thread", send->agent->name);
 }
 
-int volumesend_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
-                    void *user, void **ret_volume, struct error *error)
+int volume_send_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
+                     void *user, void **ret_volume, struct error *error)
 {
     struct agent *agent = context;
     struct buf path = BUF_INIT;
-    struct spec_binding binding = {.node = 0};
+    struct model_binding binding = {.node = 0};
     int result = find_data(agent, claim, to, &path, &binding, error);
     if (result == 0) {
-        struct volumesend *send = MEM_NEW(struct volumesend);
-        *send = (struct volumesend){.agent = agent,
-                                    .path = mem_strdup(buf_text(&path)),
-                                    .receipt = {.revision = binding.revision},
-                                    .error = ERROR_INIT,
-                                    .on_more = on_more,
-                                    .user = user};
+        struct volume_send *send = MEM_NEW(struct volume_send);
+        *send = (struct volume_send){.agent = agent,
+                                     .path = mem_strdup(buf_text(&path)),
+                                     .receipt = {.revision = binding.revision},
+                                     .error = ERROR_INIT,
+                                     .on_more = on_more,
+                                     .user = user};
         memcpy(send->volume, binding.volume, sizeof(send->volume));
         result = begin(send, error);
         *ret_volume = send;
@@ -149,10 +149,10 @@ int volumesend_open(void *context, const char *claim, uint64_t to, void (*on_mor
     return result;
 }
 
-int volumesend_read(void *context, void *volume, struct buf *out, size_t size_bytes_max,
-                    enum api_log_state *ret_state, struct error *error)
+int volume_send_read(void *context, void *volume, struct buf *out, size_t size_bytes_max,
+                     enum api_log_state *ret_state, struct error *error)
 {
-    struct volumesend *send = volume;
+    struct volume_send *send = volume;
     uint8_t data[64 << 10];
     (void)context;
     ssize_t size_bytes =
@@ -174,15 +174,15 @@ int volumesend_read(void *context, void *volume, struct buf *out, size_t size_by
 
 static void on_poll_closed(uv_handle_t *handle)
 {
-    struct volumesend *send = handle->data;
+    struct volume_send *send = handle->data;
     (void)close(send->in_fd); /* A thread that is still writing gets EPIPE. */
     send->poll_closed = true;
     release(send);
 }
 
-void volumesend_close(void *context, void *volume)
+void volume_send_close(void *context, void *volume)
 {
-    struct volumesend *send = volume;
+    struct volume_send *send = volume;
     (void)context;
     send->closed = true;
     uv_close((uv_handle_t *)&send->poll, on_poll_closed);
@@ -192,32 +192,32 @@ void volumesend_close(void *context, void *volume)
 
 struct proof {
     const char *volume;
-    struct spec_binding binding;
+    struct model_binding binding;
     size_t count; /* Number of bindings that name the volume. */
 };
 
-static bool find_binding(void *context, const struct brain_object *object)
+static bool find_binding(void *context, const struct core_object *object)
 {
     struct proof *proof = context;
-    struct spec_binding binding;
+    struct model_binding binding;
     if (memmem(object->body.data, object->body.size_bytes, proof->volume, strlen(proof->volume)) !=
             NULL &&
-        spec_binding_read(object->body, &binding) && strcmp(binding.volume, proof->volume) == 0) {
+        model_binding_read(object->body, &binding) && strcmp(binding.volume, proof->volume) == 0) {
         proof->binding = binding;
         proof->count++;
     }
     return true;
 }
 
-bool volumesend_has_moved(const struct agent *agent, const char *volume)
+bool volume_send_has_moved(const struct agent *agent, const char *volume)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct volume_receipt receipt;
     struct proof proof = {.volume = volume};
     if (!volume_receipt_read(agent->options->data_dir, volume, &receipt))
         return false;
-    brain_each_object(agent->brain, spec_key_prefix(&spec_kind_volumebinding, NULL, prefix),
-                      find_binding, &proof);
-    return proof.count == 1 && spec_binding_confirms_move(&proof.binding, agent->identity.id,
-                                                          receipt.revision, receipt.digest);
+    core_each_object(agent->core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+                     find_binding, &proof);
+    return proof.count == 1 && model_binding_confirms_move(&proof.binding, agent->identity.id,
+                                                           receipt.revision, receipt.digest);
 }

@@ -5,14 +5,14 @@
 #include "agent_internal.h"
 
 /* These implement `struct api_host`. `context` is the agent. */
-int volumesend_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
-                    void *user, void **ret_volume, struct error *error);
-int volumesend_read(void *context, void *volume, struct buf *out, size_t size_bytes_max,
-                    enum api_log_state *ret_state, struct error *error);
-void volumesend_close(void *context, void *volume);
+int volume_send_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
+                     void *user, void **ret_volume, struct error *error);
+int volume_send_read(void *context, void *volume, struct buf *out, size_t size_bytes_max,
+                     enum api_log_state *ret_state, struct error *error);
+void volume_send_close(void *context, void *volume);
 
 /* Returns true if the volume's receipt (volume/receipt.h) and its binding prove that another node
  * has verified a copy of the current data. O(bindings) if there is a receipt. */
-bool volumesend_has_moved(const struct agent *agent, const char *volume);
+bool volume_send_has_moved(const struct agent *agent, const char *volume);
 
 #endif

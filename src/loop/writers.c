@@ -14,8 +14,8 @@ struct search {
     struct agent *agent;
     const struct podspec *podspec;
     struct wire_arena arena;
-    struct wire_claim own;
-    spec_access_modes_t modes[RUNTIME_VOLUMES_MAX]; /* By volume; 0 if it is not a PVC. */
+    struct wire_assignment own;
+    model_access_modes_t modes[RUNTIME_VOLUMES_MAX]; /* By volume; 0 if it is not a PVC. */
     struct error *error;
     bool found;
 };
@@ -47,26 +47,26 @@ static bool writes_to(const struct runtime_pod *pod, const struct runtime_volume
 }
 
 static bool decode_tag(struct search *search, const struct runtime_pod *pod,
-                       struct wire_claim *ret_claim)
+                       struct wire_assignment *ret_assignment)
 {
-    return wire_claim_decode((struct bytes){pod->tag, pod->tag_bytes}, &search->arena, ret_claim) ==
-           WIRE_OK;
+    return wire_assignment_decode((struct bytes){pod->tag, pod->tag_bytes}, &search->arena,
+                                  ret_assignment) == WIRE_OK;
 }
 
 /* The pod of a deleted workload counts as terminating even before its stop request arrives. */
 static struct relation relation_of(struct search *search, const struct runtime_pod *pod)
 {
-    struct wire_claim tag;
-    struct brain_object workload;
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    struct wire_assignment tag;
+    struct core_object workload;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (!decode_tag(search, pod, &tag) || tag.workload_key.size_bytes == 0)
         return (struct relation){.is_abandoned = true};
     (void)snprintf(key, sizeof(key), "%.*s", (int)tag.workload_key.size_bytes,
                    (const char *)tag.workload_key.data);
-    const struct wire_claim *now = brain_claim_of_pod(search->agent->brain, tag.pod_uid);
-    bool abandoned = !brain_raw_object(search->agent->brain, key, &workload) ||
+    const struct wire_assignment *now = core_assignment_of_pod(search->agent->core, tag.pod_uid);
+    bool abandoned = !core_raw_object(search->agent->core, key, &workload) ||
                      memcmp(workload.uid, tag.slot.workload_uid, sizeof(workload.uid)) != 0;
-    bool terminating = abandoned || now == NULL || now->state == WIRE_CLAIM_STATE_STOPPING;
+    bool terminating = abandoned || now == NULL || now->state == WIRE_ASSIGNMENT_STATE_STOPPING;
     bool same_replica = tag.slot.ordinal == search->own.slot.ordinal &&
                         search->own.workload_key.size_bytes == strlen(key) &&
                         memcmp(search->own.workload_key.data, key, strlen(key)) == 0;
@@ -78,13 +78,13 @@ static const char *conflict_of(struct search *search, size_t index, const struct
                                const struct runtime_volume *theirs)
 {
     const struct runtime_pod *own = &search->podspec->pod;
-    spec_access_modes_t modes = search->modes[index];
-    if ((modes & SPEC_ACCESS_ONCE_POD) != 0)
+    model_access_modes_t modes = search->modes[index];
+    if ((modes & MODEL_ACCESS_ONCE_POD) != 0)
         return "and its claim is ReadWriteOncePod";
     if (!writes_to(own, &own->volumes[index]) || !writes_to(other, theirs))
         return NULL;
     const struct relation relation = relation_of(search, other);
-    bool unshared = modes != 0 && (modes & SPEC_ACCESS_MANY) == 0;
+    bool unshared = modes != 0 && (modes & MODEL_ACCESS_MANY) == 0;
     return relation.is_replaced || (relation.is_abandoned && unshared) ? "which is terminating"
                                                                        : NULL;
 }
@@ -108,28 +108,28 @@ static bool check_pod(void *context, const struct runtime_pod *other)
     return true;
 }
 
-static spec_access_modes_t modes_of(const struct agent *agent, const char *namespace_name,
-                                    const struct spec_volume *volume)
+static model_access_modes_t modes_of(const struct agent *agent, const char *namespace_name,
+                                     const struct model_volume *volume)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object claim;
-    if (volume->kind != SPEC_VOLUME_CLAIM ||
-        !spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, namespace_name, volume->claim) ||
-        !brain_object(agent->brain, spec_key_format(&key, text), &claim))
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object claim;
+    if (volume->kind != MODEL_VOLUME_CLAIM ||
+        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, volume->claim) ||
+        !core_object(agent->core, model_key_format(&key, text), &claim))
         return 0;
-    return spec_claim_modes(claim.body);
+    return model_claim_modes(claim.body);
 }
 
 int writers_admit(struct agent *agent, const struct podspec *podspec, struct error *error)
 {
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     struct search search = {.agent = agent, .podspec = podspec, .error = error};
     bool has_data = false;
     for (size_t i = 0; i < spec->volumes_count; i++) {
-        enum spec_volume_kind kind = spec->volumes[i].kind;
-        has_data = has_data || kind == SPEC_VOLUME_CLAIM || kind == SPEC_VOLUME_HOST_PATH ||
-                   kind == SPEC_VOLUME_NFS;
+        enum model_volume_kind kind = spec->volumes[i].kind;
+        has_data = has_data || kind == MODEL_VOLUME_CLAIM || kind == MODEL_VOLUME_HOST_PATH ||
+                   kind == MODEL_VOLUME_NFS;
         search.modes[i] = modes_of(agent, spec->namespace_name, &spec->volumes[i]);
     }
     wire_arena_init(&search.arena, TAG_ARENA_BYTES_MAX);

@@ -17,19 +17,19 @@ static uint32_t add_accusers(struct member_table *table, struct inquiry *inquiry
                              uint64_t from_node, const struct wire_accuse *accuse,
                              struct member_output *output)
 {
-    uint32_t news_count = 0;
+    uint32_t new_count = 0;
     for (size_t i = 0; i <= accuse->accusers_count; i++) {
         uint64_t accuser = i == 0 ? accuse->accuser : accuse->accusers[i - 1];
         uint32_t index = inquiry->accusers_count;
         if (!may_accuse(table, from_node, accuser, accuse->subject) ||
-            !inquiry_accuse(inquiry, accuser, i == 0 && accuse->refused))
+            !inquiry_accuse(inquiry, accuser, i == 0 && accuse->connection_refused))
             continue;
-        news_count++;
+        new_count++;
         bool spread = index < inquiry->accusers_count && index <= inquiry->confirmations_wanted;
         if (inquiry->kind == INQUIRY_SUSPECT && spread)
             suspect_spread(table, inquiry, index, output);
     }
-    return news_count;
+    return new_count;
 }
 
 static enum member_verdict against_alive(struct member_table *table, uint32_t slot,
@@ -40,8 +40,8 @@ static enum member_verdict against_alive(struct member_table *table, uint32_t sl
         return MEMBER_STALE;
     verify_open(table, slot, output);
     struct inquiry *inquiry = entry_inquiry(roster_at(&table->roster, slot));
-    uint32_t news_count = add_accusers(table, inquiry, from_node, accuse, output);
-    return news_count > 0 ? MEMBER_OK : MEMBER_DUPLICATE;
+    uint32_t new_count = add_accusers(table, inquiry, from_node, accuse, output);
+    return new_count > 0 ? MEMBER_OK : MEMBER_DUPLICATE;
 }
 
 static enum member_verdict against_suspect(struct member_table *table, uint32_t slot,
@@ -51,7 +51,7 @@ static enum member_verdict against_suspect(struct member_table *table, uint32_t 
     struct inquiry *inquiry = entry_inquiry(roster_at(&table->roster, slot));
     if (add_accusers(table, inquiry, from_node, accuse, output) == 0)
         return MEMBER_DUPLICATE;
-    suspect_reckon(table, inquiry, output);
+    suspect_update_deadline(table, inquiry, output);
     return MEMBER_OK;
 }
 
@@ -69,7 +69,7 @@ static enum member_verdict against_unknown(struct member_table *table, uint32_t 
         return MEMBER_DUPLICATE; /* It is already being contacted. */
     struct entry *entry = roster_at(&table->roster, slot);
     (void)add_accusers(table, entry_inquiry(entry), from_node, accuse, output);
-    change_dead(table, slot, MEMBER_CHANGE_TOLD, output);
+    change_dead(table, slot, MEMBER_CHANGE_REPORTED, output);
     set_age(table, entry, accuse->age_s);
     return MEMBER_OK;
 }
@@ -98,13 +98,13 @@ enum member_verdict accuse_receive(struct member_table *table, uint64_t from_nod
                                    const struct wire_accuse *accuse, struct member_output *output)
 {
     if (accuse->status == WIRE_MEMBER_STATUS_ALIVE || accuse->accuser == accuse->subject)
-        return MEMBER_REFUSED;
+        return MEMBER_REJECTED;
     if (accuse->subject == member_self(table))
         return self_accused(table, from_node, from_address, accuse, output);
     uint32_t slot = roster_find(&table->roster, accuse->subject);
     if (slot == SLOT_NONE ||
         compare_age(accuse, &roster_at(&table->roster, slot)->record->value) > 0) {
-        stranger_note(table, accuse->subject, from_node, from_address, accuse, 0);
+        unknown_node_note(table, accuse->subject, from_node, from_address, accuse, 0);
         return MEMBER_UNKNOWN_NODE;
     }
     struct entry *entry = roster_at(&table->roster, slot);
@@ -170,7 +170,7 @@ bool accuse_put(struct member_table *table, uint32_t slot, struct buf *buf)
         if (inquiry->accusers[i] != accuse.accuser)
             accusers[accuse.accusers_count++] = inquiry->accusers[i];
         else
-            accuse.refused = (inquiry->refused_mask >> i & 1) != 0;
+            accuse.connection_refused = (inquiry->refused_mask >> i & 1) != 0;
     }
     wire_put_accuse(buf, &accuse);
     return true;

@@ -2,9 +2,9 @@
 #include "base/assert.h"
 #include "table.h"
 
-static void say_changed(struct member_table *table, struct entry *entry,
-                        enum member_status status_old, enum member_change change,
-                        struct member_output *output)
+static void emit_changed(struct member_table *table, struct entry *entry,
+                         enum member_status status_old, enum member_change change,
+                         struct member_output *output)
 {
     struct member_output_item *item = output_add(output, MEMBER_CHANGED, entry_node(entry));
     item->status_old = status_old;
@@ -20,7 +20,7 @@ static void persist(const struct entry *entry, struct member_output *output)
 }
 
 /* A refutation only raises the incarnation, which is not persisted. */
-static bool is_news_for_disk(enum member_change change)
+static bool needs_persist(enum member_change change)
 {
     return change == MEMBER_CHANGE_JOINED || change == MEMBER_CHANGE_RESTARTED ||
            change == MEMBER_CHANGE_UPDATED;
@@ -32,7 +32,7 @@ static void report_same_name(struct member_table *table, uint32_t slot,
 {
     const struct entry *entry = roster_at(&table->roster, slot);
     struct bytes name = entry->record->value.name;
-    uint32_t other = roster_find_namesake(&table->roster, slot);
+    uint32_t other = roster_find_same_name(&table->roster, slot);
     if (other == SLOT_NONE)
         return;
     table->stats.conflicts++;
@@ -74,20 +74,20 @@ void change_alive(struct member_table *table, uint32_t slot, enum member_change 
     if (status_old == MEMBER_DEAD)
         guard_return(table, entry->settled_ms);
     entry->evictable = false;
-    entry->renewed = entry->reborn = false;
+    entry->renewed = entry->restarted = false;
     entry->first_met = true;
     struct peer *peer = entry_peer(entry);
-    peer->unanswered = 0;
-    peer->answered_boot_ms = table->now_boot_ms;
+    peer->unacked = 0;
+    peer->responded_boot_ms = table->now_boot_ms;
     if (peer->heard_boot_ms == 0)
         peer->heard_boot_ms = table->now_boot_ms;
     roster_set_status(&table->roster, slot, MEMBER_ALIVE);
-    say_changed(table, entry, status_old, change, output);
-    if (!met_before || is_news_for_disk(change))
+    emit_changed(table, entry, status_old, change, output);
+    if (!met_before || needs_persist(change))
         persist(entry, output);
-    if (entry->unspread)
+    if (entry->needs_broadcast)
         spread_record(table, slot, output);
-    if (!met_before || is_news_for_disk(change))
+    if (!met_before || needs_persist(change))
         report_same_name(table, slot, output);
     if (!met_before)
         verify_displaced(table, slot, output);
@@ -97,10 +97,10 @@ void change_alive(struct member_table *table, uint32_t slot, enum member_change 
     }
 }
 
-void change_back(struct member_table *table, uint32_t slot, struct member_output *output)
+void change_revived(struct member_table *table, uint32_t slot, struct member_output *output)
 {
-    bool reborn = roster_at(&table->roster, slot)->reborn;
-    change_alive(table, slot, reborn ? MEMBER_CHANGE_RESTARTED : MEMBER_CHANGE_REFUTED, output);
+    bool restarted = roster_at(&table->roster, slot)->restarted;
+    change_alive(table, slot, restarted ? MEMBER_CHANGE_RESTARTED : MEMBER_CHANGE_REFUTED, output);
 }
 
 void change_suspect(struct member_table *table, uint32_t slot, enum member_change change,
@@ -109,7 +109,7 @@ void change_suspect(struct member_table *table, uint32_t slot, enum member_chang
     struct entry *entry = roster_at(&table->roster, slot);
     ASSERT(entry->status == MEMBER_ALIVE && entry_inquiry(entry)->kind == INQUIRY_SUSPECT);
     roster_set_status(&table->roster, slot, MEMBER_SUSPECT);
-    say_changed(table, entry, MEMBER_ALIVE, change, output);
+    emit_changed(table, entry, MEMBER_ALIVE, change, output);
 }
 
 /* Broadcasts the death in one update, which replaces the accusations that led to it. */
@@ -117,8 +117,8 @@ static void spread_death(struct member_table *table, uint32_t slot, struct membe
 {
     const struct entry *entry = roster_at(&table->roster, slot);
     struct buf *buf = send_begin(table);
-    bool said = accuse_put(table, slot, buf);
-    ASSERT(said);
+    bool written = accuse_put(table, slot, buf);
+    ASSERT(written);
     struct member_output_item *item = output_add(output, MEMBER_BROADCAST, member_self(table));
     item->key = entry_node(entry);
     output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
@@ -132,12 +132,12 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
     struct inquiry *inquiry = entry_inquiry(entry);
     enum member_status status_old = (enum member_status)entry->status;
     ASSERT(inquiry != NULL && (status_old == MEMBER_SUSPECT || status_old == MEMBER_UNKNOWN));
-    if (change != MEMBER_CHANGE_TOLD)
+    if (change != MEMBER_CHANGE_REPORTED)
         inquiry_become(table, inquiry, INQUIRY_DEAD);
     roster_set_status(&table->roster, slot, MEMBER_DEAD);
-    say_changed(table, entry, status_old, change, output);
+    emit_changed(table, entry, status_old, change, output);
     table->stats.deaths++;
-    if (status_old == MEMBER_UNKNOWN && change == MEMBER_CHANGE_TOLD)
+    if (status_old == MEMBER_UNKNOWN && change == MEMBER_CHANGE_REPORTED)
         return; /* The contact in progress serves as the verification. */
     uint32_t hold_ms =
         inquiry->refused ? table->timing.refused_hold_ms : table->timing.evict_hold_ms;
@@ -156,12 +156,12 @@ void change_left(struct member_table *table, uint32_t slot, enum member_change c
     enum member_status status_old = (enum member_status)entry->status;
     inquiry_close(table, slot);
     entry->evictable = true;
-    entry->renewed = entry->reborn = false;
+    entry->renewed = entry->restarted = false;
     entry->flaps = 0;
     roster_set_status(&table->roster, slot, MEMBER_LEFT);
-    say_changed(table, entry, status_old, change, output);
+    emit_changed(table, entry, status_old, change, output);
     persist(entry, output);
-    if (entry->unspread)
+    if (entry->needs_broadcast)
         spread_record(table, slot, output);
 }
 
@@ -172,7 +172,7 @@ void change_unknown(struct member_table *table, uint32_t slot, struct member_out
     ASSERT(entry->status == MEMBER_LEFT && entry_inquiry(entry) == NULL);
     entry->evictable = false;
     roster_set_status(&table->roster, slot, MEMBER_UNKNOWN);
-    say_changed(table, entry, MEMBER_LEFT, MEMBER_CHANGE_TOLD, output);
+    emit_changed(table, entry, MEMBER_LEFT, MEMBER_CHANGE_REPORTED, output);
 }
 
 void change_forget(struct member_table *table, uint32_t slot, struct member_output *output)

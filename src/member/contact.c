@@ -37,7 +37,7 @@ void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher)
  * disk again. Waiting for it would make its stale pods count as running. */
 static bool is_superseded(struct member_table *table, uint32_t slot)
 {
-    uint32_t other = roster_find_namesake(&table->roster, slot);
+    uint32_t other = roster_find_same_name(&table->roster, slot);
     if (other == SLOT_NONE || roster_at(&table->roster, other)->status != MEMBER_ALIVE)
         return false;
     const struct wire_member *old = &roster_at(&table->roster, slot)->record->value;
@@ -70,7 +70,7 @@ static void contact_failed(struct member_table *table, struct inquiry *inquiry,
     if (table->now_ms - inquiry->started_ms >= table->timing.unknown_max_ms ||
         is_superseded(table, inquiry->slot)) {
         inquiry->evidence_ms = inquiry->started_ms;
-        change_dead(table, inquiry->slot, MEMBER_CHANGE_NO_ANSWER, output);
+        change_dead(table, inquiry->slot, MEMBER_CHANGE_NO_RESPONSE, output);
         return;
     }
     uint64_t pause_ms = (uint64_t)RETRY_MS * inquiry->attempts_count;
@@ -206,7 +206,7 @@ void member_expel(struct member_table *table, struct instant now, uint64_t node,
     if (slot == SLOT_NONE || slot == table->roster.self ||
         roster_at(&table->roster, slot)->status == MEMBER_LEFT)
         return;
-    roster_at(&table->roster, slot)->unspread = false;
+    roster_at(&table->roster, slot)->needs_broadcast = false;
     change_left(table, slot, MEMBER_CHANGE_BANNED, output);
 }
 

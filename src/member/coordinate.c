@@ -98,9 +98,9 @@ static void move(struct coordinate *own, const struct coordinate *peer, int64_t 
 {
     int64_t peer_error = clamp(peer->error, COORDINATE_ERROR_MIN, COORDINATE_ERROR_MAX);
     int64_t missing = clamp(rtt - distance(own, peer), -rtt, rtt);
-    int64_t wrongness = magnitude_of(missing) * ONE / rtt;
+    int64_t relative_error = magnitude_of(missing) * ONE / rtt;
     int64_t quarter_weight = (int64_t)own->error * ONE / (own->error + peer_error) / 4;
-    int64_t error = (quarter_weight * wrongness + (ONE - quarter_weight) * own->error) / ONE;
+    int64_t error = (quarter_weight * relative_error + (ONE - quarter_weight) * own->error) / ONE;
     own->error = (uint32_t)clamp(error, COORDINATE_ERROR_MIN, COORDINATE_ERROR_MAX);
     apply_force(own, peer, missing * quarter_weight / ONE, prng);
 }

@@ -10,12 +10,12 @@
 #define EXCHANGE_BYTES_MAX ((size_t)3 << 20)
 
 /* A push_pull omits unknown members, so that phantom members do not spread. */
-static bool is_told(const struct entry *entry)
+static bool is_exchanged(const struct entry *entry)
 {
     return entry->status != MEMBER_UNKNOWN;
 }
 
-static size_t count_told(const struct member_table *table)
+static size_t count_exchanged(const struct member_table *table)
 {
     return table->roster.by_id.count - table->roster.count_of[MEMBER_UNKNOWN];
 }
@@ -29,7 +29,7 @@ static void put_members(struct member_table *table, size_t first, struct buf *bu
     for (size_t i = 0; i < count && buf->size_bytes < EXCHANGE_BYTES_MAX; i++) {
         uint32_t slot = table->roster.by_id.items[(first + i) % count];
         const struct entry *entry = roster_at(&table->roster, slot);
-        if (slot == table->roster.self || !is_told(entry))
+        if (slot == table->roster.self || !is_exchanged(entry))
             continue;
         wire_put_member(buf, &entry->record->value);
         (void)accuse_put(table, slot, buf);
@@ -42,7 +42,7 @@ static void send_push_pull(struct member_table *table, uint64_t node, const stru
     struct wire_push_pull push_pull = {
         .reply = reply,
         .join = !reply && roster_live_count(&table->roster) == 1,
-        .members_count = (uint32_t)count_told(table),
+        .members_count = (uint32_t)count_exchanged(table),
     };
     struct buf *buf = send_begin(table);
     wire_put_push_pull(buf, &push_pull);

@@ -34,9 +34,9 @@ static bool is_mass_loss(const struct member_table *table, size_t suspects_count
     return vanished * 100 > before * MASS_LOSS_PERCENT;
 }
 
-static void say_holding(bool holding, struct member_output *output)
+static void emit_paused(bool paused, struct member_output *output)
 {
-    output_add(output, MEMBER_HOLDING, 0)->holding = holding;
+    output_add(output, MEMBER_HEALING_PAUSED, 0)->paused = paused;
 }
 
 void guard_death(struct member_table *table, struct member_output *output)
@@ -47,7 +47,7 @@ void guard_death(struct member_table *table, struct member_output *output)
     if (!is_mass_loss(table, 0))
         return;
     if (guard->hold_until_ms == 0)
-        say_holding(true, output);
+        emit_paused(true, output);
     guard->hold_until_ms = table->now_ms + table->timing.guard_hold_ms;
 }
 
@@ -68,7 +68,7 @@ void guard_run(struct member_table *table, struct member_output *output)
     bool enough_back = !is_mass_loss(table, table->roster.count_of[MEMBER_SUSPECT]);
     if (guard->hold_until_ms != 0 && (table->now_ms >= guard->hold_until_ms || enough_back)) {
         guard->hold_until_ms = 0;
-        say_holding(false, output);
+        emit_paused(false, output);
     }
 }
 

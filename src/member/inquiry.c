@@ -61,7 +61,7 @@ bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused)
     uint32_t i = 0;
     while (i < inquiry->accusers_count && inquiry->accusers[i] != accuser)
         i++;
-    bool news = i == inquiry->accusers_count;
+    bool is_new = i == inquiry->accusers_count;
     if (i == MEMBER_ACCUSERS_MAX) {
         /* The list has enough confirmations, but three refusals are still needed (proto/gossip.md
          * 4.6). */
@@ -70,14 +70,14 @@ bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused)
             i++;
         if (!refused || i == MEMBER_ACCUSERS_MAX)
             return false;
-    } else if (news) {
+    } else if (is_new) {
         inquiry->accusers_count++;
     }
     uint32_t bit = refused ? (uint32_t)1 << i : 0;
-    news = news || (inquiry->refused_mask | bit) != inquiry->refused_mask;
+    is_new = is_new || (inquiry->refused_mask | bit) != inquiry->refused_mask;
     inquiry->accusers[i] = accuser;
     inquiry->refused_mask |= bit;
-    return news;
+    return is_new;
 }
 
 void inquiry_run(struct member_table *table, struct inquiry *inquiry, struct member_output *output)

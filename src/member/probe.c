@@ -8,16 +8,16 @@
 #include "base/assert.h"
 #include "table.h"
 
-#define LOOK_AROUND_COUNT 8
+#define SILENT_PROBES_COUNT 8
 /* With up to this many peers, the one that has been silent longest is probed. Peers that send
  * packets anyway need no probe, and in a five-member cluster this finds a failure soonest. */
 #define FEW_COUNT 8u
 /* How many members to try when the target already has an open inquiry. */
 #define TURNS_MAX 16u
 /* With up to this many peers, `probe_silent_members` chooses them by silence. */
-#define LOOK_AT_ALL_MAX 128u
-#define REST_EVERY_MANY 4u
-#define REST_EVERY_FEW  8u
+#define SCAN_ALL_MAX    128u
+#define SKIP_EVERY_MANY 4u
+#define SKIP_EVERY_FEW  8u
 /* A flap is forgotten after this time, and at most `FLAPS_MAX` count (proto/gossip.md 4.7). */
 #define FLAP_MEMORY_MS ((protocol_ms_t)30000)
 #define FLAPS_MAX      3u
@@ -66,8 +66,8 @@ static uint64_t silence_ms(const struct member_table *table, const struct entry 
 {
     struct peer peer = entry_peer_known(entry);
     uint64_t unheard_ms = table->now_boot_ms - peer.heard_boot_ms;
-    uint64_t unanswered_ms = (table->now_boot_ms - peer.answered_boot_ms) / 3;
-    return unheard_ms > unanswered_ms ? unheard_ms : unanswered_ms;
+    uint64_t unacked_ms = (table->now_boot_ms - peer.responded_boot_ms) / 3;
+    return unheard_ms > unacked_ms ? unheard_ms : unacked_ms;
 }
 
 /* Adds up to 100% jitter. Otherwise, members that joined together would all probe in the same
@@ -139,10 +139,10 @@ static uint32_t next_target(struct member_table *table)
 /* One failure often means more, such as a rack or this node's link. Finding them early lets the
  * isolation guard act before the first eviction (proto/gossip.md 7.2), and lets a sole survivor
  * detect all deaths in seconds. */
-void probe_look_around(struct member_table *table, struct member_output *output)
+void probe_silent_members(struct member_table *table, struct member_output *output)
 {
-    bool all = table->roster.live.count <= LOOK_AT_ALL_MAX;
-    for (uint64_t i = 1; i <= LOOK_AROUND_COUNT; i++) {
+    bool all = table->roster.live.count <= SCAN_ALL_MAX;
+    for (uint64_t i = 1; i <= SILENT_PROBES_COUNT; i++) {
         uint32_t slot = all ? longest_silent(table) : by_turn(table, table->round + i);
         if (slot == SLOT_NONE)
             return;
@@ -165,13 +165,13 @@ static bool is_heard(struct member_table *table, uint32_t slot)
 
 /* Skips one round in four (eight in a small cluster) while no member is overdue. Members that agree
  * on the time skip the same round. */
-static bool may_leave_out_next(struct member_table *table)
+static bool may_skip_next_round(struct member_table *table)
 {
     const struct slots *live = &table->roster.live;
     bool many = live->count > FEW_COUNT;
     uint64_t next = table->round + 1;
     if (live->count == 0 || table->health > 0 ||
-        next % (many ? REST_EVERY_MANY : REST_EVERY_FEW) != 0)
+        next % (many ? SKIP_EVERY_MANY : SKIP_EVERY_FEW) != 0)
         return false;
     if (many) {
         uint32_t slot = by_turn(table, next);
@@ -198,7 +198,7 @@ void probe_round(struct member_table *table, struct member_output *output)
     if (table->round_end_ms < table->now_ms)
         table->round_end_ms = table->now_ms;
     table->round_end_ms += period_ms;
-    if (may_leave_out_next(table)) {
+    if (may_skip_next_round(table)) {
         table->round++;
         table->round_end_ms += period_ms;
     }
@@ -213,7 +213,7 @@ void probe_round(struct member_table *table, struct member_output *output)
 }
 
 /* Lowers local health for each relay that did not even send a nack (Lifeguard 4.1). */
-static void judge_ourselves(struct member_table *table, const struct inquiry *inquiry)
+static void update_local_health(struct member_table *table, const struct inquiry *inquiry)
 {
     if (inquiry->relays_count == 0)
         clock_health(table, 1);
@@ -230,8 +230,8 @@ static void verdict(struct member_table *table, struct inquiry *inquiry,
         inquiry_close(table, inquiry->slot);
         return;
     }
-    judge_ourselves(table, inquiry);
-    if (++entry->peer->unanswered <= entry_flaps(table, entry)) {
+    update_local_health(table, inquiry);
+    if (++entry->peer->unacked <= entry_flaps(table, entry)) {
         table->retry_slot = inquiry->slot;
         table->retry_node = entry_node(entry);
         protocol_ms_t next_ms = inquiry->started_ms + inquiry->period_ms;
@@ -242,7 +242,7 @@ static void verdict(struct member_table *table, struct inquiry *inquiry,
         inquiry_close(table, inquiry->slot);
         return;
     }
-    entry->peer->unanswered = 0;
+    entry->peer->unacked = 0;
     suspect_enter(table, inquiry, MEMBER_CHANGE_PROBE_FAILED, output);
 }
 

@@ -15,7 +15,7 @@ static void echo_death(struct member_table *table, uint32_t slot, struct member_
     if (table->now_ms - peer->contacted_ms < table->timing.period_ms)
         return;
     if (roster_at(&table->roster, slot)->renewed) {
-        hasten_contact(table, slot, 0, false);
+        contact_now(table, slot, 0, false);
         return;
     }
     peer->contacted_ms = table->now_ms;
@@ -26,7 +26,7 @@ static void echo_death(struct member_table *table, uint32_t slot, struct member_
 }
 
 /* `responded` means that the member acknowledged a ping, so both directions work. */
-static void alive_sign(struct member_table *table, uint32_t slot, bool answered,
+static void note_alive(struct member_table *table, uint32_t slot, bool responded,
                        struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, slot);
@@ -36,21 +36,21 @@ static void alive_sign(struct member_table *table, uint32_t slot, bool answered,
         change_alive(table, slot, MEMBER_CHANGE_JOINED, output);
         return;
     case MEMBER_ALIVE:
-        if (answered) {
-            entry->peer->unanswered = 0;
-            entry->peer->answered_boot_ms = table->now_boot_ms;
+        if (responded) {
+            entry->peer->unacked = 0;
+            entry->peer->responded_boot_ms = table->now_boot_ms;
         }
-        if (inquiry != NULL && inquiry->kind == INQUIRY_PROBE && !answered)
+        if (inquiry != NULL && inquiry->kind == INQUIRY_PROBE && !responded)
             inquiry->heard = true; /* Prevents a suspicion, but keeps waiting for the RTT sample. */
         else
             inquiry_close(table, slot);
         return;
     case MEMBER_SUSPECT:
-        change_alive(table, slot, MEMBER_CHANGE_ANSWERED, output);
+        change_alive(table, slot, MEMBER_CHANGE_RESPONDED, output);
         return;
     case MEMBER_DEAD:
-        if (answered && entry->renewed)
-            change_back(table, slot, output);
+        if (responded && entry->renewed)
+            change_revived(table, slot, output);
         else
             echo_death(table, slot, output);
         return;
@@ -70,11 +70,11 @@ void member_heard(struct member_table *table, struct instant now, uint64_t node,
     if (slot == SLOT_NONE) {
         /* The record usually follows in the same packet or push_pull. Otherwise, request it. */
         if (via == MEMBER_VIA_DATAGRAM)
-            stranger_note(table, node, node, address, NULL, table->timing.timeout_min_ms / 5);
+            unknown_node_note(table, node, node, address, NULL, table->timing.timeout_min_ms / 5);
         return;
     }
     entry_peer(roster_at(&table->roster, slot))->heard_boot_ms = table->now_boot_ms;
-    alive_sign(table, slot, false, output);
+    note_alive(table, slot, false, output);
     if (via == MEMBER_VIA_DATAGRAM)
         probe_woken(table);
 }
@@ -83,25 +83,25 @@ void member_heard(struct member_table *table, struct instant now, uint64_t node,
 
 /* Requests the member's record if a peer knows a newer generation or incarnation. */
 static void compare_record(struct member_table *table, uint32_t slot, uint64_t generation,
-                           const uint32_t *incarnation, uint64_t ask_node,
-                           const struct address *ask_address)
+                           const uint32_t *incarnation, uint64_t query_node,
+                           const struct address *query_address)
 {
     const struct wire_member *value = &roster_at(&table->roster, slot)->record->value;
     bool newer =
         generation > value->generation || (incarnation != NULL && generation == value->generation &&
                                            *incarnation > value->incarnation);
     if (newer)
-        stranger_note(table, value->node, ask_node, ask_address, NULL, 0);
+        unknown_node_note(table, value->node, query_node, query_address, NULL, 0);
 }
 
 /* Signs the ack, so that the requester of an indirect probe need not trust the relay. */
-static void prove_answer(const struct member_table *table, uint64_t challenge,
-                         uint8_t proof[static SIGNER_SIGNATURE_BYTES], struct wire_ack *ack)
+static void sign_ack(const struct member_table *table, uint64_t challenge,
+                     uint8_t proof[static SIGNER_SIGNATURE_BYTES], struct wire_ack *ack)
 {
-    uint8_t statement[ANSWER_BYTES];
+    uint8_t statement[ACK_STATEMENT_BYTES];
     if (table->signer.sign == NULL)
         return;
-    answer_statement(member_self(table), challenge, statement);
+    ack_statement(member_self(table), challenge, statement);
     table->signer.sign(table->signer.context, (struct bytes){statement, sizeof(statement)}, proof);
     ack->proof = (struct bytes){proof, SIGNER_SIGNATURE_BYTES};
 }
@@ -115,18 +115,18 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
         return MEMBER_NOT_FOR_US;
     uint32_t slot = roster_find(&table->roster, from_node);
     struct wire_ack ack = {.seq = ping->seq};
-    ack.agrees = ping->view != 0 && ping->view == table->roster.view_hash;
-    if (!ack.agrees) { /* Otherwise the sender already knows these fields. */
+    ack.view_matches = ping->view != 0 && ping->view == table->roster.view_hash;
+    if (!ack.view_matches) { /* Otherwise the sender already knows these fields. */
         ack.generation = own->generation;
         ack.incarnation = own->incarnation;
         ack.view = table->roster.view_hash;
     }
-    ack.has_coordinate = ping->locate;
-    if (ping->locate)
+    ack.has_coordinate = ping->wants_coordinate;
+    if (ping->wants_coordinate)
         ack.coordinate = coordinate_to_wire(&table->coordinate.own);
     uint8_t proof[SIGNER_SIGNATURE_BYTES];
     if (ping->challenge != 0)
-        prove_answer(table, ping->challenge, proof, &ack);
+        sign_ack(table, ping->challenge, proof, &ack);
     struct buf *buf = send_begin(table);
     if (ping->suspected || ping->target == 0 || slot == SLOT_NONE)
         send_put_self(table, buf);
@@ -171,30 +171,30 @@ static void take_round_trip(struct member_table *table, struct peer *peer,
 }
 
 /* Handles a direct ack. */
-static void take_answer(struct member_table *table, uint32_t slot, const struct wire_ack *ack,
-                        enum member_via via, struct member_output *output)
+static void take_response(struct member_table *table, uint32_t slot, const struct wire_ack *ack,
+                          enum member_via via, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
     if (!is_our_ping(inquiry, ack->seq))
         return;
     bool probed = inquiry->kind == INQUIRY_PROBE;
-    entry->peer->knows_us = ack->agrees;
+    entry->peer->knows_us = ack->view_matches;
     clock_unmute(table, inquiry->ping_sent_ms);
     if (via == MEMBER_VIA_DATAGRAM && ack->seq == inquiry->seq_last)
         take_round_trip(table, entry->peer, inquiry, ack);
     if (probed && via == MEMBER_VIA_DATAGRAM)
         clock_health(table, -1);
-    alive_sign(table, slot, true, output);
+    note_alive(table, slot, true, output);
 }
 
 static bool is_proven(const struct member_table *table, const struct entry *entry,
                       uint64_t challenge, const struct wire_ack *ack)
 {
-    uint8_t statement[ANSWER_BYTES];
+    uint8_t statement[ACK_STATEMENT_BYTES];
     if (table->signer.verify == NULL)
         return true;
-    answer_statement(ack->subject, challenge, statement);
+    ack_statement(ack->subject, challenge, statement);
     return table->signer.verify(table->signer.context, ack->subject,
                                 entry->record->value.public_key,
                                 (struct bytes){statement, sizeof(statement)}, ack->proof);
@@ -216,7 +216,7 @@ static enum member_verdict take_relayed(struct member_table *table, const struct
         return MEMBER_FORGED;
     }
     entry_peer(roster_at(&table->roster, slot))->heard_boot_ms = table->now_boot_ms;
-    alive_sign(table, slot, true, output);
+    note_alive(table, slot, true, output);
     return MEMBER_OK;
 }
 
@@ -234,9 +234,9 @@ static enum member_verdict receive_ack(struct member_table *table, uint64_t from
     compare_record(table, slot, ack->generation, &ack->incarnation, from_node, from_address);
     const struct inquiry *inquiry = entry_inquiry(roster_at(&table->roster, slot));
     uint64_t view = ack->view;
-    if (ack->agrees && is_our_ping(inquiry, ack->seq))
+    if (ack->view_matches && is_our_ping(inquiry, ack->seq))
         view = inquiry->ping_view;
-    take_answer(table, slot, ack, via, output);
+    take_response(table, slot, ack, via, output);
     if (roster_at(&table->roster, slot)->status == MEMBER_ALIVE)
         exchange_compare(table, slot, view, output);
     return MEMBER_OK;
@@ -305,7 +305,7 @@ enum member_verdict member_receive(struct member_table *table, struct instant no
     if (!table->started || from_node == 0)
         return MEMBER_NOT_FOR_US;
     if (from_node == member_self(table))
-        return self_twin(table, from_address, message, output);
+        return self_duplicate(table, from_address, message, output);
     if (table->left && message->type != WIRE_MESSAGE_MEMBER_QUERY)
         return MEMBER_NOT_FOR_US;
     /* A stream comes from an ephemeral port, so datagram responses use the record's address. */

@@ -135,7 +135,7 @@ bool record_same_content(const struct wire_member *a, const struct wire_member *
     return wire_member_equal(&copy, b);
 }
 
-bool record_makes_sense(const struct wire_member *value)
+bool record_is_valid(const struct wire_member *value)
 {
     static const uint8_t nowhere[16];
     static const uint8_t nowhere_ipv4[16] = {[10] = 0xff, [11] = 0xff};

@@ -29,7 +29,7 @@ int record_compare_age(const struct wire_member *a, const struct wire_member *b)
 /* Returns true if the records differ only in generation, incarnation, status and signature. */
 bool record_same_content(const struct wire_member *a, const struct wire_member *b);
 /* Returns true if the record is alive or left, and has a name and a usable address. */
-bool record_makes_sense(const struct wire_member *value);
+bool record_is_valid(const struct wire_member *value);
 
 struct wire_address address_to_wire(const struct address *address);
 

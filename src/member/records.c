@@ -9,7 +9,7 @@
 #define SPREAD_PUSHED_MAX 256u
 
 /* Forgets the oldest evictable member if the table is full. Returns false if there is none. */
-static bool make_room(struct member_table *table, struct member_output *output)
+static bool reserve_entry(struct member_table *table, struct member_output *output)
 {
     if (table->roster.by_id.count < table->members_max)
         return true;
@@ -33,7 +33,7 @@ static enum member_verdict take_new(struct member_table *table, const struct wir
                                     bool direct, uint64_t from_node, bool spread,
                                     struct member_output *output)
 {
-    if (!make_room(table, output)) {
+    if (!reserve_entry(table, output)) {
         output_trace(output, MEMBER_TRACE, value->node,
                      "member rejected: the cluster has reached its limit of %zu members",
                      table->members_max);
@@ -42,7 +42,7 @@ static enum member_verdict take_new(struct member_table *table, const struct wir
     uint32_t slot = roster_add(&table->roster, record_new(table->roster.shared, value));
     struct entry *entry = roster_at(&table->roster, slot);
     entry_settle(entry, table->now_ms, table->now_boot_ms);
-    entry->unspread = spread;
+    entry->needs_broadcast = spread;
     if (value->status == WIRE_MEMBER_STATUS_LEFT) {
         change_left(table, slot, MEMBER_CHANGE_LEFT, output);
     } else if (direct) {
@@ -59,7 +59,8 @@ const struct record *member_own_record(const struct member_table *table)
     return table->roster.entries[table->roster.self].record;
 }
 
-void member_introduce(struct member_table *table, struct instant now, const struct record *record)
+void member_import_record(struct member_table *table, struct instant now,
+                          const struct record *record)
 {
     clock_enter(table, now);
     ASSERT(table->started);
@@ -75,7 +76,7 @@ void member_introduce(struct member_table *table, struct instant now, const stru
 
 /* With `is_new`, restarts a contact in progress, because a partition may have healed since its
  * pings were sent. */
-void hasten_contact(struct member_table *table, uint32_t slot, uint64_t voucher, bool news)
+void contact_now(struct member_table *table, uint32_t slot, uint64_t voucher, bool is_new)
 {
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
@@ -87,7 +88,7 @@ void hasten_contact(struct member_table *table, uint32_t slot, uint64_t voucher,
     inquiry->voucher = voucher;
     if (inquiry->kind == INQUIRY_DEAD) /* Delay eviction until the contact has finished. */
         inquiry->started_ms = table->now_ms;
-    else if (inquiry->step != 0 && !news)
+    else if (inquiry->step != 0 && !is_new)
         return;
     if (inquiry->kind == INQUIRY_DEAD || inquiry->step != 0) {
         inquiry_become(table, inquiry, INQUIRY_CONTACT);
@@ -115,7 +116,7 @@ static void renew_live(struct member_table *table, uint32_t slot, bool direct, b
     } else {
         if (accused)
             inquiry_close(table, slot);
-        if (entry->unspread)
+        if (entry->needs_broadcast)
             spread_record(table, slot, output);
     }
     if (restarted && !direct)
@@ -127,11 +128,11 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
                                       uint64_t from_node, bool spread, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, slot);
-    bool restarted = value->generation > entry->record->value.generation || entry->reborn;
+    bool restarted = value->generation > entry->record->value.generation || entry->restarted;
     bool changed = !record_same_content(value, &entry->record->value);
     enum member_status status_old = (enum member_status)entry->status;
     roster_replace(&table->roster, slot, record_new(table->roster.shared, value));
-    entry->unspread = spread;
+    entry->needs_broadcast = spread;
     if (value->status == WIRE_MEMBER_STATUS_LEFT) {
         change_left(table, slot, MEMBER_CHANGE_LEFT, output);
         return MEMBER_OK;
@@ -153,8 +154,8 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
         contact_open(table, slot, from_node);
     } else {
         entry->renewed = status_old == MEMBER_DEAD;
-        entry->reborn = status_old == MEMBER_DEAD && restarted;
-        hasten_contact(table, slot, from_node, true);
+        entry->restarted = status_old == MEMBER_DEAD && restarted;
+        contact_now(table, slot, from_node, true);
     }
     return MEMBER_OK;
 }
@@ -184,10 +185,10 @@ static enum member_verdict take_equal(struct member_table *table, uint32_t slot,
     }
     bool gone = entry->status == MEMBER_DEAD || entry->status == MEMBER_UNKNOWN;
     if (direct && entry->renewed)
-        change_back(table, slot, output);
+        change_revived(table, slot, output);
     else if (gone && !direct &&
              table->now_ms - entry_peer_known(entry).contacted_ms >= table->timing.period_ms)
-        hasten_contact(table, slot, from_node, false);
+        contact_now(table, slot, from_node, false);
     return MEMBER_DUPLICATE;
 }
 
@@ -206,7 +207,7 @@ static enum member_verdict take_older(struct member_table *table, uint32_t slot,
 
 /* Returns true if the record would change the table. Only such records are verified, so each
  * signature is checked once. */
-static bool is_news(struct member_table *table, uint32_t slot, const struct wire_member *value)
+static bool is_unseen(struct member_table *table, uint32_t slot, const struct wire_member *value)
 {
     if (slot == SLOT_NONE)
         return true;
@@ -219,15 +220,15 @@ enum member_verdict record_receive(struct member_table *table, uint64_t from_nod
                                    const struct address *from_address, enum member_via via,
                                    const struct wire_member *value, struct member_output *output)
 {
-    if (!record_makes_sense(value))
-        return MEMBER_REFUSED;
+    if (!record_is_valid(value))
+        return MEMBER_REJECTED;
     if (value->node == member_self(table))
         return self_record(table, from_node, from_address, value, output);
     bool direct = from_node == value->node;
     bool spread = via == MEMBER_VIA_DATAGRAM || table->roster.by_id.count <= SPREAD_PUSHED_MAX;
     uint32_t slot = roster_find(&table->roster, value->node);
     enum member_verdict verdict;
-    if (is_news(table, slot, value) && !record_is_authentic(value, &table->signer)) {
+    if (is_unseen(table, slot, value) && !record_is_authentic(value, &table->signer)) {
         table->stats.forgeries++;
         return MEMBER_FORGED;
     }
@@ -245,7 +246,7 @@ enum member_verdict record_receive(struct member_table *table, uint64_t from_nod
     slot = roster_find(&table->roster, value->node);
     struct wire_accuse accuse;
     if (slot != SLOT_NONE &&
-        stranger_met(table, &roster_at(&table->roster, slot)->record->value, &accuse))
+        unknown_node_met(table, &roster_at(&table->roster, slot)->record->value, &accuse))
         (void)accuse_receive(table, from_node, from_address, &accuse, output);
     if (direct && via == MEMBER_VIA_STREAM)
         exchange_met(table, from_node, output);

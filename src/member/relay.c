@@ -6,8 +6,8 @@
 
 #define KEPT_TIMEOUTS 3u /* A late ack is still forwarded. */
 
-void answer_statement(uint64_t subject, uint64_t challenge,
-                      uint8_t ret_statement[static ANSWER_BYTES])
+void ack_statement(uint64_t subject, uint64_t challenge,
+                   uint8_t ret_statement[static ACK_STATEMENT_BYTES])
 {
     memcpy(ret_statement, "answer", 6);
     for (int i = 0; i < 8; i++) {
@@ -24,7 +24,7 @@ static void nack(struct member_table *table, uint64_t node, const struct address
     send_message(table, node, address, MEMBER_VIA_DATAGRAM, buf, true, output);
 }
 
-static void reckon_due(struct member_table *table)
+static void update_due(struct member_table *table)
 {
     table->relay_due_ms = PROTOCOL_MS_NEVER;
     for (int i = 0; i < RELAYS_MAX; i++)
@@ -45,7 +45,7 @@ enum member_verdict relay_request(struct member_table *table, uint64_t from_node
                                   struct member_output *output)
 {
     if (request->target == member_self(table) || request->target == from_node)
-        return MEMBER_REFUSED;
+        return MEMBER_REJECTED;
     struct relay *relay = free_relay(table);
     if (relay == NULL) {
         nack(table, from_node, from_address, request->seq, output);
@@ -98,7 +98,7 @@ bool relay_ack(struct member_table *table, uint64_t node, const struct wire_ack 
         send_message(table, relay->requester, &relay->requester_address, MEMBER_VIA_DATAGRAM, buf,
                      true, output);
         relay->due_ms = PROTOCOL_MS_NEVER;
-        reckon_due(table);
+        update_due(table);
         return true;
     }
     return false;
@@ -118,5 +118,5 @@ void relay_run(struct member_table *table, struct member_output *output)
         relay->nacked = true;
         relay->due_ms = table->now_ms + (uint64_t)KEPT_TIMEOUTS * relay->timeout_ms;
     }
-    reckon_due(table);
+    update_due(table);
 }

@@ -290,13 +290,13 @@ size_t roster_find_name(const struct roster *roster, struct bytes name, size_t *
     return at;
 }
 
-#define NAMESAKES_MAX 16 /* Bounds the search if many members share a name. */
+#define SAME_NAME_MAX 16 /* Bounds the search if many members share a name. */
 
-uint32_t roster_find_namesake(const struct roster *roster, uint32_t slot)
+uint32_t roster_find_same_name(const struct roster *roster, uint32_t slot)
 {
     size_t count = 0;
     size_t at = roster_find_name(roster, roster->entries[slot].record->value.name, &count);
-    for (size_t i = at; i < at + count && i < at + NAMESAKES_MAX; i++) {
+    for (size_t i = at; i < at + count && i < at + SAME_NAME_MAX; i++) {
         uint32_t other = roster->by_name.items[i];
         uint8_t status = roster->entries[other].status;
         if (other != slot && (status == MEMBER_ALIVE || status == MEMBER_SUSPECT))
@@ -317,7 +317,7 @@ struct peer entry_peer_known(const struct entry *entry)
     if (entry->peer != NULL)
         return *entry->peer;
     boot_ms_t met_boot_ms = entry->first_met ? entry->since_boot_ms : 0;
-    return (struct peer){.heard_boot_ms = met_boot_ms, .answered_boot_ms = met_boot_ms};
+    return (struct peer){.heard_boot_ms = met_boot_ms, .responded_boot_ms = met_boot_ms};
 }
 
 struct peer *entry_peer(struct entry *entry)

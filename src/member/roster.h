@@ -20,15 +20,15 @@ struct inquiry;
 /* State from direct contact with a member. It is allocated on first contact, which saves memory in
  * very large clusters, and lasts as long as the entry. */
 struct peer {
-    struct inquiry *inquiry;    /* The open inquiry, or NULL. */
-    boot_ms_t heard_boot_ms;    /* When its last packet arrived; 0 if never. */
-    boot_ms_t answered_boot_ms; /* When it last acknowledged a ping; 0 if never. */
-    boot_ms_t contacted_ms;     /* Protocol time of the last contact or echo, for rate limiting. */
-    uint32_t srtt_us;           /* 0 before the first sample. */
+    struct inquiry *inquiry;     /* The open inquiry, or NULL. */
+    boot_ms_t heard_boot_ms;     /* When its last packet arrived; 0 if never. */
+    boot_ms_t responded_boot_ms; /* When it last acknowledged a ping; 0 if never. */
+    boot_ms_t contacted_ms;      /* Protocol time of the last contact or echo, for rate limiting. */
+    uint32_t srtt_us;            /* 0 before the first sample. */
     uint32_t rttvar_us;
     uint32_t samples_us[2];       /* The last two samples, for the median. */
     struct coordinate coordinate; /* As last reported; `error` is 0 if unknown. */
-    uint8_t unanswered;           /* Consecutive failed probes. */
+    uint8_t unacked;              /* Consecutive failed probes. */
     bool knows_us; /* Its last ack had the same view, so it knows this node's generation. */
 };
 
@@ -41,10 +41,10 @@ struct entry {
     uint64_t status : 8;         /* enum member_status */
     uint64_t flaps : 8;          /* Recent refutations (proto/gossip.md 4.7). */
     uint64_t evictable : 1;
-    uint64_t unspread : 1;  /* The record is new and has not been gossiped yet. */
-    uint64_t first_met : 1; /* Has responded to this node in this run. */
-    uint64_t renewed : 1;   /* Is dead, but peers reported a newer record. */
-    uint64_t reborn : 1;    /* The newer record has a later generation. */
+    uint64_t needs_broadcast : 1; /* The record is new and has not been gossiped yet. */
+    uint64_t first_met : 1;       /* Has responded to this node in this run. */
+    uint64_t renewed : 1;         /* Is dead, but peers reported a newer record. */
+    uint64_t restarted : 1;       /* The newer record has a later generation. */
 };
 _Static_assert(sizeof(struct entry) == 32, "an entry must take 32 bytes");
 
@@ -90,7 +90,7 @@ size_t roster_find_address(const struct roster *roster, const struct address *ad
 size_t roster_find_name(const struct roster *roster, struct bytes name, size_t *ret_count);
 /* Returns another live member with the same name, possibly this node, or `SLOT_NONE`. Checks only
  * the first few matches. */
-uint32_t roster_find_namesake(const struct roster *roster, uint32_t slot);
+uint32_t roster_find_same_name(const struct roster *roster, uint32_t slot);
 size_t roster_live_count(const struct roster *roster); /* Includes this node while it is alive. */
 /* Returns the probe target for `round`: the live member that many places ahead in the ID ring. For
  * a given round and view, each member is the target of exactly one other. Returns `SLOT_NONE` if

@@ -9,7 +9,7 @@
 #define LEAVE_TARGETS  4u
 #define LEAVE_PAUSE_MS 50u
 /* How long to wait for a response from a suspected duplicate of this node. */
-#define TWIN_ANSWER_PERIODS 4u
+#define DUPLICATE_RESPONSE_PERIODS 4u
 
 void self_replace(struct member_table *table, const struct wire_member *value)
 {
@@ -68,10 +68,10 @@ static void send_self(struct member_table *table, uint64_t node, const struct ad
 /* ---- Accusations */
 
 /* Requests the record when an accusation cites a later generation of this node. */
-static enum member_verdict ask_for_self(struct member_table *table, uint64_t from_node,
-                                        const struct address *from_address)
+static enum member_verdict query_for_self(struct member_table *table, uint64_t from_node,
+                                          const struct address *from_address)
 {
-    stranger_note(table, member_self(table), from_node, from_address, NULL, 0);
+    unknown_node_note(table, member_self(table), from_node, from_address, NULL, 0);
     return MEMBER_UNKNOWN_NODE;
 }
 
@@ -83,10 +83,10 @@ enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
     if (table->left)
         return MEMBER_DUPLICATE;
     if (accuse->generation > value->generation)
-        return ask_for_self(table, from_node, from_address);
+        return query_for_self(table, from_node, from_address);
     bool current =
         accuse->generation == value->generation && accuse->incarnation == value->incarnation;
-    bool never_said =
+    bool never_published =
         accuse->generation == value->generation && accuse->incarnation > value->incarnation;
     if (current) {
         table->stats.refutations++;
@@ -94,8 +94,8 @@ enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
         advance(table, *value, 0, output);
     }
     send_self(table, from_node, from_address, output);
-    if (never_said)
-        return MEMBER_REFUSED; /* A peer must not be able to drive the incarnation up. */
+    if (never_published)
+        return MEMBER_REJECTED; /* A peer must not be able to drive the incarnation up. */
     return current ? MEMBER_OK : MEMBER_STALE;
 }
 
@@ -120,13 +120,13 @@ static void adopt_generation(struct member_table *table, uint64_t generation,
     spread_record(table, table->roster.self, output);
 }
 
-static void stop_for_twin(struct member_table *table, const struct address *address,
-                          struct member_output *output)
+static void stop_for_duplicate(struct member_table *table, const struct address *address,
+                               struct member_output *output)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
     table->stats.conflicts++;
     table->displaced = true;
-    table->twin_due_ms = PROTOCOL_MS_NEVER;
+    table->duplicate_due_ms = PROTOCOL_MS_NEVER;
     output_trace(output, MEMBER_FATAL, member_self(table),
                  "stopping: a newer process is using the key of node %016llx at %s; give each node "
                  "its own data directory",
@@ -135,16 +135,18 @@ static void stop_for_twin(struct member_table *table, const struct address *addr
 
 /* Pings a later generation of this node at another address. If it responds, this process must stop.
  * Otherwise the record is from before this node moved. */
-static void look_for_twin(struct member_table *table, const struct wire_member *theirs,
-                          struct member_output *output)
+static void probe_duplicate(struct member_table *table, const struct wire_member *theirs,
+                            struct member_output *output)
 {
     struct address address = {.port = theirs->address.port};
     memcpy(address.ip, theirs->address.ip, sizeof(address.ip));
-    table->twin_signed = true;
-    if (theirs->generation <= table->twin_generation && table->twin_due_ms != PROTOCOL_MS_NEVER)
+    table->duplicate_signed = true;
+    if (theirs->generation <= table->duplicate_generation &&
+        table->duplicate_due_ms != PROTOCOL_MS_NEVER)
         return;
-    table->twin_generation = theirs->generation;
-    table->twin_due_ms = table->now_ms + (uint64_t)TWIN_ANSWER_PERIODS * table->timing.period_ms;
+    table->duplicate_generation = theirs->generation;
+    table->duplicate_due_ms =
+        table->now_ms + (uint64_t)DUPLICATE_RESPONSE_PERIODS * table->timing.period_ms;
     struct wire_ping ping = {
         .seq = ++table->seq, .target = theirs->node, .generation = self_value(table)->generation};
     struct buf *buf = send_begin(table);
@@ -158,10 +160,10 @@ enum member_verdict self_record(struct member_table *table, uint64_t from_node,
 {
     const struct wire_member *own = self_value(table);
     struct wire_accuse ignored;
-    (void)stranger_met(table, own, &ignored);
+    (void)unknown_node_met(table, own, &ignored);
     int age = record_compare_age(value, own);
     if (from_node == own->node)
-        return MEMBER_REFUSED;
+        return MEMBER_REJECTED;
     if (age >= 0 && !wire_member_equal(value, own) && !record_is_authentic(value, &table->signer)) {
         table->stats.forgeries++;
         return MEMBER_FORGED;
@@ -170,11 +172,11 @@ enum member_verdict self_record(struct member_table *table, uint64_t from_node,
         if (wire_address_equal(&value->address, &own->address))
             adopt_generation(table, value->generation, output);
         else
-            look_for_twin(table, value, output);
+            probe_duplicate(table, value, output);
         return MEMBER_OK;
     }
-    bool said_gone = age == 0 && value->status != own->status && !table->left;
-    if (age > 0 || said_gone) {
+    bool marked_left = age == 0 && value->status != own->status && !table->left;
+    if (age > 0 || marked_left) {
         /* Override an incarnation that this run never had, or an earlier leave. */
         advance(table, *own, value->incarnation, output);
         return MEMBER_OK;
@@ -185,15 +187,15 @@ enum member_verdict self_record(struct member_table *table, uint64_t from_node,
 }
 
 /* Handles a packet from another process with this node's key. The newer generation wins. */
-enum member_verdict self_twin(struct member_table *table, const struct address *from_address,
-                              const struct wire_message *message, struct member_output *output)
+enum member_verdict self_duplicate(struct member_table *table, const struct address *from_address,
+                                   const struct wire_message *message, struct member_output *output)
 {
     const struct wire_member *own = self_value(table);
     struct address own_address =
         record_address(roster_at(&table->roster, table->roster.self)->record);
     uint64_t generation = 0;
     if (address_equal(from_address, &own_address))
-        return MEMBER_REFUSED;
+        return MEMBER_REJECTED;
     if (message->type == WIRE_MESSAGE_PING)
         generation = message->as.ping.generation;
     else if (message->type == WIRE_MESSAGE_ACK)
@@ -201,23 +203,23 @@ enum member_verdict self_twin(struct member_table *table, const struct address *
     else if (message->type == WIRE_MESSAGE_MEMBER && message->as.member.node == own->node)
         generation = message->as.member.generation;
     if (generation == 0)
-        return MEMBER_REFUSED;
+        return MEMBER_REJECTED;
     int by_address = memcmp(from_address->ip, own_address.ip, sizeof(own_address.ip));
     if (by_address == 0)
         by_address = from_address->port > own_address.port ? 1 : -1;
     if (generation > own->generation || (generation == own->generation && by_address > 0))
-        stop_for_twin(table, from_address, output);
+        stop_for_duplicate(table, from_address, output);
     else if (message->type != WIRE_MESSAGE_ACK)
         send_self(table, own->node, from_address, output);
-    return MEMBER_REFUSED;
+    return MEMBER_REJECTED;
 }
 
-void member_twin(struct member_table *table, struct instant now, const struct address *address,
-                 struct member_output *output)
+void member_duplicate_seen(struct member_table *table, struct instant now,
+                           const struct address *address, struct member_output *output)
 {
     clock_enter(table, now);
-    if (table->twin_signed)
-        stop_for_twin(table, address, output);
+    if (table->duplicate_signed)
+        stop_for_duplicate(table, address, output);
     else
         table->stats.conflicts++;
 }
@@ -234,7 +236,7 @@ bool member_record_is_authentic(const struct wire_member *record, const struct s
 
 /* ---- Leaving and updating */
 
-static void say_good_bye(struct member_table *table, struct member_output *output)
+static void send_leave(struct member_table *table, struct member_output *output)
 {
     struct member_view targets[MEMBER_PICK_MAX];
     size_t count = member_pick(table, LEAVE_TARGETS, 0, NULL, NULL, targets);
@@ -262,7 +264,7 @@ void member_leave(struct member_table *table, struct instant now, struct member_
     roster_set_status(&table->roster, table->roster.self, MEMBER_LEFT);
     advance(table, value, 0, output);
     table->leave_rounds_count = 0;
-    say_good_bye(table, output);
+    send_leave(table, output);
 }
 
 void member_update_self(struct member_table *table, struct instant now,
@@ -275,7 +277,7 @@ void member_update_self(struct member_table *table, struct instant now,
     value.generation = own->generation;
     value.incarnation = own->incarnation;
     value.status = own->status;
-    ASSERT(record_makes_sense(&value));
+    ASSERT(record_is_valid(&value));
     if (!table->started) {
         self_replace(table, &value);
         return;
@@ -286,10 +288,10 @@ void member_update_self(struct member_table *table, struct instant now,
 void self_run(struct member_table *table, struct member_output *output)
 {
     if (table->leave_due_ms <= table->now_ms)
-        say_good_bye(table, output);
-    if (table->twin_due_ms <= table->now_ms) {
-        table->twin_due_ms = PROTOCOL_MS_NEVER;
-        if (table->twin_generation >= self_value(table)->generation)
-            adopt_generation(table, table->twin_generation, output);
+        send_leave(table, output);
+    if (table->duplicate_due_ms <= table->now_ms) {
+        table->duplicate_due_ms = PROTOCOL_MS_NEVER;
+        if (table->duplicate_generation >= self_value(table)->generation)
+            adopt_generation(table, table->duplicate_generation, output);
     }
 }

@@ -78,7 +78,7 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
         .generation = knows_us(entry) ? 0 : self_value(table)->generation,
         .suspected = inquiry->kind == INQUIRY_SUSPECT || entry->status == MEMBER_DEAD,
         .view = table->roster.view_hash,
-        .locate = via == MEMBER_VIA_DATAGRAM && wants_coordinate(table, inquiry),
+        .wants_coordinate = via == MEMBER_VIA_DATAGRAM && wants_coordinate(table, inquiry),
     };
     struct buf *buf = send_begin(table);
     put_introduction(table, inquiry, buf);
@@ -140,5 +140,5 @@ void spread_record(struct member_table *table, uint32_t slot, struct member_outp
     struct member_output_item *item = output_add(output, MEMBER_BROADCAST, entry_node(entry));
     item->key = entry_node(entry);
     output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
-    entry->unspread = false;
+    entry->needs_broadcast = false;
 }

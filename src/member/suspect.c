@@ -85,7 +85,7 @@ void suspect_spread(struct member_table *table, const struct inquiry *inquiry, u
         .incarnation = value->incarnation,
         .status = WIRE_MEMBER_STATUS_SUSPECT,
         .accuser = inquiry->accusers[index],
-        .refused = (inquiry->refused_mask >> index & 1) != 0,
+        .connection_refused = (inquiry->refused_mask >> index & 1) != 0,
     };
     struct buf *buf = send_begin(table);
     wire_put_accuse(buf, &accuse);
@@ -133,8 +133,8 @@ void suspect_enter(struct member_table *table, struct inquiry *inquiry, enum mem
             suspect_spread(table, inquiry, i, output);
     inquiry_due(table, inquiry, table->now_ms);
     if (accused_before == 0)
-        probe_look_around(table, output);
-    suspect_reckon(table, inquiry, output);
+        probe_silent_members(table, output);
+    suspect_update_deadline(table, inquiry, output);
 }
 
 /* Returns true if three observers, or all in a smaller cluster, each had two pings refused
@@ -148,8 +148,8 @@ static bool is_refused_by_enough(const struct inquiry *inquiry)
     return inquiry->refused_count >= 2 && refused_by >= wanted;
 }
 
-void suspect_reckon(struct member_table *table, struct inquiry *inquiry,
-                    struct member_output *output)
+void suspect_update_deadline(struct member_table *table, struct inquiry *inquiry,
+                             struct member_output *output)
 {
     ASSERT(inquiry->kind == INQUIRY_SUSPECT && inquiry->accusers_count > 0);
     if (is_refused_by_enough(inquiry)) {
@@ -165,7 +165,7 @@ void suspect_reckon(struct member_table *table, struct inquiry *inquiry,
 }
 
 /* After a refusal all members keep pinging, because the host's next reply decides the outcome. */
-static bool pings_on(struct member_table *table, const struct inquiry *inquiry)
+static bool keeps_pinging(struct member_table *table, const struct inquiry *inquiry)
 {
     size_t live_count = roster_live_count(&table->roster);
     return inquiry->refused_mask != 0 || inquiry->refused_count > 0 || live_count <= PINGERS_MAX ||
@@ -181,7 +181,7 @@ void suspect_step(struct member_table *table, struct inquiry *inquiry, struct me
     uint32_t pause_ms = inquiry->timeout_ms > 100 ? inquiry->timeout_ms : 100;
     if (clock_is_muted(table)) {
         inquiry->deadline_ms = table->muted_until_ms + pause_ms;
-    } else if (pings_on(table, inquiry)) {
+    } else if (keeps_pinging(table, inquiry)) {
         send_ping(table, inquiry, MEMBER_VIA_DATAGRAM, output);
         if (inquiry->pings_count % 4 == 0)
             send_ping(table, inquiry, MEMBER_VIA_STREAM, output);
@@ -237,6 +237,6 @@ void refused_ping(struct member_table *table, uint32_t slot, struct member_outpu
                 index++;
             suspect_spread(table, inquiry, index, output);
         }
-        suspect_reckon(table, inquiry, output);
+        suspect_update_deadline(table, inquiry, output);
     }
 }

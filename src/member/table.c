@@ -10,7 +10,7 @@ struct member_table *member_table_new(const struct member_config *config, struct
     struct wire_member self = config->self;
     self.incarnation = 0;
     self.status = WIRE_MEMBER_STATUS_ALIVE;
-    ASSERT(record_makes_sense(&self) && config->seeds_count <= MEMBER_SEEDS_MAX);
+    ASSERT(record_is_valid(&self) && config->seeds_count <= MEMBER_SEEDS_MAX);
     ASSERT((config->signer.sign == NULL) == (config->signer.verify == NULL));
     table->timing = config->timing;
     table->signer = config->signer;
@@ -32,9 +32,9 @@ struct member_table *member_table_new(const struct member_config *config, struct
     table->seed_due_ms = PROTOCOL_MS_NEVER;
     table->heal_due_ms = PROTOCOL_MS_NEVER;
     table->relay_due_ms = PROTOCOL_MS_NEVER;
-    table->stranger_due_ms = PROTOCOL_MS_NEVER;
+    table->unknown_node_due_ms = PROTOCOL_MS_NEVER;
     table->leave_due_ms = PROTOCOL_MS_NEVER;
-    table->twin_due_ms = PROTOCOL_MS_NEVER;
+    table->duplicate_due_ms = PROTOCOL_MS_NEVER;
     table->differs_since_ms = PROTOCOL_MS_NEVER;
     table->exchange_gap_ms = table->timing.push_pull_min_ms;
     for (int i = 0; i < RELAYS_MAX; i++)
@@ -59,7 +59,7 @@ void member_table_free(struct member_table *table)
 void member_restore(struct member_table *table, const struct wire_member *record)
 {
     ASSERT(!table->started);
-    if (!record_makes_sense(record) || table->roster.by_id.count >= table->members_max)
+    if (!record_is_valid(record) || table->roster.by_id.count >= table->members_max)
         return;
     if (record->node == member_self(table)) {
         struct wire_member own = *self_value(table);
@@ -139,7 +139,7 @@ protocol_ms_t clock_due(const struct member_table *table)
 {
     if (!table->started)
         return PROTOCOL_MS_NEVER;
-    protocol_ms_t due_ms = clock_earlier(table->leave_due_ms, table->stranger_due_ms);
+    protocol_ms_t due_ms = clock_earlier(table->leave_due_ms, table->unknown_node_due_ms);
     if (table->left)
         return table->leave_due_ms;
     /* `RB_MIN` does not accept const. */
@@ -153,7 +153,7 @@ protocol_ms_t clock_due(const struct member_table *table)
     due_ms = clock_earlier(due_ms, heal_deadline(table));
     due_ms = clock_earlier(due_ms, table->seed_due_ms);
     due_ms = clock_earlier(due_ms, table->relay_due_ms);
-    return clock_earlier(due_ms, table->twin_due_ms);
+    return clock_earlier(due_ms, table->duplicate_due_ms);
 }
 
 boot_ms_t member_deadline(const struct member_table *table)
@@ -179,8 +179,8 @@ void member_timer(struct member_table *table, struct instant now, struct member_
     if (table->left)
         return;
     guard_run(table, output);
-    if (table->stranger_due_ms <= table->now_ms)
-        stranger_run(table, output);
+    if (table->unknown_node_due_ms <= table->now_ms)
+        unknown_node_run(table, output);
     if (table->relay_due_ms <= table->now_ms)
         relay_run(table, output);
     if (table->heal_due_ms <= table->now_ms)

@@ -16,7 +16,7 @@ typedef uint64_t protocol_ms_t;
 #define CONFIRMATIONS_MAX 3           /* Lifeguard 4.2: K */
 #define INDIRECT_MAX      3           /* SWIM 4.1: k */
 #define RELAYS_MAX        64
-#define STRANGERS_MAX     64
+#define UNKNOWN_NODES_MAX 64
 #define GUARD_BUCKETS     30
 
 /* An inquiry is the check in progress on a member. Each entry has at most one. */
@@ -79,19 +79,19 @@ struct relay {
     bool nacked;
 };
 
-#define ANSWER_BYTES 22
+#define ACK_STATEMENT_BYTES 22
 /* Builds the statement that a member signs to prove an indirect ack (proto/gossip.md 4.3). No
  * record has the same prefix. */
-void answer_statement(uint64_t subject, uint64_t challenge,
-                      uint8_t ret_statement[static ANSWER_BYTES]);
+void ack_statement(uint64_t subject, uint64_t challenge,
+                   uint8_t ret_statement[static ACK_STATEMENT_BYTES]);
 
 /* A node whose record has been requested, and the accusation that waits for it. */
-struct stranger {
+struct unknown_node {
     uint64_t node; /* 0 if free. */
     protocol_ms_t due_ms;
-    uint64_t ask_node; /* The peer to query. */
-    struct address ask_address;
-    uint32_t asked_count;
+    uint64_t query_node; /* The peer to query. */
+    struct address query_address;
+    uint32_t query_count;
     bool accused;
     struct wire_accuse accuse; /* Its lists are empty. */
 };
@@ -139,8 +139,8 @@ struct member_table {
     uint32_t seq;
     struct relay relays[RELAYS_MAX];
     protocol_ms_t relay_due_ms;
-    struct stranger strangers[STRANGERS_MAX];
-    protocol_ms_t stranger_due_ms;
+    struct unknown_node unknown_nodes[UNKNOWN_NODES_MAX];
+    protocol_ms_t unknown_node_due_ms;
 
     struct address seeds[MEMBER_SEEDS_MAX];
     size_t seeds_count;
@@ -159,10 +159,11 @@ struct member_table {
 
     protocol_ms_t leave_due_ms;
     uint32_t leave_rounds_count;
-    protocol_ms_t twin_due_ms; /* Deadline for a suspected duplicate of this node to respond. */
-    bool displaced;            /* This process stopped because of a duplicate. */
-    uint64_t twin_generation;
-    bool twin_signed; /* A signed record of this node at another address was seen. */
+    protocol_ms_t
+        duplicate_due_ms; /* Deadline for a suspected duplicate of this node to respond. */
+    bool displaced;       /* This process stopped because of a duplicate. */
+    uint64_t duplicate_generation;
+    bool duplicate_signed; /* A signed record of this node at another address was seen. */
 
     struct watch watch;
     struct guard guard;
@@ -203,7 +204,7 @@ uint32_t window_confirmations_wanted(size_t live_count);
 void change_alive(struct member_table *table, uint32_t slot, enum member_change change,
                   struct member_output *output);
 /* Marks a dead member alive under its newer record. */
-void change_back(struct member_table *table, uint32_t slot, struct member_output *output);
+void change_revived(struct member_table *table, uint32_t slot, struct member_output *output);
 void change_suspect(struct member_table *table, uint32_t slot, enum member_change change,
                     struct member_output *output);
 void change_dead(struct member_table *table, uint32_t slot, enum member_change change,
@@ -219,7 +220,7 @@ void probe_round(struct member_table *table, struct member_output *output);
 void probe_woken(struct member_table *table);
 void probe_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output);
 /* Verifies some of the members that have been silent for a period. */
-void probe_look_around(struct member_table *table, struct member_output *output);
+void probe_silent_members(struct member_table *table, struct member_output *output);
 uint32_t entry_flaps(const struct member_table *table, const struct entry *entry);
 
 /* ---- relay.c */
@@ -241,8 +242,8 @@ void suspect_enter(struct member_table *table, struct inquiry *inquiry, enum mem
 void suspect_step(struct member_table *table, struct inquiry *inquiry,
                   struct member_output *output);
 /* Recomputes the suspicion timeout after a new accuser. */
-void suspect_reckon(struct member_table *table, struct inquiry *inquiry,
-                    struct member_output *output);
+void suspect_update_deadline(struct member_table *table, struct inquiry *inquiry,
+                             struct member_output *output);
 void dead_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output);
 void suspect_spread(struct member_table *table, const struct inquiry *inquiry, uint32_t index,
                     struct member_output *output);
@@ -252,7 +253,7 @@ void refused_ping(struct member_table *table, uint32_t slot, struct member_outpu
 /* ---- contact.c */
 void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher);
 /* Contacts an unknown or dead member now, instead of at its next retry. */
-void hasten_contact(struct member_table *table, uint32_t slot, uint64_t voucher, bool news);
+void contact_now(struct member_table *table, uint32_t slot, uint64_t voucher, bool is_new);
 void contact_step(struct member_table *table, struct inquiry *inquiry,
                   struct member_output *output);
 void heal_run(struct member_table *table, struct member_output *output);
@@ -270,14 +271,14 @@ enum member_verdict accuse_receive(struct member_table *table, uint64_t from_nod
 bool accuse_put(struct member_table *table, uint32_t slot, struct buf *buf);
 
 /* ---- stranger.c */
-void stranger_note(struct member_table *table, uint64_t node, uint64_t ask_node,
-                   const struct address *ask_address, const struct wire_accuse *accuse,
-                   uint32_t delay_ms);
+void unknown_node_note(struct member_table *table, uint64_t node, uint64_t query_node,
+                       const struct address *query_address, const struct wire_accuse *accuse,
+                       uint32_t delay_ms);
 /* Ends the query for a node whose current record is `known`. Returns true and the pending
  * accusation, if there is one. Keeps waiting if the accusation cites a newer record. */
-bool stranger_met(struct member_table *table, const struct wire_member *known,
-                  struct wire_accuse *ret_accuse);
-void stranger_run(struct member_table *table, struct member_output *output);
+bool unknown_node_met(struct member_table *table, const struct wire_member *known,
+                      struct wire_accuse *ret_accuse);
+void unknown_node_run(struct member_table *table, struct member_output *output);
 
 /* ---- records.c */
 enum member_verdict record_receive(struct member_table *table, uint64_t from_node,
@@ -294,8 +295,9 @@ enum member_verdict self_record(struct member_table *table, uint64_t from_node,
 /* Signs `value` and makes it this node's record. */
 void self_replace(struct member_table *table, const struct wire_member *value);
 /* Handles a message that was sent under this node's ID. */
-enum member_verdict self_twin(struct member_table *table, const struct address *from_address,
-                              const struct wire_message *message, struct member_output *output);
+enum member_verdict self_duplicate(struct member_table *table, const struct address *from_address,
+                                   const struct wire_message *message,
+                                   struct member_output *output);
 void self_run(struct member_table *table, struct member_output *output);
 
 /* ---- exchange.c */

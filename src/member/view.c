@@ -29,7 +29,7 @@ static void fill_view(const struct member_table *table, uint32_t slot, struct me
 bool member_name_is_shared(const struct member_table *table, uint64_t node)
 {
     uint32_t slot = roster_find(&table->roster, node);
-    return slot != SLOT_NONE && roster_find_namesake(&table->roster, slot) != SLOT_NONE;
+    return slot != SLOT_NONE && roster_find_same_name(&table->roster, slot) != SLOT_NONE;
 }
 
 /* Returns NULL if the coordinate is unknown. */
@@ -128,7 +128,7 @@ uint64_t member_gaps(const struct member_table *table)
     return table->stats.gaps;
 }
 
-bool member_is_holding(const struct member_table *table)
+bool member_is_healing_paused(const struct member_table *table)
 {
     return table->guard.hold_until_ms > table->now_ms;
 }
@@ -205,7 +205,7 @@ void member_stats(const struct member_table *table, struct member_stats *ret_sta
 }
 
 /* Returns true if the entry's inquiry is allowed in its status. */
-static bool is_fitting(const struct member_table *table, const struct entry *entry)
+static bool is_inquiry_consistent(const struct member_table *table, const struct entry *entry)
 {
     const struct inquiry *inquiry = entry_inquiry(entry);
     switch ((enum member_status)entry->status) {
@@ -249,7 +249,7 @@ void member_validate(const struct member_table *table)
         if (slot == table->roster.self)
             ASSERT(entry_inquiry(entry) == NULL && entry->status != MEMBER_UNKNOWN);
         else if (!table->left)
-            ASSERT(is_fitting(table, entry));
+            ASSERT(is_inquiry_consistent(table, entry));
     }
     ASSERT(inquiries_count == of_entries && contacts_count == table->contacts_count);
     ASSERT(table->health <= MEMBER_LOCAL_HEALTH_MAX);

@@ -16,7 +16,7 @@
 /* Accepts per event loop iteration, about 1 ms of work. libuv itself has no limit. */
 #define ACCEPTS_MAX 64
 /* How long the kernel waits for the first bytes. */
-#define SILENCE_S 1
+#define DEFER_ACCEPT_S 1
 
 /* Compares IPv4 addresses, or IPv6 /64 prefixes, the size of one customer's network (RFC 6177). */
 static bool is_same_source(const struct address *a, const struct address *b)
@@ -24,7 +24,7 @@ static bool is_same_source(const struct address *a, const struct address *b)
     return memcmp(a->ip, b->ip, address_is_ipv4(a) ? sizeof(a->ip) : 8) == 0;
 }
 
-static bool is_unheard(const struct connection *connection)
+static bool awaits_hello(const struct connection *connection)
 {
     return !connection->outgoing && connection->state == CONNECTION_HANDSHAKE &&
            connection->handshake->state == SEAL_HANDSHAKE_WAIT_HELLO;
@@ -32,7 +32,7 @@ static bool is_unheard(const struct connection *connection)
 
 /* Closes a connection that has not sent its hello, if a limit is reached: the oldest one from the
  * same source, or else the oldest overall. O(connections). */
-static void make_room(struct net *net, const struct address *from)
+static void evict_handshake(struct net *net, const struct address *from)
 {
     struct connection *connection = NULL;
     struct connection *oldest = NULL;
@@ -40,7 +40,7 @@ static void make_room(struct net *net, const struct address *from)
     size_t count = 0;
     size_t count_of_source = 0;
     TAILQ_FOREACH (connection, &net->connections, entry) {
-        if (!is_unheard(connection))
+        if (!awaits_hello(connection))
             continue;
         oldest = oldest != NULL ? oldest : connection;
         count++;
@@ -67,7 +67,7 @@ static void accept_one(struct net *net)
         uv_tcp_getpeername(&connection->tcp, &sockaddr.sa, &size_bytes) == 0;
     if (accepted) {
         connection->address = sockaddr_to_address(&sockaddr.sa);
-        make_room(net, &connection->address);
+        evict_handshake(net, &connection->address);
     }
     if (net->connections_count > net->config.connections_max) {
         net->stats.streams_over_limit++;
@@ -103,7 +103,7 @@ void accept_ready(struct net *net)
 void accept_tune(struct net *net)
 {
     int fd = -1;
-    int silence_s = SILENCE_S;
+    int silence_s = DEFER_ACCEPT_S;
     if (uv_fileno((uv_handle_t *)&net->listener, &fd) == 0)
         (void)setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &silence_s, sizeof(silence_s));
 }

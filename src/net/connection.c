@@ -49,8 +49,8 @@ void connection_end(struct connection *connection, const struct error *error, bo
         net->stats.streams_failed++;
     uv_close((uv_handle_t *)&connection->tcp, on_handle_closed);
     uv_close((uv_handle_t *)&connection->timer, on_handle_closed);
-    if (connection->user != NULL)
-        connection->user->on_end(connection, error, silent || net->closing);
+    if (connection->handler != NULL)
+        connection->handler->on_end(connection, error, silent || net->closing);
 }
 
 void connection_fail_errno(struct connection *connection, int errnum, const char *what)
@@ -77,12 +77,12 @@ void connection_fail_soon(struct connection *connection, int errnum, const char 
     (void)uv_timer_start(&connection->timer, on_fail_timer, 0, 0);
 }
 
-void connection_refuse(struct connection *connection, enum seal_verdict verdict)
+void connection_reject(struct connection *connection, enum seal_verdict verdict)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
     const struct net *net = connection->net;
-    connection->net->stats.streams_refused[verdict]++;
+    connection->net->stats.streams_rejected[verdict]++;
     if (verdict == SEAL_UNKNOWN_KEY && connection->handshake != NULL &&
         net->callbacks.on_unknown_key != NULL)
         net->callbacks.on_unknown_key(net->callbacks.context, &connection->address, 0,
@@ -109,16 +109,16 @@ static void on_setup_timeout(uv_timer_t *timer)
     struct error error = ERROR_INIT;
     if (connection->state == CONNECTION_HANDSHAKE)
         connection->net->stats.streams_timed_out++;
-    (void)error_set(&error, ERROR_TIMEOUT, "%s did not %s in time",
-                    address_format(&connection->address, text),
-                    connection->state == CONNECTION_CONNECTING ? "respond" : "finish the handshake");
+    (void)error_set(
+        &error, ERROR_TIMEOUT, "%s did not %s in time", address_format(&connection->address, text),
+        connection->state == CONNECTION_CONNECTING ? "respond" : "finish the handshake");
     connection_end(connection, &error, false);
 }
 
 static void on_user_timer(uv_timer_t *timer)
 {
     struct connection *connection = timer->data;
-    connection->user->on_timer(connection);
+    connection->handler->on_timer(connection);
 }
 
 void connection_set_timer(struct connection *connection, uint64_t timeout_ms)
@@ -217,7 +217,7 @@ struct connection *connection_connect(struct net *net, uint64_t to_id,
     connection->key_id = key_id;
     connection->address = *address;
     connection->peer.purpose = purpose;
-    connection->user = net_user_of(purpose);
+    connection->handler = net_handler_of(purpose);
     connection->user_data = user_data;
     (void)sockaddr_from(address, sockaddr_family(address), &sockaddr);
     (void)uv_timer_start(&connection->timer, on_setup_timeout, net->config.connect_timeout_ms, 0);

@@ -20,7 +20,7 @@ struct net;
 struct connection;
 
 /* These callbacks run only from the event loop, and may close the connection. */
-struct connection_user {
+struct connection_handler {
     void (*on_open)(struct connection *connection);
     void (*on_chunk)(struct connection *connection, enum seal_chunk chunk, struct bytes plain);
     void (*on_written)(struct connection *connection);
@@ -61,8 +61,9 @@ struct connection {
     uv_tcp_t tcp;
     uv_timer_t timer;
     uv_connect_t connect;
-    struct error pending;               /* A failure to report from the event loop. */
-    const struct connection_user *user; /* NULL until an accepted connection's purpose is known. */
+    struct error pending; /* A failure to report from the event loop. */
+    const struct connection_handler
+        *handler; /* NULL until an accepted connection's purpose is known. */
     void *user_data;
 };
 
@@ -83,7 +84,7 @@ void connection_end(struct connection *connection, const struct error *error, bo
  * strerror(errnum)". Use this for failures inside a public function. */
 void connection_fail_soon(struct connection *connection, int errnum, const char *what);
 /* Closes the connection and counts the verdict. */
-void connection_refuse(struct connection *connection, enum seal_verdict verdict);
+void connection_reject(struct connection *connection, enum seal_verdict verdict);
 void connection_pause(struct connection *connection);
 /* Resumes reading on a later event loop iteration. */
 void connection_resume(struct connection *connection);

@@ -11,7 +11,7 @@
 /* Sets TCP_USER_TIMEOUT (tcp(7)). Gossip peers never pause reading, so one that stalls is dead.
  * This does not suit tunnels, whose readers may pause for an hour, because a zero window also
  * triggers the timeout. */
-static void limit_silence(struct connection *connection)
+static void set_user_timeout(struct connection *connection)
 {
     int fd = -1;
     unsigned timeout_ms = connection->net->config.send_timeout_ms;
@@ -33,12 +33,12 @@ static void opened(struct connection *connection)
         (void)uv_read_stop((uv_stream_t *)&connection->tcp);
     if (net->callbacks.admits != NULL && !connection->peer.is_client &&
         !net->callbacks.admits(net->callbacks.context, connection->peer.id)) {
-        connection_refuse(connection, SEAL_BANNED);
+        connection_reject(connection, SEAL_BANNED);
         return;
     }
     if (net->pairs != NULL && connection->peer.purpose == SEAL_PURPOSE_GOSSIP &&
         !connection->peer.is_client)
-        seal_pairs_meet(net->pairs, connection->peer.public_key);
+        seal_pairs_learn(net->pairs, connection->peer.public_key);
     if (connection->outgoing) {
         net->stats.streams_opened++;
     } else {
@@ -47,19 +47,19 @@ static void opened(struct connection *connection)
          * watch. */
         if ((connection->peer.purpose != SEAL_PURPOSE_HTTP && connection->peer.is_client) ||
             (connection->peer.purpose == SEAL_PURPOSE_WATCH && connection->peer.by_token)) {
-            connection_refuse(connection, SEAL_BAD_FLAGS);
+            connection_reject(connection, SEAL_BAD_FLAGS);
             return;
         }
         net->stats.streams_accepted++;
-        connection->user = net_user_of(connection->peer.purpose);
+        connection->handler = net_handler_of(connection->peer.purpose);
     }
     if (connection->peer.purpose == SEAL_PURPOSE_GOSSIP)
-        limit_silence(connection);
-    connection->user->on_open(connection);
+        set_user_timeout(connection);
+    connection->handler->on_open(connection);
 }
 
 /* Feeds the handshake, and returns the number of bytes consumed. */
-static size_t shake(struct connection *connection, struct bytes in)
+static size_t feed_handshake(struct connection *connection, struct bytes in)
 {
     uint8_t out[SEAL_HANDSHAKE_OUT_BYTES_MAX];
     size_t out_bytes = 0;
@@ -74,7 +74,7 @@ static size_t shake(struct connection *connection, struct bytes in)
     if (verdict == SEAL_OK)
         opened(connection);
     else if (verdict != SEAL_MORE)
-        connection_refuse(connection, verdict);
+        connection_reject(connection, verdict);
     return used_bytes;
 }
 
@@ -94,11 +94,11 @@ static size_t take_frame(struct connection *connection, struct bytes in)
         (connection->fin_received || (chunk == SEAL_CHUNK_FIN && plain_bytes > 0)))
         verdict = SEAL_BAD_FLAGS; /* FIN must be empty and last. */
     if (verdict != SEAL_OK) {
-        connection_refuse(connection, verdict);
+        connection_reject(connection, verdict);
         return 0;
     }
     connection->fin_received = chunk == SEAL_CHUNK_FIN;
-    connection->user->on_chunk(connection, chunk, (struct bytes){net->plain, plain_bytes});
+    connection->handler->on_chunk(connection, chunk, (struct bytes){net->plain, plain_bytes});
     return used_bytes;
 }
 
@@ -115,7 +115,7 @@ static size_t process(struct connection *connection, struct bytes in)
     while (wants_more(connection) && done_bytes < in.size_bytes) {
         struct bytes rest = {in.data + done_bytes, in.size_bytes - done_bytes};
         size_t used_bytes = connection->state == CONNECTION_HANDSHAKE
-                                ? shake(connection, rest)
+                                ? feed_handshake(connection, rest)
                                 : take_frame(connection, rest);
         if (used_bytes == 0)
             break;
@@ -132,8 +132,8 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
 }
 
 /* A peer rejects a handshake without giving a reason, so this lists the possible causes. */
-static void explain_refusal(const struct connection *connection, const char *address,
-                            struct error *ret_error)
+static void explain_rejection(const struct connection *connection, const char *address,
+                              struct error *ret_error)
 {
     uint64_t expires_wall_s = connection->net->cluster.token_expires_wall_s;
     char text[32] = "";
@@ -166,7 +166,7 @@ static void read_ended(struct connection *connection, int status)
     }
     (void)address_format(&connection->address, text);
     if (connection->state == CONNECTION_HANDSHAKE)
-        explain_refusal(connection, text, &error);
+        explain_rejection(connection, text, &error);
     else
         (void)error_set(&error, ERROR_UNAVAILABLE, "%s closed the connection unexpectedly", text);
     connection_end(connection, &error, false);

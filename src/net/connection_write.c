@@ -15,8 +15,8 @@ static void on_write_done(uv_write_t *request, int status)
         return;
     if (status < 0)
         connection_fail_errno(connection, -status, "lost the connection to");
-    else if (connection->state == CONNECTION_OPEN && connection->user != NULL)
-        connection->user->on_written(connection);
+    else if (connection->state == CONNECTION_OPEN && connection->handler != NULL)
+        connection->handler->on_written(connection);
 }
 
 struct write *connection_write_new(size_t size_bytes)

@@ -13,8 +13,8 @@
 #define SOURCE_OFFSET  ((uint32_t)SKF_NET_OFF + 12)
 #define PASS           UINT32_MAX /* Accept the whole packet. */
 
-int net_shut_out(struct net *net, const struct address *subnet, uint8_t prefix_bits,
-                 struct error *error)
+int net_block_subnet(struct net *net, const struct address *subnet, uint8_t prefix_bits,
+                     struct error *error)
 {
     ASSERT(address_is_ipv4(subnet) && prefix_bits > 0 && prefix_bits <= 32);
     uint32_t mask = UINT32_MAX << (32 - prefix_bits);

@@ -93,10 +93,10 @@ static void deliver(struct connection *connection, struct bytes message)
         net->callbacks.on_stream_message(net->callbacks.context, &origin, message);
 }
 
-static void refuse_size(struct connection *connection)
+static void reject_size(struct connection *connection)
 {
     struct error error = ERROR_INIT;
-    connection->net->stats.streams_refused[SEAL_TOO_LONG]++;
+    connection->net->stats.streams_rejected[SEAL_TOO_LONG]++;
     (void)error_set(&error, ERROR_LIMIT, "a message is longer than %zu bytes",
                     NET_MESSAGE_BYTES_MAX);
     connection_end(connection, &error, false);
@@ -112,7 +112,7 @@ static bool assemble(struct connection *connection, struct bytes plain)
     net->assembling_bytes += messages->assembling.size_bytes - before_bytes;
     if (!messages->assembling.overflowed && net->assembling_bytes <= ASSEMBLING_BYTES_MAX)
         return true;
-    refuse_size(connection);
+    reject_size(connection);
     return false;
 }
 
@@ -185,7 +185,7 @@ static void on_end(struct connection *connection, const struct error *error, boo
         net->callbacks.on_stream_failed(net->callbacks.context, id, &connection->address, error);
 }
 
-const struct connection_user message_user = {
+const struct connection_handler message_handler = {
     .on_open = on_open,
     .on_chunk = on_chunk,
     .on_written = on_written,
@@ -198,8 +198,8 @@ const struct connection_user message_user = {
 static bool serves(const struct connection *connection, uint64_t to_id,
                    const struct address *address)
 {
-    if (connection->user != &message_user || connection->fin_sent || connection->fin_received ||
-        connection->pending.code != ERROR_NONE)
+    if (connection->handler != &message_handler || connection->fin_sent ||
+        connection->fin_received || connection->pending.code != ERROR_NONE)
         return false;
     if (to_id == 0)
         return connection->outgoing && address_equal(&connection->address, address);
@@ -259,7 +259,7 @@ int net_send_stream_message_under(struct net *net, uint64_t to_id, const struct 
     ASSERT(message.size_bytes <= NET_MESSAGE_BYTES_MAX);
     struct connection *connection = find(net, to_id, address, key_id);
     if (connection == NULL) {
-        if (net_check_room(net, error) != 0)
+        if (net_check_capacity(net, error) != 0)
             return -1;
         connection =
             connection_connect(net, to_id, address, SEAL_PURPOSE_GOSSIP, key_id, messages_new());
@@ -280,7 +280,7 @@ void net_forget_peer(struct net *net, uint64_t id)
     for (connection = TAILQ_FIRST(&net->connections); connection != NULL; connection = next) {
         next = TAILQ_NEXT(connection, entry);
         uint64_t peer_id = connection->peer.id != 0 ? connection->peer.id : connection->expected_id;
-        if (connection->user == &tunnel_user || peer_id != id)
+        if (connection->handler == &tunnel_handler || peer_id != id)
             continue;
         if (connection == net->watch)
             net->watch = NULL;

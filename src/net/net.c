@@ -145,9 +145,9 @@ int net_open_client(uv_loop_t *loop, const struct seal_cluster *cluster, struct 
     return 0;
 }
 
-int net_open_guest(uv_loop_t *loop, const struct seal_cluster *cluster,
-                   const struct seal_identity *identity, const struct net_callbacks *callbacks,
-                   struct net **ret_net, struct error *error)
+int net_open_joiner(uv_loop_t *loop, const struct seal_cluster *cluster,
+                    const struct seal_identity *identity, const struct net_callbacks *callbacks,
+                    struct net **ret_net, struct error *error)
 {
     if (seal_init(error) != 0)
         return -1;
@@ -238,20 +238,20 @@ void net_leave_address(struct net *net, const struct address *address)
     }
 }
 
-const struct connection_user *net_user_of(enum seal_purpose purpose)
+const struct connection_handler *net_handler_of(enum seal_purpose purpose)
 {
     switch (purpose) {
     case SEAL_PURPOSE_GOSSIP:
-        return &message_user;
+        return &message_handler;
     case SEAL_PURPOSE_HTTP:
-        return &tunnel_user;
+        return &tunnel_handler;
     case SEAL_PURPOSE_WATCH:
-        return &watch_user;
+        return &watch_handler;
     }
     UNREACHABLE();
 }
 
-int net_check_room(struct net *net, struct error *error)
+int net_check_capacity(struct net *net, struct error *error)
 {
     ASSERT(!net->closing);
     if (net->connections_count < net->config.connections_max)

@@ -60,12 +60,12 @@ void accept_ready(struct net *net);
 /* net.c */
 void net_handle_closed(struct net *net);
 /* Fails with ERROR_LIMIT if the connection limit is reached. */
-int net_check_room(struct net *net, struct error *error);
+int net_check_capacity(struct net *net, struct error *error);
 
 /* message.c, tunnel.c, watch.c: the handler for each connection purpose. */
-extern const struct connection_user message_user;
-extern const struct connection_user tunnel_user;
-extern const struct connection_user watch_user;
-const struct connection_user *net_user_of(enum seal_purpose purpose);
+extern const struct connection_handler message_handler;
+extern const struct connection_handler tunnel_handler;
+extern const struct connection_handler watch_handler;
+const struct connection_handler *net_handler_of(enum seal_purpose purpose);
 
 #endif

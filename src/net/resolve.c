@@ -72,7 +72,7 @@ static void end(struct net_resolve *resolve)
     uv_close((uv_handle_t *)&resolve->timer, on_timer_closed);
 }
 
-static void on_tell(uv_timer_t *timer)
+static void on_deliver(uv_timer_t *timer)
 {
     struct net_resolve *resolve = timer->data;
     net_resolve_callback callback = resolve->callback;
@@ -86,7 +86,7 @@ static void on_tell(uv_timer_t *timer)
 static void finish(struct net_resolve *resolve)
 {
     resolve->finished = true;
-    (void)uv_timer_start(&resolve->timer, on_tell, 0, 0);
+    (void)uv_timer_start(&resolve->timer, on_deliver, 0, 0);
 }
 
 /* ---- c-ares integration */
@@ -186,7 +186,7 @@ static void on_answer(void *context, int status, int timeouts, struct ares_addri
     finish(resolve);
 }
 
-static void ask(struct net_resolve *resolve)
+static void start_query(struct net_resolve *resolve)
 {
     struct ares_options options = {.sock_state_cb = on_socket_state,
                                    .sock_state_cb_data = resolve,
@@ -263,7 +263,7 @@ struct net_resolve *net_resolve(uv_loop_t *loop, const char *text, uint16_t port
     } else if (parse_host(resolve, text, port_default, &resolve->error) != 0) {
         finish(resolve);
     } else {
-        ask(resolve);
+        start_query(resolve);
     }
     return resolve;
 }

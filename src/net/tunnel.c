@@ -35,7 +35,7 @@ int net_tunnel_open(struct net *net, uint64_t to_id, const struct address *addre
                     struct error *error)
 {
     ASSERT(callbacks->on_closed != NULL);
-    if (net_check_room(net, error) != 0)
+    if (net_check_capacity(net, error) != 0)
         return -1;
     struct net_tunnel *tunnel = tunnel_new(net);
     tunnel->callbacks = *callbacks;
@@ -140,7 +140,7 @@ static void on_end(struct connection *connection, const struct error *error, boo
     mem_free(tunnel);
 }
 
-const struct connection_user tunnel_user = {
+const struct connection_handler tunnel_handler = {
     .on_open = on_open,
     .on_chunk = on_chunk,
     .on_written = on_written,

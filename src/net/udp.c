@@ -38,12 +38,12 @@ struct udp {
 };
 
 /* Derives the pairwise key for a node on first contact. */
-static void meet(struct net *net, uint64_t id)
+static void ensure_pair_key(struct net *net, uint64_t id)
 {
     uint8_t public_key[SEAL_PUBLIC_KEY_BYTES];
     if (id != 0 && net->callbacks.find_key != NULL && seal_pairs_find(net->pairs, id) == NULL &&
         net->callbacks.find_key(net->callbacks.context, id, public_key))
-        seal_pairs_meet(net->pairs, public_key);
+        seal_pairs_learn(net->pairs, public_key);
 }
 
 /* ---- Receiving */
@@ -54,19 +54,20 @@ static void take_datagram(struct net *net, const struct address *from, struct by
     struct seal_opened opened;
     net->stats.datagram_bytes_in += datagram.size_bytes;
     if (datagram.size_bytes >= SEAL_DATAGRAM_HEADER_BYTES)
-        meet(net, seal_datagram_claimed_sender(datagram));
+        ensure_pair_key(net, seal_datagram_unverified_sender(datagram));
     enum seal_verdict verdict = seal_datagram_open(&net->cluster, &net->sender, net->pairs,
                                                    net->replay, datagram, plain, &opened);
     if (verdict == SEAL_OK && net->callbacks.admits != NULL &&
         !net->callbacks.admits(net->callbacks.context, opened.sender_id))
         verdict = SEAL_BANNED;
     if (verdict != SEAL_OK) {
-        net->stats.datagrams_refused[verdict]++;
+        net->stats.datagrams_rejected[verdict]++;
         if (verdict == SEAL_UNKNOWN_KEY && net->callbacks.on_unknown_key != NULL)
             net->callbacks.on_unknown_key(net->callbacks.context, from,
-                                          seal_datagram_claimed_sender(datagram), datagram.data[1]);
-        if (verdict == SEAL_TWIN && net->callbacks.on_twin != NULL)
-            net->callbacks.on_twin(net->callbacks.context, from);
+                                          seal_datagram_unverified_sender(datagram),
+                                          datagram.data[1]);
+        if (verdict == SEAL_DUPLICATE && net->callbacks.on_duplicate_identity != NULL)
+            net->callbacks.on_duplicate_identity(net->callbacks.context, from);
         return;
     }
     net->stats.datagrams_in++;
@@ -180,7 +181,7 @@ int net_send_datagram(struct net *net, uint64_t to_id, const struct address *add
         net->stats.datagrams_send_failed++;
         return EAFNOSUPPORT;
     }
-    meet(net, to_id);
+    ensure_pair_key(net, to_id);
     size_t size_bytes =
         seal_datagram_seal(&net->cluster, &net->sender, net->pairs, to_id, payload, datagram);
     int errnum = ENOKEY;

@@ -10,7 +10,7 @@ static void drop_earlier(const struct connection *connection)
     struct connection *other, *next;
     for (other = TAILQ_FIRST(&connection->net->connections); other != NULL; other = next) {
         next = TAILQ_NEXT(other, entry);
-        if (other != connection && !other->outgoing && other->user == &watch_user &&
+        if (other != connection && !other->outgoing && other->handler == &watch_handler &&
             other->peer.id == connection->peer.id)
             connection_end(other, NULL, true);
     }
@@ -27,7 +27,7 @@ static void on_chunk(struct connection *connection, enum seal_chunk chunk, struc
 {
     (void)chunk;
     (void)plain;
-    connection_refuse(connection, SEAL_BAD_FLAGS);
+    connection_reject(connection, SEAL_BAD_FLAGS);
 }
 
 static void on_written(struct connection *connection)
@@ -47,7 +47,7 @@ static void on_end(struct connection *connection, const struct error *error, boo
         net->callbacks.on_watch_lost(net->callbacks.context, connection->expected_id);
 }
 
-const struct connection_user watch_user = {
+const struct connection_handler watch_handler = {
     .on_open = on_open,
     .on_chunk = on_chunk,
     .on_written = on_written,
@@ -67,7 +67,7 @@ int net_watch(struct net *net, uint64_t id, const struct address *address, struc
     leave(net);
     if (id == 0)
         return 0;
-    if (net_check_room(net, error) != 0)
+    if (net_check_capacity(net, error) != 0)
         return -1;
     net->watch = connection_connect(net, id, address, SEAL_PURPOSE_WATCH, 0, NULL);
     return 0;

@@ -7,7 +7,7 @@
 #include "base/hash.h"
 
 /* Domain separation: keeps slot hashes distinct from other protocol hashes of the same bytes. */
-#define CHAIN_SEED 0x73686F616C636861u
+#define SLOT_HASH_SEED 0x73686F616C636861u
 
 uint64_t place_neg_log2(uint64_t hash)
 {
@@ -47,7 +47,7 @@ uint64_t place_score(const uint8_t workload_uid[static 16], uint32_t ordinal, ui
         key[20 + i] = (uint8_t)(node >> (56 - 8 * i));
     if (weight > PLACE_WEIGHT_MAX)
         weight = PLACE_WEIGHT_MAX;
-    return (weight << 32) / place_neg_log2(hash64(key, sizeof(key), CHAIN_SEED));
+    return (weight << 32) / place_neg_log2(hash64(key, sizeof(key), SLOT_HASH_SEED));
 }
 
 static int compare_candidates(const void *left, const void *right)
@@ -65,8 +65,8 @@ static int compare_candidates(const void *left, const void *right)
     return a->node < b->node ? -1 : a->node > b->node;
 }
 
-void place_chain(const uint8_t workload_uid[static 16], uint32_t ordinal,
-                 struct place_candidate *candidates, size_t candidates_count)
+void place_sort_preference_list(const uint8_t workload_uid[static 16], uint32_t ordinal,
+                                struct place_candidate *candidates, size_t candidates_count)
 {
     for (size_t i = 0; i < candidates_count; i++)
         candidates[i].score =

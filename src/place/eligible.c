@@ -13,7 +13,7 @@ static bool bytes_equal_text(struct bytes bytes, const char *text)
     return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
 
-static bool selector_matches(const struct spec_pairs *selector, const struct wire_member *member)
+static bool selector_matches(const struct model_pairs *selector, const struct wire_member *member)
 {
     for (size_t i = 0; i < selector->count; i++) {
         bool found = false;
@@ -26,7 +26,7 @@ static bool selector_matches(const struct spec_pairs *selector, const struct wir
     return true;
 }
 
-static bool requirement_holds(const struct spec_node_requirement *requirement,
+static bool requirement_holds(const struct model_node_requirement *requirement,
                               const struct wire_member *member)
 {
     const struct bytes *value = NULL;
@@ -38,25 +38,25 @@ static bool requirement_holds(const struct spec_node_requirement *requirement,
     for (size_t i = 0; i < requirement->values_count && value != NULL; i++)
         listed = listed || bytes_equal_text(*value, requirement->values[i]);
     switch (requirement->operator) {
-    case SPEC_NODE_IN:
+    case MODEL_NODE_IN:
         return listed;
-    case SPEC_NODE_NOT_IN:
+    case MODEL_NODE_NOT_IN:
         return !listed;
-    case SPEC_NODE_EXISTS:
+    case MODEL_NODE_EXISTS:
         return value != NULL;
-    case SPEC_NODE_DOES_NOT_EXIST:
+    case MODEL_NODE_DOES_NOT_EXIST:
         return value == NULL;
-    case SPEC_NODE_GREATER:
-    case SPEC_NODE_LESS:
+    case MODEL_NODE_GREATER:
+    case MODEL_NODE_LESS:
         break;
     }
     return value != NULL &&
-           spec_number_parse((const char *)value->data, value->size_bytes, &number) &&
-           (requirement->operator== SPEC_NODE_GREATER ? number > requirement->number
-                                                      : number<requirement->number);
+           model_number_parse((const char *)value->data, value->size_bytes, &number) &&
+           (requirement->operator== MODEL_NODE_GREATER ? number > requirement->number
+                                                       : number<requirement->number);
 }
 
-static bool all_hold(const struct spec_node_term *term, const struct wire_member *member)
+static bool all_hold(const struct model_node_term *term, const struct wire_member *member)
 {
     size_t held_count = 0;
     while (held_count < term->requirements_count &&
@@ -65,7 +65,8 @@ static bool all_hold(const struct spec_node_term *term, const struct wire_member
     return held_count == term->requirements_count;
 }
 
-static bool affinity_matches(const struct spec_workload *workload, const struct wire_member *member)
+static bool affinity_matches(const struct model_workload *workload,
+                             const struct wire_member *member)
 {
     for (size_t i = 0; i < workload->node_terms_count; i++)
         if (workload->node_terms[i].requirements_count > 0 &&
@@ -74,14 +75,14 @@ static bool affinity_matches(const struct spec_workload *workload, const struct 
     return workload->node_terms_count == 0;
 }
 
-bool place_is_chosen(const struct spec_workload *workload, const struct wire_member *member)
+bool place_matches_node(const struct model_workload *workload, const struct wire_member *member)
 {
     return selector_matches(&workload->node_selector, member) && affinity_matches(workload, member);
 }
 
 /* Unlike a required term, an empty preferred term matches every node (Kubernetes:
  * PreferredSchedulingTerm). */
-int64_t place_node_points(const struct spec_workload *workload, const struct wire_member *member)
+int64_t place_node_points(const struct model_workload *workload, const struct wire_member *member)
 {
     int64_t points = 0;
     for (size_t i = 0; i < workload->node_preferences_count; i++)
@@ -99,25 +100,25 @@ static void copy_text(struct bytes bytes, char text[static TAINT_TEXT_BYTES_MAX]
     text[size_bytes] = '\0';
 }
 
-static enum spec_taint_effect effect_of(struct bytes effect)
+static enum model_taint_effect effect_of(struct bytes effect)
 {
     if (bytes_equal_text(effect, "PreferNoSchedule"))
-        return SPEC_TAINT_PREFER_NO_SCHEDULE;
+        return MODEL_TAINT_PREFER_NO_SCHEDULE;
     if (bytes_equal_text(effect, "NoExecute"))
-        return SPEC_TAINT_NO_EXECUTE;
-    return SPEC_TAINT_NO_SCHEDULE; /* An unknown effect keeps pods away. */
+        return MODEL_TAINT_NO_EXECUTE;
+    return MODEL_TAINT_NO_SCHEDULE; /* An unknown effect keeps pods away. */
 }
 
-static bool tolerates(const struct spec_workload *workload, const char *key, const char *value,
-                      enum spec_taint_effect effect)
+static bool tolerates(const struct model_workload *workload, const char *key, const char *value,
+                      enum model_taint_effect effect)
 {
     for (size_t i = 0; i < workload->tolerations_count; i++)
-        if (spec_toleration_matches(&workload->tolerations[i], key, value, effect))
+        if (model_toleration_matches(&workload->tolerations[i], key, value, effect))
             return strcmp(key, PLACE_TAINT_LEAVING) != 0;
     return false;
 }
 
-static bool tolerated(const struct spec_workload *workload, const struct wire_taint *taint)
+static bool tolerated(const struct model_workload *workload, const struct wire_taint *taint)
 {
     char key[TAINT_TEXT_BYTES_MAX] = "";
     char value[TAINT_TEXT_BYTES_MAX] = "";
@@ -127,7 +128,7 @@ static bool tolerated(const struct spec_workload *workload, const struct wire_ta
 }
 
 /* Returns true if the requests exceed the node's total capacity. `reason` may be NULL. */
-static bool is_too_small(const struct spec_requests *requests,
+static bool is_too_small(const struct model_requests *requests,
                          const struct wire_resources *capacity, char *reason)
 {
     if (is_short_of("pods", AMOUNT_COUNT, 1, 0, capacity->pods, reason) ||
@@ -149,59 +150,59 @@ static bool is_too_small(const struct spec_requests *requests,
     return false;
 }
 
-enum place_verdict place_eligible(const struct spec_workload *workload,
+enum place_verdict place_eligible(const struct model_workload *workload,
                                   const struct wire_member *member)
 {
     if (workload->node_name[0] != '\0' && !bytes_equal_text(member->name, workload->node_name))
         return PLACE_OTHER_NODE_NAMED;
     if (member->unschedulable &&
-        !tolerates(workload, "node.kubernetes.io/unschedulable", "", SPEC_TAINT_NO_SCHEDULE))
+        !tolerates(workload, "node.kubernetes.io/unschedulable", "", MODEL_TAINT_NO_SCHEDULE))
         return PLACE_CORDONED;
     if (!selector_matches(&workload->node_selector, member))
         return PLACE_SELECTOR;
     if (!affinity_matches(workload, member))
         return PLACE_AFFINITY;
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) != SPEC_TAINT_PREFER_NO_SCHEDULE &&
+        if (effect_of(member->taints[i].effect) != MODEL_TAINT_PREFER_NO_SCHEDULE &&
             !tolerated(workload, &member->taints[i]))
             return PLACE_TAINT;
     return is_too_small(&workload->requests, &member->capacity, NULL) ? PLACE_TOO_SMALL
                                                                       : PLACE_ELIGIBLE;
 }
 
-bool place_is_tainted(const struct spec_workload *workload, const struct wire_member *member)
+bool place_is_tainted(const struct model_workload *workload, const struct wire_member *member)
 {
     if (member->unschedulable &&
-        !tolerates(workload, "node.kubernetes.io/unschedulable", "", SPEC_TAINT_NO_SCHEDULE))
+        !tolerates(workload, "node.kubernetes.io/unschedulable", "", MODEL_TAINT_NO_SCHEDULE))
         return true;
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) != SPEC_TAINT_PREFER_NO_SCHEDULE &&
+        if (effect_of(member->taints[i].effect) != MODEL_TAINT_PREFER_NO_SCHEDULE &&
             !tolerated(workload, &member->taints[i]))
             return true;
     return false;
 }
 
-bool place_repels(const struct wire_member *member)
+bool place_has_no_execute_taint(const struct wire_member *member)
 {
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) == SPEC_TAINT_NO_EXECUTE)
+        if (effect_of(member->taints[i].effect) == MODEL_TAINT_NO_EXECUTE)
             return true;
     return false;
 }
 
-bool place_evicts(const struct spec_workload *workload, const struct wire_member *member)
+bool place_evicts(const struct model_workload *workload, const struct wire_member *member)
 {
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) == SPEC_TAINT_NO_EXECUTE &&
+        if (effect_of(member->taints[i].effect) == MODEL_TAINT_NO_EXECUTE &&
             !tolerated(workload, &member->taints[i]))
             return true;
     return false;
 }
 
-bool place_avoided(const struct spec_workload *workload, const struct wire_member *member)
+bool place_avoided(const struct model_workload *workload, const struct wire_member *member)
 {
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) == SPEC_TAINT_PREFER_NO_SCHEDULE &&
+        if (effect_of(member->taints[i].effect) == MODEL_TAINT_PREFER_NO_SCHEDULE &&
             !tolerated(workload, &member->taints[i]))
             return true;
     return false;
@@ -228,7 +229,7 @@ static const char *verdict_text(enum place_verdict verdict)
     UNREACHABLE();
 }
 
-enum place_verdict place_explain(const struct spec_workload *workload,
+enum place_verdict place_explain(const struct model_workload *workload,
                                  const struct wire_member *member,
                                  char reason[static PLACE_REASON_BYTES])
 {

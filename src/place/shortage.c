@@ -7,44 +7,44 @@
 #include "spec/amount.h"
 #include "spec/quantity.h"
 
-_Static_assert(SPEC_QUANTITY_TEXT_BYTES_MAX == SPEC_AMOUNT_TEXT_BYTES_MAX, "one buffer for both");
+_Static_assert(MODEL_QUANTITY_TEXT_BYTES_MAX == MODEL_AMOUNT_TEXT_BYTES_MAX, "one buffer for both");
 
 static void format(enum amount_unit unit, uint64_t value, bool exact,
-                   char text[static SPEC_AMOUNT_TEXT_BYTES_MAX])
+                   char text[static MODEL_AMOUNT_TEXT_BYTES_MAX])
 {
     if (unit == AMOUNT_MILLI)
-        (void)spec_quantity_format_milli(value, text);
+        (void)model_quantity_format_milli(value, text);
     else if (unit == AMOUNT_BYTES && !exact)
-        (void)spec_amount_bytes(value, text);
+        (void)model_amount_bytes(value, text);
     else
-        (void)snprintf(text, SPEC_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, value);
+        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, value);
 }
 
-bool is_short_of(const char *resource, enum amount_unit unit, uint64_t asked, uint64_t used,
+bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested, uint64_t used,
                  uint64_t capacity, char *reason)
 {
-    char asked_text[SPEC_AMOUNT_TEXT_BYTES_MAX];
-    char free_text[SPEC_AMOUNT_TEXT_BYTES_MAX];
-    char capacity_text[SPEC_AMOUNT_TEXT_BYTES_MAX];
+    char requested_text[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    char free_text[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    char capacity_text[MODEL_AMOUNT_TEXT_BYTES_MAX];
     uint64_t free = used <= capacity ? capacity - used : 0;
-    if (asked == 0 || asked <= free)
+    if (requested == 0 || requested <= free)
         return false;
     if (reason == NULL)
         return true;
-    format(unit, asked, false, asked_text);
+    format(unit, requested, false, requested_text);
     format(unit, free, false, free_text);
     /* Use exact numbers if rounding would make both amounts read the same. */
-    bool exact = strcmp(asked_text, free_text) == 0;
-    format(unit, asked, exact, asked_text);
+    bool exact = strcmp(requested_text, free_text) == 0;
+    format(unit, requested, exact, requested_text);
     format(unit, free, exact, free_text);
     format(unit, capacity, exact, capacity_text);
-    if (asked > capacity)
+    if (requested > capacity)
         (void)snprintf(reason, PLACE_REASON_BYTES,
                        PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, the node has %s", resource,
-                       asked_text, capacity_text);
+                       requested_text, capacity_text);
     else
         (void)snprintf(reason, PLACE_REASON_BYTES,
                        PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, %s of %s free", resource,
-                       asked_text, free_text, capacity_text);
+                       requested_text, free_text, capacity_text);
     return true;
 }

@@ -116,7 +116,7 @@ static uint32_t least_of(struct place_topology *topology, uint32_t domains_min)
     return counted < domains_min || topology->least == UINT32_MAX ? 0 : topology->least;
 }
 
-bool place_rule_allows(const struct spec_pod_rule *rule, struct place_topology *topology,
+bool place_rule_allows(const struct model_pod_rule *rule, struct place_topology *topology,
                        bool counts_itself, size_t node)
 {
     uint32_t domain = topology->domains[node];
@@ -124,19 +124,19 @@ bool place_rule_allows(const struct spec_pod_rule *rule, struct place_topology *
     if (!rule->required)
         return true;
     switch (rule->kind) {
-    case SPEC_RULE_APART:
+    case MODEL_RULE_ANTI_AFFINITY:
         return count == 0;
-    case SPEC_RULE_NEAR:
+    case MODEL_RULE_AFFINITY:
         return domain != PLACE_NO_DOMAIN &&
                (count > 0 || (topology->pods_count == 0 && counts_itself));
-    case SPEC_RULE_SPREAD:
+    case MODEL_RULE_SPREAD:
         break;
     }
     return domain != PLACE_NO_DOMAIN &&
            count + counts_itself <= least_of(topology, rule->domains_min) + rule->skew_max;
 }
 
-bool place_rule_is_broken(const struct spec_pod_rule *rule, struct place_topology *topology,
+bool place_rule_is_broken(const struct model_pod_rule *rule, struct place_topology *topology,
                           size_t node)
 {
     uint32_t domain = topology->domains[node], fullest = 0;
@@ -147,17 +147,18 @@ bool place_rule_is_broken(const struct spec_pod_rule *rule, struct place_topolog
            topology->counts[domain] > least_of(topology, rule->domains_min) + rule->skew_max;
 }
 
-void place_rule_explain(const struct spec_pod_rule *rule, const struct place_topology *topology,
+void place_rule_explain(const struct model_pod_rule *rule, const struct place_topology *topology,
                         size_t node, char reason[static PLACE_REASON_BYTES])
 {
-    if (rule->kind == SPEC_RULE_APART)
+    if (rule->kind == MODEL_RULE_ANTI_AFFINITY)
         (void)snprintf(reason, PLACE_REASON_BYTES,
                        "podAntiAffinity: a conflicting pod has the same %s", rule->topology_key);
     else if (topology->domains[node] == PLACE_NO_DOMAIN)
         (void)snprintf(reason, PLACE_REASON_BYTES, "the node has no label %s, which %s needs",
                        rule->topology_key,
-                       rule->kind == SPEC_RULE_NEAR ? "podAffinity" : "topologySpreadConstraints");
-    else if (rule->kind == SPEC_RULE_NEAR)
+                       rule->kind == MODEL_RULE_AFFINITY ? "podAffinity"
+                                                         : "topologySpreadConstraints");
+    else if (rule->kind == MODEL_RULE_AFFINITY)
         (void)snprintf(reason, PLACE_REASON_BYTES, "podAffinity: no matching pod has the same %s",
                        rule->topology_key);
     else
@@ -166,17 +167,17 @@ void place_rule_explain(const struct spec_pod_rule *rule, const struct place_top
                        rule->topology_key, rule->skew_max);
 }
 
-int64_t place_rule_points(const struct spec_pod_rule *rule, const struct place_topology *topology,
+int64_t place_rule_points(const struct model_pod_rule *rule, const struct place_topology *topology,
                           size_t node)
 {
     int64_t weight = (int64_t)rule->weight;
     int64_t count = place_topology_count(topology, node);
     if (rule->required)
         return 0;
-    if (rule->kind == SPEC_RULE_NEAR)
+    if (rule->kind == MODEL_RULE_AFFINITY)
         return weight * count;
     /* A node without the label comes last when pods are spread. */
-    if (rule->kind == SPEC_RULE_SPREAD && topology->domains[node] == PLACE_NO_DOMAIN)
+    if (rule->kind == MODEL_RULE_SPREAD && topology->domains[node] == PLACE_NO_DOMAIN)
         count = (int64_t)topology->pods_count + 1;
     return -weight * count;
 }

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 
-bool place_price_is_less(const struct place_price *a, const struct place_price *b)
+bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b)
 {
     if (a->highest_priority != b->highest_priority)
         return a->highest_priority < b->highest_priority;
@@ -34,32 +34,32 @@ static bool take(const uint64_t *capacity, const uint64_t *amounts, size_t count
     return true;
 }
 
-bool place_choose_victims(const uint64_t *capacity, const uint64_t *asked, size_t amounts_count,
+bool place_choose_victims(const uint64_t *capacity, const uint64_t *requested, size_t amounts_count,
                           int32_t priority, struct place_occupant *occupants, size_t count,
-                          struct place_price *ret_price)
+                          struct place_cost *ret_cost)
 {
     uint64_t used[PLACE_AMOUNTS_MAX] = {0};
-    *ret_price = (struct place_price){.highest_priority = INT32_MIN};
+    *ret_cost = (struct place_cost){.highest_priority = INT32_MIN};
     ASSERT(amounts_count <= PLACE_AMOUNTS_MAX);
     for (size_t i = 0; i < count; i++) {
-        occupants[i].goes = occupants[i].priority < priority;
-        for (size_t j = 0; j < amounts_count && !occupants[i].goes; j++)
+        occupants[i].is_victim = occupants[i].priority < priority;
+        for (size_t j = 0; j < amounts_count && !occupants[i].is_victim; j++)
             used[j] += occupants[i].amounts[j];
     }
-    if (!take(capacity, asked, amounts_count, used))
+    if (!take(capacity, requested, amounts_count, used))
         return false;
     if (count > 1)
         qsort(occupants, count, sizeof(*occupants), compare_occupants);
     for (size_t i = 0; i < count; i++) {
         struct place_occupant *occupant = &occupants[i];
-        if (!occupant->goes)
+        if (!occupant->is_victim)
             continue;
-        occupant->goes = !take(capacity, occupant->amounts, amounts_count, used);
-        if (!occupant->goes)
+        occupant->is_victim = !take(capacity, occupant->amounts, amounts_count, used);
+        if (!occupant->is_victim)
             continue;
-        ret_price->count++;
-        if (occupant->priority > ret_price->highest_priority)
-            ret_price->highest_priority = occupant->priority;
+        ret_cost->count++;
+        if (occupant->priority > ret_cost->highest_priority)
+            ret_cost->highest_priority = occupant->priority;
     }
     return true;
 }

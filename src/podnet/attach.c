@@ -63,8 +63,8 @@ static void set_mac(struct rtnl_link *link, uint32_t ip)
     nl_addr_put(address);
 }
 
-static int make_pair(struct podnet *podnet, int netns_fd, const struct podnet_attached *pod,
-                     struct error *error)
+static int create_pair(struct podnet *podnet, int netns_fd, const struct podnet_attached *pod,
+                       struct error *error)
 {
     struct rtnl_link *link = rtnl_link_veth_alloc();
     ASSERT(link != NULL);
@@ -103,7 +103,7 @@ int podnet_connect_link(struct podnet *podnet, const struct podnet_attached *pod
     if (podnet_restrict_link(pod->link, error) < 0 ||
         podnet_sysctl("ipv4", pod->link, "route_localnet", route_localnet, error) < 0 ||
         podnet_link_up(podnet->socket, pod->link, &index, error) < 0 ||
-        podnet_add_neighbour(podnet->socket, index, pod->ip, error) < 0)
+        podnet_add_neighbor(podnet->socket, index, pod->ip, error) < 0)
         return -1;
     const struct podnet_route route = {.network = pod->ip,
                                        .prefix_bits = 32,
@@ -121,7 +121,7 @@ static int configure_inside(const struct podnet *podnet, struct nl_sock *inside,
     if (podnet_link_up(inside, "lo", &index, error) < 0 ||
         podnet_link_up(inside, POD_INTERFACE, &index, error) < 0 ||
         podnet_add_address(inside, index, ip, error) < 0 ||
-        podnet_add_neighbour(inside, index, gateway, error) < 0)
+        podnet_add_neighbor(inside, index, gateway, error) < 0)
         return -1;
     const struct podnet_route to_gateway = {.network = gateway, .prefix_bits = 32, .index = index};
     const struct podnet_route to_all = {.index = index, .via = gateway};
@@ -176,8 +176,8 @@ static int attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
 {
     const struct podnet_attached *attached = remember(podnet, pod->id, ip);
     struct nl_sock *inside = open_inside(netns_fd, error);
-    podnet_keep_apart(podnet, ip);
-    int result = inside == NULL || make_pair(podnet, netns_fd, attached, error) < 0 ||
+    podnet_isolate_pod(podnet, ip);
+    int result = inside == NULL || create_pair(podnet, netns_fd, attached, error) < 0 ||
                          podnet_publish(podnet, pod, ip, error) < 0 ||
                          podnet_connect_link(podnet, attached, error) < 0 ||
                          configure_inside(podnet, inside, ip, error) < 0
@@ -198,11 +198,11 @@ int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
         return -1;
     pthread_mutex_lock(&podnet->lock);
     /* Install the rules first, because a connection's first packet determines its NAT. */
-    if (!podnet->settled && !podnet->unsupported)
-        (void)podnet_settle_all(podnet, error);
+    if (!podnet->synced && !podnet->unsupported)
+        (void)podnet_sync_all(podnet, error);
     uint32_t offset = choose(podnet, wanted, error);
     int result = offset != 0 ? attach(podnet, netns_fd, pod, podnet->network + offset, error) : -1;
-    if (result < 0 && offset != 0 && podnet_make_gateway(podnet, error) == 0 &&
+    if (result < 0 && offset != 0 && podnet_create_gateway(podnet, error) == 0 &&
         /* Retry in case the gateway was deleted and the event has not been read yet. */
         pool_reserve(&podnet->pool, offset))
         result = attach(podnet, netns_fd, pod, podnet->network + offset, error);

@@ -33,7 +33,7 @@ static struct nl_msg *new_message(int type, int flags)
     return message;
 }
 
-static int ask_for_flows(struct nl_sock *socket, uint16_t port)
+static int request_flows(struct nl_sock *socket, uint16_t port)
 {
     struct nl_msg *message = new_message(IPCTNL_MSG_CT_GET, NLM_F_DUMP);
     struct nlattr *tuple = nla_nest_start(message, CTA_TUPLE_ORIG | NLA_F_NESTED);
@@ -69,7 +69,7 @@ static uint16_t source_port_in(struct nlattr *tuple)
     return port != NULL ? ntohs(nla_get_u16(port)) : 0;
 }
 
-static bool is_of_machine(uint32_t ip)
+static bool is_local_address(uint32_t ip)
 {
     const struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(ip)};
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -84,10 +84,11 @@ static bool is_of_machine(uint32_t ip)
 static bool is_published(const struct podnet *podnet, struct nlattr *original, struct nlattr *reply)
 {
     uint32_t to = address_in(original, CTA_IP_V4_DST);
-    uint32_t answers = address_in(reply, CTA_IP_V4_SRC);
-    if (to == answers)
-        return is_of_machine(to);
-    return answers >> (32 - podnet->prefix_bits) == podnet->network >> (32 - podnet->prefix_bits);
+    uint32_t reply_source = address_in(reply, CTA_IP_V4_SRC);
+    if (to == reply_source)
+        return is_local_address(to);
+    return reply_source >> (32 - podnet->prefix_bits) ==
+           podnet->network >> (32 - podnet->prefix_bits);
 }
 
 /* Returns true if the flow's backend has left or has another port now, or if the flow never had
@@ -96,14 +97,14 @@ static bool is_stale(const struct podnet *podnet, const struct frontend *fronten
                      struct nlattr *original, struct nlattr *reply)
 {
     uint32_t to = address_in(original, CTA_IP_V4_DST);
-    uint32_t answers = address_in(reply, CTA_IP_V4_SRC);
+    uint32_t reply_source = address_in(reply, CTA_IP_V4_SRC);
     uint16_t port = source_port_in(reply);
     if (frontend->ip != 0
             ? to != frontend->ip
-            : !podnet_is_frontend_address(podnet, to, frontend->port) || !is_of_machine(to))
+            : !podnet_is_frontend_address(podnet, to, frontend->port) || !is_local_address(to))
         return false;
     for (uint32_t i = 0; i < frontend->buckets_count; i++)
-        if (frontend->buckets[i].ip == answers && frontend->buckets[i].port == port)
+        if (frontend->buckets[i].ip == reply_source && frontend->buckets[i].port == port)
             return false;
     return true;
 }
@@ -128,14 +129,14 @@ static void forget_flow(struct podnet *podnet, const struct frontend *frontend,
  * are ignored. */
 static bool read_flows(struct podnet *podnet, const struct frontend *frontend)
 {
-    _Alignas(struct nlmsghdr) uint8_t answer[DUMP_BYTES_MAX];
+    _Alignas(struct nlmsghdr) uint8_t response[DUMP_BYTES_MAX];
     ssize_t size_bytes =
-        recv(nl_socket_get_fd(podnet->flows_socket), answer, sizeof(answer), MSG_DONTWAIT);
+        recv(nl_socket_get_fd(podnet->flows_socket), response, sizeof(response), MSG_DONTWAIT);
     if (size_bytes <= 0)
         return size_bytes < 0 && errno == EINTR;
     int rest_bytes = (int)size_bytes;
-    for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)answer; nlmsg_ok(header, rest_bytes);
-         header = nlmsg_next(header, &rest_bytes))
+    for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)response;
+         nlmsg_ok(header, rest_bytes); header = nlmsg_next(header, &rest_bytes))
         if (NFNL_SUBSYS_ID(header->nlmsg_type) == NFNL_SUBSYS_CTNETLINK)
             forget_flow(podnet, frontend, header);
     return true;
@@ -143,7 +144,7 @@ static bool read_flows(struct podnet *podnet, const struct frontend *frontend)
 
 static void forget(struct podnet *podnet, uint16_t port, const struct frontend *frontend)
 {
-    if (podnet->flows_socket == NULL || ask_for_flows(podnet->flows_socket, port) < 0)
+    if (podnet->flows_socket == NULL || request_flows(podnet->flows_socket, port) < 0)
         return;
     /* The kernel queues the next part of a dump during each read, so there is no need to wait. */
     while (read_flows(podnet, frontend)) {

@@ -40,12 +40,12 @@ static const struct {
 } keys[KEY_KINDS] = {[KEY_ADDRESS] = {"peers", NFT_TYPE_ADDRESS, 4, UINT32_MAX},
                      [KEY_PORT] = {"ports", NFT_TYPE_PORT, 2, UINT16_MAX}};
 
-struct writing {
+struct table_writer {
     struct podnet *podnet;
     const struct podnet_policies *policies;
     struct nft nft;
     bool *written; /* KEY_KINDS flags per policy set. */
-    size_t fences_count;
+    size_t rules_count;
 };
 
 static void name_table(const struct podnet *podnet, char name[static TABLE_NAME_BYTES])
@@ -53,7 +53,7 @@ static void name_table(const struct podnet *podnet, char name[static TABLE_NAME_
     (void)snprintf(name, TABLE_NAME_BYTES, "%s-policies", podnet->name);
 }
 
-bool podnet_is_fences_table(const struct podnet *podnet, const char *table)
+bool podnet_is_policy_table(const struct podnet *podnet, const char *table)
 {
     char name[TABLE_NAME_BYTES];
     name_table(podnet, name);
@@ -109,17 +109,17 @@ static void put_set(struct nft *nft, const char *name, enum key_kind kind,
 
 /* Returns a policy set, or NULL for PODNET_ANY. A set with several ranges is also added to the
  * table as `name`. */
-static const struct number_set *use_set(struct writing *writing, uint32_t index, enum key_kind kind,
-                                        char name[static NAME_BYTES])
+static const struct number_set *use_set(struct table_writer *table_writer, uint32_t index,
+                                        enum key_kind kind, char name[static NAME_BYTES])
 {
     if (index == PODNET_ANY)
         return NULL;
-    ASSERT(index < writing->policies->sets_count);
-    const struct number_set *set = &writing->policies->sets[index];
-    bool *written = &writing->written[(size_t)index * KEY_KINDS + kind];
+    ASSERT(index < table_writer->policies->sets_count);
+    const struct number_set *set = &table_writer->policies->sets[index];
+    bool *written = &table_writer->written[(size_t)index * KEY_KINDS + kind];
     (void)snprintf(name, NAME_BYTES, "%s-%u", keys[kind].set_prefix, (unsigned)index);
     if (set->count != 1 && !*written)
-        put_set(&writing->nft, name, kind, set);
+        put_set(&table_writer->nft, name, kind, set);
     *written = true;
     return set;
 }
@@ -130,23 +130,24 @@ static bool is_own(const struct podnet *podnet, uint32_t ip)
     return (ip ^ podnet->network) >> (32 - podnet->prefix_bits) == 0;
 }
 
-static void put_own_pods(struct writing *writing, const char *set, const struct number_set *pods)
+static void put_own_pods(struct table_writer *table_writer, const char *set,
+                         const struct number_set *pods)
 {
     for (size_t i = 0; i < pods->count; i++)
-        if (is_own(writing->podnet, pods->ranges[i].first))
-            put_key(&writing->nft, set, KEY_ADDRESS, pods->ranges[i].first, false);
+        if (is_own(table_writer->podnet, pods->ranges[i].first))
+            put_key(&table_writer->nft, set, KEY_ADDRESS, pods->ranges[i].first, false);
 }
 
-static void put_selves(struct writing *writing)
+static void put_selves(struct table_writer *table_writer)
 {
-    const struct number_set *known = &writing->policies->known;
-    nft_set(&writing->nft,
+    const struct number_set *known = &table_writer->policies->known;
+    nft_set(&table_writer->nft,
             &(struct nft_set){.name = "selves",
                               .key_type = NFT_TYPE_2(NFT_TYPE_ADDRESS, NFT_TYPE_ADDRESS),
                               .key_bytes = 8});
     for (size_t i = 0; i < known->count; i++) {
         const uint32_t key[] = {htonl(known->ranges[i].first), htonl(known->ranges[i].first)};
-        nft_element_add(&writing->nft, "selves",
+        nft_element_add(&table_writer->nft, "selves",
                         &(struct nft_element){.key = key, .key_bytes = sizeof(key)});
     }
 }
@@ -157,32 +158,32 @@ static bool is_isolated(const struct podnet_tenant *tenant)
 }
 
 /* A new agent adds to this set in the table of its predecessor, so the name must not change. */
-static void put_unknown(struct writing *writing)
+static void put_unknown(struct table_writer *table_writer)
 {
-    const struct podnet_policies *policies = writing->policies;
-    declare_set(&writing->nft, "unknown", KEY_ADDRESS, false);
-    for (size_t i = 0; i < writing->podnet->attached_count; i++) {
-        uint32_t ip = writing->podnet->attached[i].ip;
+    const struct podnet_policies *policies = table_writer->policies;
+    declare_set(&table_writer->nft, "unknown", KEY_ADDRESS, false);
+    for (size_t i = 0; i < table_writer->podnet->attached_count; i++) {
+        uint32_t ip = table_writer->podnet->attached[i].ip;
         size_t j = 0;
         while (j < policies->known.count && policies->known.ranges[j].first != ip)
             j++;
         if (j == policies->known.count)
-            put_key(&writing->nft, "unknown", KEY_ADDRESS, ip, false);
+            put_key(&table_writer->nft, "unknown", KEY_ADDRESS, ip, false);
     }
     for (size_t i = 0; i < policies->tenants_count; i++)
         if (is_isolated(&policies->tenants[i]))
-            put_own_pods(writing, "unknown", &policies->tenants[i].pods);
+            put_own_pods(table_writer, "unknown", &policies->tenants[i].pods);
 }
 
 /* Connections from a node to remote pods use that node's gateway IP as their source. */
-static void put_machines(struct writing *writing)
+static void put_nodes(struct table_writer *table_writer)
 {
-    const struct podnet *podnet = writing->podnet;
-    declare_set(&writing->nft, "machines", KEY_ADDRESS, false);
+    const struct podnet *podnet = table_writer->podnet;
+    declare_set(&table_writer->nft, "machines", KEY_ADDRESS, false);
     for (size_t i = 0; i < podnet->peers_count; i++)
         if (podnet->peers[i].prefix_bits != 0)
-            put_key(&writing->nft, "machines", KEY_ADDRESS, podnet->peers[i].network + POOL_GATEWAY,
-                    false);
+            put_key(&table_writer->nft, "machines", KEY_ADDRESS,
+                    podnet->peers[i].network + POOL_GATEWAY, false);
 }
 
 /* ---- Rules */
@@ -207,13 +208,13 @@ static void put_verdict(struct nft *nft, enum nft_end end, const char *set, int 
     nft_rule_end(nft);
 }
 
-static void put_grant(struct writing *writing, const char *chain, bool outbound,
+static void put_grant(struct table_writer *table_writer, const char *chain, bool outbound,
                       const struct podnet_grant *grant)
 {
-    struct nft *nft = &writing->nft;
+    struct nft *nft = &table_writer->nft;
     char peers_name[NAME_BYTES], ports_name[NAME_BYTES];
-    const struct number_set *peers = use_set(writing, grant->peers, KEY_ADDRESS, peers_name);
-    const struct number_set *ports = use_set(writing, grant->ports, KEY_PORT, ports_name);
+    const struct number_set *peers = use_set(table_writer, grant->peers, KEY_ADDRESS, peers_name);
+    const struct number_set *ports = use_set(table_writer, grant->ports, KEY_PORT, ports_name);
     nft_rule_begin(nft, chain);
     if (peers != NULL)
         match_addresses(nft, outbound ? NFT_DESTINATION : NFT_SOURCE, peers, peers_name);
@@ -229,43 +230,44 @@ static void put_grant(struct writing *writing, const char *chain, bool outbound,
     nft_rule_end(nft);
 }
 
-static void put_fence(struct writing *writing, const struct podnet_fence *fence)
+static void put_policy_rule(struct table_writer *table_writer,
+                            const struct podnet_policy_rule *rule)
 {
-    struct nft *nft = &writing->nft;
+    struct nft *nft = &table_writer->nft;
     char chain[NAME_BYTES], set[NAME_BYTES];
-    if (fence->pods.count == 1 && !is_own(writing->podnet, fence->pods.ranges[0].first))
+    if (rule->pods.count == 1 && !is_own(table_writer->podnet, rule->pods.ranges[0].first))
         return;
-    (void)snprintf(chain, sizeof(chain), "fence-%zu", writing->fences_count);
-    (void)snprintf(set, sizeof(set), "pods-%zu", writing->fences_count++);
-    if (fence->pods.count != 1) {
+    (void)snprintf(chain, sizeof(chain), "fence-%zu", table_writer->rules_count);
+    (void)snprintf(set, sizeof(set), "pods-%zu", table_writer->rules_count++);
+    if (rule->pods.count != 1) {
         declare_set(nft, set, KEY_ADDRESS, false);
-        put_own_pods(writing, set, &fence->pods);
+        put_own_pods(table_writer, set, &rule->pods);
     }
     nft_chain(nft, &(struct nft_chain){.name = chain});
-    for (size_t i = 0; i < fence->grants_count; i++)
-        put_grant(writing, chain, fence->outbound, &fence->grants[i]);
+    for (size_t i = 0; i < rule->grants_count; i++)
+        put_grant(table_writer, chain, rule->outbound, &rule->grants[i]);
     nft_rule_begin(nft, chain);
     nft_verdict(nft, NF_DROP, NULL);
     nft_rule_end(nft);
     nft_rule_begin(nft, "forward");
-    match_addresses(nft, fence->outbound ? NFT_SOURCE : NFT_DESTINATION, &fence->pods, set);
+    match_addresses(nft, rule->outbound ? NFT_SOURCE : NFT_DESTINATION, &rule->pods, set);
     nft_verdict(nft, NFT_JUMP, chain);
     nft_rule_end(nft);
 }
 
-static void put_fences(struct writing *writing, bool outbound)
+static void put_policy_rules(struct table_writer *table_writer, bool outbound)
 {
-    for (size_t i = 0; i < writing->policies->tenants_count; i++) {
-        const struct podnet_tenant *tenant = &writing->policies->tenants[i];
-        for (size_t j = 0; j < tenant->fences_count && !is_isolated(tenant); j++)
-            if (tenant->fences[j].outbound == outbound)
-                put_fence(writing, &tenant->fences[j]);
+    for (size_t i = 0; i < table_writer->policies->tenants_count; i++) {
+        const struct podnet_tenant *tenant = &table_writer->policies->tenants[i];
+        for (size_t j = 0; j < tenant->rules_count && !is_isolated(tenant); j++)
+            if (tenant->rules[j].outbound == outbound)
+                put_policy_rule(table_writer, &tenant->rules[j]);
     }
 }
 
-static void put_forward(struct writing *writing)
+static void put_forward(struct table_writer *table_writer)
 {
-    struct nft *nft = &writing->nft;
+    struct nft *nft = &table_writer->nft;
     nft_chain(nft, &(struct nft_chain){.name = "forward",
                                        .type = "filter",
                                        .hook = NF_INET_FORWARD,
@@ -281,10 +283,10 @@ static void put_forward(struct writing *writing)
     nft_verdict(nft, NF_ACCEPT, NULL);
     nft_rule_end(nft);
     put_verdict(nft, NFT_SOURCE, "unknown", NF_DROP);
-    put_fences(writing, true);
+    put_policy_rules(table_writer, true);
     put_verdict(nft, NFT_SOURCE, "machines", NF_ACCEPT);
     put_verdict(nft, NFT_DESTINATION, "unknown", NF_DROP);
-    put_fences(writing, false);
+    put_policy_rules(table_writer, false);
 }
 
 /* ---- Table */
@@ -304,26 +306,26 @@ static int write_table(struct podnet *podnet, const struct podnet_policies *poli
                        struct error *error)
 {
     char name[TABLE_NAME_BYTES];
-    struct writing writing = {.podnet = podnet, .policies = policies};
+    struct table_writer table_writer = {.podnet = podnet, .policies = policies};
     if (trial)
         (void)snprintf(name, sizeof(name), "%s-trial", podnet->name);
     else
         name_table(podnet, name);
-    nft_init(&writing.nft, name);
-    nft_table(&writing.nft);
-    nft_table_delete(&writing.nft);
+    nft_init(&table_writer.nft, name);
+    nft_table(&table_writer.nft);
+    nft_table_delete(&table_writer.nft);
     if (policies != NULL) {
-        writing.written = MEM_NEW_ARRAY(bool, policies->sets_count *KEY_KINDS + 1);
-        nft_table(&writing.nft);
-        put_selves(&writing);
-        put_unknown(&writing);
-        put_machines(&writing);
-        put_forward(&writing);
-        mem_free(writing.written);
+        table_writer.written = MEM_NEW_ARRAY(bool, policies->sets_count *KEY_KINDS + 1);
+        nft_table(&table_writer.nft);
+        put_selves(&table_writer);
+        put_unknown(&table_writer);
+        put_nodes(&table_writer);
+        put_forward(&table_writer);
+        mem_free(table_writer.written);
     }
     if (trial)
-        nft_table_delete(&writing.nft);
-    return commit(podnet, &writing.nft, error);
+        nft_table_delete(&table_writer.nft);
+    return commit(podnet, &table_writer.nft, error);
 }
 
 /* Isolates the tenants whose rules the kernel rejects, or all tenants if that is not enough. */
@@ -345,33 +347,33 @@ static int write_without_rejected(struct podnet *podnet, const struct podnet_pol
     return write_table(podnet, policies, false, error);
 }
 
-int podnet_set_fences(struct podnet *podnet, const struct podnet_policies *policies,
-                      struct error *error)
+int podnet_set_policies(struct podnet *podnet, const struct podnet_policies *policies,
+                        struct error *error)
 {
     struct error ignored = ERROR_INIT;
     int result = 0;
     pthread_mutex_lock(&podnet->lock);
-    if (policies == NULL && podnet->fenced)
+    if (policies == NULL && podnet->has_policies)
         result = write_table(podnet, NULL, false, error);
     else if (policies != NULL && write_table(podnet, policies, false, &ignored) < 0)
         result = write_without_rejected(podnet, policies, error);
     if (result == 0)
-        podnet->fenced = policies != NULL;
+        podnet->has_policies = policies != NULL;
     pthread_mutex_unlock(&podnet->lock);
     return result;
 }
 
-int podnet_remove_fences(struct podnet *podnet, struct error *error)
+int podnet_remove_policies(struct podnet *podnet, struct error *error)
 {
     return podnet->rules_socket == NULL ? 0 : write_table(podnet, NULL, false, error);
 }
 
-void podnet_keep_apart(struct podnet *podnet, uint32_t ip)
+void podnet_isolate_pod(struct podnet *podnet, uint32_t ip)
 {
     char name[TABLE_NAME_BYTES];
     struct nft nft;
     struct error ignored = ERROR_INIT; /* The table may not exist. */
-    if (!podnet->fenced || podnet->rules_socket == NULL)
+    if (!podnet->has_policies || podnet->rules_socket == NULL)
         return;
     name_table(podnet, name);
     nft_init(&nft, name);

@@ -58,7 +58,7 @@ void podnet_free_frontends(struct podnet *podnet)
 }
 
 /* Returns the index of the owner's first frontend. */
-static size_t place_of(const struct podnet *podnet, const uint8_t owner[static 16])
+static size_t index_of(const struct podnet *podnet, const uint8_t owner[static 16])
 {
     size_t low = 0, high = podnet->frontends_count;
     while (low < high) {
@@ -96,8 +96,9 @@ static const struct frontend *find_same(const struct frontend *frontends, size_t
     return find(frontends, count, other->ip, other->protocol, other->port);
 }
 
-static struct frontend make(const uint8_t owner[static 16], const struct podnet_frontend *wanted,
-                            const struct frontend *before)
+static struct frontend build_frontend(const uint8_t owner[static 16],
+                                      const struct podnet_frontend *wanted,
+                                      const struct frontend *before)
 {
     struct frontend frontend = {.ip = wanted->ip,
                                 .protocol = wanted->protocol,
@@ -139,9 +140,8 @@ static void resize(struct podnet *podnet, size_t place, size_t old_count, size_t
     podnet->frontends_count = all;
 }
 
-static bool takes_place_of_machine(const struct podnet *podnet,
-                                   const struct podnet_frontend *wanted,
-                                   const struct frontend *before)
+static bool shadows_host_port(const struct podnet *podnet, const struct podnet_frontend *wanted,
+                              const struct frontend *before)
 {
     return wanted->ip == 0 && before == NULL &&
            podnet_is_port_held(podnet, wanted->protocol, wanted->port);
@@ -158,7 +158,7 @@ struct change {
 static struct change begin(const struct podnet *podnet, struct nft *nft,
                            const struct podnet_owner *owner)
 {
-    size_t place = place_of(podnet, owner->id);
+    size_t place = index_of(podnet, owner->id);
     struct change change = {.old_count = count_of(podnet, place, owner->id)};
     change.old = MEM_NEW_ARRAY(struct frontend, change.old_count + 1);
     change.new = MEM_NEW_ARRAY(struct frontend, owner->frontends_count + 1);
@@ -168,9 +168,9 @@ static struct change begin(const struct podnet *podnet, struct nft *nft,
         struct podnet_frontend *wanted = &owner->frontends[i];
         const struct frontend *before =
             find(change.old, change.old_count, wanted->ip, wanted->protocol, wanted->port);
-        wanted->refused = takes_place_of_machine(podnet, wanted, before);
-        if (!wanted->refused)
-            change.new[change.new_count++] = make(owner->id, wanted, before);
+        wanted->rejected = shadows_host_port(podnet, wanted, before);
+        if (!wanted->rejected)
+            change.new[change.new_count++] = build_frontend(owner->id, wanted, before);
     }
     for (size_t i = 0; i < change.old_count; i++) {
         const struct frontend *before = &change.old[i];
@@ -187,7 +187,7 @@ static struct change begin(const struct podnet *podnet, struct nft *nft,
 static void finish(struct podnet *podnet, struct nft *nft, const uint8_t id[static 16],
                    const struct change *change)
 {
-    size_t place = place_of(podnet, id);
+    size_t place = index_of(podnet, id);
     for (size_t i = 0; i < change->new_count; i++) {
         const struct frontend *after = &change->new[i];
         const struct frontend *before = find_same(change->old, change->old_count, after);
@@ -239,13 +239,13 @@ int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owner
         changes[i] = begin(podnet, &nft, &owners[i]);
     for (size_t i = 0; i < owners_count; i++)
         finish(podnet, &nft, owners[i].id, &changes[i]);
-    if (!podnet->frontends_settled) /* podnet_sync_frontends() writes them later. */
+    if (!podnet->frontends_synced) /* podnet_sync_frontends() writes them later. */
         nft_fini(&nft);
     /* Another program has modified the table. */
     else if (podnet_commit_frontends(podnet, &nft, error) < 0)
         result = podnet_write_frontends(podnet, error);
     for (size_t i = 0; i < owners_count; i++) {
-        if (podnet->frontends_settled && result == 0)
+        if (podnet->frontends_synced && result == 0)
             forget_flows(podnet, &changes[i]);
         free_change(&changes[i]);
     }
@@ -260,16 +260,16 @@ void podnet_begin_frontends(struct podnet *podnet)
     podnet_free_frontends(podnet);
     podnet->frontends = NULL;
     podnet->frontends_count = podnet->frontends_capacity = 0;
-    podnet->frontends_settled = false;
+    podnet->frontends_synced = false;
     pthread_mutex_unlock(&podnet->lock);
 }
 
-int podnet_settle_frontends(struct podnet *podnet, struct error *error)
+int podnet_sync_frontends(struct podnet *podnet, struct error *error)
 {
     pthread_mutex_lock(&podnet->lock);
-    bool is_new = !podnet->frontends_settled;
+    bool is_new = !podnet->frontends_synced;
     int result = is_new ? podnet_write_frontends(podnet, error) : 0;
-    podnet->frontends_settled = result == 0;
+    podnet->frontends_synced = result == 0;
     for (size_t i = 0; i < podnet->frontends_count && is_new && result == 0; i++)
         if (podnet->frontends[i].protocol == IPPROTO_UDP)
             podnet_forget_frontend_flows(podnet, &podnet->frontends[i]);

@@ -36,8 +36,8 @@
 
 #define LOOPBACK_NETWORK 0x7f000000u
 /* Bucket keys that mean "any host address". No Service has either IP. */
-#define MACHINE_KEY 0u
-#define INSIDE_KEY  1u
+#define HOST_KEY   0u
+#define INSIDE_KEY 1u
 
 /* Bucket counts by number of backends, chosen so that no backend gets over 25% more than another.
  * Bucket numbers start at their count, so the rule for one count never matches the buckets of
@@ -94,7 +94,7 @@ uint32_t podnet_buckets_for(size_t backends_count)
 
 static void put_spread(struct nft *nft, const char *chain, uint32_t buckets, bool sticky)
 {
-    const uint32_t any = htonl(strcmp(chain, "inside") == 0 ? INSIDE_KEY : MACHINE_KEY);
+    const uint32_t any = htonl(strcmp(chain, "inside") == 0 ? INSIDE_KEY : HOST_KEY);
     nft_rule_begin(nft, chain);
     if (strcmp(chain, "virtual") != 0)
         nft_load_value(nft, &any, sizeof(any), 0);
@@ -108,7 +108,7 @@ static void put_spread(struct nft *nft, const char *chain, uint32_t buckets, boo
         nft_load_value(nft, &buckets, sizeof(buckets), 3);
     else
         nft_load_random(nft, buckets, buckets, 3);
-    nft_look_up(nft, buckets_map.name, 0, 0);
+    nft_lookup(nft, buckets_map.name, 0, 0);
     nft_translate_destination(nft, 0, 1);
     nft_rule_end(nft);
 }
@@ -154,12 +154,12 @@ static void put_jumps(const struct podnet *podnet, struct nft *nft, const char *
     put_local_jump(nft, chain, inside_input, "inside");
 }
 
-static void put_masquerade(const struct podnet *podnet, struct nft *nft, bool machine)
+static void put_masquerade(const struct podnet *podnet, struct nft *nft, bool node)
 {
     const uint32_t any = 0;
     nft_rule_begin(nft, "postrouting");
     nft_match_status(nft, IPS_DST_NAT);
-    if (machine)
+    if (node)
         nft_load_value(nft, &any, sizeof(any), 0);
     else
         nft_load_original_address(nft, 0);
@@ -170,7 +170,7 @@ static void put_masquerade(const struct podnet *podnet, struct nft *nft, bool ma
     nft_rule_end(nft);
 }
 
-static void put_refusal(const struct podnet *podnet, struct nft *nft, const char *chain)
+static void put_rejection(const struct podnet *podnet, struct nft *nft, const char *chain)
 {
     nft_rule_begin(nft, chain);
     nft_match_output(nft, podnet->name);
@@ -194,14 +194,14 @@ static void put_rules(const struct podnet *podnet, struct nft *nft)
     put_jumps(podnet, nft, "output", NULL);
     put_masquerade(podnet, nft, false);
     put_masquerade(podnet, nft, true);
-    put_refusal(podnet, nft, "forward");
-    put_refusal(podnet, nft, "outgoing");
+    put_rejection(podnet, nft, "forward");
+    put_rejection(podnet, nft, "outgoing");
     nft_rule_begin(nft, "refuse");
     nft_match_protocol(nft, IPPROTO_TCP);
-    nft_refuse(nft, true);
+    nft_reject(nft, true);
     nft_rule_end(nft);
     nft_rule_begin(nft, "refuse");
-    nft_refuse(nft, false);
+    nft_reject(nft, false);
     nft_rule_end(nft);
 }
 
@@ -307,7 +307,7 @@ int podnet_remove_frontends(struct podnet *podnet, struct error *error)
     nft_init(&nft, name);
     nft_table(&nft);
     nft_table_delete(&nft);
-    podnet->frontends_settled = false;
+    podnet->frontends_synced = false;
     return podnet_commit_frontends(podnet, &nft, error);
 }
 

@@ -61,7 +61,7 @@ static int remove_others(struct podnet *podnet, struct error *error)
                : 0;
 }
 
-int podnet_make_gateway(struct podnet *podnet, struct error *error)
+int podnet_create_gateway(struct podnet *podnet, struct error *error)
 {
     /* Reject unassigned pod IPs immediately instead of sending them to the host's default
      * gateway. */

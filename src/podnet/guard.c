@@ -146,7 +146,7 @@ void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft)
         const struct {
             uint32_t ip;
             uint16_t port[2];
-        } key = {htonl(peer->machine),
+        } key = {htonl(peer->node),
                  {htons(peer->gossip_port != 0 ? peer->gossip_port : podnet->agents_port)}};
         nft_element_add(nft, "gossip",
                         &(struct nft_element){.key = &key, .key_bytes = sizeof(key)});

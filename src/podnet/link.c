@@ -97,23 +97,23 @@ int podnet_add_address(struct nl_sock *socket, int index, uint32_t ip, struct er
                : 0;
 }
 
-int podnet_add_neighbour(struct nl_sock *socket, int index, uint32_t ip, struct error *error)
+int podnet_add_neighbor(struct nl_sock *socket, int index, uint32_t ip, struct error *error)
 {
     char text[16];
     uint8_t mac[PODNET_MAC_BYTES];
     podnet_mac_of(ip, mac);
-    struct rtnl_neigh *neighbour = rtnl_neigh_alloc();
+    struct rtnl_neigh *neighbor = rtnl_neigh_alloc();
     struct nl_addr *address = podnet_nl_addr(ip, 32);
     struct nl_addr *hardware = nl_addr_build(AF_LLC, mac, sizeof(mac));
-    ASSERT(neighbour != NULL && hardware != NULL);
-    rtnl_neigh_set_ifindex(neighbour, index);
-    rtnl_neigh_set_dst(neighbour, address);
-    rtnl_neigh_set_lladdr(neighbour, hardware);
-    rtnl_neigh_set_state(neighbour, NUD_PERMANENT);
-    int code = rtnl_neigh_add(socket, neighbour, NLM_F_CREATE | NLM_F_REPLACE);
+    ASSERT(neighbor != NULL && hardware != NULL);
+    rtnl_neigh_set_ifindex(neighbor, index);
+    rtnl_neigh_set_dst(neighbor, address);
+    rtnl_neigh_set_lladdr(neighbor, hardware);
+    rtnl_neigh_set_state(neighbor, NUD_PERMANENT);
+    int code = rtnl_neigh_add(socket, neighbor, NLM_F_CREATE | NLM_F_REPLACE);
     nl_addr_put(hardware);
     nl_addr_put(address);
-    rtnl_neigh_put(neighbour);
+    rtnl_neigh_put(neighbor);
     podnet_format(ip, text);
     return code < 0 ? podnet_nl_error(error, code, "cannot add neighbor %s", text) : 0;
 }

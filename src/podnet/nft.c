@@ -21,7 +21,7 @@
 /* Fits 20 million elements and stays below the INT_MAX limit of a socket buffer. */
 #define BATCH_BYTES_MAX ((size_t)1000 << 20)
 /* Buffer for a batch's replies: an acknowledgment, or one error per rejected message. */
-#define ANSWER_BYTES_MAX 16384
+#define RESPONSE_BYTES_MAX 16384
 
 void nft_put_u32(struct nl_msg *message, int type, uint32_t value)
 {
@@ -238,7 +238,7 @@ void nft_counter(struct nft *nft, const char *name)
 
 /* ---- Committing */
 
-static int refused(int errnum, struct error *error)
+static int kernel_error(int errnum, struct error *error)
 {
     (void)error_set_errno(error, errnum, "nf_tables");
     switch (errnum) {
@@ -259,31 +259,31 @@ static int refused(int errnum, struct error *error)
 
 /* Reads the replies, which the kernel queues before send() returns: one error per rejected message,
  * and an acknowledgment of the last message. */
-static int read_answers(int fd, uint32_t sequence_first, struct error *error)
+static int read_replies(int fd, uint32_t sequence_first, struct error *error)
 {
-    _Alignas(struct nlmsghdr) uint8_t answer[ANSWER_BYTES_MAX];
+    _Alignas(struct nlmsghdr) uint8_t response[RESPONSE_BYTES_MAX];
     bool acknowledged = false;
     int errnum = 0;
     for (;;) {
-        ssize_t size_bytes = recv(fd, answer, sizeof(answer), MSG_DONTWAIT);
+        ssize_t size_bytes = recv(fd, response, sizeof(response), MSG_DONTWAIT);
         if (size_bytes < 0 && errno == ENOBUFS)
             continue; /* The queue overflowed, but the first replies remain. */
         if (size_bytes <= 0)
             break;
         int rest_bytes = (int)size_bytes;
-        for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)answer;
+        for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)response;
              nlmsg_ok(header, rest_bytes); header = nlmsg_next(header, &rest_bytes)) {
             if (header->nlmsg_type != NLMSG_ERROR || header->nlmsg_seq < sequence_first)
                 continue;
-            const struct nlmsgerr *told = nlmsg_data(header);
+            const struct nlmsgerr *report = nlmsg_data(header);
             acknowledged = true;
             if (errnum == 0)
-                errnum = -told->error;
+                errnum = -report->error;
         }
     }
     if (!acknowledged)
         return error_set(error, ERROR_IO, "nf_tables: no response from the kernel");
-    return errnum == 0 ? 0 : refused(errnum, error);
+    return errnum == 0 ? 0 : kernel_error(errnum, error);
 }
 
 static int send_batch(struct nft *nft, int fd, struct error *error)
@@ -294,11 +294,11 @@ static int send_batch(struct nft *nft, int fd, struct error *error)
     if (nft->messages.overflowed)
         return error_set(error, ERROR_LIMIT, "nf_tables: too many changes for one batch");
     ((struct nlmsghdr *)(void *)(nft->messages.data + last_offset_bytes))->nlmsg_flags |= NLM_F_ACK;
-    int buffer_bytes = (int)nft->messages.size_bytes + ANSWER_BYTES_MAX;
+    int buffer_bytes = (int)nft->messages.size_bytes + RESPONSE_BYTES_MAX;
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &buffer_bytes, sizeof(buffer_bytes));
     ssize_t sent = send(fd, nft->messages.data, nft->messages.size_bytes, 0);
     return sent < 0 ? error_set_errno(error, errno, "nf_tables")
-                    : read_answers(fd, nft->sequence_first, error);
+                    : read_replies(fd, nft->sequence_first, error);
 }
 
 int nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
@@ -316,21 +316,21 @@ int nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
 int nft_read_counter(struct nl_sock *socket, const char *table, const char *name,
                      uint64_t *ret_packets_count, struct error *error)
 {
-    _Alignas(struct nlmsghdr) uint8_t answer[ANSWER_BYTES_MAX];
-    struct nft question = {.table = table, .sequence_next = 1};
-    nft_begin(&question, NFT_MSG_GETOBJ, 0);
-    put_counter(question.message, table, name);
-    nft_end(&question);
+    _Alignas(struct nlmsghdr) uint8_t response[RESPONSE_BYTES_MAX];
+    struct nft request = {.table = table, .sequence_next = 1};
+    nft_begin(&request, NFT_MSG_GETOBJ, 0);
+    put_counter(request.message, table, name);
+    nft_end(&request);
     int fd = nl_socket_get_fd(socket);
-    ssize_t size_bytes = send(fd, question.messages.data, question.messages.size_bytes, 0);
-    nft_fini(&question);
+    ssize_t size_bytes = send(fd, request.messages.data, request.messages.size_bytes, 0);
+    nft_fini(&request);
     if (size_bytes > 0)
-        size_bytes = recv(fd, answer, sizeof(answer), MSG_DONTWAIT);
-    struct nlmsghdr *header = (struct nlmsghdr *)(void *)answer;
+        size_bytes = recv(fd, response, sizeof(response), MSG_DONTWAIT);
+    struct nlmsghdr *header = (struct nlmsghdr *)(void *)response;
     if (size_bytes <= 0 || !nlmsg_ok(header, (int)size_bytes))
         return error_set(error, ERROR_IO, "nf_tables: no response from the kernel");
     if (header->nlmsg_type == NLMSG_ERROR)
-        return refused(-((const struct nlmsgerr *)nlmsg_data(header))->error, error);
+        return kernel_error(-((const struct nlmsgerr *)nlmsg_data(header))->error, error);
     struct nlattr *data = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_OBJ_DATA);
     struct nlattr *packets =
         data != NULL ? nla_find(nla_data(data), nla_len(data), NFTA_COUNTER_PACKETS) : NULL;

@@ -156,7 +156,7 @@ void nft_match_status(struct nft *nft, uint32_t bits);
 /* Matches if the key that starts at `reg` is, or is not, in the set. */
 void nft_match_set(struct nft *nft, const char *set, uint32_t reg, bool inside);
 /* Looks up the key at `reg` in a map and loads its value at `data_reg`. */
-void nft_look_up(struct nft *nft, const char *map, uint32_t reg, uint32_t data_reg);
+void nft_lookup(struct nft *nft, const char *map, uint32_t reg, uint32_t data_reg);
 
 /* Counts the packets that reach this point in the rule. */
 void nft_count(struct nft *nft, const char *counter);
@@ -167,7 +167,7 @@ void nft_translate_source(struct nft *nft, uint32_t address_reg);
 /* Masquerades with a source port in the given range (2 bytes each, in network byte order). */
 void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port_reg);
 /* Rejects the packet with a TCP reset or an ICMP error. Valid only in filter chains. */
-void nft_refuse(struct nft *nft, bool tcp);
+void nft_reject(struct nft *nft, bool tcp);
 /* `verdict` is NF_ACCEPT, NF_DROP, NFT_RETURN, or NFT_JUMP to `chain`. */
 void nft_verdict(struct nft *nft, int verdict, const char *chain);
 

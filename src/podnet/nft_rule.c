@@ -278,7 +278,7 @@ void nft_match_set(struct nft *nft, const char *set, uint32_t reg, bool inside)
     end(nft, expression);
 }
 
-void nft_look_up(struct nft *nft, const char *map, uint32_t reg, uint32_t data_reg)
+void nft_lookup(struct nft *nft, const char *map, uint32_t reg, uint32_t data_reg)
 {
     struct expression expression = begin(nft, "lookup");
     nft_put_text(nft->message, NFTA_LOOKUP_SET, map);
@@ -328,7 +328,7 @@ void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port
     end(nft, expression);
 }
 
-void nft_refuse(struct nft *nft, bool tcp)
+void nft_reject(struct nft *nft, bool tcp)
 {
     const uint8_t port_unreachable = 3; /* RFC 792 */
     struct expression expression = begin(nft, "reject");

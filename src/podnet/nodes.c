@@ -14,10 +14,10 @@
 
 /* Returns false if there is no route to `node`. `ret_on_link` is true if no router is in
  * between. */
-static bool look_up(struct podnet *podnet, uint32_t machine, int *ret_index, bool *ret_on_link)
+static bool find_route(struct podnet *podnet, uint32_t node, int *ret_index, bool *ret_on_link)
 {
     struct rtnl_route *route = NULL;
-    struct nl_addr *to = podnet_nl_addr(machine, 32);
+    struct nl_addr *to = podnet_nl_addr(node, 32);
     int code = rtnl_route_lookup(podnet->socket, to, &route);
     nl_addr_put(to);
     if (code < 0 || route == NULL)
@@ -52,40 +52,40 @@ static int remove_route(struct podnet *podnet, const struct podnet_peer *peer, s
     return 0;
 }
 
-static enum podnet_way choose_way(const struct podnet *podnet, const struct podnet_peer *peer,
-                                  bool on_link)
+static enum podnet_path choose_path(const struct podnet *podnet, const struct podnet_peer *peer,
+                                    bool on_link)
 {
     static const uint8_t none[PODNET_KEY_BYTES] = {0};
     bool encrypts = podnet->encrypts || peer->encrypts;
     if (on_link && !encrypts)
-        return PODNET_WAY_LINK;
+        return PODNET_PATH_LINK;
     if (podnet->wireguard_index != 0 && memcmp(peer->key, none, sizeof(none)) != 0)
-        return PODNET_WAY_WIREGUARD;
-    return peer->may_tunnel && !encrypts ? PODNET_WAY_VXLAN : PODNET_WAY_NONE;
+        return PODNET_PATH_WIREGUARD;
+    return peer->may_tunnel && !encrypts ? PODNET_PATH_VXLAN : PODNET_PATH_NONE;
 }
 
 /* `index` is the interface that leads to the peer. */
-static int open_way(struct podnet *podnet, const struct podnet_peer *peer, enum podnet_way way,
-                    int index, struct podnet_route *route, struct error *error)
+static int open_path(struct podnet *podnet, const struct podnet_peer *peer, enum podnet_path path,
+                     int index, struct podnet_route *route, struct error *error)
 {
-    switch (way) {
-    case PODNET_WAY_LINK:
-        route->via = peer->machine;
+    switch (path) {
+    case PODNET_PATH_LINK:
+        route->via = peer->node;
         route->index = index;
         return 0;
-    case PODNET_WAY_WIREGUARD:
+    case PODNET_PATH_WIREGUARD:
         if (podnet_add_wireguard_peer(podnet, peer, index, error) < 0)
             return -1;
         route->index = podnet->wireguard_index;
         return 0;
-    case PODNET_WAY_VXLAN:
+    case PODNET_PATH_VXLAN:
         if (podnet_open_tunnel(podnet, peer, index, error) < 0)
             return -1;
         route->via = peer->network + POOL_GATEWAY;
         route->index = podnet->tunnel_index;
         route->on_link = true;
         return 0;
-    case PODNET_WAY_NONE:
+    case PODNET_PATH_NONE:
         break;
     }
     return error_set(error, ERROR_INTERNAL, "no route to the pods of a node");
@@ -99,17 +99,17 @@ static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct 
                                  .prefix_bits = peer->prefix_bits,
                                  .source = podnet_gateway_ip(podnet),
                                  .origin = PODNET_ROUTE_ORIGIN};
-    peer->doubted = false;
-    peer->way = PODNET_WAY_NONE;
-    enum podnet_way way = look_up(podnet, peer->machine, &index, &on_link)
-                              ? choose_way(podnet, peer, on_link)
-                              : PODNET_WAY_NONE;
-    if (way == PODNET_WAY_NONE)
+    peer->dirty = false;
+    peer->path = PODNET_PATH_NONE;
+    enum podnet_path path = find_route(podnet, peer->node, &index, &on_link)
+                                ? choose_path(podnet, peer, on_link)
+                                : PODNET_PATH_NONE;
+    if (path == PODNET_PATH_NONE)
         return remove_route(podnet, peer, error);
-    if (open_way(podnet, peer, way, index, &route, error) < 0 ||
+    if (open_path(podnet, peer, path, index, &route, error) < 0 ||
         podnet_add_route(podnet->socket, &route, error) < 0)
         return -1;
-    peer->way = way;
+    peer->path = path;
     return 0;
 }
 
@@ -117,7 +117,7 @@ int podnet_repair_peers(struct podnet *podnet, struct error *error)
 {
     int result = 0;
     for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet->peers[i].prefix_bits != 0 && podnet->peers[i].doubted &&
+        if (podnet->peers[i].prefix_bits != 0 && podnet->peers[i].dirty &&
             connect_peer(podnet, &podnet->peers[i], error) < 0)
             result = -1; /* Continue with the other peers. */
     return result;
@@ -166,19 +166,19 @@ static struct podnet_peer *copy_nodes(struct podnet *podnet, const struct podnet
     size_t count = 0;
     for (size_t i = 0; i < nodes_count; i++) {
         const struct podnet_node *node = &nodes[i];
-        if (!address_is_ipv4(&node->machine))
+        if (!address_is_ipv4(&node->node))
             continue;
         bool has_pods = address_is_ipv4(&node->subnet) &&
                         node->prefix_bits >= PODNET_PREFIX_BITS_MIN &&
                         node->prefix_bits <= PODNET_PREFIX_BITS_MAX;
-        peers[count++] = (struct podnet_peer){.machine = podnet_ip_of(&node->machine),
-                                              .gossip_port = node->machine.port,
+        peers[count++] = (struct podnet_peer){.node = podnet_ip_of(&node->node),
+                                              .gossip_port = node->node.port,
                                               .network = has_pods ? podnet_ip_of(&node->subnet) : 0,
                                               .prefix_bits = has_pods ? node->prefix_bits : 0,
                                               .may_tunnel = node->may_tunnel,
                                               .encrypts = node->encrypts,
                                               .rank = i,
-                                              .doubted = true};
+                                              .dirty = true};
         memcpy(peers[count - 1].key, node->key, sizeof(node->key));
     }
     if (count > 1)
@@ -190,32 +190,31 @@ static struct podnet_peer *copy_nodes(struct podnet *podnet, const struct podnet
 
 static bool is_same(const struct podnet_peer *a, const struct podnet_peer *b)
 {
-    return a->machine == b->machine && a->gossip_port == b->gossip_port &&
-           a->network == b->network && a->prefix_bits == b->prefix_bits &&
-           a->may_tunnel == b->may_tunnel && a->encrypts == b->encrypts &&
-           memcmp(a->key, b->key, sizeof(a->key)) == 0;
+    return a->node == b->node && a->gossip_port == b->gossip_port && a->network == b->network &&
+           a->prefix_bits == b->prefix_bits && a->may_tunnel == b->may_tunnel &&
+           a->encrypts == b->encrypts && memcmp(a->key, b->key, sizeof(a->key)) == 0;
 }
 
 /* Merges the old and new sorted lists. Unchanged peers keep their state, and routes to departed
  * peers are removed. */
-static size_t take_over(struct podnet *podnet, struct podnet_peer *peers, size_t count)
+static size_t merge_peers(struct podnet *podnet, struct podnet_peer *peers, size_t count)
 {
     size_t old = 0, same_count = 0;
     struct error ignored = ERROR_INIT;
     for (size_t i = 0; i < count || old < podnet->peers_count;) {
         struct podnet_peer *before = old < podnet->peers_count ? &podnet->peers[old] : NULL;
         if (before != NULL && i < count && is_same(before, &peers[i])) {
-            peers[i].way = before->way;
-            peers[i].doubted = before->doubted;
+            peers[i].path = before->path;
+            peers[i].dirty = before->dirty;
             same_count++;
             old++;
             i++;
         } else if (before != NULL && (i == count || before->network <= peers[i].network)) {
             bool again = i < count && before->network == peers[i].network &&
                          before->prefix_bits == peers[i].prefix_bits;
-            if (before->prefix_bits != 0 && before->way != PODNET_WAY_NONE && !again)
+            if (before->prefix_bits != 0 && before->path != PODNET_PATH_NONE && !again)
                 (void)remove_route(podnet, before, &ignored);
-            if (before->way == PODNET_WAY_WIREGUARD)
+            if (before->path == PODNET_PATH_WIREGUARD)
                 podnet_remove_wireguard_peer(podnet, before);
             old++;
         } else {
@@ -231,12 +230,12 @@ int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, siz
     size_t count;
     pthread_mutex_lock(&podnet->lock);
     struct podnet_peer *peers = copy_nodes(podnet, nodes, nodes_count, &count);
-    bool same = take_over(podnet, peers, count) == count && count == podnet->peers_count;
+    bool same = merge_peers(podnet, peers, count) == count && count == podnet->peers_count;
     mem_free(podnet->peers);
     podnet->peers = peers;
     podnet->peers_count = count;
-    podnet->fences_lost |= podnet->fenced && !same;
-    podnet->overlap_doubted |= !same;
+    podnet->policies_lost |= podnet->has_policies && !same;
+    podnet->overlap_dirty |= !same;
     int result = same ? 0 : podnet_write_peers(podnet, error);
     if (podnet_repair_peers(podnet, error) < 0)
         result = -1;
@@ -244,14 +243,14 @@ int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, siz
     return result;
 }
 
-bool podnet_way(struct podnet *podnet, const struct address *machine, enum podnet_way *ret_way)
+bool podnet_path(struct podnet *podnet, const struct address *node, enum podnet_path *ret_path)
 {
     bool found = false;
     pthread_mutex_lock(&podnet->lock);
     for (size_t i = 0; i < podnet->peers_count && !found; i++) {
-        found = podnet->peers[i].machine == podnet_ip_of(machine);
+        found = podnet->peers[i].node == podnet_ip_of(node);
         if (found)
-            *ret_way = podnet->peers[i].way;
+            *ret_path = podnet->peers[i].path;
     }
     pthread_mutex_unlock(&podnet->lock);
     return found;

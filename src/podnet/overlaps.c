@@ -19,7 +19,7 @@ struct podnet_subnet {
     uint8_t prefix_bits;
 };
 
-struct machine_route {
+struct host_route {
     struct podnet_subnet to;
     uint32_t via; /* 0 if directly connected. */
     int index;    /* Interface index; 0 if none. */
@@ -53,14 +53,14 @@ static struct nl_object *first_of(struct nl_cache *cache)
 }
 
 /* Returns false for a default route. */
-static bool decode(struct nl_object *object, struct machine_route *ret_route)
+static bool decode(struct nl_object *object, struct host_route *ret_route)
 {
     struct rtnl_route *route = (struct rtnl_route *)object;
     const struct nl_addr *to = rtnl_route_get_dst(route);
     struct rtnl_nexthop *hop = rtnl_route_nexthop_n(route, 0);
     if (to == NULL || nl_addr_get_prefixlen(to) < ROUTE_PREFIX_BITS_MIN)
         return false;
-    *ret_route = (struct machine_route){
+    *ret_route = (struct host_route){
         .to = {.network = number_of(to), .prefix_bits = (uint8_t)nl_addr_get_prefixlen(to)},
         .via = hop != NULL ? number_of(rtnl_route_nh_get_gateway(hop)) : 0,
         .index = hop != NULL ? rtnl_route_nh_get_ifindex(hop) : 0};
@@ -75,21 +75,21 @@ static bool is_foreign(struct nl_object *object)
            rtnl_route_get_table(route) != RT_TABLE_LOCAL;
 }
 
-static bool overlaps(const struct machine_route *route, uint32_t network, uint8_t prefix_bits)
+static bool overlaps(const struct host_route *route, uint32_t network, uint8_t prefix_bits)
 {
     unsigned common = route->to.prefix_bits < prefix_bits ? route->to.prefix_bits : prefix_bits;
     return common > 0 && route->to.network >> (32 - common) == network >> (32 - common);
 }
 
 /* Appends "10.1.2.0/24 overlaps the host route ...". `node` owns the subnet, or is 0. */
-static void describe(struct buf *text, uint32_t network, uint8_t prefix_bits, uint32_t machine,
-                     const struct machine_route *route)
+static void describe(struct buf *text, uint32_t network, uint8_t prefix_bits, uint32_t node,
+                     const struct host_route *route)
 {
     char ip[16], link[IFNAMSIZ];
     podnet_format(network, ip);
     buf_printf(text, "%s/%u", ip, (unsigned)prefix_bits);
-    podnet_format(machine, ip);
-    if (machine != 0)
+    podnet_format(node, ip);
+    if (node != 0)
         buf_printf(text, " of %s", ip);
     podnet_format(route->to.network, ip);
     buf_printf(text, " overlaps the host route %s/%u", ip, (unsigned)route->to.prefix_bits);
@@ -106,7 +106,7 @@ bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits)
 {
     ASSERT(prefix_bits > 0);
     struct nl_cache *cache = read_routes();
-    struct machine_route route;
+    struct host_route route;
     bool found = false;
     for (struct nl_object *at = first_of(cache); at != NULL && !found; at = nl_cache_get_next(at))
         found = decode(at, &route) && overlaps(&route, podnet_ip_of(subnet), prefix_bits);
@@ -118,7 +118,7 @@ int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struc
 {
     ASSERT(prefix_bits > 0);
     struct nl_cache *cache = read_routes();
-    struct machine_route route;
+    struct host_route route;
     struct buf text = BUF_INIT;
     bool found = false;
     for (struct nl_object *at = first_of(cache); at != NULL && !found; at = nl_cache_get_next(at))
@@ -143,21 +143,21 @@ struct report {
 };
 
 static void note(struct report *report, const char *what, uint32_t network, uint8_t prefix_bits,
-                 uint32_t machine, const struct machine_route *route)
+                 uint32_t node, const struct host_route *route)
 {
     if (!overlaps(route, network, prefix_bits) || report->count++ > 0)
         return;
     buf_printf(&report->first, "the %s ", what);
-    describe(&report->first, network, prefix_bits, machine, route);
+    describe(&report->first, network, prefix_bits, node, route);
 }
 
 bool podnet_find_overlaps(struct podnet *podnet)
 {
     struct nl_cache *cache = read_routes();
     struct report report = {.first = BUF_INIT};
-    struct machine_route route;
+    struct host_route route;
     char text[sizeof(podnet->overlap)];
-    podnet->overlap_doubted = cache == NULL;
+    podnet->overlap_dirty = cache == NULL;
     if (cache == NULL)
         return false;
     for (struct nl_object *at = first_of(cache); at != NULL; at = nl_cache_get_next(at)) {
@@ -167,7 +167,7 @@ bool podnet_find_overlaps(struct podnet *podnet)
         note(&report, "pod subnet", podnet->network, podnet->prefix_bits, 0, &route);
         for (size_t i = 0; i < podnet->peers_count; i++) {
             const struct podnet_peer *peer = &podnet->peers[i];
-            note(&report, "pod subnet", peer->network, peer->prefix_bits, peer->machine, &route);
+            note(&report, "pod subnet", peer->network, peer->prefix_bits, peer->node, &route);
         }
     }
     nl_cache_free(cache);

@@ -46,13 +46,13 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
     podnet->virtual_network = podnet_ip_of(&config->virtual_network);
     podnet->virtual_bits = config->virtual_bits;
     podnet->watch_fd = -1;
-    podnet->fenced = true;
+    podnet->has_policies = true;
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
     pool_init(&podnet->pool, UINT32_C(1) << (32 - config->prefix_bits));
     (void)open_socket(NETLINK_NETFILTER, &podnet->rules_socket, error);
     (void)open_socket(NETLINK_NETFILTER, &podnet->flows_socket, error);
     if (open_socket(NETLINK_ROUTE, &podnet->socket, error) < 0 ||
-        podnet_make_gateway(podnet, error) < 0 || podnet_open_watch(podnet, error) < 0) {
+        podnet_create_gateway(podnet, error) < 0 || podnet_open_watch(podnet, error) < 0) {
         podnet_close(podnet);
         return error_prefix(error, "pod network");
     }
@@ -97,7 +97,7 @@ int podnet_destroy(struct podnet *podnet, struct error *error)
     pthread_mutex_lock(&podnet->lock);
     int result =
         podnet_remove_rules(podnet, error) < 0 || podnet_remove_frontends(podnet, error) < 0 ||
-                podnet_remove_fences(podnet, error) < 0 ||
+                podnet_remove_policies(podnet, error) < 0 ||
                 podnet_forget_routes(podnet, true, error) < 0 ||
                 podnet_remove_tunnel(podnet, error) < 0 ||
                 podnet_remove_wireguard(podnet, error) < 0 ||
@@ -127,17 +127,17 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
         pool_fini(&podnet->pool);
         pool_init(&podnet->pool, UINT32_C(1) << (32 - prefix_bits));
         for (size_t i = 0; i < podnet->peers_count; i++)
-            podnet->peers[i].doubted = true;
-        podnet->frontends_doubted = true; /* The Services table contains the gateway IP. */
-        result = podnet_make_gateway(podnet, error);
+            podnet->peers[i].dirty = true;
+        podnet->frontends_dirty = true; /* The Services table contains the gateway IP. */
+        result = podnet_create_gateway(podnet, error);
         if (podnet->wireguard_index != 0 && result == 0) /* The device has the gateway IP. */
             result = podnet_remove_wireguard(podnet, error) < 0 ||
                              podnet_open_wireguard(podnet, error) < 0
                          ? -1
                          : 0;
     }
-    if (result == 0 && podnet->settled)
-        result = podnet_settle_all(podnet, error);
+    if (result == 0 && podnet->synced)
+        result = podnet_sync_all(podnet, error);
     pthread_mutex_unlock(&podnet->lock);
     return result;
 }

@@ -29,19 +29,19 @@
 struct podnet_attached {
     uint32_t ip; /* Host byte order. */
     char link[IFNAMSIZ];
-    bool doubted; /* podnet_repair() must check this interface. */
+    bool dirty; /* podnet_repair() must check this interface. */
 };
 
 struct podnet_peer {
-    uint32_t machine; /* Host byte order, like `network`. */
+    uint32_t node; /* Host byte order, like `network`. */
     uint16_t gossip_port;
     uint32_t network;
     uint8_t prefix_bits; /* 0 if the node has no subnet or another node has the same one. */
     bool may_tunnel, encrypts;
     uint8_t key[PODNET_KEY_BYTES]; /* WireGuard public key; all zeros if none. */
     size_t rank;                   /* The lower rank wins if subnets overlap. */
-    enum podnet_way way;
-    bool doubted; /* The route must be created or restored. */
+    enum podnet_path path;
+    bool dirty; /* The route must be created or restored. */
 };
 
 struct podnet_published {
@@ -70,7 +70,7 @@ struct podnet {
     struct nl_sock *rules_socket; /* NULL if the kernel lacks netfilter. */
     struct nl_sock *flows_socket; /* Conntrack; NULL if the kernel lacks netfilter. */
     int watch_fd;                 /* An epoll descriptor for the two event sockets below. */
-    struct nl_sock *network_news, *rules_news;
+    struct nl_sock *network_events, *rules_events;
     char name[IFNAMSIZ];
     int gateway_index;
     uint32_t network; /* Host byte order. */
@@ -81,10 +81,10 @@ struct podnet {
     uint8_t virtual_bits;       /* 0 if there is no Service range. */
     struct frontend *frontends; /* Sorted by owner. */
     size_t frontends_count, frontends_capacity;
-    bool frontends_settled; /* The Services table matches `frontends`. */
-    bool frontends_doubted;
-    bool fenced;      /* A policy table exists, possibly from a previous agent. */
-    bool fences_lost; /* The policy table was modified externally or lists outdated nodes. */
+    bool frontends_synced; /* The Services table matches `frontends`. */
+    bool frontends_dirty;
+    bool has_policies;  /* A policy table exists, possibly from a previous agent. */
+    bool policies_lost; /* The policy table was modified externally or lists outdated nodes. */
     struct pool pool;
     struct podnet_attached *attached;
     size_t attached_count, attached_capacity;
@@ -96,12 +96,12 @@ struct podnet {
     int wireguard_index; /* 0 if the kernel lacks WireGuard. */
     uint8_t private_key[PODNET_KEY_BYTES], public_key[PODNET_KEY_BYTES];
     bool encrypts;
-    bool settled;                     /* The table matches `published`. */
+    bool synced;                      /* The table matches `published`. */
     uint64_t tried_count, left_count; /* Packet counters at the last check. */
     bool blocked; /* Pods sent packets since the last check, but none left the host. */
-    bool gateway_doubted, rules_doubted;
+    bool gateway_dirty, rules_dirty;
     char overlap[PODNET_OVERLAP_BYTES_MAX]; /* The conflicting host route; "" if none. */
-    bool overlap_doubted;
+    bool overlap_dirty;
     bool unsupported;                            /* The kernel lacks nf_tables. */
     bool forwarding_was_off, redirects_were_off; /* The settings before the first agent started. */
 };
@@ -119,7 +119,7 @@ static inline uint32_t podnet_gateway_ip(const struct podnet *podnet)
 }
 
 /* ---- gateway.c */
-int podnet_make_gateway(struct podnet *podnet, struct error *error);
+int podnet_create_gateway(struct podnet *podnet, struct error *error);
 
 /* ---- link.c: each function sends one message and succeeds if the object already exists. */
 #define PODNET_MAC_BYTES 6
@@ -131,7 +131,7 @@ int podnet_link_up(struct nl_sock *socket, const char *name, int *ret_index, str
 void podnet_await_carrier(struct nl_sock *socket, const char *name);
 int podnet_add_address(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
 /* Adds a permanent neighbor entry, because the number of dynamic entries is limited host-wide. */
-int podnet_add_neighbour(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
+int podnet_add_neighbor(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
 struct podnet_route {
     uint32_t network;
     uint8_t prefix_bits;
@@ -187,15 +187,15 @@ void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_
 void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bool add);
 
 /* ---- fences.c */
-bool podnet_is_fences_table(const struct podnet *podnet, const char *table);
-int podnet_remove_fences(struct podnet *podnet, struct error *error);
+bool podnet_is_policy_table(const struct podnet *podnet, const char *table);
+int podnet_remove_policies(struct podnet *podnet, struct error *error);
 /* Blocks a new pod until its policies are known. Does nothing if there are no policies. */
-void podnet_keep_apart(struct podnet *podnet, uint32_t ip);
+void podnet_isolate_pod(struct podnet *podnet, uint32_t ip);
 
 /* ---- watch.c */
 int podnet_open_watch(struct podnet *podnet, struct error *error);
 void podnet_close_watch(struct podnet *podnet);
-int podnet_settle_all(struct podnet *podnet, struct error *error);
+int podnet_sync_all(struct podnet *podnet, struct error *error);
 /* Restores whatever is missing from the parts that are marked dirty. */
 int podnet_repair(struct podnet *podnet, struct error *error);
 

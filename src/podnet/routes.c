@@ -21,7 +21,7 @@ static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
     if (nl_addr_get_len(to) == sizeof(network))
         memcpy(&network, nl_addr_get_binary_addr(to), sizeof(network));
     for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet->peers[i].way != PODNET_WAY_NONE &&
+        if (podnet->peers[i].path != PODNET_PATH_NONE &&
             podnet->peers[i].network == ntohl(network) &&
             podnet->peers[i].prefix_bits == nl_addr_get_prefixlen(to))
             return true;

@@ -46,7 +46,7 @@
 
 #define LOOPBACK_NETWORK     0x7f000000u
 #define LOOPBACK_PREFIX_BITS 8
-#define COVER_NAME_BYTES     (PODNET_NAME_BYTES_MAX + 8)
+#define BACKUP_NAME_BYTES    (PODNET_NAME_BYTES_MAX + 8)
 
 static const struct nft_set sets[] = {
     {.name = "pods", .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4, .ranges = true},
@@ -93,7 +93,7 @@ static void put_published(struct nft *nft)
     nft_match_local_destination(nft);
     nft_load_protocol(nft, 0);
     nft_load_port(nft, NFT_DESTINATION, 1);
-    nft_look_up(nft, "ports", 0, 0);
+    nft_lookup(nft, "ports", 0, 0);
     nft_translate_destination(nft, 0, 1);
     nft_rule_end(nft);
 
@@ -102,7 +102,7 @@ static void put_published(struct nft *nft)
     nft_load_address(nft, NFT_DESTINATION, 0);
     nft_load_protocol(nft, 1);
     nft_load_port(nft, NFT_DESTINATION, 2);
-    nft_look_up(nft, "address_ports", 0, 0);
+    nft_lookup(nft, "address_ports", 0, 0);
     nft_translate_destination(nft, 0, 1);
     nft_rule_end(nft);
 
@@ -117,19 +117,20 @@ static void put_published(struct nft *nft)
 /* Uses the longest port range that contains no reserved port. */
 void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
 {
-    const uint32_t doors[] = {1023, podnet->agents_port, PODNET_TUNNEL_PORT, PODNET_WIREGUARD_PORT};
-    const size_t count = sizeof(doors) / sizeof(doors[0]);
+    const uint32_t reserved_ports[] = {1023, podnet->agents_port, PODNET_TUNNEL_PORT,
+                                       PODNET_WIREGUARD_PORT};
+    const size_t count = sizeof(reserved_ports) / sizeof(reserved_ports[0]);
     uint32_t longest = 0;
     uint16_t first = 0, last = 0;
     for (size_t i = 0; i < count; i++) {
         uint32_t next = 65536;
         for (size_t j = 0; j < count; j++)
-            if (doors[j] > doors[i] && doors[j] < next)
-                next = doors[j];
-        if (next - doors[i] <= longest)
+            if (reserved_ports[j] > reserved_ports[i] && reserved_ports[j] < next)
+                next = reserved_ports[j];
+        if (next - reserved_ports[i] <= longest)
             continue;
-        longest = next - doors[i];
-        first = htons((uint16_t)(doors[i] + 1));
+        longest = next - reserved_ports[i];
+        first = htons((uint16_t)(reserved_ports[i] + 1));
         last = htons((uint16_t)(next - 1));
     }
     nft_load_value(nft, &first, sizeof(first), 0);
@@ -139,7 +140,7 @@ void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
 
 /* NetworkPolicies trust a node's gateway IP, so a Service must never give that source address to a
  * client. */
-static void put_honest_sources(const struct podnet *podnet, struct nft *nft)
+static void put_source_preservation(const struct podnet *podnet, struct nft *nft)
 {
     char tunnels[2][IFNAMSIZ];
     uint32_t network = htonl(podnet->network);
@@ -182,7 +183,7 @@ static void put_postrouting(const struct podnet *podnet, struct nft *nft)
     nft_translate_source(nft, 0);
     nft_rule_end(nft);
 
-    put_honest_sources(podnet, nft);
+    put_source_preservation(podnet, nft);
 
     nft_rule_begin(nft, "postrouting");
     nft_match_status(nft, IPS_DST_NAT);
@@ -254,11 +255,11 @@ static void put_forward(const struct podnet *podnet, struct nft *nft)
 
 static void put_range(struct nft *nft, const char *set, uint64_t begin, uint64_t end)
 {
-    uint32_t first = htonl((uint32_t)begin), behind = htonl((uint32_t)end);
+    uint32_t first = htonl((uint32_t)begin), range_end = htonl((uint32_t)end);
     nft_element_add(nft, set, &(struct nft_element){.key = &first, .key_bytes = sizeof(first)});
-    nft_element_add(
-        nft, set,
-        &(struct nft_element){.key = &behind, .key_bytes = sizeof(behind), .range_end = true});
+    nft_element_add(nft, set,
+                    &(struct nft_element){
+                        .key = &range_end, .key_bytes = sizeof(range_end), .range_end = true});
 }
 
 /* Adjacent subnets are merged, because one key cannot both end and start a range. */
@@ -277,25 +278,24 @@ static void extend(struct nft *nft, struct range *range, uint32_t network, uint8
     range->end = end;
 }
 
-static int compare_machines(const void *a, const void *b)
+static int compare_nodes(const void *a, const void *b)
 {
     uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
     return x < y ? -1 : x > y;
 }
 
-static void put_machines(const struct podnet *podnet, struct nft *nft)
+static void put_nodes(const struct podnet *podnet, struct nft *nft)
 {
-    uint32_t *machines = MEM_NEW_ARRAY(uint32_t, podnet->peers_count + 1);
+    uint32_t *nodes = MEM_NEW_ARRAY(uint32_t, podnet->peers_count + 1);
     for (size_t i = 0; i < podnet->peers_count; i++)
-        machines[i] = htonl(podnet->peers[i].machine);
+        nodes[i] = htonl(podnet->peers[i].node);
     if (podnet->peers_count > 1)
-        qsort(machines, podnet->peers_count, sizeof(machines[0]), compare_machines);
+        qsort(nodes, podnet->peers_count, sizeof(nodes[0]), compare_nodes);
     for (size_t i = 0; i < podnet->peers_count; i++)
-        if (i == 0 || machines[i] != machines[i - 1])
-            nft_element_add(
-                nft, "nodes",
-                &(struct nft_element){.key = &machines[i], .key_bytes = sizeof(machines[i])});
-    mem_free(machines);
+        if (i == 0 || nodes[i] != nodes[i - 1])
+            nft_element_add(nft, "nodes",
+                            &(struct nft_element){.key = &nodes[i], .key_bytes = sizeof(nodes[i])});
+    mem_free(nodes);
 }
 
 /* Adds the node addresses and all pod subnets, including this node's. */
@@ -303,7 +303,7 @@ static void put_peers(const struct podnet *podnet, struct nft *nft)
 {
     struct range range = {.end = 0};
     bool own_put = false;
-    put_machines(podnet, nft);
+    put_nodes(podnet, nft);
     podnet_put_gossip_peers(podnet, nft);
     for (size_t i = 0; i < podnet->peers_count; i++) {
         const struct podnet_peer *peer = &podnet->peers[i];
@@ -353,11 +353,11 @@ static void put_elements(const struct podnet *podnet, struct nft *nft)
  * changes to an interval set, lookups briefly fail (before "netfilter: nf_tables: call set ops
  * .commit when building new ruleset blob"). A connection that starts then would leave untranslated
  * and never get a reply. */
-static void cover(struct podnet *podnet, char name[static COVER_NAME_BYTES])
+static void add_backup_table(struct podnet *podnet, char name[static BACKUP_NAME_BYTES])
 {
     struct nft nft;
     struct error ignored = ERROR_INIT; /* A failure only leaves the brief gap. */
-    (void)snprintf(name, COVER_NAME_BYTES, "%s-cover", podnet->name);
+    (void)snprintf(name, BACKUP_NAME_BYTES, "%s-cover", podnet->name);
     begin_table(&nft, name);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         if (chains[i].hook == NF_INET_POST_ROUTING)
@@ -367,7 +367,7 @@ static void cover(struct podnet *podnet, char name[static COVER_NAME_BYTES])
     (void)podnet_commit(podnet, &nft, &ignored);
 }
 
-static void uncover(struct podnet *podnet, const char *name)
+static void remove_backup_table(struct podnet *podnet, const char *name)
 {
     struct nft nft;
     struct error ignored = ERROR_INIT;
@@ -379,9 +379,9 @@ static void uncover(struct podnet *podnet, const char *name)
 
 int podnet_write_rules(struct podnet *podnet, struct error *error)
 {
-    char name[COVER_NAME_BYTES];
+    char name[BACKUP_NAME_BYTES];
     struct nft nft;
-    cover(podnet, name);
+    add_backup_table(podnet, name);
     begin_table(&nft, podnet->name);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         nft_chain(&nft, &chains[i]);
@@ -391,7 +391,7 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
     podnet_put_guard(podnet, &nft);
     put_elements(podnet, &nft);
     int result = podnet_commit(podnet, &nft, error);
-    uncover(podnet, name);
+    remove_backup_table(podnet, name);
     /* The batch defines everything that the rules use, so "not found" means a missing module. */
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         error->code = ERROR_UNSUPPORTED;
@@ -406,14 +406,14 @@ int podnet_remove_rules(struct podnet *podnet, struct error *error)
     nft_init(&nft, podnet->name);
     nft_table(&nft);
     nft_table_delete(&nft);
-    podnet->settled = false;
+    podnet->synced = false;
     return podnet_commit(podnet, &nft, error);
 }
 
 /* Rewrites the whole table if the update fails, as when another program has removed part of it. */
 int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error *error)
 {
-    if (!podnet->settled) { /* podnet_sync() writes them later. */
+    if (!podnet->synced) { /* podnet_sync() writes them later. */
         nft_fini(nft);
         return 0;
     }
@@ -422,17 +422,17 @@ int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error 
 
 int podnet_write_peers(struct podnet *podnet, struct error *error)
 {
-    char name[COVER_NAME_BYTES];
+    char name[BACKUP_NAME_BYTES];
     struct nft nft;
-    if (!podnet->settled) /* podnet_sync() writes them later. */
+    if (!podnet->synced) /* podnet_sync() writes them later. */
         return 0;
-    cover(podnet, name);
+    add_backup_table(podnet, name);
     nft_init(&nft, podnet->name);
     nft_set_clear(&nft, "nodes");
     nft_set_clear(&nft, "gossip");
     nft_set_clear(&nft, "pods");
     put_peers(podnet, &nft);
     int result = podnet_commit_elements(podnet, &nft, error);
-    uncover(podnet, name);
+    remove_backup_table(podnet, name);
     return result;
 }

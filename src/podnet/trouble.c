@@ -6,7 +6,7 @@
 #define TRIED_MIN 3
 
 /* No table can override another table's drop, so the problem can only be reported. */
-static void look_for_block(struct podnet *podnet)
+static void check_blocked(struct podnet *podnet)
 {
     struct error ignored;
     uint64_t tried = 0;
@@ -22,18 +22,18 @@ static void look_for_block(struct podnet *podnet)
     podnet->tried_count = tried;
 }
 
-const char *podnet_trouble(struct podnet *podnet)
+const char *podnet_problem(struct podnet *podnet)
 {
-    const char *trouble = NULL;
+    const char *problem = NULL;
     pthread_mutex_lock(&podnet->lock);
-    if (podnet->settled)
-        look_for_block(podnet);
+    if (podnet->synced)
+        check_blocked(podnet);
     if (podnet->unsupported)
-        trouble = "the kernel lacks one of: nf_tables, nft_chain_nat, nft_nat, nft_masq, nft_ct, "
+        problem = "the kernel lacks one of: nf_tables, nft_chain_nat, nft_nat, nft_masq, nft_ct, "
                   "nft_fib_ipv4, nft_objref; host ports do not work either";
     else if (podnet->blocked)
-        trouble = "a host firewall, such as Docker's, drops pod traffic; allow forwarding from the "
+        problem = "a host firewall, such as Docker's, drops pod traffic; allow forwarding from the "
                   "pod subnet";
     pthread_mutex_unlock(&podnet->lock);
-    return trouble;
+    return problem;
 }

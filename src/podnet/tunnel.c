@@ -36,7 +36,7 @@ unsigned podnet_mtu_of(struct podnet *podnet, int index)
 }
 
 /* `index` is the outgoing interface. */
-static int make_device(struct podnet *podnet, const char *name, int index, struct error *error)
+static int create_device(struct podnet *podnet, const char *name, int index, struct error *error)
 {
     struct rtnl_link *link = rtnl_link_vxlan_alloc();
     unsigned mtu = podnet_mtu_of(podnet, index);
@@ -69,18 +69,18 @@ static int add_forwarding(struct podnet *podnet, const struct podnet_peer *peer,
     uint8_t mac[PODNET_MAC_BYTES];
     podnet_mac_of(peer->network + POOL_GATEWAY, mac);
     struct rtnl_neigh *entry = rtnl_neigh_alloc();
-    struct nl_addr *machine = podnet_nl_addr(peer->machine, 32);
+    struct nl_addr *node = podnet_nl_addr(peer->node, 32);
     struct nl_addr *hardware = nl_addr_build(AF_LLC, mac, sizeof(mac));
     ASSERT(entry != NULL && hardware != NULL);
     rtnl_neigh_set_ifindex(entry, podnet->tunnel_index);
-    rtnl_neigh_set_dst(entry, machine); /* Must precede setting the family to AF_BRIDGE. */
+    rtnl_neigh_set_dst(entry, node); /* Must precede setting the family to AF_BRIDGE. */
     rtnl_neigh_set_lladdr(entry, hardware);
     rtnl_neigh_set_family(entry, AF_BRIDGE);
     rtnl_neigh_set_flags(entry, NTF_SELF);
     rtnl_neigh_set_state(entry, NUD_PERMANENT | NUD_NOARP);
     int code = rtnl_neigh_add(podnet->socket, entry, NLM_F_CREATE | NLM_F_REPLACE);
     nl_addr_put(hardware);
-    nl_addr_put(machine);
+    nl_addr_put(node);
     rtnl_neigh_put(entry);
     return code < 0 ? podnet_nl_error(error, code, "cannot add a VXLAN forwarding entry") : 0;
 }
@@ -91,14 +91,14 @@ int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, in
     char name[IFNAMSIZ];
     bool is_new = podnet->tunnel_index == 0;
     podnet_name_tunnel(podnet, name);
-    if (make_device(podnet, name, index, error) < 0 ||
+    if (create_device(podnet, name, index, error) < 0 ||
         podnet_link_up(podnet->socket, name, &podnet->tunnel_index, error) < 0 ||
-        podnet_add_neighbour(podnet->socket, podnet->tunnel_index, peer->network + POOL_GATEWAY,
+        podnet_add_neighbor(podnet->socket, podnet->tunnel_index, peer->network + POOL_GATEWAY,
                             error) < 0 ||
         add_forwarding(podnet, peer, error) < 0)
         return -1;
     /* Add the rule that drops VXLAN packets from unknown hosts. */
-    return is_new && podnet->settled ? podnet_write_rules(podnet, error) : 0;
+    return is_new && podnet->synced ? podnet_write_rules(podnet, error) : 0;
 }
 
 int podnet_remove_tunnel(struct podnet *podnet, struct error *error)

@@ -43,7 +43,7 @@ static int subscribe(struct nl_sock **ret_socket, int protocol, const int *group
 
 /* Filters out events for this module's own changes. There is one per element, so they would
  * overflow the socket and hide external changes. */
-static int leave_out_own(const struct podnet *podnet, struct error *error)
+static int filter_own_events(const struct podnet *podnet, struct error *error)
 {
     uint32_t own = nl_socket_get_local_port(podnet->rules_socket);
     struct sock_filter code[] = {
@@ -54,7 +54,7 @@ static int leave_out_own(const struct podnet *podnet, struct error *error)
         BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
     };
     const struct sock_fprog filter = {.len = sizeof(code) / sizeof(code[0]), .filter = code};
-    if (setsockopt(nl_socket_get_fd(podnet->rules_news), SOL_SOCKET, SO_ATTACH_FILTER, &filter,
+    if (setsockopt(nl_socket_get_fd(podnet->rules_events), SOL_SOCKET, SO_ATTACH_FILTER, &filter,
                    sizeof(filter)) < 0)
         return error_set_errno(error, errno, "cannot watch for network changes");
     return 0;
@@ -76,22 +76,22 @@ int podnet_open_watch(struct podnet *podnet, struct error *error)
     podnet->watch_fd = epoll_create1(EPOLL_CLOEXEC);
     if (podnet->watch_fd < 0)
         return error_set_errno(error, errno, "epoll");
-    if (subscribe(&podnet->network_news, NETLINK_ROUTE, network,
+    if (subscribe(&podnet->network_events, NETLINK_ROUTE, network,
                   sizeof(network) / sizeof(network[0]), error) < 0 ||
-        add_to_set(podnet, podnet->network_news, error) < 0)
+        add_to_set(podnet, podnet->network_events, error) < 0)
         return -1;
     if (podnet->rules_socket == NULL)
         return 0;
-    if (subscribe(&podnet->rules_news, NETLINK_NETFILTER, rules, 1, error) < 0 ||
-        leave_out_own(podnet, error) < 0)
+    if (subscribe(&podnet->rules_events, NETLINK_NETFILTER, rules, 1, error) < 0 ||
+        filter_own_events(podnet, error) < 0)
         return -1;
-    return add_to_set(podnet, podnet->rules_news, error);
+    return add_to_set(podnet, podnet->rules_events, error);
 }
 
 void podnet_close_watch(struct podnet *podnet)
 {
-    nl_socket_free(podnet->network_news);
-    nl_socket_free(podnet->rules_news);
+    nl_socket_free(podnet->network_events);
+    nl_socket_free(podnet->rules_events);
     if (podnet->watch_fd >= 0)
         close(podnet->watch_fd);
 }
@@ -103,11 +103,11 @@ int podnet_watch_fd(const struct podnet *podnet)
 
 /* ---- Reading events */
 
-static void doubt_all(struct podnet *podnet)
+static void mark_all_dirty(struct podnet *podnet)
 {
-    podnet->gateway_doubted = podnet->overlap_doubted = true;
+    podnet->gateway_dirty = podnet->overlap_dirty = true;
     for (size_t i = 0; i < podnet->attached_count; i++)
-        podnet->attached[i].doubted = true;
+        podnet->attached[i].dirty = true;
 }
 
 static void read_link(struct podnet *podnet, struct nlmsghdr *header)
@@ -119,61 +119,62 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
     bool down = (link->ifi_flags & IFF_UP) == 0 && link->ifi_change != UINT32_MAX;
     bool enslaved = nlmsg_find_attr(header, sizeof(*link), IFLA_MASTER) != NULL;
     if (link->ifi_index == podnet->gateway_index && (gone || down))
-        doubt_all(podnet);
+        mark_all_dirty(podnet);
     /* The kernel sends no events for the routes that disappear with a link. */
     for (size_t i = 0; i < podnet->peers_count && (gone || down); i++)
-        podnet->peers[i].doubted |=
+        podnet->peers[i].dirty |=
             link->ifi_index == podnet->tunnel_index || link->ifi_index == podnet->wireguard_index;
     if (name == NULL || (!down && !enslaved))
         return;
     for (size_t i = 0; i < podnet->attached_count; i++)
         if (strcmp(podnet->attached[i].link, nla_data(name)) == 0)
-            podnet->attached[i].doubted = true;
+            podnet->attached[i].dirty = true;
 }
 
 /* Writing conf.all.disable_ipv6=0 enables IPv6 on every interface again. */
-static void doubt_pod_at(struct podnet *podnet, unsigned index)
+static void mark_pod_dirty(struct podnet *podnet, unsigned index)
 {
     char name[IFNAMSIZ];
     if (if_indextoname(index, name) == NULL)
         return;
     for (size_t i = 0; i < podnet->attached_count; i++)
-        podnet->attached[i].doubted |= strcmp(podnet->attached[i].link, name) == 0;
+        podnet->attached[i].dirty |= strcmp(podnet->attached[i].link, name) == 0;
 }
 
 static void read_address(struct podnet *podnet, struct nlmsghdr *header,
-                         struct podnet_news *ret_news)
+                         struct podnet_changes *ret_changes)
 {
     const struct ifaddrmsg *address = nlmsg_data(header);
     if (header->nlmsg_type == RTM_NEWADDR && address->ifa_family == AF_INET6)
-        doubt_pod_at(podnet, address->ifa_index);
+        mark_pod_dirty(podnet, address->ifa_index);
     if (podnet->wireguard_index != 0 && (int)address->ifa_index == podnet->wireguard_index)
         return; /* The WireGuard device repeats the gateway IP. */
     if ((int)address->ifa_index != podnet->gateway_index)
-        ret_news->machine_moved |= address->ifa_scope < RT_SCOPE_LINK;
+        ret_changes->host_changed |= address->ifa_scope < RT_SCOPE_LINK;
     else if (header->nlmsg_type == RTM_DELADDR && address->ifa_family == AF_INET)
-        doubt_all(podnet);
+        mark_all_dirty(podnet);
 }
 
-static void read_route(struct podnet *podnet, struct nlmsghdr *header, struct podnet_news *ret_news)
+static void read_route(struct podnet *podnet, struct nlmsghdr *header,
+                       struct podnet_changes *ret_changes)
 {
     const struct rtmsg *route = nlmsg_data(header);
     const struct nlattr *to = nlmsg_find_attr(header, sizeof(*route), RTA_DST);
     if (to == NULL || nla_len(to) != 4) {
-        ret_news->machine_moved |= route->rtm_dst_len == 0;
+        ret_changes->host_changed |= route->rtm_dst_len == 0;
         return;
     }
     uint32_t ip = ntohl(nla_get_u32(to));
-    podnet->overlap_doubted |= route->rtm_protocol != PODNET_ROUTE_ORIGIN;
+    podnet->overlap_dirty |= route->rtm_protocol != PODNET_ROUTE_ORIGIN;
     if (header->nlmsg_type != RTM_DELROUTE || route->rtm_table != PODNET_ROUTE_TABLE)
         return;
-    podnet->gateway_doubted |=
+    podnet->gateway_dirty |=
         ip == podnet->network || (podnet->virtual_bits != 0 && ip == podnet->virtual_network);
     for (size_t i = 0; i < podnet->peers_count; i++)
-        podnet->peers[i].doubted |=
+        podnet->peers[i].dirty |=
             podnet->peers[i].prefix_bits != 0 && podnet->peers[i].network == ip;
     for (size_t i = 0; i < podnet->attached_count; i++)
-        podnet->attached[i].doubted |= podnet->attached[i].ip == ip;
+        podnet->attached[i].dirty |= podnet->attached[i].ip == ip;
 }
 
 static void read_setting(struct podnet *podnet, struct nlmsghdr *header)
@@ -184,7 +185,7 @@ static void read_setting(struct podnet *podnet, struct nlmsghdr *header)
         nlmsg_find_attr(header, sizeof(struct netconfmsg), NETCONFA_FORWARDING);
     if (index != NULL && forwarding != NULL && nla_get_s32(index) == NETCONFA_IFINDEX_ALL &&
         nla_get_u32(forwarding) == 0)
-        podnet->gateway_doubted = true;
+        podnet->gateway_dirty = true;
 }
 
 /* The first attribute of every nf_tables message is the table name. */
@@ -194,8 +195,8 @@ static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
     if (table == NULL)
         return;
     bool frontends = podnet_is_frontends_table(podnet, nla_data(table));
-    bool fences = podnet_is_fences_table(podnet, nla_data(table));
-    if (!frontends && !fences && strcmp(nla_data(table), podnet->name) != 0)
+    bool is_policy_table = podnet_is_policy_table(podnet, nla_data(table));
+    if (!frontends && !is_policy_table && strcmp(nla_data(table), podnet->name) != 0)
         return;
     switch (NFNL_MSG_TYPE(header->nlmsg_type)) {
     case NFT_MSG_DELTABLE:
@@ -203,14 +204,14 @@ static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
     case NFT_MSG_DELRULE:
     case NFT_MSG_DELSET:
     case NFT_MSG_DELSETELEM:
-        podnet->rules_doubted |= !frontends && !fences;
-        podnet->fences_lost |= fences;
-        podnet->frontends_doubted |= frontends;
+        podnet->rules_dirty |= !frontends && !is_policy_table;
+        podnet->policies_lost |= is_policy_table;
+        podnet->frontends_dirty |= frontends;
     }
 }
 
 static void read_message(struct podnet *podnet, struct nlmsghdr *header,
-                         struct podnet_news *ret_news)
+                         struct podnet_changes *ret_changes)
 {
     switch (header->nlmsg_type) {
     case RTM_NEWLINK:
@@ -219,11 +220,11 @@ static void read_message(struct podnet *podnet, struct nlmsghdr *header,
         return;
     case RTM_NEWADDR:
     case RTM_DELADDR:
-        read_address(podnet, header, ret_news);
+        read_address(podnet, header, ret_changes);
         return;
     case RTM_NEWROUTE:
     case RTM_DELROUTE:
-        read_route(podnet, header, ret_news);
+        read_route(podnet, header, ret_changes);
         return;
     case RTM_NEWNETCONF:
         read_setting(podnet, header);
@@ -233,15 +234,16 @@ static void read_message(struct podnet *podnet, struct nlmsghdr *header,
         read_rules(podnet, header);
 }
 
-static void read_all(struct podnet *podnet, struct nl_sock *socket, struct podnet_news *ret_news)
+static void read_all(struct podnet *podnet, struct nl_sock *socket,
+                     struct podnet_changes *ret_changes)
 {
     _Alignas(struct nlmsghdr) uint8_t buffer[MESSAGE_BYTES_MAX];
     while (socket != NULL) {
         ssize_t size_bytes = recv(nl_socket_get_fd(socket), buffer, sizeof(buffer), MSG_DONTWAIT);
         if (size_bytes < 0 && errno == ENOBUFS) { /* Events were lost. */
-            doubt_all(podnet);
-            podnet->rules_doubted = podnet->frontends_doubted = ret_news->machine_moved = true;
-            podnet->fences_lost |= podnet->fenced;
+            mark_all_dirty(podnet);
+            podnet->rules_dirty = podnet->frontends_dirty = ret_changes->host_changed = true;
+            podnet->policies_lost |= podnet->has_policies;
             continue;
         }
         if (size_bytes <= 0)
@@ -249,7 +251,7 @@ static void read_all(struct podnet *podnet, struct nl_sock *socket, struct podne
         int rest_bytes = (int)size_bytes;
         for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)buffer;
              nlmsg_ok(header, rest_bytes); header = nlmsg_next(header, &rest_bytes))
-            read_message(podnet, header, ret_news);
+            read_message(podnet, header, ret_changes);
     }
 }
 
@@ -259,7 +261,7 @@ static void read_all(struct podnet *podnet, struct nl_sock *socket, struct podne
 static int repair_pod(struct podnet *podnet, struct podnet_attached *pod, struct error *error)
 {
     struct rtnl_link *link;
-    pod->doubted = false;
+    pod->dirty = false;
     if (rtnl_link_get_kernel(podnet->socket, 0, pod->link, &link) < 0)
         return 0;
     if (rtnl_link_get_master(link) != 0)
@@ -271,62 +273,61 @@ static int repair_pod(struct podnet *podnet, struct podnet_attached *pod, struct
 int podnet_repair(struct podnet *podnet, struct error *error)
 {
     int result = 0;
-    if (podnet->gateway_doubted)
-        result = podnet_make_gateway(podnet, error);
-    podnet->gateway_doubted = result < 0;
+    if (podnet->gateway_dirty)
+        result = podnet_create_gateway(podnet, error);
+    podnet->gateway_dirty = result < 0;
     for (size_t i = 0; i < podnet->attached_count && result == 0; i++)
-        if (podnet->attached[i].doubted)
+        if (podnet->attached[i].dirty)
             result = repair_pod(podnet, &podnet->attached[i], error);
-    if (podnet->rules_doubted && podnet->settled && result == 0)
+    if (podnet->rules_dirty && podnet->synced && result == 0)
         result = podnet_write_rules(podnet, error);
-    podnet->rules_doubted &= result < 0;
-    if (podnet->frontends_doubted && podnet->frontends_settled && result == 0)
+    podnet->rules_dirty &= result < 0;
+    if (podnet->frontends_dirty && podnet->frontends_synced && result == 0)
         result = podnet_write_frontends(podnet, error);
-    podnet->frontends_doubted &= result < 0;
+    podnet->frontends_dirty &= result < 0;
     return result == 0 ? podnet_repair_peers(podnet, error) : result;
 }
 
-int podnet_attend(struct podnet *podnet, struct podnet_news *ret_news, struct error *error)
+int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes, struct error *error)
 {
-    *ret_news = (struct podnet_news){.machine_moved = false};
+    *ret_changes = (struct podnet_changes){.host_changed = false};
     pthread_mutex_lock(&podnet->lock);
-    read_all(podnet, podnet->network_news, ret_news);
-    read_all(podnet, podnet->rules_news, ret_news);
-    ret_news->repaired =
-        podnet->gateway_doubted || podnet->rules_doubted || podnet->frontends_doubted;
-    if (ret_news->machine_moved) /* Routes to peers may have changed. */
+    read_all(podnet, podnet->network_events, ret_changes);
+    read_all(podnet, podnet->rules_events, ret_changes);
+    ret_changes->repaired = podnet->gateway_dirty || podnet->rules_dirty || podnet->frontends_dirty;
+    if (ret_changes->host_changed) /* Routes to peers may have changed. */
         for (size_t i = 0; i < podnet->peers_count; i++)
-            podnet->peers[i].doubted = true;
+            podnet->peers[i].dirty = true;
     int result = podnet_repair(podnet, error);
     /* A known overlap is always checked again: routes vanish with their link without a message. */
-    if (result == 0 && (podnet->overlap_doubted || podnet->overlap[0] != '\0'))
-        ret_news->overlap_changed = podnet_find_overlaps(podnet);
-    memcpy(ret_news->overlap, podnet->overlap, sizeof(ret_news->overlap));
-    ret_news->fences_lost = podnet->fences_lost;
-    podnet->fences_lost = false;
+    if (result == 0 && (podnet->overlap_dirty || podnet->overlap[0] != '\0'))
+        ret_changes->overlap_changed = podnet_find_overlaps(podnet);
+    memcpy(ret_changes->overlap, podnet->overlap, sizeof(ret_changes->overlap));
+    ret_changes->policies_lost = podnet->policies_lost;
+    podnet->policies_lost = false;
     pthread_mutex_unlock(&podnet->lock);
     return result;
 }
 
-int podnet_settle_all(struct podnet *podnet, struct error *error)
+int podnet_sync_all(struct podnet *podnet, struct error *error)
 {
-    doubt_all(podnet);
+    mark_all_dirty(podnet);
     if (podnet_repair(podnet, error) < 0)
         return -1;
     int result = podnet_write_rules(podnet, error);
-    podnet->settled = result == 0;
+    podnet->synced = result == 0;
     podnet->unsupported = result < 0 && error->code == ERROR_UNSUPPORTED;
     return result;
 }
 
-int podnet_settle(struct podnet *podnet, struct error *error)
+int podnet_sync(struct podnet *podnet, struct error *error)
 {
     pthread_mutex_lock(&podnet->lock);
     int result = podnet_forget_routes(podnet, false, error);
     if (result == 0)
         result = podnet_forget_wireguard_peers(podnet, error);
     if (result == 0)
-        result = podnet_settle_all(podnet, error);
+        result = podnet_sync_all(podnet, error);
     pthread_mutex_unlock(&podnet->lock);
     return result;
 }

@@ -122,7 +122,7 @@ static void put_private_key(struct nl_msg *message, const void *context)
 
 /* Reuses the key of a previous device or agent, or generates one. The kernel clamps it to a
  * Curve25519 key. */
-static int settle_keys(struct podnet *podnet, struct error *error)
+static int ensure_keys(struct podnet *podnet, struct error *error)
 {
     static const uint8_t none[PODNET_KEY_BYTES] = {0};
     struct keys keys;
@@ -146,7 +146,7 @@ static int settle_keys(struct podnet *podnet, struct error *error)
 
 /* ---- Device */
 
-static int make_device(struct podnet *podnet, const char *name, struct error *error)
+static int create_device(struct podnet *podnet, const char *name, struct error *error)
 {
     struct rtnl_link *link = rtnl_link_alloc();
     ASSERT(link != NULL);
@@ -164,11 +164,11 @@ int podnet_open_wireguard(struct podnet *podnet, struct error *error)
     char name[IFNAMSIZ];
     podnet_name_wireguard(podnet, name);
     podnet->wireguard_index = 0;
-    if (make_device(podnet, name, error) < 0)
+    if (create_device(podnet, name, error) < 0)
         return -1;
     podnet->wireguard_index = (int)if_nametoindex(name);
     /* The host's own traffic needs a source address in the pod subnet, or peers would drop it. */
-    if (settle_keys(podnet, error) < 0 ||
+    if (ensure_keys(podnet, error) < 0 ||
         podnet_link_up(podnet->socket, name, &podnet->wireguard_index, error) < 0 ||
         podnet_add_address(podnet->socket, podnet->wireguard_index, podnet_gateway_ip(podnet),
                            error) < 0) {
@@ -212,7 +212,7 @@ static void limit_mtu(struct podnet *podnet, int index)
 
 /* ---- Peers */
 
-struct change_of_peer {
+struct peer_change {
     const struct podnet_peer *peer;
     bool removed;
 };
@@ -232,11 +232,11 @@ static void put_allowed(struct nl_msg *message, const struct podnet_peer *peer)
 
 static void put_peer(struct nl_msg *message, const void *context)
 {
-    const struct change_of_peer *change = context;
+    const struct peer_change *change = context;
     const struct podnet_peer *peer = change->peer;
     const struct sockaddr_in endpoint = {.sin_family = AF_INET,
                                          .sin_port = htons(PODNET_WIREGUARD_PORT),
-                                         .sin_addr.s_addr = htonl(peer->machine)};
+                                         .sin_addr.s_addr = htonl(peer->node)};
     struct nlattr *list = nla_nest_start(message, WGDEVICE_A_PEERS);
     struct nlattr *item = nla_nest_start(message, 1);
     uint32_t flags = change->removed ? WGPEER_F_REMOVE_ME : WGPEER_F_REPLACE_ALLOWEDIPS;
@@ -254,7 +254,7 @@ static void put_peer(struct nl_msg *message, const void *context)
 int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer, int index,
                               struct error *error)
 {
-    const struct change_of_peer addition = {.peer = peer};
+    const struct peer_change addition = {.peer = peer};
     if (podnet_mtu_of(podnet, podnet->wireguard_index) == 0 && /* The device was deleted. */
         podnet_open_wireguard(podnet, error) < 0)
         return -1;
@@ -264,7 +264,7 @@ int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *p
 
 void podnet_remove_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer)
 {
-    const struct change_of_peer removal = {.peer = peer, .removed = true};
+    const struct peer_change removal = {.peer = peer, .removed = true};
     struct error ignored = ERROR_INIT; /* The peer may be gone with its device. */
     if (podnet->wireguard_index != 0)
         (void)change(podnet, put_peer, &removal, &ignored);
@@ -281,7 +281,7 @@ struct leftovers {
 static bool is_known(const struct podnet *podnet, const uint8_t key[static PODNET_KEY_BYTES])
 {
     for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet->peers[i].way == PODNET_WAY_WIREGUARD &&
+        if (podnet->peers[i].path == PODNET_PATH_WIREGUARD &&
             memcmp(podnet->peers[i].key, key, PODNET_KEY_BYTES) == 0)
             return true;
     return false;
@@ -303,7 +303,7 @@ static int take_leftovers(struct nl_msg *message, void *context)
             continue;
         MEM_GROW(leftovers->peers, leftovers->count, leftovers->capacity);
         struct podnet_peer *peer = &leftovers->peers[leftovers->count++];
-        *peer = (struct podnet_peer){.way = PODNET_WAY_NONE};
+        *peer = (struct podnet_peer){.path = PODNET_PATH_NONE};
         memcpy(peer->key, nla_data(key), PODNET_KEY_BYTES);
     }
     return NL_OK;

@@ -61,7 +61,7 @@ static unsigned rank_of(const struct anon_pool_member *member, bool is_old)
 {
     if (member->was_served || member->weight > MODEST_WEIGHT_MAX)
         return 2;
-    return is_old && !member->has_greeted;
+    return is_old && !member->sent_hello;
 }
 
 /* Chooses among the oldest `count` members. */

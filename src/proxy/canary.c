@@ -11,10 +11,10 @@ static bool is_same(struct bytes text, const char *word)
 }
 
 /* Returns false if the request has no such field. */
-static bool find_field(const struct http_head *head, const char *name, struct bytes *ret_value)
+static bool find_field(const struct http1_head *head, const char *name, struct bytes *ret_value)
 {
     for (size_t i = 0; i < head->fields_count; i++)
-        if (http_text_is(head->fields[i].name, name)) {
+        if (http1_equals_nocase(head->fields[i].name, name)) {
             *ret_value = head->fields[i].value;
             return true;
         }
@@ -43,16 +43,16 @@ static bool find_pair(struct bytes list, const char *name, struct bytes *ret_val
 }
 
 /* HTTP/2 may send each cookie as a separate field (RFC 9113 8.2.3). */
-static bool find_cookie(const struct http_head *head, const char *name, struct bytes *ret_value)
+static bool find_cookie(const struct http1_head *head, const char *name, struct bytes *ret_value)
 {
     for (size_t i = 0; i < head->fields_count; i++)
-        if (http_text_is(head->fields[i].name, "cookie") &&
+        if (http1_equals_nocase(head->fields[i].name, "cookie") &&
             find_pair(head->fields[i].value, name, ret_value))
             return true;
     return false;
 }
 
-bool canary_takes(const struct canary *canary, const struct http_head *head, uint64_t draw)
+bool canary_selects(const struct canary *canary, const struct http1_head *head, uint64_t draw)
 {
     struct bytes value;
     ASSERT(canary->weight_total > 0);

@@ -24,7 +24,7 @@ static const char *const replaced[] = {"expect",
 static bool is_one_of(struct bytes name, const char *const *names, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (http_text_is(name, names[i]))
+        if (http1_equals_nocase(name, names[i]))
             return true;
     return false;
 }
@@ -41,12 +41,12 @@ static bool is_replaced(struct bytes name)
 }
 
 /* "Connection: x-trace" makes X-Trace a hop-by-hop field. Host is exempt. */
-static bool is_named_by_connection(const struct http_head *head, struct bytes name)
+static bool is_named_by_connection(const struct http1_head *head, struct bytes name)
 {
     for (size_t i = 0; i < head->fields_count; i++)
-        if (http_text_is(head->fields[i].name, "connection") &&
-            http_list_has(head->fields[i].value, name))
-            return !http_text_is(name, "host");
+        if (http1_equals_nocase(head->fields[i].name, "connection") &&
+            http1_list_has(head->fields[i].value, name))
+            return !http1_equals_nocase(name, "host");
     return false;
 }
 
@@ -55,10 +55,10 @@ static void put_bytes(struct buf *out, struct bytes text)
     buf_append(out, text.data, text.size_bytes);
 }
 
-static void put_fields(const struct http_head *head, bool request, struct buf *out)
+static void put_fields(const struct http1_head *head, bool request, struct buf *out)
 {
     for (size_t i = 0; i < head->fields_count; i++) {
-        const struct http_field *field = &head->fields[i];
+        const struct http1_field *field = &head->fields[i];
         if (is_one_of(field->name, dropped, COUNT(dropped)) ||
             (request && is_replaced(field->name)) || is_named_by_connection(head, field->name))
             continue;
@@ -69,29 +69,29 @@ static void put_fields(const struct http_head *head, bool request, struct buf *o
     }
 }
 
-static void put_upgrade(const struct http_head *head, struct buf *out)
+static void put_upgrade(const struct http1_head *head, struct buf *out)
 {
     buf_append_text(out, "Connection: Upgrade\r\nUpgrade: ");
     put_bytes(out, head->protocol);
     buf_append_text(out, "\r\n");
 }
 
-static const struct http_field *find_field(const struct http_head *head, const char *name)
+static const struct http1_field *find_field(const struct http1_head *head, const char *name)
 {
     for (size_t i = 0; i < head->fields_count; i++)
-        if (http_text_is(head->fields[i].name, name))
+        if (http1_equals_nocase(head->fields[i].name, name))
             return &head->fields[i];
     return NULL;
 }
 
-void http_forward_request(const struct http_head *head, const struct http_client *client,
-                          struct bytes target, struct buf *out)
+void http1_forward_request(const struct http1_head *head, const struct http1_client *client,
+                           struct bytes target, struct buf *out)
 {
     put_bytes(out, head->method);
     buf_append_byte(out, ' ');
     put_bytes(out, target);
     /* An HTTP/1.0 client cannot read chunks, so the pod must not send any. */
-    buf_append_text(out, head->is_old ? " HTTP/1.0\r\n" : " HTTP/1.1\r\n");
+    buf_append_text(out, head->is_1_0 ? " HTTP/1.0\r\n" : " HTTP/1.1\r\n");
     put_fields(head, true, out);
     buf_printf(out,
                "X-Forwarded-For: %s\r\nX-Real-IP: %s\r\nX-Forwarded-Proto: %s\r\n"
@@ -107,14 +107,14 @@ void http_forward_request(const struct http_head *head, const struct http_client
     }
     if (head->upgrades)
         put_upgrade(head, out);
-    if (head->body == HTTP_BODY_CHUNKED)
+    if (head->body == HTTP1_BODY_CHUNKED)
         buf_append_text(out, "Transfer-Encoding: chunked\r\n");
     else if (find_field(head, "content-length") != NULL)
         buf_printf(out, "Content-Length: %llu\r\n", (unsigned long long)head->body_bytes);
     buf_append_text(out, "\r\n");
 }
 
-void http_forward_response(const struct http_head *head, bool closes, struct buf *out)
+void http1_forward_response(const struct http1_head *head, bool closes, struct buf *out)
 {
     buf_printf(out, "HTTP/1.1 %u ", head->status);
     put_bytes(out, head->reason);
@@ -125,27 +125,28 @@ void http_forward_response(const struct http_head *head, bool closes, struct buf
     else if (closes)
         buf_append_text(out, "Connection: close\r\n");
     /* Responses to HEAD and 304 responses have no body, but still declare its length. */
-    if (head->body == HTTP_BODY_CHUNKED)
+    if (head->body == HTTP1_BODY_CHUNKED)
         buf_append_text(out, "Transfer-Encoding: chunked\r\n");
     else if (find_field(head, "content-length") != NULL)
         buf_printf(out, "Content-Length: %llu\r\n", (unsigned long long)head->body_bytes);
     buf_append_text(out, "\r\n");
 }
 
-bool http_forwarded_as_https(const struct http_head *head)
+bool http1_forwarded_as_https(const struct http1_head *head)
 {
     struct bytes value = {0};
     for (size_t i = 0; i < head->fields_count; i++)
-        if (http_text_is(head->fields[i].name, "x-forwarded-proto"))
+        if (http1_equals_nocase(head->fields[i].name, "x-forwarded-proto"))
             value = head->fields[i].value;
     size_t start = value.size_bytes;
     while (start > 0 && strchr(", \t", value.data[start - 1]) == NULL)
         start--;
     return start < value.size_bytes &&
-           http_text_is((struct bytes){value.data + start, value.size_bytes - start}, "https");
+           http1_equals_nocase((struct bytes){value.data + start, value.size_bytes - start},
+                               "https");
 }
 
-void http_redirect(const struct http_head *head, bool closes, struct buf *out)
+void http1_redirect(const struct http1_head *head, bool closes, struct buf *out)
 {
     struct bytes host = head->host;
     const uint8_t *colon = host.size_bytes > 0 ? memrchr(host.data, ':', host.size_bytes) : NULL;
@@ -158,9 +159,10 @@ void http_redirect(const struct http_head *head, bool closes, struct buf *out)
     buf_printf(out, "\r\nContent-Length: 0\r\n%s\r\n", closes ? "Connection: close\r\n" : "");
 }
 
-void http_answer(unsigned status, const char *text, bool closes, bool with_body, struct buf *out)
+void http1_write_response(unsigned status, const char *text, bool closes, bool with_body,
+                          struct buf *out)
 {
-    const char *reason = http_reason(status);
+    const char *reason = http1_reason(status);
     /* The status takes 3 bytes, plus a space and two newlines. */
     size_t size_bytes = strlen(reason) + strlen(text) + 6;
     buf_printf(out,

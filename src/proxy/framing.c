@@ -20,13 +20,13 @@ enum {
 /* Limit on the extensions of one chunk, as in Go. */
 #define EXTENSION_BYTES_MAX 4096
 
-void http_framing_init(struct http_framing *framing, const struct http_head *head)
+void http1_framing_init(struct http1_framing *framing, const struct http1_head *head)
 {
-    *framing = (struct http_framing){
+    *framing = (struct http1_framing){
         .body = head->body,
-        .left_bytes = head->body == HTTP_BODY_SIZED ? head->body_bytes : 0,
+        .left_bytes = head->body == HTTP1_BODY_SIZED ? head->body_bytes : 0,
         .is_lenient = head->is_lenient,
-        .done = head->body == HTTP_BODY_NONE,
+        .done = head->body == HTTP1_BODY_NONE,
     };
 }
 
@@ -38,7 +38,7 @@ static int digit_of(uint8_t byte)
     return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
 }
 
-static bool take_size(struct http_framing *framing, uint8_t byte)
+static bool take_size(struct http1_framing *framing, uint8_t byte)
 {
     int digit = digit_of(byte);
     if (digit >= 0 && framing->digits < SIZE_DIGITS_MAX) {
@@ -51,9 +51,9 @@ static bool take_size(struct http_framing *framing, uint8_t byte)
     return (byte == '\r' || extends) && framing->digits > 0;
 }
 
-static bool take_trailer(struct http_framing *framing, uint8_t byte)
+static bool take_trailer(struct http1_framing *framing, uint8_t byte)
 {
-    if (++framing->trailers_bytes > HTTP_TRAILERS_BYTES_MAX)
+    if (++framing->trailers_bytes > HTTP1_TRAILERS_BYTES_MAX)
         return false;
     if (framing->state == TRAILER_BEGIN && byte == '\r') {
         framing->state = LAST_LF;
@@ -70,7 +70,7 @@ static bool take_trailer(struct http_framing *framing, uint8_t byte)
 }
 
 /* Consumes one byte that is not chunk data. */
-static bool take_byte(struct http_framing *framing, uint8_t byte)
+static bool take_byte(struct http1_framing *framing, uint8_t byte)
 {
     switch (framing->state) {
     case CHUNK_SIZE:
@@ -101,16 +101,16 @@ static bool take_byte(struct http_framing *framing, uint8_t byte)
     }
 }
 
-static size_t take_data(struct http_framing *framing, size_t size_bytes)
+static size_t take_data(struct http1_framing *framing, size_t size_bytes)
 {
     size_t taken_bytes = size_bytes < framing->left_bytes ? size_bytes : framing->left_bytes;
     framing->left_bytes -= taken_bytes;
     return taken_bytes;
 }
 
-bool http_framing_take(struct http_framing *framing, struct bytes data, size_t *ret_size_bytes)
+bool http1_framing_take(struct http1_framing *framing, struct bytes data, size_t *ret_size_bytes)
 {
-    return http_framing_decode(framing, data, NULL, NULL, ret_size_bytes);
+    return http1_framing_decode(framing, data, NULL, NULL, ret_size_bytes);
 }
 
 static void put(struct buf *out, const uint8_t *data, size_t size_bytes)
@@ -119,18 +119,18 @@ static void put(struct buf *out, const uint8_t *data, size_t size_bytes)
         buf_append(out, data, size_bytes);
 }
 
-bool http_framing_decode(struct http_framing *framing, struct bytes data, struct buf *out,
-                         struct buf *trailers, size_t *ret_size_bytes)
+bool http1_framing_decode(struct http1_framing *framing, struct bytes data, struct buf *out,
+                          struct buf *trailers, size_t *ret_size_bytes)
 {
     size_t at = 0;
-    if (framing->body == HTTP_BODY_TO_END) {
+    if (framing->body == HTTP1_BODY_TO_END) {
         at = data.size_bytes;
-    } else if (framing->body == HTTP_BODY_SIZED) {
+    } else if (framing->body == HTTP1_BODY_SIZED) {
         at = take_data(framing, data.size_bytes);
         framing->done = framing->left_bytes == 0;
     }
     put(out, data.data, at);
-    while (framing->body == HTTP_BODY_CHUNKED && !framing->done && at < data.size_bytes) {
+    while (framing->body == HTTP1_BODY_CHUNKED && !framing->done && at < data.size_bytes) {
         if (framing->state != CHUNK_DATA) {
             bool in_trailers = framing->state >= TRAILER_BEGIN && framing->state < LAST_LF;
             if (!take_byte(framing, data.data[at++]))

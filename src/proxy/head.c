@@ -20,7 +20,7 @@ static bool text_equal(struct bytes a, struct bytes b)
     return true;
 }
 
-bool http_text_is(struct bytes text, const char *word)
+bool http1_equals_nocase(struct bytes text, const char *word)
 {
     return text_equal(text, (struct bytes){(const uint8_t *)word, strlen(word)});
 }
@@ -37,7 +37,7 @@ static struct bytes trim(struct bytes text)
     return text;
 }
 
-bool http_list_has(struct bytes list, struct bytes word)
+bool http1_list_has(struct bytes list, struct bytes word)
 {
     while (list.size_bytes > 0) {
         const uint8_t *comma = memchr(list.data, ',', list.size_bytes);
@@ -53,17 +53,17 @@ bool http_list_has(struct bytes list, struct bytes word)
 
 static bool list_has(struct bytes list, const char *word)
 {
-    return http_list_has(list, (struct bytes){(const uint8_t *)word, strlen(word)});
+    return http1_list_has(list, (struct bytes){(const uint8_t *)word, strlen(word)});
 }
 
 /* RFC 9110 5.6.2 */
 static bool is_token(struct bytes text)
 {
-    static const char marks[] = "!#$%&'*+-.^_`|~";
+    static const char punctuation[] = "!#$%&'*+-.^_`|~";
     for (size_t i = 0; i < text.size_bytes; i++) {
         uint8_t byte = text.data[i];
         if (!((byte >= '0' && byte <= '9') || (lower(byte) >= 'a' && lower(byte) <= 'z') ||
-              (byte != 0 && strchr(marks, byte) != NULL)))
+              (byte != 0 && strchr(punctuation, byte) != NULL)))
             return false;
     }
     return text.size_bytes > 0;
@@ -93,23 +93,23 @@ static struct bytes take_line(struct bytes *input)
 
 /* Finds the empty line. Each LF must follow a CR unless `lenient` is set. A bare CR is rejected
  * when its line is parsed. */
-static enum http_verdict find_end(struct bytes input, bool lenient, size_t *ret_size_bytes)
+static enum http1_verdict find_end(struct bytes input, bool lenient, size_t *ret_size_bytes)
 {
     size_t at = 0;
     if (input.size_bytes == 0)
-        return HTTP_MORE;
+        return HTTP1_MORE;
     for (;;) {
         const uint8_t *end = memchr(input.data + at, '\n', input.size_bytes - at);
         if (end == NULL)
-            return input.size_bytes > HTTP_HEAD_BYTES_MAX ? HTTP_REFUSED : HTTP_MORE;
+            return input.size_bytes > HTTP1_HEAD_BYTES_MAX ? HTTP1_REJECTED : HTTP1_MORE;
         size_t line_bytes = (size_t)(end - input.data) - at;
         bool has_cr = line_bytes > 0 && end[-1] == '\r';
-        if ((!has_cr && !lenient) || at + line_bytes >= HTTP_HEAD_BYTES_MAX)
-            return HTTP_REFUSED;
+        if ((!has_cr && !lenient) || at + line_bytes >= HTTP1_HEAD_BYTES_MAX)
+            return HTTP1_REJECTED;
         at += line_bytes + 1;
         if (line_bytes == (has_cr ? 1 : 0)) {
             *ret_size_bytes = at;
-            return HTTP_COMPLETE;
+            return HTTP1_COMPLETE;
         }
     }
 }
@@ -137,37 +137,37 @@ static bool read_length(struct bytes value, uint64_t *ret_bytes)
 }
 
 /* Returns false if the field is invalid or an illegal duplicate. */
-static bool note_field(struct http_head *head, const struct http_field *field,
+static bool note_field(struct http1_head *head, const struct http1_field *field,
                        struct lengths *lengths)
 {
-    if (http_text_is(field->name, "content-length")) {
+    if (http1_equals_nocase(field->name, "content-length")) {
         if (lengths->sized || !read_length(field->value, &head->body_bytes))
             return false;
         lengths->sized = true;
-    } else if (http_text_is(field->name, "transfer-encoding")) {
+    } else if (http1_equals_nocase(field->name, "transfer-encoding")) {
         if (lengths->chunked || lengths->unknown_coding)
             return false;
-        lengths->chunked = http_text_is(field->value, "chunked");
+        lengths->chunked = http1_equals_nocase(field->value, "chunked");
         lengths->unknown_coding = !lengths->chunked;
-    } else if (http_text_is(field->name, "connection")) {
+    } else if (http1_equals_nocase(field->name, "connection")) {
         head->closes = head->closes || list_has(field->value, "close");
-        if (head->is_old && list_has(field->value, "keep-alive"))
+        if (head->is_1_0 && list_has(field->value, "keep-alive"))
             head->closes = false;
         head->upgrades = head->upgrades || list_has(field->value, "upgrade");
-    } else if (http_text_is(field->name, "upgrade")) {
+    } else if (http1_equals_nocase(field->name, "upgrade")) {
         head->protocol = field->value;
-    } else if (http_text_is(field->name, "host")) {
+    } else if (http1_equals_nocase(field->name, "host")) {
         head->host = field->value;
         lengths->hosts_count++;
-    } else if (http_text_is(field->name, "expect")) {
-        head->expects_continue = http_text_is(field->value, "100-continue");
+    } else if (http1_equals_nocase(field->name, "expect")) {
+        head->expects_continue = http1_equals_nocase(field->value, "100-continue");
     }
     return true;
 }
 
-static bool read_fields(struct http_head *head, struct bytes lines, struct lengths *lengths)
+static bool read_fields(struct http1_head *head, struct bytes lines, struct lengths *lengths)
 {
-    head->closes = head->is_old;
+    head->closes = head->is_1_0;
     for (;;) {
         struct bytes line = take_line(&lines);
         if (line.size_bytes == 0)
@@ -175,12 +175,12 @@ static bool read_fields(struct http_head *head, struct bytes lines, struct lengt
         if (head->is_lenient && (line.data[0] == ' ' || line.data[0] == '\t'))
             continue;
         const uint8_t *colon = memchr(line.data, ':', line.size_bytes);
-        bool is_full = head->fields_count == HTTP_FIELDS_MAX;
+        bool is_full = head->fields_count == HTTP1_FIELDS_MAX;
         if (colon == NULL || (is_full && !head->is_lenient))
             return false;
         size_t name_bytes = (size_t)(colon - line.data);
-        struct http_field left_out;
-        struct http_field *field = is_full ? &left_out : &head->fields[head->fields_count++];
+        struct http1_field left_out;
+        struct http1_field *field = is_full ? &left_out : &head->fields[head->fields_count++];
         field->name = (struct bytes){line.data, name_bytes};
         field->value = trim((struct bytes){colon + 1, line.size_bytes - name_bytes - 1});
         /* A folded line starts with a space, which is invalid in a name. */
@@ -205,7 +205,7 @@ static uint8_t take_path_byte(struct bytes target, size_t *at)
 
 /* Detects ".." segments, also when encoded as "%2e%2e%2f". A route for "/a" must not reach "/b"
  * through "/a/../b". */
-static bool climbs(struct bytes target)
+static bool has_dot_dot(struct bytes target)
 {
     size_t dots = 0, others = 0;
     for (size_t i = 0; i <= target.size_bytes; i++) {
@@ -226,7 +226,7 @@ static bool climbs(struct bytes target)
 }
 
 /* Splits an absolute-form target, "http://host/path", into host and path (RFC 9112 3.2.2). */
-static bool split_target(struct http_head *head, struct bytes *ret_host)
+static bool split_target(struct http1_head *head, struct bytes *ret_host)
 {
     static const char scheme[] = "http://";
     struct bytes *target = &head->target;
@@ -234,9 +234,9 @@ static bool split_target(struct http_head *head, struct bytes *ret_host)
     if (target->size_bytes > 0 && target->data[0] == '/')
         return true;
     if (target->size_bytes == 1 && target->data[0] == '*')
-        return http_text_is(head->method, "OPTIONS");
+        return http1_equals_nocase(head->method, "OPTIONS");
     size_t at = sizeof(scheme) - 1;
-    if (target->size_bytes <= at || !http_text_is((struct bytes){target->data, at}, scheme))
+    if (target->size_bytes <= at || !http1_equals_nocase((struct bytes){target->data, at}, scheme))
         return false;
     const uint8_t *slash = memchr(target->data + at, '/', target->size_bytes - at);
     if (slash == NULL || slash == target->data + at)
@@ -247,7 +247,7 @@ static bool split_target(struct http_head *head, struct bytes *ret_host)
     return true;
 }
 
-static unsigned read_request_line(struct http_head *head, struct bytes line)
+static unsigned read_request_line(struct http1_head *head, struct bytes line)
 {
     const uint8_t *first = memchr(line.data, ' ', line.size_bytes);
     const uint8_t *last = first != NULL ? memrchr(line.data, ' ', line.size_bytes) : NULL;
@@ -260,13 +260,13 @@ static unsigned read_request_line(struct http_head *head, struct bytes line)
         return 400;
     if (memcmp(version.data + 5, "1.", 2) != 0 || version.data[7] > '1' || version.data[7] < '0')
         return 505;
-    head->is_old = version.data[7] == '0';
+    head->is_1_0 = version.data[7] == '0';
     if (!is_token(head->method) || !is_value(head->target) ||
         memchr(head->target.data, ' ', head->target.size_bytes) != NULL ||
         memchr(head->target.data, '\t', head->target.size_bytes) != NULL ||
         memchr(head->target.data, '#', head->target.size_bytes) != NULL)
         return 400;
-    return http_text_is(head->method, "CONNECT") ? 405 : 0;
+    return http1_equals_nocase(head->method, "CONNECT") ? 405 : 0;
 }
 
 static bool is_host(struct bytes host)
@@ -279,69 +279,70 @@ static bool is_host(struct bytes host)
 
 /* RFC 9112 6.3. Sending both lengths, or a transfer coding in HTTP/1.0, is a classic smuggling
  * technique. */
-static unsigned choose_body(struct http_head *head, const struct lengths *lengths)
+static unsigned choose_body(struct http1_head *head, const struct lengths *lengths)
 {
     if (lengths->unknown_coding)
         return 501;
-    if (lengths->chunked && (lengths->sized || head->is_old))
+    if (lengths->chunked && (lengths->sized || head->is_1_0))
         return 400;
     if (lengths->chunked)
-        head->body = HTTP_BODY_CHUNKED;
+        head->body = HTTP1_BODY_CHUNKED;
     else if (lengths->sized && head->body_bytes > 0)
-        head->body = HTTP_BODY_SIZED;
+        head->body = HTTP1_BODY_SIZED;
     return 0;
 }
 
-static enum http_verdict read_request(struct bytes input, bool forwards, struct http_head *ret_head,
-                                      unsigned *ret_status)
+static enum http1_verdict read_request(struct bytes input, bool forwards,
+                                       struct http1_head *ret_head, unsigned *ret_status)
 {
     struct lengths lengths = {0};
     struct bytes host;
     size_t size_bytes = 0;
-    enum http_verdict verdict = find_end(input, false, &size_bytes);
-    *ret_status = input.size_bytes >= HTTP_HEAD_BYTES_MAX ? 431 : 400;
+    enum http1_verdict verdict = find_end(input, false, &size_bytes);
+    *ret_status = input.size_bytes >= HTTP1_HEAD_BYTES_MAX ? 431 : 400;
     /* Another protocol, such as TLS, may never send a line end. */
     if (input.size_bytes > 0 && input.data[0] != '\r' && !is_token((struct bytes){input.data, 1}))
-        return HTTP_REFUSED;
-    if (verdict != HTTP_COMPLETE)
+        return HTTP1_REJECTED;
+    if (verdict != HTTP1_COMPLETE)
         return verdict;
-    *ret_head = (struct http_head){.size_bytes = size_bytes};
+    *ret_head = (struct http1_head){.size_bytes = size_bytes};
     struct bytes lines = {input.data, size_bytes};
     *ret_status = read_request_line(ret_head, take_line(&lines));
     if (*ret_status != 0)
-        return HTTP_REFUSED;
+        return HTTP1_REJECTED;
     *ret_status = 400;
     if (lines.size_bytes == 0 || !split_target(ret_head, &host) ||
         !read_fields(ret_head, lines, &lengths) || lengths.hosts_count > 1 ||
         !is_host(ret_head->host))
-        return HTTP_REFUSED;
-    if (forwards && (climbs(ret_head->target) || (lengths.hosts_count == 0 && !ret_head->is_old)))
-        return HTTP_REFUSED;
+        return HTTP1_REJECTED;
+    if (forwards &&
+        (has_dot_dot(ret_head->target) || (lengths.hosts_count == 0 && !ret_head->is_1_0)))
+        return HTTP1_REJECTED;
     if (host.size_bytes > 0 && !text_equal(host, ret_head->host))
-        return HTTP_REFUSED;
+        return HTTP1_REJECTED;
     /* An h2c upgrade would let the client reach hosts and paths that were not checked. */
     ret_head->upgrades =
         ret_head->upgrades && ret_head->protocol.size_bytes > 0 &&
-        !http_list_has(ret_head->protocol, (struct bytes){(const uint8_t *)"h2c", 3});
+        !http1_list_has(ret_head->protocol, (struct bytes){(const uint8_t *)"h2c", 3});
     *ret_status = choose_body(ret_head, &lengths);
-    return *ret_status == 0 ? HTTP_COMPLETE : HTTP_REFUSED;
+    return *ret_status == 0 ? HTTP1_COMPLETE : HTTP1_REJECTED;
 }
 
-enum http_verdict http_read_request(struct bytes input, struct http_head *ret_head,
-                                    unsigned *ret_status)
+enum http1_verdict http1_read_request(struct bytes input, struct http1_head *ret_head,
+                                      unsigned *ret_status)
 {
     return read_request(input, true, ret_head, ret_status);
 }
 
-enum http_verdict http_read_request_as_server(struct bytes input, struct http_head *ret_head,
-                                              unsigned *ret_status)
+enum http1_verdict http1_read_request_as_server(struct bytes input, struct http1_head *ret_head,
+                                                unsigned *ret_status)
 {
     return read_request(input, false, ret_head, ret_status);
 }
 
 /* ---- responses */
 
-static bool read_status_line(struct http_head *head, struct bytes line)
+static bool read_status_line(struct http1_head *head, struct bytes line)
 {
     if (line.size_bytes < 12 || memcmp(line.data, "HTTP/1.", 7) != 0 ||
         (line.data[7] != '0' && line.data[7] != '1') || line.data[8] != ' ')
@@ -351,45 +352,45 @@ static bool read_status_line(struct http_head *head, struct bytes line)
             return false;
         head->status = 10 * head->status + (unsigned)(line.data[i] - '0');
     }
-    head->is_old = line.data[7] == '0';
+    head->is_1_0 = line.data[7] == '0';
     head->reason = trim((struct bytes){line.data + 12, line.size_bytes - 12});
     return head->status >= 100 && is_value(head->reason) &&
            (line.size_bytes == 12 || line.data[12] == ' ');
 }
 
-static enum http_verdict read_response(struct bytes input, struct bytes method, bool lenient,
-                                       struct http_head *ret_head)
+static enum http1_verdict read_response(struct bytes input, struct bytes method, bool lenient,
+                                        struct http1_head *ret_head)
 {
     struct lengths lengths = {0};
     size_t size_bytes = 0;
     if (input.size_bytes > 0 && input.data[0] != 'H') /* Not HTTP. */
-        return HTTP_REFUSED;
-    enum http_verdict verdict = find_end(input, lenient, &size_bytes);
-    if (verdict != HTTP_COMPLETE)
+        return HTTP1_REJECTED;
+    enum http1_verdict verdict = find_end(input, lenient, &size_bytes);
+    if (verdict != HTTP1_COMPLETE)
         return verdict;
-    *ret_head = (struct http_head){.size_bytes = size_bytes, .is_lenient = lenient};
+    *ret_head = (struct http1_head){.size_bytes = size_bytes, .is_lenient = lenient};
     struct bytes lines = {input.data, size_bytes};
     if (!read_status_line(ret_head, take_line(&lines)) || lines.size_bytes == 0 ||
         !read_fields(ret_head, lines, &lengths) || choose_body(ret_head, &lengths) != 0)
-        return HTTP_REFUSED;
+        return HTTP1_REJECTED;
     bool bodiless = ret_head->status < 200 || ret_head->status == 204 || ret_head->status == 304 ||
-                    http_text_is(method, "HEAD");
+                    http1_equals_nocase(method, "HEAD");
     if (bodiless)
-        ret_head->body = HTTP_BODY_NONE;
+        ret_head->body = HTTP1_BODY_NONE;
     else if (!lengths.chunked && !lengths.sized)
-        ret_head->body = HTTP_BODY_TO_END;
-    ret_head->closes = ret_head->closes || ret_head->body == HTTP_BODY_TO_END;
+        ret_head->body = HTTP1_BODY_TO_END;
+    ret_head->closes = ret_head->closes || ret_head->body == HTTP1_BODY_TO_END;
     ret_head->upgrades = ret_head->status == 101;
-    return HTTP_COMPLETE;
+    return HTTP1_COMPLETE;
 }
 
-enum http_verdict http_read_response(struct bytes input, struct bytes method,
-                                     struct http_head *ret_head)
+enum http1_verdict http1_read_response(struct bytes input, struct bytes method,
+                                       struct http1_head *ret_head)
 {
     return read_response(input, method, false, ret_head);
 }
 
-enum http_verdict http_read_response_as_client(struct bytes input, struct http_head *ret_head)
+enum http1_verdict http1_read_response_as_client(struct bytes input, struct http1_head *ret_head)
 {
     return read_response(input, (struct bytes){0}, true, ret_head);
 }

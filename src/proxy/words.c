@@ -3,9 +3,9 @@
 #include <string.h>
 
 static const char *const methods[] = {
-    [HTTP_DELETE] = "DELETE",   [HTTP_GET] = "GET",     [HTTP_HEAD] = "HEAD",
-    [HTTP_POST] = "POST",       [HTTP_PUT] = "PUT",     [HTTP_PATCH] = "PATCH",
-    [HTTP_OPTIONS] = "OPTIONS", [HTTP_TRACE] = "TRACE",
+    [HTTP1_DELETE] = "DELETE",   [HTTP1_GET] = "GET",     [HTTP1_HEAD] = "HEAD",
+    [HTTP1_POST] = "POST",       [HTTP1_PUT] = "PUT",     [HTTP1_PATCH] = "PATCH",
+    [HTTP1_OPTIONS] = "OPTIONS", [HTTP1_TRACE] = "TRACE",
 };
 
 static const struct {
@@ -48,23 +48,23 @@ static const struct {
     {507, "Insufficient Storage"},
 };
 
-bool http_method_find(struct bytes name, enum http_method *ret_method)
+bool http1_method_find(struct bytes name, enum http1_method *ret_method)
 {
     for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
         if (strlen(methods[i]) == name.size_bytes &&
             memcmp(methods[i], name.data, name.size_bytes) == 0) {
-            *ret_method = (enum http_method)i;
+            *ret_method = (enum http1_method)i;
             return true;
         }
     return false;
 }
 
-const char *http_method_str(enum http_method method)
+const char *http1_method_str(enum http1_method method)
 {
     return methods[method];
 }
 
-const char *http_reason(unsigned status)
+const char *http1_reason(unsigned status)
 {
     for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
         if (reasons[i].status == status)

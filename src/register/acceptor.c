@@ -9,24 +9,24 @@
 
 /* ---- Rejections */
 
-static void refuse(struct registers *registers, uint64_t to, uint64_t operation,
-                   enum wire_register_refusal reason, const struct wire_ballot *ballot,
+static void reject(struct registers *registers, uint64_t to, uint64_t operation,
+                   enum wire_register_rejection reason, const struct wire_ballot *ballot,
                    const struct ballot *promised)
 {
-    struct wire_register_refuse refuse = {
+    struct wire_register_reject reject = {
         .operation = operation, .reason = reason, .epoch = registers->roster.epoch};
     struct buf payload = BUF_INIT;
     if (ballot != NULL) {
-        refuse.has_ballot = true;
-        refuse.ballot = *ballot;
+        reject.has_ballot = true;
+        reject.ballot = *ballot;
     }
     if (promised != NULL) {
-        refuse.has_promised = true;
-        refuse.promised = ballot_to_wire(promised);
+        reject.has_promised = true;
+        reject.promised = ballot_to_wire(promised);
     }
-    registers->stats.refusals++;
-    wire_put_register_refuse(&payload, &refuse);
-    if (reason == WIRE_REGISTER_REFUSAL_EPOCH && roster_is_durable(registers))
+    registers->stats.rejections++;
+    wire_put_register_reject(&payload, &reject);
+    if (reason == WIRE_REGISTER_REJECTION_EPOCH && roster_is_durable(registers))
         roster_put(&registers->roster, &payload);
     send_now(registers, to, &payload);
     buf_fini(&payload);
@@ -45,7 +45,7 @@ static uint64_t later(uint64_t a, uint64_t b)
 }
 
 /* The floor replaces the promises of freed records (6.2). */
-static bool refuses_below_floor(struct registers *registers, uint64_t to, uint64_t operation,
+static bool rejects_below_floor(struct registers *registers, uint64_t to, uint64_t operation,
                                 const struct wire_ballot *ballot)
 {
     if (ballot->counter > registers->floor)
@@ -53,7 +53,7 @@ static bool refuses_below_floor(struct registers *registers, uint64_t to, uint64
     struct ballot above = {.counter =
                                later(registers->floor, registers->counter_seen) + FLOOR_HEADROOM,
                            .node = registers->config.node};
-    refuse(registers, to, operation, WIRE_REGISTER_REFUSAL_PROMISED, ballot, &above);
+    reject(registers, to, operation, WIRE_REGISTER_REJECTION_PROMISED, ballot, &above);
     return true;
 }
 
@@ -86,33 +86,33 @@ static void promise(struct registers *registers, uint64_t to,
 void acceptor_prepare(struct registers *registers, uint64_t from,
                       const struct wire_register_prepare *prepare)
 {
-    const struct wire_ballot *asked = prepare->has_ballot ? &prepare->ballot : NULL;
+    const struct wire_ballot *requested = prepare->has_ballot ? &prepare->ballot : NULL;
     struct record *record = acceptor_find(registers, prepare->key);
     if (!votes(registers, prepare->epoch)) {
-        refuse(registers, from, prepare->operation, WIRE_REGISTER_REFUSAL_EPOCH, asked, NULL);
+        reject(registers, from, prepare->operation, WIRE_REGISTER_REJECTION_EPOCH, requested, NULL);
         return;
     }
-    if (asked == NULL || registers->waiting_count >= WAITING_MAX) {
-        if (asked == NULL)
+    if (requested == NULL || registers->waiting_count >= WAITING_MAX) {
+        if (requested == NULL)
             promise(registers, from, prepare, record);
         return;
     }
-    struct ballot ballot = ballot_of(asked);
+    struct ballot ballot = ballot_of(requested);
     if (ballot.counter >> EPOCH_SHIFT != prepare->epoch)
         return; /* The ballot violates 3.1. */
     /* Reject an equal ballot too, because its proposer may reuse it after a crash. */
     if (record != NULL && ballot_compare(&ballot, &record->promised) <= 0) {
-        refuse(registers, from, prepare->operation, WIRE_REGISTER_REFUSAL_PROMISED, asked,
+        reject(registers, from, prepare->operation, WIRE_REGISTER_REJECTION_PROMISED, requested,
                &record->promised);
         return;
     }
-    if (record == NULL && refuses_below_floor(registers, from, prepare->operation, asked))
+    if (record == NULL && rejects_below_floor(registers, from, prepare->operation, requested))
         return;
-    if (record == NULL && (prepare->collects || (records_have_room(registers, prepare->key) &&
-                                                 records_within_share(registers, prepare->key))))
+    if (record == NULL && (prepare->collecting || (records_have_capacity(registers, prepare->key) &&
+                                                   records_within_share(registers, prepare->key))))
         record = acceptor_add(registers, prepare->key);
     if (record == NULL) {
-        refuse(registers, from, prepare->operation, WIRE_REGISTER_REFUSAL_FULL, asked, NULL);
+        reject(registers, from, prepare->operation, WIRE_REGISTER_REJECTION_FULL, requested, NULL);
         return;
     }
     note_counter(registers, ballot.counter);
@@ -152,7 +152,7 @@ void acceptor_accept(struct registers *registers, uint64_t from,
     struct record *record = acceptor_find(registers, accept->key);
     struct ballot ballot = ballot_of(&accept->ballot);
     if (!votes(registers, accept->epoch)) {
-        refuse(registers, from, accept->operation, WIRE_REGISTER_REFUSAL_EPOCH, &accept->ballot,
+        reject(registers, from, accept->operation, WIRE_REGISTER_REJECTION_EPOCH, &accept->ballot,
                NULL);
         return;
     }
@@ -160,16 +160,16 @@ void acceptor_accept(struct registers *registers, uint64_t from,
         wire_register_value_size_bytes(&accept->value) > VALUE_BYTES_MAX)
         return;
     if (record != NULL && ballot_compare(&ballot, &record->promised) < 0) {
-        refuse(registers, from, accept->operation, WIRE_REGISTER_REFUSAL_PROMISED, &accept->ballot,
-               &record->promised);
+        reject(registers, from, accept->operation, WIRE_REGISTER_REJECTION_PROMISED,
+               &accept->ballot, &record->promised);
         return;
     }
-    if (record == NULL && refuses_below_floor(registers, from, accept->operation, &accept->ballot))
+    if (record == NULL && rejects_below_floor(registers, from, accept->operation, &accept->ballot))
         return;
-    if (record == NULL && records_have_room(registers, accept->key))
+    if (record == NULL && records_have_capacity(registers, accept->key))
         record = acceptor_add(registers, accept->key);
     if (record == NULL) {
-        refuse(registers, from, accept->operation, WIRE_REGISTER_REFUSAL_FULL, &accept->ballot,
+        reject(registers, from, accept->operation, WIRE_REGISTER_REJECTION_FULL, &accept->ballot,
                NULL);
         return;
     }
@@ -229,7 +229,7 @@ void acceptor_list(struct registers *registers, uint64_t from,
     struct buf payload = BUF_INIT;
     uint64_t sequence = registers->roster_sequence;
     if (!votes(registers, list->epoch)) {
-        refuse(registers, from, list->operation, WIRE_REGISTER_REFUSAL_EPOCH, NULL, NULL);
+        reject(registers, from, list->operation, WIRE_REGISTER_REJECTION_EPOCH, NULL, NULL);
         return;
     }
     page.records_count = fill_page(registers, list->after, records);

@@ -66,15 +66,15 @@ static enum change replace(const struct operation *operation,
     if (seen == NULL || !seen->has_lease)
         return CHANGE_CONFLICT;
     const struct wire_lease *old = &seen->lease;
-    bool lets_go = operation->holder.size_bytes == 0;
+    bool releases = operation->holder.size_bytes == 0;
     bool renews = !old->released && bytes_equal(old->holder, operation->holder) &&
                   old->duration_ms == operation->duration_ms;
-    if (lets_go && old->released)
+    if (releases && old->released)
         return CHANGE_NOTHING;
-    if (!lets_go && !renews)
+    if (!releases && !renews)
         return acquire(operation, seen, age_ms, wall_ms, lease);
     *lease = *old;
-    lease->released = lets_go;
+    lease->released = releases;
     if (renews)
         lease->renewed_wall_ms = wall_ms;
     return CHANGE_WRITE;

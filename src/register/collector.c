@@ -124,8 +124,8 @@ static bool step(struct registers *registers)
         struct record *record = acceptor_after(registers, collector->cursor);
         if (record == NULL)
             return false;
-        bytes_disown(collector->cursor);
-        collector->cursor = bytes_own(record->key);
+        bytes_free(collector->cursor);
+        collector->cursor = bytes_copy(record->key);
         visit(registers, record);
     }
     return true;
@@ -142,7 +142,7 @@ void collector_timer(struct registers *registers)
         collector->due_boot_ms = now_ms + STEP_MS;
         return;
     }
-    bytes_disown(collector->cursor);
+    bytes_free(collector->cursor);
     collector->cursor = (struct bytes){.data = NULL};
     collector->due_boot_ms = now_ms + PASS_MS + PASS_MS_PER_RECORD * registers->records_count;
 }

@@ -14,11 +14,11 @@ bool roster_is_durable(const struct registers *registers)
            registers->roster_sequence <= registers->persisted_sequence;
 }
 
-void roster_tell(struct registers *registers)
+void roster_notify(struct registers *registers)
 {
-    if (registers->roster_told || !roster_is_durable(registers))
+    if (registers->roster_notified || !roster_is_durable(registers))
         return;
-    registers->roster_told = true;
+    registers->roster_notified = true;
     registers->output->roster_changed(registers->output->context, &registers->roster,
                                       registers->roster_foreign);
     registers->roster_foreign = false;
@@ -33,7 +33,7 @@ void roster_put(const struct register_roster *roster, struct buf *payload)
 void driver_clear(struct driver *driver)
 {
     for (size_t i = 0; i < driver->keys_count; i++)
-        bytes_disown(driver->keys[i]);
+        bytes_free(driver->keys[i]);
     mem_free(driver->keys);
     *driver = (struct driver){.due_boot_ms = driver->due_boot_ms};
 }
@@ -70,14 +70,14 @@ static void enter_roster(struct registers *registers, const struct register_rost
     registers->roster_foreign =
         registers->roster_foreign || (registers->roster.origin != 0 && first);
     registers->roster = *roster;
-    registers->roster_told = false;
+    registers->roster_notified = false;
     registers->stats.rosters++;
     /* Nodes without a vote can query the roster after a restart, so they skip the write. They do
      * persist the first roster, so that they never create a second one. */
     if (concerned || first)
         persist_roster(registers);
     else
-        roster_tell(registers);
+        roster_notify(registers);
     if (concerned)
         records_erase(registers, true);
     proposer_restart(registers);
@@ -99,7 +99,7 @@ void roster_adopt(struct registers *registers, const struct register_roster *ros
     enter_roster(registers, roster);
 }
 
-void roster_found(struct registers *registers)
+void roster_bootstrap(struct registers *registers)
 {
     struct register_roster roster = {
         .epoch = 1, .voters = {registers->config.node}, .voters_count = 1};
@@ -112,7 +112,7 @@ void roster_reset(struct registers *registers)
 {
     struct register_roster roster = registers->roster;
     if (roster.epoch == 0) {
-        roster_found(registers);
+        roster_bootstrap(registers);
         return;
     }
     if (roster.epoch + ROSTER_RESET_EPOCHS > ROSTER_EPOCH_MAX)
@@ -261,13 +261,13 @@ static void take_keys(struct registers *registers, const struct operation *opera
     listing_records(registers, operation->listing, records);
     for (size_t i = 0; i < count; i++) {
         MEM_GROW(driver->keys, driver->keys_count, driver->keys_capacity);
-        driver->keys[driver->keys_count++] = bytes_own(records[i].key);
+        driver->keys[driver->keys_count++] = bytes_copy(records[i].key);
     }
     mem_free(records);
     /* The new voters must respond at least once, or votes could go to nodes that are down (4.2). */
     if (count == 0) {
         MEM_GROW(driver->keys, driver->keys_count, driver->keys_capacity);
-        driver->keys[driver->keys_count++] = bytes_own(
+        driver->keys[driver->keys_count++] = bytes_copy(
             (struct bytes){(const uint8_t *)REGISTER_PROBE_KEY, sizeof(REGISTER_PROBE_KEY) - 1});
     }
     driver->phase = DRIVER_COPYING;
@@ -280,19 +280,19 @@ static void announce(struct registers *registers, const struct register_roster *
 {
     struct buf payload = BUF_INIT;
     const struct register_roster *rosters[] = {before, &registers->roster};
-    uint64_t told[2 * ROSTER_TARGETS_MAX];
-    size_t told_count = 0;
+    uint64_t reported[2 * ROSTER_TARGETS_MAX];
+    size_t reported_count = 0;
     roster_put(&registers->roster, &payload);
     for (size_t i = 0; i < 2; i++) {
         struct register_quorum quorum;
         register_quorum_of(rosters[i], false, &quorum);
         for (size_t j = 0; j < quorum.targets_count; j++) {
             bool again = quorum.targets[j] == registers->config.node;
-            for (size_t k = 0; k < told_count; k++)
-                again = again || told[k] == quorum.targets[j];
+            for (size_t k = 0; k < reported_count; k++)
+                again = again || reported[k] == quorum.targets[j];
             if (again)
                 continue;
-            told[told_count++] = quorum.targets[j];
+            reported[reported_count++] = quorum.targets[j];
             send_now(registers, quorum.targets[j], &payload);
         }
     }
@@ -432,16 +432,16 @@ static bool drive(struct registers *registers, const struct register_member *mem
 }
 
 /* Returns true if the roster still needs to be created or changed. */
-static bool look(struct registers *registers)
+static bool check_roster(struct registers *registers)
 {
     size_t members_count = 0;
     const struct register_member *members =
         registers->output->members(registers->output->context, &members_count);
     if (registers->roster.epoch != 0)
         return drive(registers, members, members_count);
-    if (registers->now.boot_ms >= registers->start_boot_ms + FOUND_MS &&
+    if (registers->now.boot_ms >= registers->start_boot_ms + BOOTSTRAP_MS &&
         is_first_of_many(registers, members, members_count))
-        roster_found(registers);
+        roster_bootstrap(registers);
     return true;
 }
 
@@ -455,17 +455,17 @@ void roster_timer(struct registers *registers)
             now_ms + prng_between(&r->prng, period_ms, period_ms + period_ms / 4);
         /* The voters may have changed while this node was down, so query the first peer that
          * appears. */
-        if (!query(r) && r->roster.epoch != 0 && now_ms < r->start_boot_ms + FOUND_MS)
+        if (!query(r) && r->roster.epoch != 0 && now_ms < r->start_boot_ms + BOOTSTRAP_MS)
             r->query_due_boot_ms = now_ms + 1;
     }
     if (now_ms < r->driver.due_boot_ms)
         return;
     bool idle = r->roster.epoch != 0 && !register_roster_is_voter(&r->roster, r->config.node);
-    bool soon = !idle && look(r);
-    r->driver.rests = !soon;
+    bool soon = !idle && check_roster(r);
+    r->driver.idle = !soon;
     r->driver.due_boot_ms = now_ms + (idle   ? DRIVER_IDLE_MS
                                       : soon ? DRIVER_PERIOD_MS
-                                             : DRIVER_LOOK_MS);
+                                             : DRIVER_CHECK_MS);
 }
 
 void registers_review_roster(struct registers *registers, struct instant now)
@@ -473,14 +473,14 @@ void registers_review_roster(struct registers *registers, struct instant now)
     if (registers->driver.due_boot_ms <= now.boot_ms + DRIVER_PERIOD_MS)
         return;
     registers->driver.due_boot_ms = now.boot_ms;
-    registers->driver.rests = false;
+    registers->driver.idle = false;
 }
 
 boot_ms_t roster_deadline(const struct registers *registers)
 {
     boot_ms_t driver_ms =
-        registers->driver.due_boot_ms + (registers->driver.rests ? PATIENCE_MS : 0);
+        registers->driver.due_boot_ms + (registers->driver.idle ? TIMER_SLACK_MS : 0);
     boot_ms_t query_ms =
-        registers->query_due_boot_ms + (registers->roster.epoch != 0 ? PATIENCE_MS : 0);
+        registers->query_due_boot_ms + (registers->roster.epoch != 0 ? TIMER_SLACK_MS : 0);
     return driver_ms < query_ms ? driver_ms : query_ms;
 }

@@ -33,12 +33,12 @@ void listing_free(struct listing *listing)
         return;
     while ((item = RB_ROOT(&listing->items)) != NULL) {
         RB_REMOVE(items, &listing->items, item);
-        bytes_disown(item->key);
-        bytes_disown(item->value);
+        bytes_free(item->key);
+        bytes_free(item->value);
         mem_free(item);
     }
     for (size_t i = 0; i < ROSTER_TARGETS_MAX; i++)
-        bytes_disown(listing->cursors[i]);
+        bytes_free(listing->cursors[i]);
     mem_free(listing);
 }
 
@@ -56,7 +56,7 @@ static size_t index_of(const struct operation *operation, uint64_t target)
     return at;
 }
 
-void listing_put_question(const struct operation *operation, uint64_t target, struct buf *payload)
+void listing_put_request(const struct operation *operation, uint64_t target, struct buf *payload)
 {
     struct wire_register_list list = {.operation = operation->id,
                                       .epoch = operation->epoch,
@@ -72,7 +72,7 @@ static void merge(struct listing *listing, const struct wire_register_record *re
     struct item *item = RB_FIND(items, &listing->items, &probe);
     if (item == NULL) {
         item = MEM_NEW(struct item);
-        item->key = bytes_own(record->key);
+        item->key = bytes_copy(record->key);
         RB_INSERT(items, &listing->items, item);
         listing->items_count++;
     }
@@ -80,7 +80,7 @@ static void merge(struct listing *listing, const struct wire_register_record *re
     if (order > 0) {
         struct buf encoded = BUF_INIT;
         wire_register_value_encode(&record->value, &encoded);
-        bytes_disown(item->value);
+        bytes_free(item->value);
         item->value.data = buf_take(&encoded, &item->value.size_bytes);
         item->accepted = accepted;
         item->age_ms = 0;
@@ -103,25 +103,25 @@ void listing_page(struct registers *registers, uint64_t from, const struct wire_
     if (operation == NULL || operation->phase != PHASE_LISTING || operation->epoch != page->epoch)
         return;
     uint32_t bit = register_quorum_bit(&operation->quorum, from);
-    if (bit == 0 || (operation->answered & bit) != 0)
+    if (bit == 0 || (operation->responded & bit) != 0)
         return;
     struct bytes *cursor = &operation->listing->cursors[index_of(operation, from)];
     for (size_t i = 0; i < page->records_count; i++) {
         if (bytes_compare(page->records[i].key, *cursor) <= 0)
             return; /* A duplicate of an earlier page. */
-        bytes_disown(*cursor);
-        *cursor = bytes_own(page->records[i].key);
+        bytes_free(*cursor);
+        *cursor = bytes_copy(page->records[i].key);
         if (is_wanted(operation, &page->records[i]))
             merge(operation->listing, &page->records[i]);
     }
     operation->due_boot_ms = registers->now.boot_ms + ROUND_MS;
     if (page->records_count > 0) {
-        operation_ask(registers, operation, from, false);
+        operation_send(registers, operation, from, false);
         return;
     }
-    operation->answered |= bit;
-    operation->most = register_quorum_count(operation->answered);
-    if (register_quorum_is_met(&operation->quorum, operation->answered))
+    operation->responded |= bit;
+    operation->responses_max = register_quorum_count(operation->responded);
+    if (register_quorum_is_met(&operation->quorum, operation->responded))
         operation_finish(registers, operation, REGISTER_DONE);
 }
 

@@ -24,8 +24,8 @@ struct operation *operation_new(struct registers *registers, int verb, struct by
     struct operation *operation = MEM_NEW(struct operation);
     operation->id = new_id(registers);
     operation->verb = verb;
-    operation->key = bytes_own(key);
-    operation->body = bytes_own(body);
+    operation->key = bytes_copy(key);
+    operation->body = bytes_copy(body);
     operation->start_boot_ms = registers->now.boot_ms;
     operation->give_up_boot_ms =
         registers->now.boot_ms + (timeout_ms == 0 ? REGISTER_TIMEOUT_MS_DEFAULT : timeout_ms);
@@ -35,9 +35,9 @@ struct operation *operation_new(struct registers *registers, int verb, struct by
 
 void operation_free(struct operation *operation)
 {
-    bytes_disown(operation->key);
-    bytes_disown(operation->body);
-    bytes_disown(operation->holder);
+    bytes_free(operation->key);
+    bytes_free(operation->body);
+    bytes_free(operation->holder);
     listing_free(operation->listing);
     mem_free(operation);
 }
@@ -71,14 +71,14 @@ void operation_finish(struct registers *registers, struct operation *operation,
 
 /* ---- Sending requests */
 
-void operation_ask(struct registers *registers, struct operation *operation, uint64_t target,
-                   bool with_roster)
+void operation_send(struct registers *registers, struct operation *operation, uint64_t target,
+                    bool with_roster)
 {
     struct buf payload = BUF_INIT;
     if (with_roster)
         roster_put(&registers->roster, &payload);
     if (operation->phase == PHASE_LISTING) {
-        listing_put_question(operation, target, &payload);
+        listing_put_request(operation, target, &payload);
     } else if (operation->phase == PHASE_ACCEPTING) {
         struct wire_register_accept accept = {.operation = operation->id,
                                               .epoch = operation->epoch,
@@ -91,7 +91,7 @@ void operation_ask(struct registers *registers, struct operation *operation, uin
         struct wire_register_prepare prepare = {.operation = operation->id,
                                                 .epoch = operation->epoch,
                                                 .key = operation->key,
-                                                .collects = operation->verb == VERB_COLLECT,
+                                                .collecting = operation->verb == VERB_COLLECT,
                                                 .has_ballot = operation->phase == PHASE_PREPARING,
                                                 .ballot = ballot_to_wire(&operation->ballot)};
         if (!prepare.has_ballot)
@@ -102,14 +102,14 @@ void operation_ask(struct registers *registers, struct operation *operation, uin
     buf_fini(&payload);
 }
 
-static void ask_all(struct registers *registers, struct operation *operation)
+static void send_all(struct registers *registers, struct operation *operation)
 {
     uint64_t round_ms = (uint64_t)ROUND_MS << (operation->attempts < 3 ? operation->attempts : 3);
-    operation->answered = operation->refused = operation->taught = 0;
+    operation->responded = operation->rejected = operation->roster_sent = 0;
     operation->due_boot_ms =
         registers->now.boot_ms + prng_between(&registers->prng, round_ms, round_ms + round_ms / 4);
     for (size_t i = 0; i < operation->quorum.targets_count; i++)
-        operation_ask(registers, operation, operation->quorum.targets[i], false);
+        operation_send(registers, operation, operation->quorum.targets[i], false);
 }
 
 static void wait(struct registers *registers, struct operation *operation, uint64_t wait_ms)
@@ -156,7 +156,7 @@ void operation_begin(struct registers *registers, struct operation *operation)
     }
     if (operation->verb == VERB_COLLECT) /* Needs all voters (6.2). The roster is not joint. */
         operation->quorum.voters_needed = operation->quorum.targets_count;
-    ask_all(registers, operation);
+    send_all(registers, operation);
 }
 
 static void try_again(struct registers *registers, struct operation *operation)
@@ -178,7 +178,7 @@ static void accept_value(struct registers *registers, struct operation *operatio
 {
     operation->outcome = outcome;
     operation->phase = PHASE_ACCEPTING;
-    ask_all(registers, operation);
+    send_all(registers, operation);
 }
 
 static void write_value(struct registers *registers, struct operation *operation,
@@ -201,8 +201,8 @@ static void write_value(struct registers *registers, struct operation *operation
 }
 
 /* Reports the unchanged value, first committing it if it is not yet decided. */
-static void tell_value(struct registers *registers, struct operation *operation,
-                       enum register_outcome outcome)
+static void report_value(struct registers *registers, struct operation *operation,
+                         enum register_outcome outcome)
 {
     if (register_quorum_is_met(&operation->quorum, operation->uniform))
         operation_finish(registers, operation, outcome);
@@ -222,7 +222,7 @@ static void decide(struct registers *registers, struct operation *operation)
     if (any && is_tombstone(&seen))
         note_counter(registers, seen.sequence);
     if (any && seen.writer == registers->config.node && seen.operation == operation->id) {
-        tell_value(registers, operation, REGISTER_DONE); /* An earlier attempt succeeded. */
+        report_value(registers, operation, REGISTER_DONE); /* An earlier attempt succeeded. */
         return;
     }
     /* An earlier attempt may have been decided and then replaced, or deleted and freed (3.4). */
@@ -241,13 +241,13 @@ static void decide(struct registers *registers, struct operation *operation)
             /* Raises the floor to this ballot. */
             accept_value(registers, operation, REGISTER_DONE);
         else
-            tell_value(registers, operation, REGISTER_DONE);
+            report_value(registers, operation, REGISTER_DONE);
         return;
     case CHANGE_CONFLICT:
         if (operation->uncertain)
             operation_finish(registers, operation, REGISTER_UNKNOWN);
         else
-            tell_value(registers, operation, REGISTER_CONFLICT);
+            report_value(registers, operation, REGISTER_CONFLICT);
         return;
     case CHANGE_BALLOT:
         try_again(registers, operation);
@@ -266,11 +266,11 @@ static void read_quorum(struct registers *registers, struct operation *operation
     operation_begin(registers, operation);
 }
 
-static void count_answer(struct operation *operation, uint32_t bit)
+static void count_response(struct operation *operation, uint32_t bit)
 {
-    operation->answered |= bit;
-    uint32_t count = register_quorum_count(operation->answered);
-    operation->most = count > operation->most ? count : operation->most;
+    operation->responded |= bit;
+    uint32_t count = register_quorum_count(operation->responded);
+    operation->responses_max = count > operation->responses_max ? count : operation->responses_max;
 }
 
 static void note_value(struct operation *operation, uint32_t bit,
@@ -304,7 +304,7 @@ static struct operation *awaited(struct registers *registers, uint64_t id, uint6
     if (operation == NULL || operation->epoch != epoch || operation->phase == PHASE_WAITING)
         return NULL;
     *ret_bit = register_quorum_bit(&operation->quorum, from);
-    return *ret_bit == 0 || (operation->answered & *ret_bit) != 0 ? NULL : operation;
+    return *ret_bit == 0 || (operation->responded & *ret_bit) != 0 ? NULL : operation;
 }
 
 static bool is_ballot(const struct operation *operation, const struct wire_ballot *wire)
@@ -327,11 +327,11 @@ void proposer_promise(struct registers *registers, uint64_t from,
                     : operation->phase == PHASE_READING;
     if (!fits)
         return;
-    count_answer(operation, bit);
+    count_response(operation, bit);
     note_counter(registers, promise->accepted.counter);
     note_value(operation, bit, promise);
     operation->has_floor = operation->has_floor || promise->has_floor;
-    if (!register_quorum_is_met(&operation->quorum, operation->answered))
+    if (!register_quorum_is_met(&operation->quorum, operation->responded))
         return;
     if (operation->phase == PHASE_READING)
         read_quorum(registers, operation);
@@ -350,45 +350,45 @@ void proposer_accepted(struct registers *registers, uint64_t from,
     if (operation == NULL || operation->phase != PHASE_ACCEPTING ||
         !is_ballot(operation, &accepted->ballot))
         return;
-    count_answer(operation, bit);
-    if (register_quorum_is_met(&operation->quorum, operation->answered))
+    count_response(operation, bit);
+    if (register_quorum_is_met(&operation->quorum, operation->responded))
         operation_finish(registers, operation, operation->outcome);
 }
 
 /* ---- Rejections */
 
 /* Resends the request with the roster, once, to an acceptor in an older epoch. */
-static void teach(struct registers *registers, struct operation *operation, uint64_t from,
-                  uint32_t bit)
+static void send_roster(struct registers *registers, struct operation *operation, uint64_t from,
+                        uint32_t bit)
 {
-    if ((operation->taught & bit) != 0)
+    if ((operation->roster_sent & bit) != 0)
         return;
-    operation->taught |= bit;
-    operation_ask(registers, operation, from, true);
+    operation->roster_sent |= bit;
+    operation_send(registers, operation, from, true);
 }
 
-void proposer_refused(struct registers *registers, uint64_t from,
-                      const struct wire_register_refuse *refuse)
+void proposer_rejected(struct registers *registers, uint64_t from,
+                       const struct wire_register_reject *reject)
 {
     uint32_t bit = 0;
-    struct operation *operation = operation_find(registers, refuse->operation);
+    struct operation *operation = operation_find(registers, reject->operation);
     uint64_t epoch = operation == NULL ? 0 : operation->epoch;
-    operation = awaited(registers, refuse->operation, epoch, from, &bit);
-    if (refuse->has_promised)
-        note_counter(registers, refuse->promised.counter);
-    if (operation == NULL || (refuse->has_ballot && !is_ballot(operation, &refuse->ballot)))
+    operation = awaited(registers, reject->operation, epoch, from, &bit);
+    if (reject->has_promised)
+        note_counter(registers, reject->promised.counter);
+    if (operation == NULL || (reject->has_ballot && !is_ballot(operation, &reject->ballot)))
         return;
-    if (refuse->reason == WIRE_REGISTER_REFUSAL_EPOCH) {
-        if (refuse->epoch < operation->epoch)
-            teach(registers, operation, from, bit);
+    if (reject->reason == WIRE_REGISTER_REJECTION_EPOCH) {
+        if (reject->epoch < operation->epoch)
+            send_roster(registers, operation, from, bit);
         return; /* If a newer roster follows, it restarts the operation. */
     }
-    if (refuse->reason == WIRE_REGISTER_REFUSAL_PROMISED && refuse->has_promised &&
-        is_ballot(operation, &refuse->promised))
+    if (reject->reason == WIRE_REGISTER_REJECTION_PROMISED && reject->has_promised &&
+        is_ballot(operation, &reject->promised))
         return; /* The request was duplicated. */
-    operation->refused |= bit;
-    operation->full = operation->full || refuse->reason == WIRE_REGISTER_REFUSAL_FULL;
-    if (!register_quorum_is_lost(&operation->quorum, operation->refused))
+    operation->rejected |= bit;
+    operation->full = operation->full || reject->reason == WIRE_REGISTER_REJECTION_FULL;
+    if (!register_quorum_is_lost(&operation->quorum, operation->rejected))
         return;
     if (operation->full && !operation->uncertain)
         operation_finish(registers, operation, REGISTER_LIMIT);

@@ -56,7 +56,7 @@ struct record *acceptor_after(struct registers *registers, struct bytes key)
 struct record *acceptor_add(struct registers *registers, struct bytes key)
 {
     struct record *record = MEM_NEW(struct record);
-    record->key = bytes_own(key);
+    record->key = bytes_copy(key);
     record->since_boot_ms = registers->now.boot_ms;
     RB_INSERT(records, &registers->records, record);
     registers->records_count++;
@@ -69,7 +69,7 @@ static void drop(struct registers *registers, struct record *record)
     RB_REMOVE(records, &registers->records, record);
     registers->records_count--;
     registers->pool_counts[register_pool_of(record->key)]--;
-    bytes_disown(record->key);
+    bytes_free(record->key);
     mem_free(record->value);
     mem_free(record);
 }
@@ -111,7 +111,7 @@ static size_t free_count_of(const struct registers *registers, struct bytes key)
 }
 
 /* Roster keys are exempt, since only one exists at a time. */
-bool records_have_room(const struct registers *registers, struct bytes key)
+bool records_have_capacity(const struct registers *registers, struct bytes key)
 {
     return is_roster_key(key) || free_count_of(registers, key) > 0;
 }

@@ -9,7 +9,7 @@
 /* Enough for the lists of one received page. */
 #define ARENA_BYTES_MAX ((size_t)1 << 20)
 
-struct bytes bytes_own(struct bytes bytes)
+struct bytes bytes_copy(struct bytes bytes)
 {
     if (bytes.size_bytes == 0)
         return (struct bytes){.data = NULL};
@@ -17,7 +17,7 @@ struct bytes bytes_own(struct bytes bytes)
                           .size_bytes = bytes.size_bytes};
 }
 
-void bytes_disown(struct bytes bytes)
+void bytes_free(struct bytes bytes)
 {
     void *data = NULL;
     memcpy(&data, &bytes.data, sizeof(data));
@@ -54,10 +54,10 @@ void registers_free(struct registers *registers)
     for (size_t i = 0; i < registers->operations_count; i++)
         operation_free(registers->operations[i]);
     for (size_t i = 0; i < registers->waiting_count; i++)
-        bytes_disown(registers->waiting[i].payload);
+        bytes_free(registers->waiting[i].payload);
     mem_free(registers->waiting);
     records_free(registers);
-    bytes_disown(registers->collector.cursor);
+    bytes_free(registers->collector.cursor);
     driver_clear(&registers->driver);
     buf_fini(&registers->inbox);
     wire_arena_fini(&registers->arena);
@@ -110,7 +110,7 @@ static void release(struct registers *registers)
             buf_append(&registers->inbox, waiting->payload.data, waiting->payload.size_bytes);
         else
             registers->output->send(registers->output->context, waiting->to, waiting->payload);
-        bytes_disown(waiting->payload);
+        bytes_free(waiting->payload);
     }
     registers->waiting_count = kept_count;
 }
@@ -148,8 +148,8 @@ static bool take(struct registers *registers, uint64_t from, const struct wire_m
     case WIRE_MESSAGE_REGISTER_ACCEPTED:
         proposer_accepted(registers, from, &message->as.register_accepted);
         return true;
-    case WIRE_MESSAGE_REGISTER_REFUSE:
-        proposer_refused(registers, from, &message->as.register_refuse);
+    case WIRE_MESSAGE_REGISTER_REJECT:
+        proposer_rejected(registers, from, &message->as.register_reject);
         return true;
     case WIRE_MESSAGE_REGISTER_PAGE:
         listing_page(registers, from, &message->as.register_page);
@@ -233,9 +233,9 @@ void registers_start(struct registers *registers, struct instant now, bool alone
     registers->start_boot_ms = now.boot_ms;
     registers->driver.due_boot_ms = now.boot_ms + DRIVER_PERIOD_MS;
     registers->query_due_boot_ms = now.boot_ms + QUERY_FAST_MS;
-    registers->roster_told = true; /* A restored roster was already reported. */
+    registers->roster_notified = true; /* A restored roster was already reported. */
     if (alone && registers->roster.epoch == 0)
-        roster_found(registers);
+        roster_bootstrap(registers);
     leave(registers);
 }
 
@@ -246,7 +246,7 @@ void registers_persisted(struct registers *registers, struct instant now, uint64
     if (sequence > registers->persisted_sequence) {
         registers->persisted_sequence = sequence;
         release(registers);
-        roster_tell(registers);
+        roster_notify(registers);
     }
     leave(registers);
 }
@@ -268,7 +268,7 @@ static bool is_valid(const struct register_request *request)
             request->duration_ms <= REGISTER_LEASE_MS_MAX);
 }
 
-static void refuse_request(struct registers *registers, uint64_t id, enum register_outcome outcome,
+static void reject_request(struct registers *registers, uint64_t id, enum register_outcome outcome,
                            const char *text)
 {
     struct register_result result = {.id = id, .outcome = outcome, .text = text};
@@ -281,7 +281,7 @@ static void refuse_request(struct registers *registers, uint64_t id, enum regist
 #define LEASE_OPERATIONS_MAX (REGISTER_OPERATIONS_MAX * 3 / 4)
 #define LEASE_LISTS_MAX      16
 
-static bool has_room(const struct registers *registers, const struct register_request *request)
+static bool has_capacity(const struct registers *registers, const struct register_request *request)
 {
     size_t lists_count = 0;
     if (register_pool_of(request->key) != REGISTER_POOL_LEASES)
@@ -299,17 +299,17 @@ void registers_submit(struct registers *registers, struct instant now,
     enter(registers, now, output);
     struct operation *operation = NULL;
     if (!is_valid(request)) {
-        refuse_request(registers, request->id, REGISTER_INVALID,
+        reject_request(registers, request->id, REGISTER_INVALID,
                        "a key must be 1 to 253 bytes of UTF-8, a value 1 to 512 bytes, a holder 1 "
                        "to 128 bytes of UTF-8, and a lease 1 to 600 seconds");
-    } else if (!has_room(registers, request) ||
+    } else if (!has_capacity(registers, request) ||
                (operation = operation_new(registers, (int)request->verb, request->key,
                                           request->body, request->timeout_ms)) == NULL) {
-        refuse_request(registers, request->id, REGISTER_LIMIT,
+        reject_request(registers, request->id, REGISTER_LIMIT,
                        "too many register operations are in progress on this node; try again");
     } else {
         operation->request = request->id;
-        operation->holder = bytes_own(request->holder);
+        operation->holder = bytes_copy(request->holder);
         operation->token = request->token;
         operation->duration_ms = request->duration_ms;
         operation->check_sequence = request->check_sequence;

@@ -22,7 +22,7 @@
 #define BACKOFF_MS_MAX 640
 /* How often the driver checks the roster. A change requires the same plan twice in a row. */
 #define DRIVER_PERIOD_MS 1000
-#define DRIVER_LOOK_MS   5000  /* The interval while no change is needed. */
+#define DRIVER_CHECK_MS  5000  /* The interval while no change is needed. */
 #define DRIVER_IDLE_MS   60000 /* The interval on a node that does not vote. */
 /* A joint roster that takes longer reverts to the old voters. */
 #define JOINT_MS_MAX 60000
@@ -31,10 +31,10 @@
 #define QUERY_FAST_MS 500
 #define QUERY_SLOW_MS 10000
 /* Background checks run along with other wakeups, such as probes, unless they are this late. */
-#define PATIENCE_MS 3000
+#define TIMER_SLACK_MS 3000
 /* If no node has a roster after this time, because all were started as joiners, the first live node
  * creates one. */
-#define FOUND_MS 30000
+#define BOOTSTRAP_MS 30000
 /* An epoch's ballot counters start at epoch << `EPOCH_SHIFT` (proto/registers.md 3.1). */
 #define EPOCH_SHIFT 40
 
@@ -127,9 +127,9 @@ struct operation {
     uint64_t epoch;
     struct ballot ballot;
     struct register_quorum quorum;
-    uint32_t answered, refused, taught;
-    uint32_t uniform; /* The targets whose accepted ballot is `best`. */
-    uint32_t most;    /* The most responses in any attempt, for the error message. */
+    uint32_t responded, rejected, roster_sent;
+    uint32_t uniform;       /* The targets whose accepted ballot is `best`. */
+    uint32_t responses_max; /* The most responses in any attempt, for the error message. */
     struct ballot best;
     uint8_t value[VALUE_BYTES_MAX]; /* The value of `best`, and then the value to propose. */
     size_t value_bytes;
@@ -143,7 +143,7 @@ enum driver_phase { DRIVER_IDLE, DRIVER_LISTING, DRIVER_COPYING, DRIVER_DECIDING
 
 struct driver {
     boot_ms_t due_boot_ms;
-    bool rests; /* The last check found nothing to do. */
+    bool idle; /* The last check found nothing to do. */
     enum driver_phase phase;
     uint64_t epoch; /* The epoch being worked on. */
     boot_ms_t joint_since_boot_ms;
@@ -173,7 +173,7 @@ struct registers {
 
     struct register_roster roster;
     uint64_t roster_sequence;
-    bool roster_told; /* `roster_changed` has been called for it. */
+    bool roster_notified; /* `roster_changed` has been called for it. */
     bool roster_foreign;
     boot_ms_t start_boot_ms;
     boot_ms_t query_due_boot_ms;
@@ -198,8 +198,8 @@ static inline bool bytes_equal(struct bytes a, struct bytes b)
     return a.size_bytes == b.size_bytes &&
            (a.size_bytes == 0 || __builtin_memcmp(a.data, b.data, a.size_bytes) == 0);
 }
-struct bytes bytes_own(struct bytes bytes);
-void bytes_disown(struct bytes bytes);
+struct bytes bytes_copy(struct bytes bytes);
+void bytes_free(struct bytes bytes);
 int bytes_compare(struct bytes a, struct bytes b);
 
 /* ---- register.c */
@@ -226,7 +226,7 @@ struct record *acceptor_after(struct registers *registers, struct bytes key);
 struct record *acceptor_next(struct record *record);
 struct record *acceptor_add(struct registers *registers, struct bytes key);
 /* Return true if the key's pool has capacity, and if its namespace is within its share. */
-bool records_have_room(const struct registers *registers, struct bytes key);
+bool records_have_capacity(const struct registers *registers, struct bytes key);
 bool records_within_share(struct registers *registers, struct bytes key);
 /* The result points into the record and the arena. */
 struct wire_register_record record_to_wire(const struct record *record, struct wire_arena *arena);
@@ -273,14 +273,14 @@ void operation_finish(struct registers *registers, struct operation *operation,
 void operation_free(struct operation *operation);
 struct operation *operation_find(struct registers *registers, uint64_t id);
 /* Sends the current phase's request to `target`, optionally preceded by the roster. */
-void operation_ask(struct registers *registers, struct operation *operation, uint64_t target,
-                   bool with_roster);
+void operation_send(struct registers *registers, struct operation *operation, uint64_t target,
+                    bool with_roster);
 void proposer_promise(struct registers *registers, uint64_t from,
                       const struct wire_register_promise *promise);
 void proposer_accepted(struct registers *registers, uint64_t from,
                        const struct wire_register_accepted *accepted);
-void proposer_refused(struct registers *registers, uint64_t from,
-                      const struct wire_register_refuse *refuse);
+void proposer_rejected(struct registers *registers, uint64_t from,
+                       const struct wire_register_reject *reject);
 void proposer_timer(struct registers *registers);
 void proposer_restart(struct registers *registers); /* Call after a roster change. */
 
@@ -292,7 +292,7 @@ void report(struct registers *registers, const struct operation *operation,
 void listing_free(struct listing *listing); /* Accepts NULL. */
 /* Starts listing from the first key. */
 void listing_begin(struct operation *operation);
-void listing_put_question(const struct operation *operation, uint64_t target, struct buf *payload);
+void listing_put_request(const struct operation *operation, uint64_t target, struct buf *payload);
 void listing_page(struct registers *registers, uint64_t from,
                   const struct wire_register_page *page);
 size_t listing_count(const struct listing *listing);
@@ -302,7 +302,7 @@ void listing_records(struct registers *registers, struct listing *listing,
 
 /* ---- driver.c */
 void roster_adopt(struct registers *registers, const struct register_roster *roster);
-void roster_found(struct registers *registers);
+void roster_bootstrap(struct registers *registers);
 void roster_reset(struct registers *registers);
 void roster_take_query(struct registers *registers, uint64_t from,
                        const struct wire_roster_query *query);
@@ -310,7 +310,7 @@ void roster_timer(struct registers *registers);
 boot_ms_t roster_deadline(const struct registers *registers);
 /* Returns true once the roster is on disk, after which it may be sent to peers. */
 bool roster_is_durable(const struct registers *registers);
-void roster_tell(struct registers *registers);
+void roster_notify(struct registers *registers);
 void roster_put(const struct register_roster *roster, struct buf *payload);
 /* Handles the completion of one of the driver's operations. */
 void driver_done(struct registers *registers, const struct operation *operation,

@@ -16,18 +16,19 @@ const char *register_outcome_name(enum register_outcome outcome)
 }
 
 /* Returns advice for a cluster with a single voter. */
-static const char *advice_alone(const struct registers *registers)
+static const char *single_voter_advice(const struct registers *registers)
 {
     size_t members_count = 0;
-    size_t there_count = 0;
+    size_t present_count = 0;
     const struct register_member *members =
         registers->output->members(registers->output->context, &members_count);
     for (size_t i = 0; i < members_count; i++)
-        there_count += !members[i].gone;
-    return there_count >= 3 ? "Bring it back, so that other nodes can become voters once they have "
-                              "been up for a while"
-                            : "Two nodes cannot survive the loss of the voter; add a third as a "
-                              "witness so that any one can fail";
+        present_count += !members[i].gone;
+    return present_count >= 3
+               ? "Bring it back, so that other nodes can become voters once they have "
+                 "been up for a while"
+               : "Two nodes cannot survive the loss of the voter; add a third as a "
+                 "witness so that any one can fail";
 }
 
 static void put_unavailable(const struct registers *registers, const struct operation *operation,
@@ -41,13 +42,13 @@ static void put_unavailable(const struct registers *registers, const struct oper
         (void)snprintf(text, TEXT_BYTES,
                        "this node does not know the lease voters yet; try again in a moment");
     else if (roster->voters_count == 1 && roster->next_count == 0)
-        (void)snprintf(text, TEXT_BYTES,
-                       "node %016llx, the only lease voter, is not responding; %s. %s",
-                       (unsigned long long)roster->voters[0], after, advice_alone(registers));
+        (void)snprintf(
+            text, TEXT_BYTES, "node %016llx, the only lease voter, is not responding; %s. %s",
+            (unsigned long long)roster->voters[0], after, single_voter_advice(registers));
     else
         (void)snprintf(
             text, TEXT_BYTES, "%u of %zu voters responded, but a majority of %zu is required%s; %s",
-            operation->most, operation->quorum.targets_count, roster->voters_count / 2 + 1,
+            operation->responses_max, operation->quorum.targets_count, roster->voters_count / 2 + 1,
             roster->next_count > 0 ? " among both the old and the new voters" : "", after);
 }
 

@@ -134,15 +134,15 @@ uint32_t register_quorum_count(uint32_t mask)
     return count;
 }
 
-bool register_quorum_is_met(const struct register_quorum *quorum, uint32_t answered)
+bool register_quorum_is_met(const struct register_quorum *quorum, uint32_t responded)
 {
-    return register_quorum_count(answered & quorum->voters_mask) >= quorum->voters_needed &&
-           register_quorum_count(answered & quorum->next_mask) >= quorum->next_needed;
+    return register_quorum_count(responded & quorum->voters_mask) >= quorum->voters_needed &&
+           register_quorum_count(responded & quorum->next_mask) >= quorum->next_needed;
 }
 
-bool register_quorum_is_lost(const struct register_quorum *quorum, uint32_t refused)
+bool register_quorum_is_lost(const struct register_quorum *quorum, uint32_t rejected)
 {
-    return !register_quorum_is_met(quorum, (quorum->voters_mask | quorum->next_mask) & ~refused);
+    return !register_quorum_is_met(quorum, (quorum->voters_mask | quorum->next_mask) & ~rejected);
 }
 
 /* ---- Choosing voters */

@@ -98,12 +98,12 @@ static int check(const json_t *object, const char *pattern, struct error *error)
 static int read_yaml(const char *path, json_t **ret_root, struct error *error)
 {
     struct buf text;
-    struct spec_documents documents;
-    const struct spec_limits limits = SPEC_LIMITS_DEFAULT;
+    struct model_documents documents;
+    const struct model_limits limits = MODEL_LIMITS_DEFAULT;
     buf_init(&text, FILE_BYTES_MAX);
     int result = path == NULL ? 0 : read_file(path, &text, error);
     if (result == 0 && text.size_bytes > 0) {
-        result = spec_documents_parse(text.data, text.size_bytes, &limits, &documents, error);
+        result = model_documents_parse(text.data, text.size_bytes, &limits, &documents, error);
         if (result == 0 && documents.count > 0) {
             const json_t *root = documents.items[0].json;
             result = json_is_object(root) ? check(root, "", error)
@@ -111,7 +111,7 @@ static int read_yaml(const char *path, json_t **ret_root, struct error *error)
                                                       "expected a map with mirrors and configs");
             if (result == 0)
                 *ret_root = json_deep_copy(root);
-            spec_documents_fini(&documents);
+            model_documents_fini(&documents);
         }
         if (result < 0)
             (void)error_prefix(error, "%s", path);

@@ -86,7 +86,7 @@ const json_t *registry_find_host(const json_t *hosts, const char *authority)
 /* ---- Parsing entries */
 
 /* Decodes a base64 "user:password" pair. */
-static void take_pair(const char *encoded, struct credentials *credentials)
+static void decode_pair(const char *encoded, struct credentials *credentials)
 {
     size_t encoded_bytes = strlen(encoded);
     uint8_t *text = mem_alloc(encoded_bytes + 4, 1);
@@ -101,7 +101,7 @@ static void take_pair(const char *encoded, struct credentials *credentials)
     mem_free(text);
 }
 
-static void take_text(const json_t *object, const char *key, char **text)
+static void copy_string(const json_t *object, const char *key, char **text)
 {
     const char *value = json_string_value(json_object_get(object, key));
     if (value != NULL && value[0] != '\0') {
@@ -118,11 +118,11 @@ static struct credentials credentials_of(const json_t *entry)
         entry = auth;
     const char *pair = json_string_value(json_object_get(entry, "auth"));
     if (pair != NULL)
-        take_pair(pair, &credentials);
-    take_text(entry, "username", &credentials.user);
-    take_text(entry, "password", &credentials.password);
-    take_text(entry, "identity_token", &credentials.identity_token);
-    take_text(entry, "identitytoken", &credentials.identity_token); /* config.json */
+        decode_pair(pair, &credentials);
+    copy_string(entry, "username", &credentials.user);
+    copy_string(entry, "password", &credentials.password);
+    copy_string(entry, "identity_token", &credentials.identity_token);
+    copy_string(entry, "identitytoken", &credentials.identity_token); /* config.json */
     return credentials;
 }
 

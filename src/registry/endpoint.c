@@ -123,25 +123,27 @@ static bool next_address(const struct http_exchange *exchange, struct http_url *
  * credentials, and other hosts must not see it. */
 static int request_over_redirects(struct endpoint *endpoint, const struct http_url *first,
                                   const char *headers, const char *authorization,
-                                  struct http_exchange **ret_exchange, bool *ret_left,
+                                  struct http_exchange **ret_exchange, bool *ret_cross_origin,
                                   struct error *error)
 {
     struct http_url url = *first;
-    const unsigned int home_scopes = endpoint->listed ? ADDRESS_SCOPES_ALL : ADDRESS_SCOPES_TENANT;
-    unsigned int scopes = home_scopes;
+    const unsigned int origin_scopes =
+        endpoint->listed ? ADDRESS_SCOPES_ALL : ADDRESS_SCOPES_TENANT;
+    unsigned int scopes = origin_scopes;
     for (int redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
         struct http_exchange *exchange = NULL;
         struct buf text = BUF_INIT;
-        bool home = http_url_same_origin(&url, &endpoint->url);
-        buf_printf(&text, "%s%s", headers, home && authorization != NULL ? authorization : "");
+        bool same_origin = http_url_same_origin(&url, &endpoint->url);
+        buf_printf(&text, "%s%s", headers,
+                   same_origin && authorization != NULL ? authorization : "");
         const struct http_request request = {.url = &url,
                                              .headers = buf_text(&text),
                                              .tls = endpoint->tls,
-                                             .scopes = home ? home_scopes : scopes,
+                                             .scopes = same_origin ? origin_scopes : scopes,
                                              .cancelled = endpoint->cancelled};
         int result = http_begin(&request, &exchange, error);
         buf_fini(&text);
-        if (result < 0 && home && !endpoint->listed && error->code == ERROR_DENIED)
+        if (result < 0 && same_origin && !endpoint->listed && error->code == ERROR_DENIED)
             return error_prefix(error, "%s is not listed in registries.yaml", endpoint->authority);
         if (result < 0)
             return -1;
@@ -149,7 +151,7 @@ static int request_over_redirects(struct endpoint *endpoint, const struct http_u
             scopes = http_scope(exchange);
         if (!next_address(exchange, &url, error)) {
             *ret_exchange = exchange;
-            *ret_left = !home;
+            *ret_cross_origin = !same_origin;
             return 0;
         }
         http_end(exchange);
@@ -175,14 +177,14 @@ static char *current_authorization(struct endpoint *endpoint, unsigned int *ret_
 
 /* Renews the authorization unless another thread already has. `number` identifies the rejected
  * one. */
-static int renew_authorization(struct endpoint *endpoint, const struct http_exchange *refusal,
+static int renew_authorization(struct endpoint *endpoint, const struct http_exchange *rejection,
                                unsigned int number, struct error *error)
 {
     int result = 0;
     pthread_mutex_lock(&endpoint->lock);
     if (endpoint->authorizations_count == number) {
         char *authorization = NULL;
-        result = token_answer(endpoint, refusal, &authorization, error);
+        result = token_authorize(endpoint, rejection, &authorization, error);
         if (result == 0) {
             mem_free(endpoint->authorization);
             endpoint->authorization = authorization;
@@ -221,10 +223,10 @@ static int get(struct endpoint *endpoint, const struct http_url *url, const char
     while (true) {
         struct http_exchange *exchange = NULL;
         unsigned int number = 0;
-        bool left = false;
+        bool cross_origin = false;
         char *authorization = current_authorization(endpoint, &number);
-        int result =
-            request_over_redirects(endpoint, url, headers, authorization, &exchange, &left, error);
+        int result = request_over_redirects(endpoint, url, headers, authorization, &exchange,
+                                            &cross_origin, error);
         mem_free(authorization);
         if (result < 0)
             return -1;
@@ -234,7 +236,7 @@ static int get(struct endpoint *endpoint, const struct http_url *url, const char
             return 0;
         }
         bool again = false;
-        if (status == 401 && !left && authorizations++ < AUTHORIZATIONS_MAX) {
+        if (status == 401 && !cross_origin && authorizations++ < AUTHORIZATIONS_MAX) {
             result = renew_authorization(endpoint, exchange, number, error);
             again = result == 0;
         } else if (busy_tries++ < BUSY_TRIES_MAX && wait_for_server(endpoint, exchange)) {

@@ -36,8 +36,8 @@ int endpoint_get(struct endpoint *endpoint, const char *path, const char *header
 
 /* token.c: builds the Authorization header line for a response's challenge, with a token or a
  * password. Fails with ERROR_DENIED if no credentials apply. */
-int token_answer(const struct endpoint *endpoint, const struct http_exchange *refusal,
-                   char **ret_authorization, struct error *error);
+int token_authorize(const struct endpoint *endpoint, const struct http_exchange *rejection,
+                    char **ret_authorization, struct error *error);
 
 /* Converts an error response into an error that includes the server's message. */
 int endpoint_explain(struct http_exchange *exchange, const char *authority, struct error *error);

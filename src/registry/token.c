@@ -9,7 +9,7 @@
 #include "challenge.h"
 #include "endpoint.h"
 
-#define ANSWER_BYTES_MAX ((size_t)256 << 10)
+#define RESPONSE_BYTES_MAX ((size_t)256 << 10)
 
 static char *basic_header(const struct credentials *credentials)
 {
@@ -36,8 +36,8 @@ static void append_encoded(struct buf *out, const char *text)
             buf_printf(out, "%%%02X", (unsigned char)*text);
 }
 
-static void append_questions(const struct endpoint *endpoint, const struct challenge *challenge,
-                             struct buf *out)
+static void append_parameters(const struct endpoint *endpoint, const struct challenge *challenge,
+                              struct buf *out)
 {
     buf_append_text(out, "service=");
     append_encoded(out, challenge->service);
@@ -83,8 +83,8 @@ static int fetch(const struct endpoint *endpoint, const struct http_request *req
         http_end(exchange);
         return -1;
     }
-    buf_init(&body, ANSWER_BYTES_MAX);
-    int result = http_read_all(exchange, ANSWER_BYTES_MAX, &body, error);
+    buf_init(&body, RESPONSE_BYTES_MAX);
+    int result = http_read_all(exchange, RESPONSE_BYTES_MAX, &body, error);
     if (result == 0)
         result = parse_token(&body, ret_authorization, error);
     buf_fini(&body);
@@ -106,13 +106,13 @@ static int bearer(const struct endpoint *endpoint, enum address_scope scope,
         .url = &url, .tls = endpoint->tls, .scopes = scope, .cancelled = endpoint->cancelled};
     if (credentials->identity_token != NULL) {
         buf_append_text(&text, challenge->realm);
-        append_questions(endpoint, challenge, &form);
+        append_parameters(endpoint, challenge, &form);
         buf_append_text(&form, "&client_id=shoal&grant_type=refresh_token&refresh_token=");
         append_encoded(&form, credentials->identity_token);
         request.form = buf_text(&form);
     } else {
         buf_printf(&text, "%s%c", challenge->realm, strchr(challenge->realm, '?') ? '&' : '?');
-        append_questions(endpoint, challenge, &text);
+        append_parameters(endpoint, challenge, &text);
         headers = credentials->user != NULL ? basic_header(credentials) : NULL;
         request.headers = headers;
     }
@@ -129,23 +129,23 @@ static int bearer(const struct endpoint *endpoint, enum address_scope scope,
     return result;
 }
 
-static bool find_challenge(const struct http_exchange *refusal, const char *scheme,
+static bool find_challenge(const struct http_exchange *rejection, const char *scheme,
                            struct challenge *ret_challenge)
 {
     const char *value = NULL;
-    for (size_t i = 0; (value = http_header(refusal, "WWW-Authenticate", i)) != NULL; i++)
+    for (size_t i = 0; (value = http_header(rejection, "WWW-Authenticate", i)) != NULL; i++)
         if (challenge_find(value, scheme, ret_challenge))
             return true;
     return false;
 }
 
-int token_answer(const struct endpoint *endpoint, const struct http_exchange *refusal,
-                   char **ret_authorization, struct error *error)
+int token_authorize(const struct endpoint *endpoint, const struct http_exchange *rejection,
+                    char **ret_authorization, struct error *error)
 {
     struct challenge challenge;
-    if (find_challenge(refusal, "Bearer", &challenge) && challenge.realm[0] != '\0')
-        return bearer(endpoint, http_scope(refusal), &challenge, ret_authorization, error);
-    if (!find_challenge(refusal, "Basic", &challenge))
+    if (find_challenge(rejection, "Bearer", &challenge) && challenge.realm[0] != '\0')
+        return bearer(endpoint, http_scope(rejection), &challenge, ret_authorization, error);
+    if (!find_challenge(rejection, "Basic", &challenge))
         return error_set(error, ERROR_DENIED, "%s requires an unsupported authentication scheme",
                          endpoint->authority);
     if (endpoint->credentials.user == NULL)

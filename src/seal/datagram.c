@@ -28,8 +28,8 @@ _Static_assert(SEAL_DATAGRAM_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABY
 
 /* Builds the associated data: header, optional introduction, cluster ID and destination. Returns
  * its size. */
-static size_t make_aad(struct bytes head, const struct seal_cluster *cluster, uint64_t to_id,
-                       uint8_t ret_aad[static AAD_BYTES_MAX])
+static size_t build_aad(struct bytes head, const struct seal_cluster *cluster, uint64_t to_id,
+                        uint8_t ret_aad[static AAD_BYTES_MAX])
 {
     memcpy(ret_aad, head.data, head.size_bytes);
     memcpy(ret_aad + head.size_bytes, cluster->id, SEAL_CLUSTER_ID_BYTES);
@@ -131,7 +131,7 @@ size_t seal_datagram_seal(const struct seal_cluster *cluster, struct seal_sender
                     : seal_pairs_is_introduced(pairs, to_id) ? 0
                                                              : FLAG_INTRODUCES;
     size_t head_bytes = put_head(cluster, sender, pairs, flags, ret_datagram);
-    size_t aad_bytes = make_aad((struct bytes){ret_datagram, head_bytes}, cluster, to_id, aad);
+    size_t aad_bytes = build_aad((struct bytes){ret_datagram, head_bytes}, cluster, to_id, aad);
     if (to_id == 0) {
         if (payload.size_bytes > 0)
             memcpy(plain, payload.data, payload.size_bytes);
@@ -197,7 +197,7 @@ static enum seal_verdict find_secret(const struct seal_cluster *cluster, const s
     uint8_t hash[INTRODUCTION_HASH_BYTES];
     introduction_hash(cluster, key, header, hash);
     if (sodium_memcmp(hash, public_key + SEAL_PUBLIC_KEY_BYTES, sizeof(hash)) != 0 ||
-        seal_node_id(public_key) != sender_id || !seal_pairs_make(pairs, public_key, ret_secret))
+        seal_node_id(public_key) != sender_id || !seal_pairs_derive(pairs, public_key, ret_secret))
         return SEAL_FORGED;
     return SEAL_OK;
 }
@@ -222,7 +222,7 @@ static enum seal_verdict open_to_anyone(const struct seal_cluster *cluster,
     uint8_t plain[SEAL_DATAGRAM_PAYLOAD_BYTES_MAX + SEAL_SIGNATURE_BYTES];
     const uint8_t *public_key = datagram.data + SEAL_DATAGRAM_HEADER_BYTES;
     size_t head_bytes = head_bytes_of(datagram.data);
-    size_t aad_bytes = make_aad((struct bytes){datagram.data, head_bytes}, cluster, 0, aad);
+    size_t aad_bytes = build_aad((struct bytes){datagram.data, head_bytes}, cluster, 0, aad);
     size_t plain_bytes = 0;
     if (!decrypt(datagram, (struct bytes){aad, aad_bytes}, key->bytes, head_bytes, plain,
                  &plain_bytes) ||
@@ -248,7 +248,7 @@ static enum seal_verdict open_between_two(const struct seal_cluster *cluster,
     enum seal_verdict verdict = find_secret(cluster, key, pairs, datagram.data, secret);
     if (verdict != SEAL_OK)
         return verdict;
-    size_t aad_bytes = make_aad((struct bytes){datagram.data, head_bytes}, cluster, self_id, aad);
+    size_t aad_bytes = build_aad((struct bytes){datagram.data, head_bytes}, cluster, self_id, aad);
     pair_key(key, secret, sealing);
     bool good = decrypt(datagram, (struct bytes){aad, aad_bytes}, sealing, head_bytes, ret_plain,
                         ret_bytes);
@@ -284,12 +284,12 @@ enum seal_verdict seal_datagram_open(const struct seal_cluster *cluster,
     if (verdict != SEAL_OK)
         return verdict;
     if (opened.sender_id == self->id)
-        return opened.boot_nonce > self->boot_nonce ? SEAL_TWIN : SEAL_STALE_BOOT;
+        return opened.boot_nonce > self->boot_nonce ? SEAL_DUPLICATE : SEAL_STALE_BOOT;
     verdict = seal_replay_check(replay, opened.sender_id, opened.boot_nonce, opened.counter);
     if (verdict != SEAL_OK)
         return verdict;
     if (opened.to_anyone)
-        seal_pairs_meet(pairs, header + SEAL_DATAGRAM_HEADER_BYTES);
+        seal_pairs_learn(pairs, header + SEAL_DATAGRAM_HEADER_BYTES);
     /* A sender that names no destination may have lost this node's public key. */
     seal_pairs_introduced(pairs, opened.sender_id, !opened.to_anyone);
     opened.payload = (struct bytes){ret_plain, plain_bytes};
@@ -297,7 +297,7 @@ enum seal_verdict seal_datagram_open(const struct seal_cluster *cluster,
     return SEAL_OK;
 }
 
-uint64_t seal_datagram_claimed_sender(struct bytes datagram)
+uint64_t seal_datagram_unverified_sender(struct bytes datagram)
 {
     ASSERT(datagram.size_bytes >= SEAL_DATAGRAM_HEADER_BYTES);
     return get_u64(datagram.data + 3);

@@ -9,17 +9,17 @@
 #include "base/assert.h"
 #include "endian.h"
 
-#define FLAG_CLIENT   0x01
-#define FLAGS_KNOWN   FLAG_CLIENT
-#define HELLO_EXPIRES 36 /* offset */
-#define HELLO_MAC     44 /* offset; the MAC covers all earlier bytes */
-#define MAC_BYTES     16
-#define ANSWER_SEALED 33 /* offset */
-#define SEALED_BYTES  112
-#define PLAIN_BYTES   (SEAL_PUBLIC_KEY_BYTES + SEAL_SIGNATURE_BYTES)
+#define FLAG_CLIENT     0x01
+#define FLAGS_KNOWN     FLAG_CLIENT
+#define HELLO_EXPIRES   36 /* offset */
+#define HELLO_MAC       44 /* offset; the MAC covers all earlier bytes */
+#define MAC_BYTES       16
+#define RESPONSE_SEALED 33 /* offset */
+#define SEALED_BYTES    112
+#define PLAIN_BYTES     (SEAL_PUBLIC_KEY_BYTES + SEAL_SIGNATURE_BYTES)
 
 _Static_assert(HELLO_MAC + MAC_BYTES == SEAL_HANDSHAKE_HELLO_BYTES, "proto/envelope.md 4.1");
-_Static_assert(ANSWER_SEALED + SEALED_BYTES == SEAL_HANDSHAKE_ANSWER_BYTES,
+_Static_assert(RESPONSE_SEALED + SEALED_BYTES == SEAL_HANDSHAKE_RESPONSE_BYTES,
                "proto/envelope.md 4.2");
 _Static_assert(PLAIN_BYTES + crypto_aead_xchacha20poly1305_ietf_ABYTES == SEALED_BYTES,
                "proto/envelope.md 4.2");
@@ -61,7 +61,7 @@ void seal_handshake_init_initiator(struct seal_handshake *handshake,
 {
     init(handshake, config, ephemeral_seed);
     (void)crypto_scalarmult_base(handshake->ephemeral_public, handshake->ephemeral_secret);
-    handshake->state = SEAL_HANDSHAKE_WAIT_ANSWER;
+    handshake->state = SEAL_HANDSHAKE_WAIT_RESPONSE;
     handshake->expected_id = config->expected_id;
     handshake->peer.purpose = config->purpose;
     const struct seal_key *key = seal_cluster_find_key(config->cluster, config->key_id);
@@ -96,14 +96,14 @@ void seal_handshake_fini(struct seal_handshake *handshake)
 /* Derives the shared key from the transcript so far, the X25519 secret and the cluster key. Returns
  * `SEAL_FORGED` if the peer's point has small order. */
 static enum seal_verdict derive_shared(struct seal_handshake *handshake,
-                                       const uint8_t *other_public, const uint8_t *answer)
+                                       const uint8_t *other_public, const uint8_t *response)
 {
     uint8_t secret[32];
     if (crypto_scalarmult(secret, handshake->ephemeral_secret, other_public) != 0)
         return SEAL_FORGED;
     struct bytes seen[] = {{handshake->cluster->id, SEAL_CLUSTER_ID_BYTES},
                            {handshake->hello, SEAL_HANDSHAKE_HELLO_BYTES},
-                           {answer, ANSWER_SEALED}};
+                           {response, RESPONSE_SEALED}};
     hash(NULL, "shoal transcript 1", seen, 3, handshake->transcript, 32);
     struct bytes mixed[] = {{secret, 32}, {handshake->transcript, 32}};
     hash(handshake->key, "shoal shared 1", mixed, 2, handshake->shared, 32);
@@ -231,25 +231,25 @@ static enum seal_verdict take_hello(struct seal_handshake *handshake, uint8_t *r
     enum seal_verdict verdict = derive_shared(handshake, hello + 4, ret_out);
     if (verdict != SEAL_OK)
         return verdict;
-    seal_proof(handshake, role_responder, ret_out + ANSWER_SEALED);
-    extend_transcript(handshake, ret_out + ANSWER_SEALED);
-    *ret_out_bytes = SEAL_HANDSHAKE_ANSWER_BYTES;
+    seal_proof(handshake, role_responder, ret_out + RESPONSE_SEALED);
+    extend_transcript(handshake, ret_out + RESPONSE_SEALED);
+    *ret_out_bytes = SEAL_HANDSHAKE_RESPONSE_BYTES;
     handshake->state = SEAL_HANDSHAKE_WAIT_PROOF;
     return SEAL_MORE;
 }
 
-static enum seal_verdict take_answer(struct seal_handshake *handshake, uint8_t *ret_out,
-                                     size_t *ret_out_bytes)
+static enum seal_verdict take_response(struct seal_handshake *handshake, uint8_t *ret_out,
+                                       size_t *ret_out_bytes)
 {
-    const uint8_t *answer = handshake->in;
-    enum seal_verdict verdict = derive_shared(handshake, answer + 1, answer);
+    const uint8_t *response = handshake->in;
+    enum seal_verdict verdict = derive_shared(handshake, response + 1, response);
     if (verdict == SEAL_OK)
-        verdict = open_proof(handshake, role_responder, answer + ANSWER_SEALED);
+        verdict = open_proof(handshake, role_responder, response + RESPONSE_SEALED);
     if (verdict != SEAL_OK)
         return verdict;
     if (handshake->expected_id != 0 && handshake->expected_id != handshake->peer.id)
         return SEAL_WRONG_PEER;
-    extend_transcript(handshake, answer + ANSWER_SEALED);
+    extend_transcript(handshake, response + RESPONSE_SEALED);
     seal_proof(handshake, role_initiator, ret_out);
     extend_transcript(handshake, ret_out);
     *ret_out_bytes = SEAL_HANDSHAKE_PROOF_BYTES;
@@ -270,8 +270,8 @@ static size_t wanted_bytes(enum seal_handshake_state state)
     switch (state) {
     case SEAL_HANDSHAKE_WAIT_HELLO:
         return SEAL_HANDSHAKE_HELLO_BYTES;
-    case SEAL_HANDSHAKE_WAIT_ANSWER:
-        return SEAL_HANDSHAKE_ANSWER_BYTES;
+    case SEAL_HANDSHAKE_WAIT_RESPONSE:
+        return SEAL_HANDSHAKE_RESPONSE_BYTES;
     case SEAL_HANDSHAKE_WAIT_PROOF:
         return SEAL_HANDSHAKE_PROOF_BYTES;
     case SEAL_HANDSHAKE_DONE:
@@ -286,8 +286,8 @@ static enum seal_verdict take(struct seal_handshake *handshake, uint8_t *ret_out
 {
     if (handshake->state == SEAL_HANDSHAKE_WAIT_HELLO)
         return take_hello(handshake, ret_out, ret_out_bytes);
-    if (handshake->state == SEAL_HANDSHAKE_WAIT_ANSWER)
-        return take_answer(handshake, ret_out, ret_out_bytes);
+    if (handshake->state == SEAL_HANDSHAKE_WAIT_RESPONSE)
+        return take_response(handshake, ret_out, ret_out_bytes);
     return take_proof(handshake);
 }
 

@@ -45,8 +45,8 @@ struct seal_pairs *seal_pairs_new(const struct seal_identity *own, size_t pairs_
     pairs->own = *own;
     pairs->max = pairs_max;
     (void)crypto_sign_ed25519_sk_to_curve25519(pairs->own_scalar, own->secret_key);
-    bool made = seal_pairs_make(pairs, own->public_key, pairs->own_secret);
-    ASSERT(made);
+    bool derived = seal_pairs_derive(pairs, own->public_key, pairs->own_secret);
+    ASSERT(derived);
     return pairs;
 }
 
@@ -81,9 +81,9 @@ size_t seal_pairs_count(const struct seal_pairs *pairs)
     return pairs->count;
 }
 
-bool seal_pairs_make(const struct seal_pairs *pairs,
-                     const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES],
-                     uint8_t ret_secret[static SEAL_PAIR_SECRET_BYTES])
+bool seal_pairs_derive(const struct seal_pairs *pairs,
+                       const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES],
+                       uint8_t ret_secret[static SEAL_PAIR_SECRET_BYTES])
 {
     static const char label[] = "shoal pair 2";
     uint8_t point[crypto_scalarmult_BYTES];
@@ -125,12 +125,12 @@ void seal_pairs_add(struct seal_pairs *pairs, uint64_t node,
     pairs->count++;
 }
 
-void seal_pairs_meet(struct seal_pairs *pairs,
-                     const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES])
+void seal_pairs_learn(struct seal_pairs *pairs,
+                      const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES])
 {
     uint8_t secret[SEAL_PAIR_SECRET_BYTES];
     uint64_t node = seal_node_id(public_key);
-    if (seal_pairs_find(pairs, node) != NULL || !seal_pairs_make(pairs, public_key, secret))
+    if (seal_pairs_find(pairs, node) != NULL || !seal_pairs_derive(pairs, public_key, secret))
         return;
     seal_pairs_add(pairs, node, secret);
     sodium_memzero(secret, sizeof(secret));

@@ -8,12 +8,12 @@
 #include "base/memory.h"
 #include "services_internal.h"
 
-enum wish_kind { WISH_ADDRESS, WISH_PORT };
+enum request_kind { REQUEST_ADDRESS, REQUEST_PORT };
 
-struct wish {
-    enum wish_kind kind;
-    enum spec_protocol protocol; /* Only for a port. */
-    uint32_t what;
+struct request {
+    enum request_kind kind;
+    enum model_protocol protocol; /* Only for a port. */
+    uint32_t value;
     const struct entry *entry;
     uint32_t *address; /* Where to store the granted value. */
     uint16_t *port;
@@ -24,13 +24,13 @@ struct wish {
 
 static int compare(const void *a, const void *b)
 {
-    const struct wish *x = a, *y = b;
+    const struct request *x = a, *y = b;
     if (x->kind != y->kind)
         return x->kind < y->kind ? -1 : 1;
     if (x->protocol != y->protocol)
         return x->protocol < y->protocol ? -1 : 1;
-    if (x->what != y->what)
-        return x->what < y->what ? -1 : 1;
+    if (x->value != y->value)
+        return x->value < y->value ? -1 : 1;
     if (x->entry->created_wall_ms != y->entry->created_wall_ms)
         return x->entry->created_wall_ms < y->entry->created_wall_ms ? -1 : 1;
     int order = memcmp(x->entry->value.uid, y->entry->value.uid, sizeof(x->entry->value.uid));
@@ -38,7 +38,7 @@ static int compare(const void *a, const void *b)
     return order != 0 ? order : x->port < y->port ? -1 : x->port > y->port;
 }
 
-static size_t count_wishes(const struct services *services)
+static size_t count_requests(const struct services *services)
 {
     size_t count = 0;
     for (size_t i = 0; i < services->entries_count; i++)
@@ -46,43 +46,43 @@ static size_t count_wishes(const struct services *services)
     return count;
 }
 
-static size_t put_wishes(struct entry *entry, struct wish *wishes)
+static size_t put_requests(struct entry *entry, struct request *requests)
 {
-    const struct spec_service *spec = &entry->spec;
+    const struct model_service *spec = &entry->spec;
     size_t count = 0;
     if (spec->cluster_ip != 0)
-        wishes[count++] = (struct wish){.kind = WISH_ADDRESS,
-                                        .what = spec->cluster_ip,
-                                        .entry = entry,
-                                        .address = &entry->value.cluster_ip,
-                                        .replaced = true,
-                                        .taken = &entry->value.address_taken};
+        requests[count++] = (struct request){.kind = REQUEST_ADDRESS,
+                                             .value = spec->cluster_ip,
+                                             .entry = entry,
+                                             .address = &entry->value.cluster_ip,
+                                             .replaced = true,
+                                             .taken = &entry->value.address_taken};
     for (size_t i = 0; i < spec->ports_count && !entry->value.over_budget; i++) {
-        const struct spec_service_port *port = &spec->ports[i];
-        struct wish wish = {.kind = WISH_PORT,
-                            .protocol = port->protocol,
-                            .entry = entry,
-                            .index = i,
-                            .taken = &entry->value.port_taken};
+        const struct model_service_port *port = &spec->ports[i];
+        struct request request = {.kind = REQUEST_PORT,
+                                  .protocol = port->protocol,
+                                  .entry = entry,
+                                  .index = i,
+                                  .taken = &entry->value.port_taken};
         if (port->node_port != 0) {
-            wish.what = port->node_port;
-            wish.port = &entry->ports[i];
-            wish.replaced = true;
-            wishes[count++] = wish;
-            wish.replaced = false;
+            request.value = port->node_port;
+            request.port = &entry->ports[i];
+            request.replaced = true;
+            requests[count++] = request;
+            request.replaced = false;
         }
-        if (spec->type == SPEC_SERVICE_LOAD_BALANCER) {
-            wish.what = port->port;
-            wish.port = &entry->ports[spec->ports_count + i];
-            wishes[count++] = wish;
+        if (spec->type == MODEL_SERVICE_LOAD_BALANCER) {
+            request.value = port->port;
+            request.port = &entry->ports[spec->ports_count + i];
+            requests[count++] = request;
         }
     }
     return count;
 }
 
-static bool is_same(const struct wish *a, const struct wish *b)
+static bool is_same(const struct request *a, const struct request *b)
 {
-    return a->kind == b->kind && a->protocol == b->protocol && a->what == b->what;
+    return a->kind == b->kind && a->protocol == b->protocol && a->value == b->value;
 }
 
 struct granted {
@@ -107,65 +107,66 @@ static struct granted granted_to(const struct entry *entry)
                             .ports = sum_ports(entry)};
 }
 
-static void grant(const struct wish *wish, uint32_t what)
+static void grant(const struct request *request, uint32_t value)
 {
-    if (wish->kind == WISH_ADDRESS)
-        *wish->address = what;
+    if (request->kind == REQUEST_ADDRESS)
+        *request->address = value;
     else
-        *wish->port = (uint16_t)what;
+        *request->port = (uint16_t)value;
 }
 
 /* Returns true if the API or an older Service has the requested value. `requests` is sorted with
  * the oldest first for each value. */
-static bool is_taken(const struct wish *wishes, size_t index)
+static bool is_taken(const struct request *requests, size_t index)
 {
-    const struct wish *wish = &wishes[index];
-    return (wish->kind == WISH_ADDRESS && wish->what == SPEC_API_SERVICE_IP) ||
-           (index > 0 && is_same(&wishes[index - 1], wish));
+    const struct request *request = &requests[index];
+    return (request->kind == REQUEST_ADDRESS && request->value == MODEL_API_SERVICE_IP) ||
+           (index > 0 && is_same(&requests[index - 1], request));
 }
 
-bool services_agents_keep(const struct services *services, enum spec_protocol protocol,
-                          uint32_t port)
+bool services_agents_use_port(const struct services *services, enum model_protocol protocol,
+                              uint32_t port)
 {
     const struct service_agent_ports *own = &services->agent_ports;
     if (port == 0)
         return false;
-    if (protocol == SPEC_PROTOCOL_TCP)
+    if (protocol == MODEL_PROTOCOL_TCP)
         return port == own->members || port == own->api;
-    return protocol == SPEC_PROTOCOL_UDP &&
+    return protocol == MODEL_PROTOCOL_UDP &&
            (port == own->members || port == own->tunnels[0] || port == own->tunnels[1]);
 }
 
-static bool is_reserved(const struct services *services, const struct wish *wish)
+static bool is_reserved(const struct services *services, const struct request *request)
 {
-    return wish->kind == WISH_PORT &&
-           (services_agents_keep(services, wish->protocol, wish->what) ||
-            services_ingresses_keep(services, wish->entry, wish->protocol, wish->what));
+    return request->kind == REQUEST_PORT &&
+           (services_agents_use_port(services, request->protocol, request->value) ||
+            services_ingresses_use_port(services, request->entry, request->protocol,
+                                        request->value));
 }
 
-static void grant_all(const struct services *services, const struct wish *wishes, size_t count)
+static void grant_all(const struct services *services, const struct request *requests, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        bool taken = is_taken(wishes, i) || is_reserved(services, &wishes[i]);
-        *wishes[i].taken |= taken;
+        bool taken = is_taken(requests, i) || is_reserved(services, &requests[i]);
+        *requests[i].taken |= taken;
         if (!taken)
-            grant(&wishes[i], wishes[i].what);
+            grant(&requests[i], requests[i].value);
     }
     for (size_t i = 0; i < count; i++) {
-        const struct wish *wish = &wishes[i];
-        const char *namespace_name = wish->entry->namespace_name, *name = wish->entry->name;
-        if (!is_taken(wishes, i) || !wish->replaced)
+        const struct request *request = &requests[i];
+        const char *namespace_name = request->entry->namespace_name, *name = request->entry->name;
+        if (!is_taken(requests, i) || !request->replaced)
             continue;
-        grant(wish, wish->kind == WISH_ADDRESS
-                        ? services_choose_address(services, namespace_name, name)
-                        : services_choose_port(services, wish->protocol, namespace_name, name,
-                                               wish->index, NULL, 0));
+        grant(request, request->kind == REQUEST_ADDRESS
+                           ? services_choose_address(services, namespace_name, name)
+                           : services_choose_port(services, request->protocol, namespace_name, name,
+                                                  request->index, NULL, 0));
     }
 }
 
 void services_settle_addresses(struct services *services)
 {
-    struct wish *wishes = MEM_NEW_ARRAY(struct wish, count_wishes(services) + 1);
+    struct request *requests = MEM_NEW_ARRAY(struct request, count_requests(services) + 1);
     struct granted *before = MEM_NEW_ARRAY(struct granted, services->entries_count + 1);
     size_t count = 0;
     for (size_t i = 0; i < services->entries_count; i++) {
@@ -174,10 +175,10 @@ void services_settle_addresses(struct services *services)
         memset(entry->ports, 0, 2 * entry->spec.ports_count * sizeof(entry->ports[0]));
         entry->value.cluster_ip = 0;
         entry->value.address_taken = entry->value.port_taken = false;
-        count += put_wishes(entry, wishes + count);
+        count += put_requests(entry, requests + count);
     }
-    qsort(wishes, count, sizeof(wishes[0]), compare);
-    grant_all(services, wishes, count);
+    qsort(requests, count, sizeof(requests[0]), compare);
+    grant_all(services, requests, count);
     for (size_t i = 0; i < services->entries_count; i++) {
         const struct entry *entry = services->entries[i];
         struct granted now = granted_to(entry);
@@ -186,6 +187,6 @@ void services_settle_addresses(struct services *services)
             services_touch(services, services->entries[i]);
     }
     services->addresses_stale = false;
-    mem_free(wishes);
+    mem_free(requests);
     mem_free(before);
 }

@@ -9,10 +9,10 @@
 /* The lowest addresses are left for manual use, and manifests rely on some, such as 10.96.0.1 and
  * 10.96.0.10. The last address is skipped because it looks like a broadcast address. */
 #define ADDRESSES_KEPT  256u
-#define ADDRESSES_COUNT ((UINT32_C(1) << (32 - SPEC_SERVICE_PREFIX_BITS)) - ADDRESSES_KEPT - 1)
-#define PORTS_COUNT     (SPEC_NODE_PORT_MAX - SPEC_NODE_PORT_MIN + 1u)
+#define ADDRESSES_COUNT ((UINT32_C(1) << (32 - MODEL_SERVICE_PREFIX_BITS)) - ADDRESSES_KEPT - 1)
+#define PORTS_COUNT     (MODEL_NODE_PORT_MAX - MODEL_NODE_PORT_MIN + 1u)
 
-_Static_assert(SPEC_API_SERVICE_IP < SPEC_SERVICE_NETWORK + ADDRESSES_KEPT,
+_Static_assert(MODEL_API_SERVICE_IP < MODEL_SERVICE_NETWORK + ADDRESSES_KEPT,
                "the API's address is never chosen");
 
 static uint64_t hash_of(const char *namespace_name, const char *name)
@@ -57,7 +57,7 @@ static uint32_t finish(struct search *search)
 uint32_t services_choose_address(const struct services *services, const char *namespace_name,
                                  const char *name)
 {
-    struct search search = begin(SPEC_SERVICE_NETWORK + ADDRESSES_KEPT, ADDRESSES_COUNT,
+    struct search search = begin(MODEL_SERVICE_NETWORK + ADDRESSES_KEPT, ADDRESSES_COUNT,
                                  hash_of(namespace_name, name), 2 * services->entries_count);
     for (size_t i = 0; i < services->entries_count; i++) {
         mark(&search, services->entries[i]->value.cluster_ip);
@@ -66,11 +66,11 @@ uint32_t services_choose_address(const struct services *services, const char *na
     return finish(&search);
 }
 
-uint16_t services_choose_port(const struct services *services, enum spec_protocol protocol,
+uint16_t services_choose_port(const struct services *services, enum model_protocol protocol,
                               const char *namespace_name, const char *name, size_t index,
                               const uint16_t *avoid, size_t avoid_count)
 {
-    struct search search = begin(SPEC_NODE_PORT_MIN, PORTS_COUNT,
+    struct search search = begin(MODEL_NODE_PORT_MIN, PORTS_COUNT,
                                  hash64_pair(hash_of(namespace_name, name), index), PORTS_COUNT);
     for (size_t i = 0; i < avoid_count; i++)
         mark(&search, avoid[i]);

@@ -24,18 +24,20 @@ struct gathering {
     struct service_endpoint *endpoints;
     size_t count, capacity;
     size_t cost; /* The work so far. Gathering stops when it exceeds the whole budget. */
-    const struct face *face; /* The last pod's template, for which `ports` is cached. */
+    const struct pod_template
+        *pod_template; /* The last pod's template, for which `ports` is cached. */
     const uint16_t *ports;
-    bool any_whole, any_slice; /* Whether users wrote Endpoints, and EndpointSlices. */
+    bool any_endpoints, any_slice; /* Whether users wrote Endpoints, and EndpointSlices. */
 };
 
-uint32_t services_ip_of(const struct wire_claim *claim)
+uint32_t services_ip_of(const struct wire_assignment *assignment)
 {
     uint32_t ip = 0;
-    if (claim->state < WIRE_CLAIM_STATE_STARTING || claim->state > WIRE_CLAIM_STATE_STOPPING)
+    if (assignment->state < WIRE_ASSIGNMENT_STATE_STARTING ||
+        assignment->state > WIRE_ASSIGNMENT_STATE_STOPPING)
         return 0;
-    for (size_t i = 12; i < 16 && claim->ip.size_bytes == 16; i++)
-        ip = ip << 8 | claim->ip.data[i];
+    for (size_t i = 12; i < 16 && assignment->ip.size_bytes == 16; i++)
+        ip = ip << 8 | assignment->ip.data[i];
     return ip;
 }
 
@@ -46,22 +48,23 @@ static bool charge(struct gathering *gathering, size_t cost)
     return gathering->cost <= SERVICES_NAMESPACE_BUDGET;
 }
 
-static const uint16_t *ports_of(struct gathering *gathering, const struct face *face)
+static const uint16_t *ports_of(struct gathering *gathering,
+                                const struct pod_template *pod_template)
 {
-    const struct spec_service *spec = &gathering->entry->spec;
-    if (gathering->face == face)
+    const struct model_service *spec = &gathering->entry->spec;
+    if (gathering->pod_template == pod_template)
         return gathering->ports;
     uint16_t *ports = arena_alloc(gathering->arena, spec->ports_count + 1, sizeof(ports[0]));
-    (void)charge(gathering, spec->ports_count * face->spec.ports_count / 8);
-    gathering->face = face;
+    (void)charge(gathering, spec->ports_count * pod_template->spec.ports_count / 8);
+    gathering->pod_template = pod_template;
     gathering->ports = ports;
     for (size_t i = 0; i < spec->ports_count; i++) {
-        const struct spec_service_port *port = &spec->ports[i];
+        const struct model_service_port *port = &spec->ports[i];
         ports[i] = port->target_port;
-        for (size_t j = 0; port->target_name[0] != '\0' && j < face->spec.ports_count; j++)
-            if (face->spec.ports[j].protocol == port->protocol &&
-                strcmp(face->spec.ports[j].name, port->target_name) == 0)
-                ports[i] = face->spec.ports[j].port;
+        for (size_t j = 0; port->target_name[0] != '\0' && j < pod_template->spec.ports_count; j++)
+            if (pod_template->spec.ports[j].protocol == port->protocol &&
+                strcmp(pod_template->spec.ports[j].name, port->target_name) == 0)
+                ports[i] = pod_template->spec.ports[j].port;
     }
     return ports;
 }
@@ -71,15 +74,16 @@ static const char *text_of(struct gathering *gathering, struct bytes text)
     return (const char *)arena_copy(gathering->arena, text.data, text.size_bytes).data;
 }
 
-static const char *hostname_of(struct gathering *gathering, const struct face *face,
+static const char *hostname_of(struct gathering *gathering, const struct pod_template *pod_template,
                                const char *pod_name, uint32_t ordinal)
 {
-    char numbered[SPEC_NAME_CHARS_MAX + 12];
-    if (strcmp(face->spec.subdomain, gathering->entry->name) != 0)
+    char numbered[MODEL_NAME_CHARS_MAX + 12];
+    if (strcmp(pod_template->spec.subdomain, gathering->entry->name) != 0)
         return "";
-    const char *hostname = face->spec.hostname;
-    if (hostname[0] == '\0' && face->spec.host_prefix[0] != '\0') {
-        (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, face->spec.host_prefix, ordinal);
+    const char *hostname = pod_template->spec.hostname;
+    if (hostname[0] == '\0' && pod_template->spec.host_prefix[0] != '\0') {
+        (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, pod_template->spec.host_prefix,
+                       ordinal);
         hostname = numbered;
     }
     return hostname[0] == '\0'
@@ -87,26 +91,30 @@ static const char *hostname_of(struct gathering *gathering, const struct face *f
                : text_of(gathering, (struct bytes){(const uint8_t *)hostname, strlen(hostname)});
 }
 
-static bool visit(void *context, const struct wire_claim *claim)
+static bool visit(void *context, const struct wire_assignment *assignment)
 {
     struct gathering *gathering = context;
-    const struct face *face = services_face(gathering->workload, claim->template_hash);
-    uint32_t ip = services_ip_of(claim);
-    if (ip == 0 || face == NULL || !services_pod_selected(gathering->entry, face, claim))
+    const struct pod_template *pod_template =
+        services_template(gathering->workload, assignment->template_hash);
+    uint32_t ip = services_ip_of(assignment);
+    if (ip == 0 || pod_template == NULL ||
+        !services_pod_selected(gathering->entry, pod_template, assignment))
         return true;
     if (!charge(gathering, ENDPOINT_COST + gathering->entry->spec.ports_count))
         return false;
     MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
     struct service_endpoint *endpoint = &gathering->endpoints[gathering->count++];
-    *endpoint = (struct service_endpoint){.node = claim->node,
-                                          .ip = ip,
-                                          .pod_name = text_of(gathering, claim->pod_name),
-                                          .node_name = "",
-                                          .serving = claim->ready || claim->ready_wall_ms != 0,
-                                          .terminating = claim->state == WIRE_CLAIM_STATE_STOPPING,
-                                          .ports = ports_of(gathering, face)};
-    memcpy(endpoint->pod_uid, claim->pod_uid, sizeof(endpoint->pod_uid));
-    endpoint->hostname = hostname_of(gathering, face, endpoint->pod_name, claim->slot.ordinal);
+    *endpoint = (struct service_endpoint){
+        .node = assignment->node,
+        .ip = ip,
+        .pod_name = text_of(gathering, assignment->pod_name),
+        .node_name = "",
+        .serving = assignment->ready || assignment->ready_wall_ms != 0,
+        .terminating = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING,
+        .ports = ports_of(gathering, pod_template)};
+    memcpy(endpoint->pod_uid, assignment->pod_uid, sizeof(endpoint->pod_uid));
+    endpoint->hostname =
+        hostname_of(gathering, pod_template, endpoint->pod_name, assignment->slot.ordinal);
     endpoint->ready =
         (endpoint->serving && !endpoint->terminating) || gathering->entry->spec.publish_not_ready;
     return true;
@@ -122,10 +130,10 @@ static const char *keep_text(struct gathering *gathering, const char *text)
 }
 
 /* Ports are matched by name, as in Kubernetes. */
-static const uint16_t *written_ports(struct gathering *gathering,
-                                     const struct spec_endpoint_group *group)
+static const uint16_t *manual_ports(struct gathering *gathering,
+                                    const struct model_endpoint_group *group)
 {
-    const struct spec_service *spec = &gathering->entry->spec;
+    const struct model_service *spec = &gathering->entry->spec;
     uint16_t *ports = arena_alloc(gathering->arena, spec->ports_count + 1, sizeof(ports[0]));
     for (size_t i = 0; i < spec->ports_count; i++)
         for (size_t j = 0; j < group->ports_count && ports[i] == 0; j++)
@@ -135,41 +143,41 @@ static const uint16_t *written_ports(struct gathering *gathering,
     return ports;
 }
 
-static void add_group(struct gathering *gathering, const struct spec_endpoint_group *group)
+static void add_group(struct gathering *gathering, const struct model_endpoint_group *group)
 {
     size_t ports_count = gathering->entry->spec.ports_count;
     if (!charge(gathering, (group->endpoints_count + 1) * (ENDPOINT_COST + ports_count) +
                                ports_count * group->ports_count / 8))
         return;
-    const uint16_t *ports = written_ports(gathering, group);
+    const uint16_t *ports = manual_ports(gathering, group);
     for (size_t i = 0; i < group->endpoints_count; i++) {
-        const struct spec_endpoint *written = &group->endpoints[i];
+        const struct model_endpoint *manual = &group->endpoints[i];
         MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
         struct service_endpoint *endpoint = &gathering->endpoints[gathering->count++];
-        *endpoint = (struct service_endpoint){.ip = written->ip,
+        *endpoint = (struct service_endpoint){.ip = manual->ip,
                                               .pod_name = "",
-                                              .hostname = keep_text(gathering, written->hostname),
-                                              .node_name = keep_text(gathering, written->node_name),
-                                              .serving = written->serving,
-                                              .terminating = written->terminating,
-                                              .ready = written->ready ||
+                                              .hostname = keep_text(gathering, manual->hostname),
+                                              .node_name = keep_text(gathering, manual->node_name),
+                                              .serving = manual->serving,
+                                              .terminating = manual->terminating,
+                                              .ready = manual->ready ||
                                                        gathering->entry->spec.publish_not_ready,
                                               .ports = ports};
         /* The synthetic UID sorts by address and distinguishes different ports. */
         for (size_t j = 0; j < 4; j++)
-            endpoint->pod_uid[j] = (uint8_t)(written->ip >> (24 - 8 * j));
+            endpoint->pod_uid[j] = (uint8_t)(manual->ip >> (24 - 8 * j));
         uint64_t hash = hash64(ports, ports_count * sizeof(ports[0]), 0);
         memcpy(endpoint->pod_uid + 8, &hash, sizeof(hash));
     }
 }
 
-static void add_written(void *context, const struct written *written)
+static void add_manual(void *context, const struct manual *manual)
 {
     struct gathering *gathering = context;
-    gathering->any_whole |= written->whole;
-    gathering->any_slice |= !written->whole;
-    for (size_t i = 0; i < written->spec.groups_count; i++)
-        add_group(gathering, &written->spec.groups[i]);
+    gathering->any_endpoints |= manual->is_endpoints;
+    gathering->any_slice |= !manual->is_endpoints;
+    for (size_t i = 0; i < manual->spec.groups_count; i++)
+        add_group(gathering, &manual->spec.groups[i]);
 }
 
 /* Removes duplicates from the sorted endpoints. An address may be in both an Endpoints object and a
@@ -235,25 +243,25 @@ static void gather(const struct services *services, const struct services_source
     for (size_t i = 0; i < services->workloads_count && entry->spec.selector.count > 0; i++) {
         const struct workload *workload = &services->workloads[i];
         bool selected = false;
-        for (size_t j = 0; j < workload->faces_count && !selected; j++)
-            selected = services_face_selected(entry, &workload->faces[j]);
+        for (size_t j = 0; j < workload->templates_count && !selected; j++)
+            selected = services_template_selected(entry, &workload->templates[j]);
         if (!selected || strcmp(workload->namespace_name, entry->namespace_name) != 0)
             continue;
         gathering->workload = workload;
-        store_each_claim_of(source->store, workload->uid, visit, gathering);
+        store_each_assignment_of(source->store, workload->uid, visit, gathering);
     }
-    services_each_written(services, entry, add_written, gathering);
+    services_each_manual(services, entry, add_manual, gathering);
 }
 
 /* Returns the cost of the Service's rules in the kernel. */
-static size_t rules_cost(const struct spec_service *spec, size_t endpoints_count)
+static size_t rules_cost(const struct model_service *spec, size_t endpoints_count)
 {
     size_t buckets =
         endpoints_count > 1 ? BUCKETS_PER_ENDPOINT * (endpoints_count - 1) : endpoints_count;
     size_t cost = 0;
     for (size_t i = 0; i < spec->ports_count; i++) {
         size_t frontends = (size_t)(spec->cluster_ip != 0) + (spec->ports[i].node_port != 0) +
-                           (spec->type == SPEC_SERVICE_LOAD_BALANCER);
+                           (spec->type == MODEL_SERVICE_LOAD_BALANCER);
         cost += PORT_COST + frontends * (buckets < BUCKETS_MAX ? buckets : BUCKETS_MAX);
     }
     return cost;
@@ -290,11 +298,11 @@ void services_read_endpoints(struct services *services, const struct services_so
     if (gathering.count > 1)
         qsort(gathering.endpoints, gathering.count, sizeof(gathering.endpoints[0]), compare);
     drop_repeated(&gathering);
-    bool makes_slices =
-        entry->spec.type != SPEC_SERVICE_EXTERNAL_NAME &&
-        (entry->spec.selector.count > 0 || (gathering.any_whole && !gathering.any_slice));
+    bool generates_slices =
+        entry->spec.type != MODEL_SERVICE_EXTERNAL_NAME &&
+        (entry->spec.selector.count > 0 || (gathering.any_endpoints && !gathering.any_slice));
     if (are_same(&entry->value, gathering.endpoints, gathering.count) &&
-        entry->value.makes_slices == makes_slices) {
+        entry->value.generates_slices == generates_slices) {
         arena_fini(&arena);
     } else {
         struct service_endpoint *endpoints =
@@ -305,7 +313,7 @@ void services_read_endpoints(struct services *services, const struct services_so
         entry->endpoints = arena;
         entry->value.endpoints = endpoints;
         entry->value.endpoints_count = gathering.count;
-        entry->value.makes_slices = makes_slices;
+        entry->value.generates_slices = generates_slices;
         services_touch(services, entry);
     }
     mem_free(gathering.endpoints);

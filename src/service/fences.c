@@ -57,19 +57,19 @@ static void *keep_array(struct arena *arena, const void *items, size_t count, si
 static void isolate(struct arena *arena, struct policy_namespace *result,
                     const struct policy *policy, const char *problem)
 {
-    result->fences_count = 0;
+    result->rules_count = 0;
     result->problem = problem;
     result->policy_name = keep_text(arena, services_policy_name(policy));
 }
 
 /* Moves the grants of the targets into rules, or discards them if the budget is exhausted. */
-static void take_fences(const struct policy_compiler *compiler, struct tenant *tenant,
-                        enum spec_policy_direction direction, struct policy_fence *fences)
+static void take_rules(const struct policy_compiler *compiler, struct tenant *tenant,
+                       enum model_policy_direction direction, struct policy_rule *rules)
 {
     for (size_t i = 0; i < tenant->targets_count; i++) {
         struct policy_target *target = &tenant->targets[i];
-        if (target->fenced && compiler->exhausted == POLICY_RESOURCES)
-            fences[tenant->result->fences_count++] = (struct policy_fence){
+        if (target->has_policy && compiler->exhausted == POLICY_RESOURCES)
+            rules[tenant->result->rules_count++] = (struct policy_rule){
                 .direction = direction,
                 .pods = target->pods,
                 .grants = keep_array(compiler->arena, target->grants, target->grants_count,
@@ -83,21 +83,21 @@ static void take_fences(const struct policy_compiler *compiler, struct tenant *t
 /* Returns false, with the namespace isolated, if it does not fit into the compiler's budget. */
 static bool compile(struct policy_compiler *compiler, struct tenant *tenant)
 {
-    struct policy_fence *fences = arena_alloc(
-        compiler->arena, SPEC_POLICY_DIRECTIONS * tenant->targets_count, sizeof(*fences));
+    struct policy_rule *rules = arena_alloc(
+        compiler->arena, MODEL_POLICY_DIRECTIONS * tenant->targets_count, sizeof(*rules));
     size_t sets_count = compiler->sets_count, shared_count = compiler->shared_count;
     const struct policy *policy = tenant->policies;
     compiler->exhausted = POLICY_RESOURCES;
-    tenant->result->fences = fences;
+    tenant->result->rules = rules;
     tenant->result->problem = NULL;
-    for (int way = 0; way < SPEC_POLICY_DIRECTIONS; way++) {
+    for (int way = 0; way < MODEL_POLICY_DIRECTIONS; way++) {
         for (size_t i = 0; i < tenant->policies_count && compiler->exhausted == POLICY_RESOURCES;
              i++) {
             policy = &tenant->policies[i];
-            policy_compile(compiler, tenant->space, &policy->spec, (enum spec_policy_direction)way,
+            policy_compile(compiler, tenant->space, &policy->spec, (enum model_policy_direction)way,
                            tenant->targets, tenant->targets_count);
         }
-        take_fences(compiler, tenant, (enum spec_policy_direction)way, fences);
+        take_rules(compiler, tenant, (enum model_policy_direction)way, rules);
     }
     if (compiler->exhausted == POLICY_RESOURCES)
         return true;
@@ -218,9 +218,9 @@ static void find_tenants(const struct services *services, struct policy_compiler
     result->pods = (struct number_set){local, local_count};
 }
 
-struct policy_result services_fences(const struct services *services,
-                                     const struct services_source *source, uint64_t node,
-                                     struct arena *arena)
+struct policy_result services_compile_policies(const struct services *services,
+                                               const struct services_source *source, uint64_t node,
+                                               struct arena *arena)
 {
     struct pod_index index;
     struct policy_compiler compiler = {.index = &index, .arena = arena};

@@ -16,9 +16,9 @@ static int compare_ages(const struct ingress_record *a, const struct ingress_rec
 
 /* ---- hosts */
 
-static int compare_claims(const void *left, const void *right)
+static int compare_owners(const void *left, const void *right)
 {
-    const struct host_claim *a = left, *b = right;
+    const struct host_owner *a = left, *b = right;
     int order = strcmp(a->host->name, b->host->name);
     if (order == 0)
         order = (int)a->host->is_fallback - (int)b->host->is_fallback;
@@ -34,11 +34,11 @@ static void settle_hosts(struct ingress_table *table)
         const struct ingress_record *record = table->records[i];
         for (size_t j = 0; j < record->hosts_count && record->is_served; j++) {
             MEM_GROW(table->owners, count, capacity);
-            table->owners[count++] = (struct host_claim){&record->hosts[j], record};
+            table->owners[count++] = (struct host_owner){&record->hosts[j], record};
         }
     }
     if (count > 0)
-        qsort(table->owners, count, sizeof(table->owners[0]), compare_claims);
+        qsort(table->owners, count, sizeof(table->owners[0]), compare_owners);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++)
         if (kept == 0 ||
@@ -47,12 +47,12 @@ static void settle_hosts(struct ingress_table *table)
     table->owners_count = kept;
 }
 
-static int compare_host(const void *host, const void *claim)
+static int compare_host(const void *host, const void *owner)
 {
-    return strcmp(host, ((const struct host_claim *)claim)->host->name);
+    return strcmp(host, ((const struct host_owner *)owner)->host->name);
 }
 
-static const struct host_claim *find_owner(const struct ingress_table *table, const char *host)
+static const struct host_owner *find_owner(const struct ingress_table *table, const char *host)
 {
     if (table->owners_count == 0)
         return NULL;
@@ -60,14 +60,14 @@ static const struct host_claim *find_owner(const struct ingress_table *table, co
                    compare_host);
 }
 
-static bool is_foreign(const struct host_claim *owner, const char *namespace_name)
+static bool is_foreign(const struct host_owner *owner, const char *namespace_name)
 {
     return owner != NULL && strcmp(owner->record->namespace_name, namespace_name) != 0;
 }
 
 const char *services_host_owner(const struct services *services, const char *host)
 {
-    const struct host_claim *owner = find_owner(&services->ingresses, host);
+    const struct host_owner *owner = find_owner(&services->ingresses, host);
     return owner != NULL ? owner->record->namespace_name : NULL;
 }
 
@@ -141,7 +141,7 @@ bool services_ingress_is_admitted(const struct services *services, const char *k
 
 /* ---- problems */
 
-static void put_foreign(const char *host, const struct host_claim *owner, struct buf *text)
+static void put_foreign(const char *host, const struct host_owner *owner, struct buf *text)
 {
     if (host[0] == '\0')
         buf_append_text(text, "requests for hosts that no rule names belong");
@@ -172,8 +172,8 @@ static void each_problem(const struct ingress_table *table, const struct ingress
         visit(context, "OverBudget", buf_text(&text));
     }
     for (size_t i = 0; i < record->hosts_count; i++) {
-        const struct spec_ingress_host *host = &record->hosts[i];
-        const struct host_claim *owner = find_owner(table, host->name);
+        const struct model_ingress_host *host = &record->hosts[i];
+        const struct host_owner *owner = find_owner(table, host->name);
         if (!is_foreign(owner, record->namespace_name))
             continue;
         buf_clear(&text);
@@ -241,9 +241,9 @@ static bool has_host(const struct ingress_record *stored, const char *host)
 }
 
 /* Returns the owner that currently gets requests for `host`, ignoring rules without a host. */
-static const struct host_claim *find_receiver(const struct ingress_table *table, const char *host)
+static const struct host_owner *find_receiver(const struct ingress_table *table, const char *host)
 {
-    const struct host_claim *owner = find_owner(table, host);
+    const struct host_owner *owner = find_owner(table, host);
     const char *dot = strchr(host, '.');
     if (owner != NULL || dot == NULL)
         return owner != NULL && owner->host->is_fallback ? NULL : owner;
@@ -255,11 +255,11 @@ static const struct host_claim *find_receiver(const struct ingress_table *table,
 }
 
 static bool hosts_are_free(const struct ingress_table *table, const struct ingress_record *stored,
-                           const struct spec_ingress *ingress, struct buf *reason)
+                           const struct model_ingress *ingress, struct buf *reason)
 {
     for (size_t i = 0; i < ingress->hosts_count; i++) {
-        const struct spec_ingress_host *host = &ingress->hosts[i];
-        const struct host_claim *owner = find_receiver(table, host->name);
+        const struct model_ingress_host *host = &ingress->hosts[i];
+        const struct host_owner *owner = find_receiver(table, host->name);
         if (host->is_fallback || !is_foreign(owner, ingress->namespace_name) ||
             has_host(stored, host->name))
             continue;
@@ -272,7 +272,7 @@ static bool hosts_are_free(const struct ingress_table *table, const struct ingre
 }
 
 bool services_ingress_allows(const struct services *services, const char *key,
-                             const struct spec_ingress *ingress, size_t size_bytes,
+                             const struct model_ingress *ingress, size_t size_bytes,
                              struct buf *reason)
 {
     const struct ingress_table *table = &services->ingresses;

@@ -12,11 +12,11 @@
 /* The cost of a route or TLS host in the proxy's table, excluding its strings. */
 #define ENTRY_BYTES 96
 
-struct ingress_usage ingress_usage_of(const struct spec_ingress *ingress, size_t size_bytes)
+struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_t size_bytes)
 {
     size_t hosts_bytes = 0;
     for (size_t i = 0; i < ingress->routes_count; i++) {
-        const struct spec_ingress_route *route = &ingress->routes[i];
+        const struct model_ingress_route *route = &ingress->routes[i];
         size_bytes += ENTRY_BYTES + strlen(route->host) + strlen(route->path) +
                       strlen(route->replacement) + strlen(route->service) + strlen(route->port);
     }
@@ -41,16 +41,16 @@ static const char *keep(struct ingress_record *record, const char *text)
 static struct ingress_record *record_new(const struct store_object *object)
 {
     struct ingress_record *record = MEM_NEW(struct ingress_record);
-    struct spec_ingress ingress;
-    struct spec_key key;
+    struct model_ingress ingress;
+    struct model_key key;
     struct error ignored = ERROR_INIT;
     arena_init(&record->arena, 0);
     record->key = keep(record, object->key);
     record->version_hlc = object->version.hlc;
     record->version_node = object->version.node;
     record->created_wall_ms = object->created_wall_ms;
-    record->is_valid = spec_key_parse(object->key, &key) &&
-                       spec_ingress_decode(object->body, &ingress, &ignored) == 0;
+    record->is_valid = model_key_parse(object->key, &key) &&
+                       model_ingress_decode(object->body, &ingress, &ignored) == 0;
     if (!record->is_valid)
         return record;
     record->namespace_name = keep(record, key.namespace_name);
@@ -60,9 +60,9 @@ static struct ingress_record *record_new(const struct store_object *object)
     record->hosts_count = ingress.hosts_count;
     record->hosts = arena_alloc(&record->arena, ingress.hosts_count + 1, sizeof(record->hosts[0]));
     for (size_t i = 0; i < ingress.hosts_count; i++)
-        record->hosts[i] = (struct spec_ingress_host){keep(record, ingress.hosts[i].name),
-                                                      ingress.hosts[i].is_fallback};
-    spec_ingress_fini(&ingress);
+        record->hosts[i] = (struct model_ingress_host){keep(record, ingress.hosts[i].name),
+                                                       ingress.hosts[i].is_fallback};
+    model_ingress_fini(&ingress);
     return record;
 }
 
@@ -134,21 +134,21 @@ static bool merge_object(void *context, const struct store_object *object)
 
 static bool is_served(const struct store *store, const char *class_name)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    if (class_name[0] == '\0' || !spec_key_set(&key, SPEC_KIND_INGRESSCLASS, "", class_name))
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (class_name[0] == '\0' || !model_key_set(&key, MODEL_KIND_INGRESSCLASS, "", class_name))
         return true;
-    const struct store_object *object = store_object(store, spec_key_format(&key, text));
-    return object == NULL || spec_ingress_class_served(object->body);
+    const struct store_object *object = store_object(store, model_key_format(&key, text));
+    return object == NULL || model_ingress_class_served(object->body);
 }
 
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct merge merge = {.old = table, .steps = *steps, .is_complete = true};
     const struct ingress_record *last = NULL;
     table->owners_count = 0;
-    store_each_object(store, spec_key_prefix(&spec_kind_ingress, NULL, prefix), merge_object,
+    store_each_object(store, model_key_prefix(&model_kind_ingress, NULL, prefix), merge_object,
                       &merge);
     while (merge.next < table->records_count)
         record_free(table->records[merge.next++]);

@@ -17,7 +17,7 @@ struct ingress_record {
     const char *key, *namespace_name, *class_name, *unenforced;
     uint64_t version_hlc, version_node;
     wall_ms_t created_wall_ms;
-    struct spec_ingress_host *hosts;
+    struct model_ingress_host *hosts;
     size_t hosts_count;
     struct ingress_usage usage;
     bool is_valid; /* The Ingress could be decoded. */
@@ -27,8 +27,8 @@ struct ingress_record {
     uint64_t problems_hash, revision;
 };
 
-struct host_claim {
-    const struct spec_ingress_host *host;
+struct host_owner {
+    const struct model_ingress_host *host;
     const struct ingress_record *record;
 };
 
@@ -37,7 +37,7 @@ struct host_claim {
 struct ingress_table {
     struct ingress_record **records;
     size_t records_count;
-    struct host_claim *owners;
+    struct host_owner *owners;
     size_t owners_count;
     struct ingress_usage largest; /* The largest demand of any namespace, admitted or not. */
     uint64_t revision;
@@ -49,7 +49,7 @@ void ingress_table_fini(struct ingress_table *table);
  * several steps. Returns true when the table is complete and settled. */
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps);
 const struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key);
-struct ingress_usage ingress_usage_of(const struct spec_ingress *ingress, size_t size_bytes);
+struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_t size_bytes);
 
 /* ---- ingress_owners.c */
 /* Decides host ownership and admission. O(hosts log hosts). */

@@ -30,10 +30,10 @@ bool services_others_have_ingresses(const struct services *services, const char 
     return false;
 }
 
-bool services_ingresses_keep(const struct services *services, const struct entry *entry,
-                             enum spec_protocol protocol, uint32_t port)
+bool services_ingresses_use_port(const struct services *services, const struct entry *entry,
+                                 enum model_protocol protocol, uint32_t port)
 {
-    return protocol == SPEC_PROTOCOL_TCP && services->ingress_wall_ms != 0 &&
+    return protocol == MODEL_PROTOCOL_TCP && services->ingress_wall_ms != 0 &&
            services->ingress_wall_ms <= entry->created_wall_ms && port != 0 &&
            (port == services->ingress_ports[0] || port == services->ingress_ports[1]);
 }
@@ -45,7 +45,7 @@ const uint16_t *services_ingress_ports(const struct services *services)
 
 /* ---- messages */
 
-static void put_taken(const struct services *services, enum spec_protocol protocol, uint16_t port,
+static void put_taken(const struct services *services, enum model_protocol protocol, uint16_t port,
                       struct buf *text)
 {
     const struct service *other = services_at_port(services, protocol, port);
@@ -53,7 +53,7 @@ static void put_taken(const struct services *services, enum spec_protocol protoc
                (unsigned)port);
     if (other != NULL)
         buf_printf(text, "Service %s/%s", other->namespace_name, other->name);
-    else if (services_agents_keep(services, protocol, port))
+    else if (services_agents_use_port(services, protocol, port))
         buf_append_text(text, "Shoal's agents");
     else
         buf_append_text(text, "the Ingresses");
@@ -62,10 +62,10 @@ static void put_taken(const struct services *services, enum spec_protocol protoc
 void service_ports_taken(const struct services *services, const struct service *service,
                          struct buf *text)
 {
-    const struct spec_service *spec = service->spec;
+    const struct model_service *spec = service->spec;
     for (size_t i = 0; i < spec->ports_count && service->port_taken; i++) {
-        const struct spec_service_port *port = &spec->ports[i];
-        if (spec->type == SPEC_SERVICE_LOAD_BALANCER && service->balancer_ports[i] == 0)
+        const struct model_service_port *port = &spec->ports[i];
+        if (spec->type == MODEL_SERVICE_LOAD_BALANCER && service->balancer_ports[i] == 0)
             put_taken(services, port->protocol, port->port, text);
         if (port->node_port != 0 && service->node_ports[i] == 0)
             put_taken(services, port->protocol, port->node_port, text);
@@ -76,7 +76,7 @@ void services_ingress_ports_taken(const struct services *services, struct buf *t
 {
     for (size_t i = 0; i < 2; i++) {
         uint16_t port = services->ingress_ports[i];
-        if (port != 0 && services_at_port(services, SPEC_PROTOCOL_TCP, port) != NULL)
-            put_taken(services, SPEC_PROTOCOL_TCP, port, text);
+        if (port != 0 && services_at_port(services, MODEL_PROTOCOL_TCP, port) != NULL)
+            put_taken(services, MODEL_PROTOCOL_TCP, port, text);
     }
 }

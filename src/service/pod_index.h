@@ -11,8 +11,8 @@ struct indexed_pod {
 
 /* Pods with the same labels and named ports. */
 struct pod_group {
-    const struct face *face;
-    struct spec_pairs labels;
+    const struct pod_template *pod_template;
+    struct model_pairs labels;
     size_t pods_begin, pods_end;
 };
 
@@ -20,7 +20,7 @@ struct pod_namespace {
     const char *name;
     size_t groups_begin, groups_end;
     bool has_labels; /* Read on first use, by `pod_index_labels`. */
-    struct spec_pairs labels;
+    struct model_pairs labels;
     void *memory;
 };
 
@@ -42,8 +42,8 @@ void pod_index_init(struct pod_index *index, const struct services *services,
 void pod_index_fini(struct pod_index *index);
 /* Returns the labels of the Namespace object. If `space` does not belong to the index, free
  * `space->memory` with `model_labels_free`. */
-const struct spec_pairs *pod_index_labels(struct pod_index *index, struct pod_namespace *space);
+const struct model_pairs *pod_index_labels(struct pod_index *index, struct pod_namespace *space);
 /* Returns the number of the named port in the group's pods, or 0 if they do not have it. */
-uint16_t pod_group_port(const struct pod_group *group, const struct spec_policy_port *port);
+uint16_t pod_group_port(const struct pod_group *group, const struct model_policy_port *port);
 
 #endif

@@ -26,7 +26,7 @@ static size_t place_of(const struct services *services, const char *key, bool *r
 
 static void free_policy(struct policy *policy)
 {
-    spec_network_policy_fini(&policy->spec);
+    model_network_policy_fini(&policy->spec);
     mem_free(policy->key);
 }
 
@@ -49,7 +49,7 @@ void services_read_policy(struct services *services, const char *key, struct byt
         return;
     services->work_bytes += body.size_bytes;
     policy.key = mem_strdup(key);
-    policy.unreadable = spec_network_policy_decode(body, &policy.spec, &ignored) < 0;
+    policy.unreadable = model_network_policy_decode(body, &policy.spec, &ignored) < 0;
     MEM_GROW(services->policies, services->policies_count, services->policies_capacity);
     memmove(&services->policies[place + 1], &services->policies[place],
             (services->policies_count - place) * sizeof(services->policies[0]));
@@ -67,10 +67,10 @@ void services_free_policies(struct services *services)
 const struct policy *services_policies_of(const struct services *services,
                                           const char *namespace_name, size_t *ret_count)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     bool found;
     size_t begin = place_of(
-        services, spec_key_prefix(&spec_kind_networkpolicy, namespace_name, prefix), &found);
+        services, model_key_prefix(&model_kind_networkpolicy, namespace_name, prefix), &found);
     prefix[strlen(prefix) - 1]++; /* The first string after all keys with the prefix. */
     *ret_count = place_of(services, prefix, &found) - begin;
     return *ret_count > 0 ? &services->policies[begin] : NULL;

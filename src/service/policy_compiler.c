@@ -28,19 +28,19 @@ static bool step(struct policy_compiler *compiler)
     return spend(compiler, POLICY_STEPS, 1);
 }
 
-static bool matches(struct policy_compiler *compiler, const struct spec_selector *selector,
-                    const struct spec_pairs *labels)
+static bool matches(struct policy_compiler *compiler, const struct model_selector *selector,
+                    const struct model_pairs *labels)
 {
     size_t steps = LOOKUP_STEPS * (selector->match_labels.count + selector->expressions_count);
     for (size_t i = 0; i < selector->expressions_count; i++)
         steps += selector->expressions[i].values_count;
-    return spend(compiler, POLICY_STEPS, steps) && spec_selector_matches(selector, labels);
+    return spend(compiler, POLICY_STEPS, steps) && model_selector_matches(selector, labels);
 }
 
 static uint16_t named_port(struct policy_compiler *compiler, const struct pod_group *group,
-                           const struct spec_policy_port *port)
+                           const struct model_policy_port *port)
 {
-    return spend(compiler, POLICY_STEPS, 1 + group->face->spec.ports_count)
+    return spend(compiler, POLICY_STEPS, 1 + group->pod_template->spec.ports_count)
                ? pod_group_port(group, port)
                : 0;
 }
@@ -120,7 +120,7 @@ static uint32_t one_port(struct policy_compiler *compiler, uint16_t port)
 struct rule_context {
     struct policy_compiler *compiler;
     struct pod_namespace *space;
-    const struct spec_policy_rule *rule;
+    const struct model_policy_rule *rule;
     struct policy_target *targets;
     size_t targets_count;
     size_t *groups; /* Indexes of the groups that the rule selects as peers. */
@@ -130,7 +130,7 @@ struct rule_context {
 };
 
 static void select_in(struct rule_context *context, struct pod_namespace *space,
-                      const struct spec_selector *selector)
+                      const struct model_selector *selector)
 {
     struct policy_compiler *compiler = context->compiler;
     for (size_t i = space->groups_begin; i < space->groups_end && step(compiler); i++) {
@@ -141,7 +141,7 @@ static void select_in(struct rule_context *context, struct pod_namespace *space,
     }
 }
 
-static void select_peer(struct rule_context *context, const struct spec_policy_peer *peer)
+static void select_peer(struct rule_context *context, const struct model_policy_peer *peer)
 {
     struct policy_compiler *compiler = context->compiler;
     struct pod_index *index = compiler->index;
@@ -154,7 +154,7 @@ static void select_peer(struct rule_context *context, const struct spec_policy_p
             select_in(context, &index->namespaces[i], &peer->pods);
 }
 
-static void push_block(struct policy_compiler *compiler, const struct spec_policy_peer *peer)
+static void push_block(struct policy_compiler *compiler, const struct model_policy_peer *peer)
 {
     size_t count = peer->except_count;
     if (!spend(compiler, POLICY_STEPS, SORT_STEPS * (count + 1)))
@@ -173,13 +173,13 @@ static void push_block(struct policy_compiler *compiler, const struct spec_polic
 static void find_peers(struct rule_context *context)
 {
     struct policy_compiler *compiler = context->compiler;
-    const struct spec_policy_rule *rule = context->rule;
+    const struct model_policy_rule *rule = context->rule;
     for (size_t i = 0; i < rule->peers_count && step(compiler); i++)
         if (rule->peers[i].is_block)
             push_block(compiler, &rule->peers[i]);
         else
             select_peer(context, &rule->peers[i]);
-    context->blocks = rule->everybody ? POLICY_ANY : take_sorted_set(compiler);
+    context->blocks = rule->all_peers ? POLICY_ANY : take_sorted_set(compiler);
     for (size_t i = 0; i < context->groups_count; i++)
         push_pods(compiler, &compiler->index->groups[context->groups[i]]);
     context->pods = take_set(compiler);
@@ -203,16 +203,16 @@ static void grant_targets(const struct rule_context *context, struct policy_gran
             add_grant(context->compiler, &context->targets[i], grant);
 }
 
-static void grant_ports(const struct rule_context *context, enum spec_protocol protocol,
+static void grant_ports(const struct rule_context *context, enum model_protocol protocol,
                         uint32_t ports)
 {
     grant_targets(context, (struct policy_grant){context->pods, ports, protocol});
     grant_targets(context, (struct policy_grant){context->blocks, ports, protocol});
 }
 
-static void grant_numbered(const struct rule_context *context, enum spec_protocol protocol)
+static void grant_numbered(const struct rule_context *context, enum model_protocol protocol)
 {
-    const struct spec_policy_rule *rule = context->rule;
+    const struct model_policy_rule *rule = context->rule;
     for (size_t i = 0; i < rule->ports_count && step(context->compiler); i++)
         if (rule->ports[i].name[0] == '\0' && rule->ports[i].protocol == protocol)
             push(context->compiler,
@@ -224,7 +224,7 @@ static void grant_numbered(const struct rule_context *context, enum spec_protoco
 
 /* For ingress, a port name refers to a port of the target. */
 static void grant_target_port(const struct rule_context *context,
-                              const struct spec_policy_port *port)
+                              const struct model_policy_port *port)
 {
     struct policy_compiler *compiler = context->compiler;
     for (size_t i = 0; i < context->targets_count && step(compiler); i++) {
@@ -240,7 +240,8 @@ static void grant_target_port(const struct rule_context *context,
 
 /* For egress, a port name refers to a port of the peers. Peers with the same number share a
  * grant. */
-static void grant_peer_port(const struct rule_context *context, const struct spec_policy_port *port)
+static void grant_peer_port(const struct rule_context *context,
+                            const struct model_policy_port *port)
 {
     struct policy_compiler *compiler = context->compiler;
     const struct pod_group *groups = compiler->index->groups;
@@ -266,20 +267,20 @@ static void grant_peer_port(const struct rule_context *context, const struct spe
     mem_free(numbers);
 }
 
-static void compile_rule(struct rule_context *context, enum spec_policy_direction direction)
+static void compile_rule(struct rule_context *context, enum model_policy_direction direction)
 {
-    const struct spec_policy_rule *rule = context->rule;
+    const struct model_policy_rule *rule = context->rule;
     find_peers(context);
     if (context->pods == EMPTY && context->blocks == EMPTY)
         return;
     if (rule->ports_count == 0)
-        grant_ports(context, SPEC_PROTOCOL_TCP, POLICY_ANY);
-    for (int protocol = 0; spec_protocol_names[protocol] != NULL; protocol++)
-        grant_numbered(context, (enum spec_protocol)protocol);
+        grant_ports(context, MODEL_PROTOCOL_TCP, POLICY_ANY);
+    for (int protocol = 0; model_protocol_names[protocol] != NULL; protocol++)
+        grant_numbered(context, (enum model_protocol)protocol);
     for (size_t i = 0; i < rule->ports_count && step(context->compiler); i++) {
         if (rule->ports[i].name[0] == '\0')
             continue;
-        if (direction == SPEC_POLICY_INGRESS)
+        if (direction == MODEL_POLICY_INGRESS)
             grant_target_port(context, &rule->ports[i]);
         else
             grant_peer_port(context, &rule->ports[i]);
@@ -287,16 +288,17 @@ static void compile_rule(struct rule_context *context, enum spec_policy_directio
 }
 
 void policy_compile(struct policy_compiler *compiler, struct pod_namespace *space,
-                    const struct spec_network_policy *policy, enum spec_policy_direction direction,
-                    struct policy_target *targets, size_t targets_count)
+                    const struct model_network_policy *policy,
+                    enum model_policy_direction direction, struct policy_target *targets,
+                    size_t targets_count)
 {
-    const struct spec_policy_side *side = &policy->sides[direction];
+    const struct model_policy_side *side = &policy->sides[direction];
     bool selects_any = false;
-    if (!step(compiler) || !side->concerned)
+    if (!step(compiler) || !side->enabled)
         return;
     for (size_t i = 0; i < targets_count && step(compiler); i++) {
         targets[i].selected = matches(compiler, &policy->pods, &targets[i].group->labels);
-        targets[i].fenced |= targets[i].selected;
+        targets[i].has_policy |= targets[i].selected;
         selects_any |= targets[i].selected;
     }
     for (size_t i = 0; i < side->rules_count && selects_any && step(compiler); i++) {

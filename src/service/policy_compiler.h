@@ -34,15 +34,16 @@ struct policy_compiler {
 struct policy_target {
     const struct pod_group *group;
     struct number_set pods;
-    bool selected; /* Selected by the policy being compiled. */
-    bool fenced;   /* Selected by any policy. */
+    bool selected;   /* Selected by the policy being compiled. */
+    bool has_policy; /* Selected by any policy. */
     struct policy_grant *grants;
     size_t grants_count, grants_capacity;
 };
 
 /* Adds what `policy` grants to the targets that it selects. They must belong to `space`. */
 void policy_compile(struct policy_compiler *compiler, struct pod_namespace *space,
-                    const struct spec_network_policy *policy, enum spec_policy_direction direction,
-                    struct policy_target *targets, size_t targets_count);
+                    const struct model_network_policy *policy,
+                    enum model_policy_direction direction, struct policy_target *targets,
+                    size_t targets_count);
 
 #endif

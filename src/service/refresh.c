@@ -12,15 +12,15 @@
 /* ---- marking */
 
 /* The kinds, other than workloads, that affect Services and NetworkPolicies. */
-static const enum spec_kind kinds[] = {SPEC_KIND_SERVICE, SPEC_KIND_ENDPOINTS,
-                                       SPEC_KIND_ENDPOINTSLICE, SPEC_KIND_NETWORKPOLICY};
+static const enum model_kind kinds[] = {MODEL_KIND_SERVICE, MODEL_KIND_ENDPOINTS,
+                                        MODEL_KIND_ENDPOINTSLICE, MODEL_KIND_NETWORKPOLICY};
 #define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
-static bool concerns(const struct services *services, const struct spec_kind_info *info)
+static bool concerns(const struct services *services, const struct model_kind_info *info)
 {
-    return info == &spec_kind_service || info == &spec_kind_networkpolicy ||
+    return info == &model_kind_service || info == &model_kind_networkpolicy ||
            (services->entries_count > 0 &&
-            (info == &spec_kind_endpoints || info == &spec_kind_endpointslice));
+            (info == &model_kind_endpoints || info == &model_kind_endpointslice));
 }
 
 /* Returns true if no Service or policy needs to know about pods. */
@@ -29,17 +29,17 @@ static bool is_idle(const struct services *services)
     return services->entries_count == 0 && services->policies_count == 0;
 }
 
-static void forget_marks(struct services *services)
+static void forget_dirty(struct services *services)
 {
     for (size_t i = 0; i < services->keys_count; i++)
         mem_free(services->keys[i]);
-    services->keys_count = services->marks_count = 0;
+    services->keys_count = services->dirty_count = 0;
 }
 
 static void mark_all(struct services *services)
 {
     services->all = true;
-    forget_marks(services);
+    forget_dirty(services);
 }
 
 static void mark_key(struct services *services, const char *key)
@@ -53,15 +53,15 @@ static void mark_key(struct services *services, const char *key)
 
 void services_object_changed(struct services *services, const char *key)
 {
-    const struct spec_kind_info *info = spec_key_kind(key);
-    services->ingresses_stale |= info == &spec_kind_ingress || info == &spec_kind_ingressclass;
-    services->policies_stale |= info == &spec_kind_namespace && services->policies_count > 0;
+    const struct model_kind_info *info = model_key_kind(key);
+    services->ingresses_stale |= info == &model_kind_ingress || info == &model_kind_ingressclass;
+    services->policies_stale |= info == &model_kind_namespace && services->policies_count > 0;
     if (services->all || !concerns(services, info))
         return;
     /* Pods are not tracked before the first Service or policy, nor manual endpoints before the
      * first Service. The first one therefore triggers a full scan. */
-    if (is_idle(services) || (info == &spec_kind_service && services->entries_count == 0) ||
-        services->keys_count >= SERVICES_MARKS_MAX)
+    if (is_idle(services) || (info == &model_kind_service && services->entries_count == 0) ||
+        services->keys_count >= SERVICES_DIRTY_MAX)
         mark_all(services);
     else
         mark_key(services, key);
@@ -69,10 +69,10 @@ void services_object_changed(struct services *services, const char *key)
 
 static void mark_workload(struct services *services, const uint8_t uid[static 16])
 {
-    size_t low = 0, high = services->marks_count;
+    size_t low = 0, high = services->dirty_count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        int order = memcmp(services->marks[middle].uid, uid, 16);
+        int order = memcmp(services->dirty[middle].uid, uid, 16);
         if (order == 0)
             return;
         if (order < 0)
@@ -80,18 +80,18 @@ static void mark_workload(struct services *services, const uint8_t uid[static 16
         else
             high = middle;
     }
-    MEM_GROW(services->marks, services->marks_count, services->marks_capacity);
-    memmove(&services->marks[low + 1], &services->marks[low],
-            (services->marks_count - low) * sizeof(services->marks[0]));
-    memcpy(services->marks[low].uid, uid, 16);
-    services->marks_count++;
+    MEM_GROW(services->dirty, services->dirty_count, services->dirty_capacity);
+    memmove(&services->dirty[low + 1], &services->dirty[low],
+            (services->dirty_count - low) * sizeof(services->dirty[0]));
+    memcpy(services->dirty[low].uid, uid, 16);
+    services->dirty_count++;
 }
 
-void services_claims_changed(struct services *services, const uint8_t workload_uid[static 16])
+void services_assignments_changed(struct services *services, const uint8_t workload_uid[static 16])
 {
     if (services->all || is_idle(services))
         return;
-    if (services->marks_count >= SERVICES_MARKS_MAX)
+    if (services->dirty_count >= SERVICES_DIRTY_MAX)
         mark_all(services);
     else
         mark_workload(services, workload_uid);
@@ -103,23 +103,23 @@ void services_workload_changed(struct services *services, const uint8_t uid[stat
     struct workload *workload = services_workload(services, uid, &place);
     if (workload != NULL)
         workload->changed = true;
-    services_claims_changed(services, uid);
+    services_assignments_changed(services, uid);
 }
 
-static void mark_claims(void *context, const uint8_t workload_uid[static 16])
+static void mark_assignments(void *context, const uint8_t workload_uid[static 16])
 {
-    services_claims_changed(context, workload_uid);
+    services_assignments_changed(context, workload_uid);
 }
 
-void services_holder_changed(struct services *services, const struct store *store, uint64_t node)
+void services_node_changed(struct services *services, const struct store *store, uint64_t node)
 {
     if (!services->all && !is_idle(services))
-        store_each_workload_of_node(store, node, mark_claims, services);
+        store_each_workload_of_node(store, node, mark_assignments, services);
 }
 
 bool services_stale(const struct services *services)
 {
-    return services->all || services->keys_count > 0 || services->marks_count > 0 ||
+    return services->all || services->keys_count > 0 || services->dirty_count > 0 ||
            services->stale_count > 0 || services->addresses_stale || services->ingresses_stale ||
            services->policies_stale;
 }
@@ -160,20 +160,20 @@ static bool add_node(void *context, uint64_t node, uint64_t generation)
  * an object. */
 static void expand_all(struct services *services, const struct store *store)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct everyone everyone = {services, store};
     for (size_t i = 0; i < services->entries_count; i++) {
-        struct spec_key key;
-        (void)spec_key_set(&key, SPEC_KIND_SERVICE, services->entries[i]->namespace_name,
-                           services->entries[i]->name);
-        add_key(services, spec_key_format(&key, text));
+        struct model_key key;
+        (void)model_key_set(&key, MODEL_KIND_SERVICE, services->entries[i]->namespace_name,
+                            services->entries[i]->name);
+        add_key(services, model_key_format(&key, text));
     }
-    for (size_t i = 0; i < services->written_count; i++)
-        add_key(services, services->written[i].key);
+    for (size_t i = 0; i < services->manual_count; i++)
+        add_key(services, services->manual[i].key);
     for (size_t i = 0; i < services->policies_count; i++)
         add_key(services, services->policies[i].key);
     for (size_t i = 0; i < KINDS_COUNT; i++)
-        store_each_raw_object_after(store, spec_key_prefix(spec_kind_info(kinds[i]), NULL, text),
+        store_each_raw_object_after(store, model_key_prefix(model_kind_info(kinds[i]), NULL, text),
                                     "", add_object, services);
     for (size_t i = 0; i < services->workloads_count; i++)
         mark_workload(services, services->workloads[i].uid);
@@ -182,20 +182,20 @@ static void expand_all(struct services *services, const struct store *store)
     services->all = false;
 }
 
-static void read_service(struct services *services, const struct spec_key *key,
+static void read_service(struct services *services, const struct model_key *key,
                          const struct store_object *object)
 {
-    struct spec_service spec;
+    struct model_service spec;
     struct error ignored = ERROR_INIT;
     bool found;
-    size_t place = services_place(services, key->namespace_name, key->name, &found);
+    size_t place = services_index_of(services, key->namespace_name, key->name, &found);
     if (object != NULL) {
         uint64_t hash = hash64(object->body.data, object->body.size_bytes,
                                hash64(object->uid, sizeof(object->uid), object->created_wall_ms));
         if (found && services->entries[place]->body_hash == hash)
             return;
         services->work_bytes += object->body.size_bytes;
-        if (spec_service_decode(object->body, &spec, &ignored) == 0) {
+        if (model_service_decode(object->body, &spec, &ignored) == 0) {
             services_put(services, &spec, object->uid, object->created_wall_ms)->body_hash = hash;
             return;
         }
@@ -216,20 +216,20 @@ static struct bytes policy_body(const struct store *store, const char *key)
 static void read_object(struct services *services, const struct store *store, const char *key)
 {
     const struct store_object *object = store_object(store, key);
-    struct spec_key parsed;
-    if (!spec_key_parse(key, &parsed))
+    struct model_key parsed;
+    if (!model_key_parse(key, &parsed))
         return;
-    if (parsed.kind == SPEC_KIND_NETWORKPOLICY) {
+    if (parsed.kind == MODEL_KIND_NETWORKPOLICY) {
         services_read_policy(services, key, policy_body(store, key));
         return;
     }
-    if (parsed.kind != SPEC_KIND_SERVICE) {
-        services_read_written(services, &parsed, key,
-                              object != NULL ? object->body : (struct bytes){.data = NULL});
+    if (parsed.kind != MODEL_KIND_SERVICE) {
+        services_read_manual(services, &parsed, key,
+                             object != NULL ? object->body : (struct bytes){.data = NULL});
         return;
     }
     /* The API rejects this name, but an older version or a Job's controller may have stored it. */
-    if (!spec_service_is_api(parsed.namespace_name, parsed.name))
+    if (!model_service_is_api(parsed.namespace_name, parsed.name))
         read_service(services, &parsed, object);
 }
 
@@ -244,8 +244,8 @@ static bool step(struct services *services, const struct services_source *source
         read_object(services, source->store, key);
         store_leave(source->store);
         mem_free(key);
-    } else if (services->marks_count > 0) {
-        struct workload_mark mark = services->marks[--services->marks_count];
+    } else if (services->dirty_count > 0) {
+        struct dirty_workload mark = services->dirty[--services->dirty_count];
         const struct store_object *workload = store_object_by_uid(source->store, mark.uid);
         store_enter(source->store, workload != NULL ? workload->key : "");
         services_read_workload(services, source, mark.uid);
@@ -260,10 +260,10 @@ static bool step(struct services *services, const struct services_source *source
 static void read_endpoints(struct services *services, const struct services_source *source,
                            struct entry *entry, size_t allowance)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    bool named = spec_key_set(&key, SPEC_KIND_SERVICE, entry->namespace_name, entry->name);
-    store_enter(source->store, named ? spec_key_format(&key, text) : "");
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    bool named = model_key_set(&key, MODEL_KIND_SERVICE, entry->namespace_name, entry->name);
+    store_enter(source->store, named ? model_key_format(&key, text) : "");
     services_read_endpoints(services, source, entry, allowance);
     store_leave(source->store);
 }

@@ -10,7 +10,7 @@
 /* One end of the connection. `space` is NULL if it is not a pod. */
 struct party {
     struct pod_namespace *space;
-    const struct spec_pairs *labels;
+    const struct model_pairs *labels;
 };
 
 struct connection {
@@ -27,7 +27,7 @@ static uint32_t ip_of(const struct address *address)
            (uint32_t)address->ip[14] << 8 | address->ip[15];
 }
 
-static bool is_in(uint32_t ip, struct spec_subnet subnet)
+static bool is_in(uint32_t ip, struct model_subnet subnet)
 {
     struct number_range range = ranges_of_subnet(subnet.network, subnet.prefix_bits);
     return ip >= range.first && ip <= range.last;
@@ -36,7 +36,7 @@ static bool is_in(uint32_t ip, struct spec_subnet subnet)
 /* ---- NetworkPolicies */
 
 /* The client has no address, so only a block that covers every address admits it. */
-static bool block_matches(const struct connection *connection, const struct spec_policy_peer *peer,
+static bool block_matches(const struct connection *connection, const struct model_policy_peer *peer,
                           bool egress)
 {
     if (!egress)
@@ -47,23 +47,23 @@ static bool block_matches(const struct connection *connection, const struct spec
     return is_in(connection->ip, peer->block);
 }
 
-static bool peer_matches(const struct connection *connection, const struct spec_policy_peer *peer,
+static bool peer_matches(const struct connection *connection, const struct model_policy_peer *peer,
                          bool egress)
 {
     const struct party *other = egress ? &connection->server : &connection->client;
     if (peer->is_block)
         return block_matches(connection, peer, egress);
-    if (other->space == NULL || !spec_selector_matches(&peer->pods, other->labels))
+    if (other->space == NULL || !model_selector_matches(&peer->pods, other->labels))
         return false;
     return peer->selects_namespaces
-               ? spec_selector_matches(&peer->namespaces,
-                                       pod_index_labels(connection->index, other->space))
+               ? model_selector_matches(&peer->namespaces,
+                                        pod_index_labels(connection->index, other->space))
                : strcmp(connection->client.space->name, connection->server.space->name) == 0;
 }
 
-static bool port_matches(const struct connection *connection, const struct spec_policy_port *port)
+static bool port_matches(const struct connection *connection, const struct model_policy_port *port)
 {
-    if (port->protocol != SPEC_PROTOCOL_TCP)
+    if (port->protocol != MODEL_PROTOCOL_TCP)
         return false;
     if (port->name[0] == '\0')
         return connection->port >= port->first && connection->port <= port->last;
@@ -71,10 +71,10 @@ static bool port_matches(const struct connection *connection, const struct spec_
            pod_group_port(connection->server_group, port) == connection->port;
 }
 
-static bool rule_matches(const struct connection *connection, const struct spec_policy_rule *rule,
+static bool rule_matches(const struct connection *connection, const struct model_policy_rule *rule,
                          bool egress)
 {
-    bool port = rule->ports_count == 0, peer = rule->everybody;
+    bool port = rule->ports_count == 0, peer = rule->all_peers;
     for (size_t i = 0; i < rule->ports_count && !port; i++)
         port = port_matches(connection, &rule->ports[i]);
     for (size_t i = 0; i < rule->peers_count && port && !peer; i++)
@@ -83,17 +83,17 @@ static bool rule_matches(const struct connection *connection, const struct spec_
 }
 
 static bool policies_allow(const struct services *services, const struct connection *connection,
-                           enum spec_policy_direction direction)
+                           enum model_policy_direction direction)
 {
-    bool egress = direction == SPEC_POLICY_EGRESS, selected = false;
+    bool egress = direction == MODEL_POLICY_EGRESS, selected = false;
     const struct party *own = egress ? &connection->client : &connection->server;
     size_t count;
     const struct policy *policies = services_policies_of(services, own->space->name, &count);
     if (services_unreadable_policy(policies, count) != NULL)
         return false;
     for (size_t i = 0; i < count; i++) {
-        const struct spec_policy_side *side = &policies[i].spec.sides[direction];
-        if (!side->concerned || !spec_selector_matches(&policies[i].spec.pods, own->labels))
+        const struct model_policy_side *side = &policies[i].spec.sides[direction];
+        if (!side->enabled || !model_selector_matches(&policies[i].spec.pods, own->labels))
             continue;
         selected = true;
         for (size_t j = 0; j < side->rules_count; j++)
@@ -134,11 +134,11 @@ static const char *check_policies(const struct services *services, const struct 
         find_server(&connection);
     if (is_pod && connection.server.space == NULL)
         problem = "no pod has this address";
-    else if (!policies_allow(services, &connection, SPEC_POLICY_EGRESS))
+    else if (!policies_allow(services, &connection, MODEL_POLICY_EGRESS))
         problem = "the NetworkPolicies of this namespace do not allow egress to it";
-    else if (is_pod && !policies_allow(services, &connection, SPEC_POLICY_INGRESS))
+    else if (is_pod && !policies_allow(services, &connection, MODEL_POLICY_INGRESS))
         problem = "the NetworkPolicies of the server do not allow ingress from this namespace";
-    spec_labels_free(own.memory);
+    model_labels_free(own.memory);
     pod_index_fini(&index);
     return problem;
 }
@@ -149,12 +149,12 @@ static const char *check_policies(const struct services *services, const struct 
 static bool choose_endpoint(const struct service *service, bool on_node, struct address *to)
 {
     for (size_t i = 0; i < service->spec->ports_count; i++) {
-        const struct spec_service_port *port = &service->spec->ports[i];
+        const struct model_service_port *port = &service->spec->ports[i];
         bool matches =
             on_node ? service->node_ports[i] == to->port || service->balancer_ports[i] == to->port
                     : port->port == to->port;
         for (size_t j = 0;
-             matches && port->protocol == SPEC_PROTOCOL_TCP && j < service->endpoints_count; j++) {
+             matches && port->protocol == MODEL_PROTOCOL_TCP && j < service->endpoints_count; j++) {
             const struct service_endpoint *endpoint = &service->endpoints[j];
             if (!endpoint->ready || endpoint->ports[i] == 0)
                 continue;
@@ -170,7 +170,7 @@ static bool choose_endpoint(const struct service *service, bool on_node, struct 
 static bool is_virtual(const struct address *address)
 {
     return is_in(ip_of(address),
-                 (struct spec_subnet){SPEC_SERVICE_NETWORK, SPEC_SERVICE_PREFIX_BITS});
+                 (struct model_subnet){MODEL_SERVICE_NETWORK, MODEL_SERVICE_PREFIX_BITS});
 }
 
 /* Returns the Service that the kernel would forward the connection to, or NULL. */
@@ -182,7 +182,7 @@ static const struct service *service_behind(const struct services *services,
         return services_at(services, ip_of(to));
     enum request_place place = request->locate(request->context, to);
     return place == REQUEST_NODE || place == REQUEST_HOST_PORT
-               ? services_at_port(services, SPEC_PROTOCOL_TCP, to->port)
+               ? services_at_port(services, MODEL_PROTOCOL_TCP, to->port)
                : NULL;
 }
 

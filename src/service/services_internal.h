@@ -13,7 +13,7 @@
 /* Removed Services that are remembered for `services_each_changed`. */
 #define SERVICES_REMOVED_MAX 1024
 /* With more pending changes than this, everything is recomputed instead. */
-#define SERVICES_MARKS_MAX 4096
+#define SERVICES_DIRTY_MAX 4096
 
 /* What the Services of one namespace may cost together. A unit is about one element in the kernel,
  * or 100 ns on the event loop. It is enough for 5,000 small Services or 50,000 endpoints. */
@@ -23,7 +23,7 @@
 
 struct entry {
     struct service value; /* The public view. */
-    struct spec_service spec;
+    struct model_service spec;
     char *namespace_name, *name; /* Owned. */
     wall_ms_t created_wall_ms;
     uint64_t filter; /* Hash of the selector's first pair, which rules out most labels quickly. */
@@ -37,30 +37,30 @@ struct entry {
 };
 
 /* The labels, ports and names that the pods of one workload version share. */
-struct face {
+struct pod_template {
     uint64_t template_hash;
-    struct spec_pod_face spec;
+    struct model_pod_template spec;
     uint64_t *filters; /* The hash of each label. */
     bool used;         /* Scratch flag. */
     /* The workload is deleted and its pods are terminating. No Service selects them, but policies
      * still apply. */
-    bool over;
+    bool is_deleted;
 };
 
 struct workload {
     uint8_t uid[16];
-    char *namespace_name; /* Owned. */
-    struct face *faces;   /* The templates that its pods run. */
-    size_t faces_count, faces_capacity;
+    char *namespace_name;           /* Owned. */
+    struct pod_template *templates; /* The templates that its pods run. */
+    size_t templates_count, templates_capacity;
     bool changed; /* The templates must be reloaded. */
 };
 
 /* A user-written Endpoints or EndpointSlice object. */
-struct written {
+struct manual {
     char *key, *namespace_name; /* Owned. */
     uint64_t body_hash;
-    bool whole; /* An Endpoints object, which is ignored if the Service has a selector. */
-    struct spec_endpoints spec;
+    bool is_endpoints; /* An Endpoints object, which is ignored if the Service has a selector. */
+    struct model_endpoints spec;
 };
 
 struct policy {
@@ -68,10 +68,10 @@ struct policy {
     uint64_t body_hash;
     /* The policy does not decode, so `spec` is empty and its namespace is isolated. */
     bool unreadable;
-    struct spec_network_policy spec;
+    struct model_network_policy spec;
 };
 
-struct workload_mark {
+struct dirty_workload {
     uint8_t uid[16];
 };
 
@@ -87,8 +87,8 @@ struct services {
     uint64_t revision, forgotten_revision;
     struct workload *workloads;
     size_t workloads_count, workloads_capacity;
-    struct written *written;
-    size_t written_count, written_capacity;
+    struct manual *manual;
+    size_t manual_count, manual_capacity;
     struct policy *policies;
     size_t policies_count, policies_capacity;
     uint64_t policies_revision;
@@ -98,8 +98,8 @@ struct services {
     bool policies_stale; /* The compiled policies may have changed. */
     char **keys;
     size_t keys_count, keys_capacity;
-    struct workload_mark *marks;
-    size_t marks_count, marks_capacity;
+    struct dirty_workload *dirty;
+    size_t dirty_count, dirty_capacity;
     size_t stale_count;   /* The number of stale entries. */
     bool addresses_stale; /* Addresses and ports must be reassigned. */
     bool ingresses_stale;
@@ -111,40 +111,41 @@ struct services {
 
 /* ---- table.c */
 /* Returns the Service's index or insertion point. */
-size_t services_place(const struct services *services, const char *namespace_name, const char *name,
-                      bool *ret_found);
+size_t services_index_of(const struct services *services, const char *namespace_name,
+                         const char *name, bool *ret_found);
 /* Gives the entry the next revision. */
 void services_touch(struct services *services, struct entry *entry);
 void services_remove(struct services *services, size_t index);
 void services_mark_entry(struct services *services, struct entry *entry);
 /* Adds or replaces a Service. Takes ownership of `spec`. */
-struct entry *services_put(struct services *services, struct spec_service *spec,
+struct entry *services_put(struct services *services, struct model_service *spec,
                            const uint8_t uid[static 16], wall_ms_t created_wall_ms);
 
 /* ---- addresses.c */
 /* Assigns addresses and ports. If two Services request the same one, the older gets it. */
 void services_settle_addresses(struct services *services);
 /* Returns true if the agents use this host port. */
-bool services_agents_keep(const struct services *services, enum spec_protocol protocol,
-                          uint32_t port);
+bool services_agents_use_port(const struct services *services, enum model_protocol protocol,
+                              uint32_t port);
 
 /* ---- ingresses.c */
 /* Refreshes the Ingress table. Returns the remaining steps. */
 size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps);
 /* Returns true if an Ingress that is older than the Service has this port. */
-bool services_ingresses_keep(const struct services *services, const struct entry *entry,
-                             enum spec_protocol protocol, uint32_t port);
+bool services_ingresses_use_port(const struct services *services, const struct entry *entry,
+                                 enum model_protocol protocol, uint32_t port);
 
 /* ---- workloads.c */
-uint64_t services_filter(const struct spec_pair *pair);
+uint64_t services_filter(const struct model_pair *pair);
 /* Returns true if the Service selects all or some pods of this template. */
-bool services_face_selected(const struct entry *entry, const struct face *face);
-bool services_pod_selected(const struct entry *entry, const struct face *face,
-                           const struct wire_claim *claim);
+bool services_template_selected(const struct entry *entry, const struct pod_template *pod_template);
+bool services_pod_selected(const struct entry *entry, const struct pod_template *pod_template,
+                           const struct wire_assignment *assignment);
 /* Returns NULL if none of the workload's pods is known. */
 struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
                                    size_t *ret_place);
-const struct face *services_face(const struct workload *workload, uint64_t template_hash);
+const struct pod_template *services_template(const struct workload *workload,
+                                             uint64_t template_hash);
 /* Reloads the templates that the workload's pods run, and marks the Services that select or
  * selected one. */
 void services_read_workload(struct services *services, const struct services_source *source,
@@ -153,13 +154,12 @@ void services_read_workload(struct services *services, const struct services_sou
 /* ---- written.c */
 /* Updates an Endpoints or EndpointSlice object and marks the affected Services. An empty `body`
  * removes it. */
-void services_read_written(struct services *services, const struct spec_key *key, const char *text,
-                           struct bytes body);
-void services_free_written(struct written *written);
+void services_read_manual(struct services *services, const struct model_key *key, const char *text,
+                          struct bytes body);
+void services_free_manual(struct manual *manual);
 /* Visits the Service's user-written endpoint objects. O(such objects in its namespace). */
-void services_each_written(const struct services *services, const struct entry *entry,
-                           void (*visit)(void *context, const struct written *written),
-                           void *context);
+void services_each_manual(const struct services *services, const struct entry *entry,
+                          void (*visit)(void *context, const struct manual *manual), void *context);
 
 /* ---- policies.c */
 /* Updates a NetworkPolicy. An empty `body` removes it. */
@@ -174,7 +174,7 @@ const char *services_policy_name(const struct policy *policy);
 
 /* ---- endpoints.c */
 /* Returns the pod's IP in host byte order, or 0 if it has none or is not running. */
-uint32_t services_ip_of(const struct wire_claim *claim);
+uint32_t services_ip_of(const struct wire_assignment *assignment);
 /* Sets the entry's endpoints and costs. It gets no endpoints if it needs more than `allowance`. */
 void services_read_endpoints(struct services *services, const struct services_source *source,
                              struct entry *entry, size_t allowance);

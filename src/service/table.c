@@ -14,7 +14,7 @@ struct services *services_new(void)
 
 static void free_entry(struct entry *entry)
 {
-    spec_service_fini(&entry->spec);
+    model_service_fini(&entry->spec);
     arena_fini(&entry->endpoints);
     mem_free(entry->ports);
     mem_free(entry->namespace_name);
@@ -24,11 +24,11 @@ static void free_entry(struct entry *entry)
 
 static void free_workload(struct workload *workload)
 {
-    for (size_t i = 0; i < workload->faces_count; i++) {
-        spec_pod_face_fini(&workload->faces[i].spec);
-        mem_free(workload->faces[i].filters);
+    for (size_t i = 0; i < workload->templates_count; i++) {
+        model_pod_template_fini(&workload->templates[i].spec);
+        mem_free(workload->templates[i].filters);
     }
-    mem_free(workload->faces);
+    mem_free(workload->templates);
     mem_free(workload->namespace_name);
 }
 
@@ -42,24 +42,24 @@ void services_free(struct services *services)
     }
     for (size_t i = 0; i < services->workloads_count; i++)
         free_workload(&services->workloads[i]);
-    for (size_t i = 0; i < services->written_count; i++)
-        services_free_written(&services->written[i]);
+    for (size_t i = 0; i < services->manual_count; i++)
+        services_free_manual(&services->manual[i]);
     for (size_t i = 0; i < services->keys_count; i++)
         mem_free(services->keys[i]);
     services_free_policies(services);
     ingress_table_fini(&services->ingresses);
     mem_free(services->entries);
     mem_free(services->workloads);
-    mem_free(services->written);
+    mem_free(services->manual);
     mem_free(services->keys);
-    mem_free(services->marks);
+    mem_free(services->dirty);
     mem_free(services);
 }
 
 /* ---- lookup */
 
-size_t services_place(const struct services *services, const char *namespace_name, const char *name,
-                      bool *ret_found)
+size_t services_index_of(const struct services *services, const char *namespace_name,
+                         const char *name, bool *ret_found)
 {
     size_t low = 0, high = services->entries_count;
     while (low < high) {
@@ -85,7 +85,7 @@ const struct service *services_find(const struct services *services, const char 
                                     const char *name)
 {
     bool found;
-    size_t place = services_place(services, namespace_name, name, &found);
+    size_t place = services_index_of(services, namespace_name, name, &found);
     return found ? &services->entries[place]->value : NULL;
 }
 
@@ -93,7 +93,7 @@ void services_each(const struct services *services, const char *namespace_name, 
                    void *context)
 {
     bool found;
-    size_t i = namespace_name != NULL ? services_place(services, namespace_name, "", &found) : 0;
+    size_t i = namespace_name != NULL ? services_index_of(services, namespace_name, "", &found) : 0;
     for (; i < services->entries_count; i++) {
         const struct entry *entry = services->entries[i];
         if ((namespace_name != NULL && strcmp(entry->namespace_name, namespace_name) != 0) ||
@@ -110,8 +110,8 @@ const struct service *services_at(const struct services *services, uint32_t clus
     return NULL;
 }
 
-const struct service *services_at_port(const struct services *services, enum spec_protocol protocol,
-                                       uint16_t port)
+const struct service *services_at_port(const struct services *services,
+                                       enum model_protocol protocol, uint16_t port)
 {
     for (size_t i = 0; i < services->entries_count; i++) {
         const struct service *service = &services->entries[i]->value;
@@ -204,7 +204,7 @@ void services_remove(struct services *services, size_t index)
             (services->entries_count - index) * sizeof(services->entries[0]));
     services->stale_count -= entry->stale;
     entry->stale = false;
-    spec_service_fini(&entry->spec);
+    model_service_fini(&entry->spec);
     arena_fini(&entry->endpoints);
     mem_free(entry->ports);
     entry->ports = NULL;
@@ -215,7 +215,7 @@ void services_remove(struct services *services, size_t index)
         forget_removed(services);
 }
 
-static struct entry *add(struct services *services, size_t place, const struct spec_service *spec)
+static struct entry *add(struct services *services, size_t place, const struct model_service *spec)
 {
     struct entry *entry = MEM_NEW(struct entry);
     entry->namespace_name = mem_strdup(spec->namespace_name);
@@ -230,13 +230,13 @@ static struct entry *add(struct services *services, size_t place, const struct s
     return entry;
 }
 
-struct entry *services_put(struct services *services, struct spec_service *spec,
+struct entry *services_put(struct services *services, struct model_service *spec,
                            const uint8_t uid[static 16], wall_ms_t created_wall_ms)
 {
     bool found;
-    size_t place = services_place(services, spec->namespace_name, spec->name, &found);
+    size_t place = services_index_of(services, spec->namespace_name, spec->name, &found);
     struct entry *entry = found ? services->entries[place] : add(services, place, spec);
-    spec_service_fini(&entry->spec);
+    model_service_fini(&entry->spec);
     arena_clear(&entry->endpoints); /* The endpoints refer to the previous ports. */
     mem_free(entry->ports);
     entry->spec = *spec;
@@ -261,7 +261,8 @@ void services_validate(const struct services *services)
     for (size_t i = 0; i < services->entries_count; i++) {
         const struct entry *entry = services->entries[i];
         bool found;
-        ASSERT(services_place(services, entry->namespace_name, entry->name, &found) == i && found);
+        ASSERT(services_index_of(services, entry->namespace_name, entry->name, &found) == i &&
+               found);
         ASSERT(entry->value.spec == &entry->spec);
         stale_count += entry->stale;
         if (!services->addresses_stale && entry->value.cluster_ip != 0)

@@ -15,12 +15,13 @@ static bool in_namespace(const struct workload *workload, const struct service *
 }
 
 static bool is_on_a_pod(const struct services *services, const struct service *service,
-                        const struct spec_pair *pair)
+                        const struct model_pair *pair)
 {
     for (size_t i = 0; i < services->workloads_count; i++) {
         const struct workload *workload = &services->workloads[i];
-        for (size_t j = 0; j < workload->faces_count && in_namespace(workload, service); j++)
-            if (spec_pairs_contain(&workload->faces[j].spec.labels, &(struct spec_pairs){pair, 1}))
+        for (size_t j = 0; j < workload->templates_count && in_namespace(workload, service); j++)
+            if (model_pairs_contain(&workload->templates[j].spec.labels,
+                                    &(struct model_pairs){pair, 1}))
                 return true;
     }
     return false;
@@ -29,34 +30,34 @@ static bool is_on_a_pod(const struct services *services, const struct service *s
 /* Collects suggestions for a selector pair: pod label values with the same key, and other label
  * keys. */
 static void offer(const struct services *services, const struct service *service,
-                  const struct spec_pair *pair, struct spec_nearest *values,
-                  struct spec_nearest *keys)
+                  const struct model_pair *pair, struct model_nearest *values,
+                  struct model_nearest *keys)
 {
     size_t offers = 0;
     for (size_t i = 0; i < services->workloads_count && offers < OFFERS_MAX; i++) {
         const struct workload *workload = &services->workloads[i];
-        for (size_t j = 0; j < workload->faces_count && in_namespace(workload, service); j++) {
-            const struct spec_pairs *labels = &workload->faces[j].spec.labels;
+        for (size_t j = 0; j < workload->templates_count && in_namespace(workload, service); j++) {
+            const struct model_pairs *labels = &workload->templates[j].spec.labels;
             for (size_t k = 0; k < labels->count && offers < OFFERS_MAX; k++, offers++)
                 if (strcmp(labels->items[k].key, pair->key) == 0)
-                    spec_nearest_offer(values, labels->items[k].value);
+                    model_nearest_offer(values, labels->items[k].value);
                 else
-                    spec_nearest_offer(keys, labels->items[k].key);
+                    model_nearest_offer(keys, labels->items[k].key);
         }
     }
 }
 
-static void tell_selector(const struct services *services, const struct service *service,
-                          struct buf *text)
+static void explain_selector(const struct services *services, const struct service *service,
+                             struct buf *text)
 {
-    const struct spec_pairs *selector = &service->spec->selector;
+    const struct model_pairs *selector = &service->spec->selector;
     for (size_t i = 0; i < selector->count; i++) {
-        const struct spec_pair *pair = &selector->items[i];
-        struct spec_nearest values, keys;
+        const struct model_pair *pair = &selector->items[i];
+        struct model_nearest values, keys;
         if (is_on_a_pod(services, service, pair))
             continue;
-        spec_nearest_init(&values, pair->value);
-        spec_nearest_init(&keys, pair->key);
+        model_nearest_init(&values, pair->value);
+        model_nearest_init(&keys, pair->key);
         offer(services, service, pair, &values, &keys);
         buf_printf(text, "no pod matches %s=%s", pair->key, pair->value);
         if (values.best != NULL)
@@ -73,7 +74,7 @@ static void tell_selector(const struct services *services, const struct service 
 
 /* ---- the Service has no selector */
 
-static bool leads_somewhere(const struct service *service)
+static bool has_target_port(const struct service *service)
 {
     for (size_t i = 0; i < service->endpoints_count; i++)
         for (size_t j = 0; j < service->spec->ports_count; j++)
@@ -82,7 +83,7 @@ static bool leads_somewhere(const struct service *service)
     return service->spec->ports_count == 0 && service->endpoints_count > 0;
 }
 
-static bool tell_written(const struct service *service, struct buf *text)
+static bool explain_manual(const struct service *service, struct buf *text)
 {
     size_t ready_count = 0;
     for (size_t i = 0; i < service->endpoints_count; i++)
@@ -91,8 +92,8 @@ static bool tell_written(const struct service *service, struct buf *text)
         buf_printf(text,
                    "it has no selector, no EndpointSlice with the label %s: %s, and no Endpoints "
                    "object with its name",
-                   SPEC_LABEL_SERVICE_NAME, service->name);
-    else if (!leads_somewhere(service))
+                   MODEL_LABEL_SERVICE_NAME, service->name);
+    else if (!has_target_port(service))
         buf_append_text(text, "the port names of its endpoints do not match its own");
     else if (ready_count == 0)
         buf_append_text(text, "none of its endpoints is ready");
@@ -103,25 +104,26 @@ static bool tell_written(const struct service *service, struct buf *text)
 
 /* ---- the pods lack a named port */
 
-static bool tell_port(const struct services *services, const struct service *service,
-                      struct buf *text)
+static bool explain_port(const struct services *services, const struct service *service,
+                         struct buf *text)
 {
     for (size_t i = 0; i < service->spec->ports_count; i++) {
         const char *wanted = service->spec->ports[i].target_name;
-        struct spec_nearest nearest;
+        struct model_nearest nearest;
         size_t offers = 0;
         bool any = wanted[0] == '\0';
         for (size_t j = 0; j < service->endpoints_count; j++)
             any = any || service->endpoints[j].ports[i] != 0;
         if (any)
             continue;
-        spec_nearest_init(&nearest, wanted);
+        model_nearest_init(&nearest, wanted);
         for (size_t j = 0; j < services->workloads_count; j++) {
             const struct workload *workload = &services->workloads[j];
-            for (size_t k = 0; k < workload->faces_count && in_namespace(workload, service); k++)
-                for (size_t l = 0; l < workload->faces[k].spec.ports_count && offers++ < OFFERS_MAX;
-                     l++)
-                    spec_nearest_offer(&nearest, workload->faces[k].spec.ports[l].name);
+            for (size_t k = 0; k < workload->templates_count && in_namespace(workload, service);
+                 k++)
+                for (size_t l = 0;
+                     l < workload->templates[k].spec.ports_count && offers++ < OFFERS_MAX; l++)
+                    model_nearest_offer(&nearest, workload->templates[k].spec.ports[l].name);
         }
         buf_printf(text, "no container of its pods has a port named %s", wanted);
         if (nearest.best != NULL)
@@ -134,7 +136,7 @@ static bool tell_port(const struct services *services, const struct service *ser
 bool service_why(const struct services *services, const struct service *service, struct buf *text)
 {
     size_t ready_count = 0;
-    if (service->spec->type == SPEC_SERVICE_EXTERNAL_NAME)
+    if (service->spec->type == MODEL_SERVICE_EXTERNAL_NAME)
         return false;
     if (service->over_budget) {
         buf_append_text(text, "the Services of its namespace exceed their budget; use fewer "
@@ -142,12 +144,12 @@ bool service_why(const struct services *services, const struct service *service,
         return true;
     }
     if (service->spec->selector.count == 0)
-        return tell_written(service, text);
+        return explain_manual(service, text);
     for (size_t i = 0; i < service->endpoints_count; i++)
         ready_count += service->endpoints[i].ready;
     if (service->endpoints_count == 0)
-        tell_selector(services, service, text);
-    else if (tell_port(services, service, text))
+        explain_selector(services, service, text);
+    else if (explain_port(services, service, text))
         return true;
     else if (ready_count == 0)
         buf_printf(text, "%s",

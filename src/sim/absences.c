@@ -21,8 +21,8 @@
 struct tracked {
     char key[KEY_BYTES];
     uint8_t uid[16];
-    bool is_deleted; /* All running nodes know of the deletion. */
-    bool is_doomed;  /* A user requested its deletion. */
+    bool is_deleted;  /* All running nodes know of the deletion. */
+    bool is_deleting; /* A user requested its deletion. */
 };
 
 struct sim_absences {
@@ -39,71 +39,70 @@ static uint64_t draw(struct sim *sim, uint64_t count)
 }
 
 /* Returns a node other than the one that is away, and other than `but`. */
-static struct sim_machine *draw_present(struct sim *sim, uint32_t but)
+static struct sim_node *draw_present(struct sim *sim, uint32_t but)
 {
     for (;;) {
         uint32_t index = (uint32_t)draw(sim, sim->options.nodes);
         if (index != sim->absences->away && index != but)
-            return &sim->machines[index];
+            return &sim->nodes[index];
     }
 }
 
-static bool shows(const struct sim_machine *machine, const char *key)
+static bool shows(const struct sim_node *node, const char *key)
 {
-    struct brain_object object;
-    return brain_object(machine->brain, key, &object);
+    struct core_object object;
+    return core_object(node->core, key, &object);
 }
 
 /* ---- Hooks */
 
-void absences_configure(const struct sim *sim, const struct sim_machine *machine,
-                        struct brain_config *config)
+void absences_configure(const struct sim *sim, const struct sim_node *node,
+                        struct core_config *config)
 {
     if (sim->absences == NULL)
         return;
     config->tombstones_max = TOMBSTONES_MAX;
-    config->joining = machine->index != sim->absences->seed;
+    config->joining = node->index != sim->absences->seed;
     config->seeds_count = config->joining;
     config->seeds[0] = sim_address(sim->absences->seed);
 }
 
-void absences_check_object(struct sim *sim, const struct sim_machine *machine, const char *key)
+void absences_check_object(struct sim *sim, const struct sim_node *node, const char *key)
 {
     const struct sim_absences *absences = sim->absences;
-    if (absences == NULL || machine->index == absences->away || !shows(machine, key))
+    if (absences == NULL || node->index == absences->away || !shows(node, key))
         return;
     for (size_t i = 0; i < absences->count; i++)
         if (absences->objects[i].is_deleted && strcmp(absences->objects[i].key, key) == 0)
             sim_break(sim, "invariant %d: deleted object %s reappeared on m%u",
-                      absences->were_replaced ? 31 : 30, key, machine->index);
+                      absences->were_replaced ? 31 : 30, key, node->index);
 }
 
 /* ---- Users */
 
 /* Retries the write until the node accepts it. An empty body deletes. */
-static void write_object(struct sim *sim, struct sim_machine *machine, const char *key,
-                         const char *body)
+static void write_object(struct sim *sim, struct sim_node *node, const char *key, const char *body)
 {
     bool deletes = body[0] == '\0';
     for (uint32_t i = 0; i < WRITE_TRIES && !sim->result->broken; i++) {
         if (deletes)
-            machine_step(sim, machine,
-                         &(struct event){
-                             .kind = EVENT_REQUEST,
-                             .request = {.id = ++sim->requests, .verb = BRAIN_DELETE, .key = key}});
+            node_step(sim, node,
+                      &(struct event){
+                          .kind = EVENT_REQUEST,
+                          .request = {.id = ++sim->requests, .verb = CORE_DELETE, .key = key}});
         else
-            jobs_create(sim, machine, key, body);
-        if (shows(machine, key) != deletes)
+            jobs_create(sim, node, key, body);
+        if (shows(node, key) != deletes)
             return;
         (void)sim_run_until(sim, sim->now_ms + 100);
     }
-    sim_break(sim, "invariant 32: m%u does not accept a write of %s", machine->index, key);
+    sim_break(sim, "invariant 32: m%u does not accept a write of %s", node->index, key);
 }
 
-static size_t create(struct sim *sim, struct sim_machine *machine, bool is_workload)
+static size_t create(struct sim *sim, struct sim_node *node, bool is_workload)
 {
     struct sim_absences *absences = sim->absences;
-    struct brain_object object;
+    struct core_object object;
     char body[512];
     size_t number = absences->count;
     MEM_GROW(absences->objects, absences->count, absences->capacity);
@@ -120,23 +119,23 @@ static size_t create(struct sim *sim, struct sim_machine *machine, bool is_workl
     else
         (void)snprintf(body, sizeof(body),
                        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a%zu}}", number);
-    write_object(sim, machine, tracked->key, body);
-    if (brain_object(machine->brain, tracked->key, &object))
+    write_object(sim, node, tracked->key, body);
+    if (core_object(node->core, tracked->key, &object))
         memcpy(tracked->uid, object.uid, sizeof(tracked->uid));
     return number;
 }
 
-static void delete_object(struct sim *sim, struct sim_machine *machine, size_t number)
+static void delete_object(struct sim *sim, struct sim_node *node, size_t number)
 {
-    sim->absences->objects[number].is_doomed = true;
-    write_object(sim, machine, sim->absences->objects[number].key, "");
+    sim->absences->objects[number].is_deleting = true;
+    write_object(sim, node, sim->absences->objects[number].key, "");
 }
 
 static void churn(struct sim *sim, uint64_t count)
 {
     for (uint64_t i = 0; i < count && !sim->result->broken; i++) {
-        struct sim_machine *machine = draw_present(sim, SIM_NO_MACHINE);
-        delete_object(sim, machine, create(sim, machine, false));
+        struct sim_node *node = draw_present(sim, SIM_NO_NODE);
+        delete_object(sim, node, create(sim, node, false));
         (void)sim_run_until(sim, sim->now_ms + draw(sim, 20));
     }
 }
@@ -145,17 +144,17 @@ static void churn(struct sim *sim, uint64_t count)
 
 static bool have_converged(const struct sim *sim, bool with_archives)
 {
-    const struct brain *first = NULL;
-    struct brain_stats ours, theirs;
+    const struct core *first = NULL;
+    struct core_stats ours, theirs;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        const struct brain *brain = sim->machines[i].brain;
-        if (brain == NULL)
+        const struct core *core = sim->nodes[i].core;
+        if (core == NULL)
             continue;
-        first = first != NULL ? first : brain;
-        brain_stats(first, &ours);
-        brain_stats(brain, &theirs);
-        if (!brain_synced(brain) || ours.digest_root != theirs.digest_root ||
-            (with_archives && brain_archive_hash(first) != brain_archive_hash(brain)))
+        first = first != NULL ? first : core;
+        core_stats(first, &ours);
+        core_stats(core, &theirs);
+        if (!core_synced(core) || ours.digest_root != theirs.digest_root ||
+            (with_archives && core_archive_hash(first) != core_archive_hash(core)))
             return false;
     }
     return true;
@@ -172,88 +171,88 @@ static void converge(struct sim *sim, int invariant)
         sim_break(sim, "invariant %d: the nodes do not converge", invariant);
     (void)sim_run_until(sim, sim->now_ms + 100); /* Let the disks commit. */
     for (size_t i = 0; i < sim->absences->count; i++)
-        sim->absences->objects[i].is_deleted = sim->absences->objects[i].is_doomed;
+        sim->absences->objects[i].is_deleted = sim->absences->objects[i].is_deleting;
 }
 
 /* ---- Faults */
 
-static void power_on(struct sim *sim, struct sim_machine *machine)
+static void power_on(struct sim *sim, struct sim_node *node)
 {
-    machine->powered = true;
-    machine_boot(sim, machine);
+    node->powered = true;
+    node_boot(sim, node);
 }
 
 /* Half of the time, the node leaves with a write that no other node has. */
-static void go_away(struct sim *sim, struct sim_machine *machine)
+static void go_away(struct sim *sim, struct sim_node *node)
 {
     if (draw(sim, 2) == 0) {
-        sim->side[machine->index] = 1;
-        (void)create(sim, machine, false);
+        sim->side[node->index] = 1;
+        (void)create(sim, node, false);
         (void)sim_run_until(sim, sim->now_ms + 100);
     }
-    machine_power_off(sim, machine);
+    node_power_off(sim, node);
     fault_heal(sim);
-    sim->absences->away = machine->index;
+    sim->absences->away = node->index;
 }
 
 static void let_weeks_pass(struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        machine_power_off(sim, &sim->machines[i]);
+        node_power_off(sim, &sim->nodes[i]);
     (void)sim_run_until(sim, sim->now_ms + (1 + draw(sim, 8)) * WEEK_MS);
-    sim->absences->seed = draw_present(sim, SIM_NO_MACHINE)->index;
+    sim->absences->seed = draw_present(sim, SIM_NO_NODE)->index;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         if (i != sim->absences->away)
-            power_on(sim, &sim->machines[i]);
+            power_on(sim, &sim->nodes[i]);
     converge(sim, 30);
 }
 
-static void replace(struct sim *sim, struct sim_machine *machine)
+static void replace(struct sim *sim, struct sim_node *node)
 {
-    const struct sim_machine *seed = draw_present(sim, machine->index);
+    const struct sim_node *seed = draw_present(sim, node->index);
     sim->absences->seed = seed->index;
     sim->absences->were_replaced = true;
-    machine_power_off(sim, machine);
-    machine_lose_disk(sim, machine);
-    machine->node = prng_next(&sim->fault_prng) | 1;
-    power_on(sim, machine);
+    node_power_off(sim, node);
+    node_lose_disk(sim, node);
+    node->node_id = prng_next(&sim->fault_prng) | 1;
+    power_on(sim, node);
     converge(sim, 31);
     for (size_t i = 0; i < sim->absences->count && !sim->result->broken; i++) {
         const struct tracked *tracked = &sim->absences->objects[i];
-        if (brain_is_deleted(seed->brain, tracked->key, tracked->uid) &&
-            !brain_is_deleted(machine->brain, tracked->key, tracked->uid))
-            sim_break(sim, "invariant 31: the new m%u lacks the tombstone of %s", machine->index,
+        if (core_is_deleted(seed->core, tracked->key, tracked->uid) &&
+            !core_is_deleted(node->core, tracked->key, tracked->uid))
+            sim_break(sim, "invariant 31: the new m%u lacks the tombstone of %s", node->index,
                       tracked->key);
     }
 }
 
 /* ---- One round */
 
-static void check_node(struct sim *sim, struct sim_machine *machine)
+static void check_node(struct sim *sim, struct sim_node *node)
 {
     for (size_t i = 0; i < sim->absences->count && !sim->result->broken; i++) {
         const struct tracked *tracked = &sim->absences->objects[i];
-        if (shows(machine, tracked->key) == tracked->is_deleted)
-            sim_break(sim, "invariant %d: m%u %s %s", tracked->is_deleted ? 30 : 32, machine->index,
+        if (shows(node, tracked->key) == tracked->is_deleted)
+            sim_break(sim, "invariant %d: m%u %s %s", tracked->is_deleted ? 30 : 32, node->index,
                       tracked->is_deleted ? "still shows the deleted" : "has lost", tracked->key);
     }
-    if (sim_pods_first(machine) != NULL)
-        sim_break(sim, "invariant 30: m%u runs a pod of a deleted Deployment", machine->index);
+    if (sim_pods_first(node) != NULL)
+        sim_break(sim, "invariant 30: m%u runs a pod of a deleted Deployment", node->index);
 }
 
 static void play_round(struct sim *sim)
 {
     struct sim_absences *absences = sim->absences;
-    struct sim_machine *away = draw_present(sim, SIM_NO_MACHINE);
+    struct sim_node *away = draw_present(sim, SIM_NO_NODE);
     size_t workload = create(sim, away, true);
     for (uint32_t i = 0; i < 6; i++)
-        (void)create(sim, draw_present(sim, SIM_NO_MACHINE), false);
+        (void)create(sim, draw_present(sim, SIM_NO_NODE), false);
     converge(sim, 32);
     size_t shared_count = absences->count;
     go_away(sim, away);
     for (size_t i = 0; i < shared_count; i++)
-        if (!absences->objects[i].is_doomed && (i == workload || draw(sim, 3) == 0))
-            delete_object(sim, draw_present(sim, SIM_NO_MACHINE), i);
+        if (!absences->objects[i].is_deleting && (i == workload || draw(sim, 3) == 0))
+            delete_object(sim, draw_present(sim, SIM_NO_NODE), i);
     churn(sim, draw(sim, 5 * TOMBSTONES_MAX));
     converge(sim, 30);
     let_weeks_pass(sim);
@@ -262,24 +261,24 @@ static void play_round(struct sim *sim)
     bool replaces = draw(sim, 2) == 0;
     for (uint32_t i = 0; i < sim->options.nodes && replaces && !sim->result->broken; i++)
         if (i != away->index)
-            replace(sim, &sim->machines[i]);
-    absences->seed = draw_present(sim, SIM_NO_MACHINE)->index;
+            replace(sim, &sim->nodes[i]);
+    absences->seed = draw_present(sim, SIM_NO_NODE)->index;
     power_on(sim, away);
     converge(sim, 30);
     (void)sim_run_until(sim, sim->now_ms + 10000); /* Let pods stop. */
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        check_node(sim, &sim->machines[i]);
-    absences->away = SIM_NO_MACHINE;
+        check_node(sim, &sim->nodes[i]);
+    absences->away = SIM_NO_NODE;
     absences->were_replaced = false;
 }
 
 void absences_run(struct sim *sim, uint64_t rounds_count)
 {
-    struct sim_absences absences = {.away = SIM_NO_MACHINE};
+    struct sim_absences absences = {.away = SIM_NO_NODE};
     sim->absences = &absences;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        machine_power_off(sim, &sim->machines[i]);
-        power_on(sim, &sim->machines[i]);
+        node_power_off(sim, &sim->nodes[i]);
+        power_on(sim, &sim->nodes[i]);
     }
     converge(sim, 32);
     for (uint64_t i = 0; i < rounds_count && !sim->result->broken; i++)

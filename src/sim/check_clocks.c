@@ -10,9 +10,9 @@
 #include "sim_internal.h"
 
 /* Runs for one seed in this many. */
-#define SEEDS_JUDGED 2
-#define DAY_MS       (INT64_C(24) * 3600 * 1000)
-#define YEAR_MS      (365 * DAY_MS)
+#define SEEDS_CHECKED 2
+#define DAY_MS        (INT64_C(24) * 3600 * 1000)
+#define YEAR_MS       (365 * DAY_MS)
 /* Longer than a node waits before it uses an unconfirmed clock. */
 #define WRONG_MS 20000
 /* The tolerance for comparing times, since simulated clocks drift. */
@@ -28,15 +28,15 @@ static const char *key_of(const char *name, char key[static 64])
     return key;
 }
 
-static void put(struct sim *sim, struct sim_machine *machine, const char *name, const char *body)
+static void put(struct sim *sim, struct sim_node *node, const char *name, const char *body)
 {
     char key[64];
     const struct event event = {.kind = EVENT_REQUEST,
                                 .request = {.id = ++sim->requests,
-                                            .verb = BRAIN_APPLY,
+                                            .verb = CORE_APPLY,
                                             .key = key_of(name, key),
                                             .body = {(const uint8_t *)body, strlen(body)}}};
-    machine_step(sim, machine, &event);
+    node_step(sim, node, &event);
 }
 
 static bool is_now(const struct sim *sim, wall_ms_t wall_ms)
@@ -51,83 +51,83 @@ static void pass(struct sim *sim, uint64_t duration_ms)
 }
 
 /* Returns the object as the last node has it. */
-static struct brain_object expect_everywhere(struct sim *sim, const char *name, const char *body)
+static struct core_object expect_everywhere(struct sim *sim, const char *name, const char *body)
 {
-    struct brain_object object = {.key = NULL};
+    struct core_object object = {.key = NULL};
     char key[64];
     for (uint32_t i = 0; i < sim->options.nodes && !sim->result->broken; i++)
-        if (!brain_object(sim->machines[i].brain, key_of(name, key), &object) ||
+        if (!core_object(sim->nodes[i].core, key_of(name, key), &object) ||
             object.body.size_bytes != strlen(body) ||
             memcmp(object.body.data, body, strlen(body)) != 0)
             sim_break(sim, "invariant 36: m%u lacks the last write of %s", i, key);
     return object;
 }
 
-static void expect_reported(struct sim *sim, const struct sim_machine *machine, bool expected)
+static void expect_reported(struct sim *sim, const struct sim_node *node, bool expected)
 {
     static const char reason[] = "ClockSkew";
     for (uint32_t i = 0; i < sim->options.nodes && !sim->result->broken; i++) {
-        struct brain_member member = {.problems_count = 0};
+        struct core_member member = {.problems_count = 0};
         bool reported = false;
-        (void)brain_member(sim->machines[i].brain, machine->node, &member);
+        (void)core_member(sim->nodes[i].core, node->node_id, &member);
         for (size_t k = 0; k < member.problems_count; k++)
             reported |= member.problems[k].reason.size_bytes == strlen(reason) &&
                         memcmp(member.problems[k].reason.data, reason, strlen(reason)) == 0;
         if (reported != expected)
-            sim_break(sim, "invariant 36: m%u sees the clock of m%u as %s", i, machine->index,
+            sim_break(sim, "invariant 36: m%u sees the clock of m%u as %s", i, node->index,
                       reported ? "wrong" : "right");
     }
 }
 
-static void set_clock(struct sim *sim, struct sim_machine *machine, int64_t error_ms)
+static void set_clock(struct sim *sim, struct sim_node *node, int64_t error_ms)
 {
-    machine->clock_skew_ms = error_ms;
-    sim_trace(sim, "m%u's clock is %lld days off", machine->index, (long long)(error_ms / DAY_MS));
+    node->clock_skew_ms = error_ms;
+    sim_trace(sim, "m%u's clock is %lld days off", node->index, (long long)(error_ms / DAY_MS));
 }
 
-static void one_is_wrong(struct sim *sim, struct sim_machine *machine, struct prng *prng)
+static void one_is_wrong(struct sim *sim, struct sim_node *node, struct prng *prng)
 {
-    uint64_t before_hlc = brain_hlc(machine->brain);
-    set_clock(sim, machine, errors_ms[prng_below(prng, sizeof(errors_ms) / sizeof(errors_ms[0]))]);
+    uint64_t before_hlc = core_hlc(node->core);
+    set_clock(sim, node, errors_ms[prng_below(prng, sizeof(errors_ms) / sizeof(errors_ms[0]))]);
     if (prng_below(prng, 2) == 0) {
-        sim_trace(sim, "m%u starts with that clock", machine->index);
-        machine_kill_agent(sim, machine);
-        machine_boot(sim, machine);
+        sim_trace(sim, "m%u starts with that clock", node->index);
+        node_kill_agent(sim, node);
+        node_boot(sim, node);
     }
-    put(sim, machine, "during", "{}");
+    put(sim, node, "during", "{}");
     pass(sim, WRONG_MS);
-    struct brain_object object = expect_everywhere(sim, "during", "{}");
+    struct core_object object = expect_everywhere(sim, "during", "{}");
     if (!sim->result->broken && is_now(sim, before_hlc >> 16) &&
         !is_now(sim, object.version.hlc >> 16))
-        sim_break(sim, "invariant 36: m%u stamped a version from its wrong clock", machine->index);
-    expect_reported(sim, machine, true);
+        sim_break(sim, "invariant 36: m%u stamped a version from its wrong clock", node->index);
+    expect_reported(sim, node, true);
 }
 
 /* An isolated node trusts a jump of months, which leaves versions in the future. */
-static void one_is_wrong_alone(struct sim *sim, struct sim_machine *machine)
+static void one_is_wrong_alone(struct sim *sim, struct sim_node *node)
 {
-    sim->side[machine->index] = 1;
-    set_clock(sim, machine, 100 * DAY_MS);
+    sim->side[node->index] = 1;
+    set_clock(sim, node, 100 * DAY_MS);
     pass(sim, WRONG_MS);
-    put(sim, machine, "during", "{}");
+    put(sim, node, "during", "{}");
     pass(sim, 1000);
     fault_heal(sim);
 }
 
-static void all_are_wrong(struct sim *sim, struct sim_machine *machine, struct prng *prng)
+static void all_are_wrong(struct sim *sim, struct sim_node *node, struct prng *prng)
 {
     int64_t error_ms = (int64_t)prng_between(prng, 1, 60) * YEAR_MS;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        set_clock(sim, &sim->machines[i], error_ms);
+        set_clock(sim, &sim->nodes[i], error_ms);
         pass(sim, prng_below(prng, 1000));
     }
     pass(sim, WRONG_MS);
-    put(sim, machine, "during", "{}");
+    put(sim, node, "during", "{}");
     pass(sim, 1000);
 }
 
 /* The first side writes more often, which would win if versions only counted writes. */
-static void write_concurrently(struct sim *sim, struct sim_machine *first, struct sim_machine *last)
+static void write_concurrently(struct sim *sim, struct sim_node *first, struct sim_node *last)
 {
     /* A node that received a future version late lags by that delay until the next write. */
     put(sim, first, "before", "{}");
@@ -146,26 +146,26 @@ void check_clocks(struct sim *sim)
     struct prng prng;
     prng_seed(&prng, hash64_pair(sim->options.seed, 36));
     uint32_t nodes = sim->options.nodes, index = (uint32_t)prng_below(&prng, nodes);
-    struct sim_machine *machine = &sim->machines[index];
+    struct sim_node *node = &sim->nodes[index];
     uint64_t kind = nodes > 1 ? prng_below(&prng, 4) : 0;
-    if (prng_below(&prng, SEEDS_JUDGED) != 0 || sim_has_fault(sim, SIM_FAULT_DRIFT) ||
+    if (prng_below(&prng, SEEDS_CHECKED) != 0 || sim_has_fault(sim, SIM_FAULT_DRIFT) ||
         !sim_await_quiet(sim, "before clocks are wrong"))
         return;
     if (kind == 0)
-        all_are_wrong(sim, machine, &prng);
+        all_are_wrong(sim, node, &prng);
     else if (kind == 1)
-        one_is_wrong_alone(sim, machine);
+        one_is_wrong_alone(sim, node);
     else
-        one_is_wrong(sim, machine, &prng);
+        one_is_wrong(sim, node, &prng);
     for (uint32_t i = 0; i < nodes; i++)
-        set_clock(sim, &sim->machines[i], 0);
+        set_clock(sim, &sim->nodes[i], 0);
     pass(sim, WRONG_MS);
     (void)expect_everywhere(sim, "during", "{}");
-    expect_reported(sim, machine, false);
-    write_concurrently(sim, machine, &sim->machines[(index + 1) % nodes]);
+    expect_reported(sim, node, false);
+    write_concurrently(sim, node, &sim->nodes[(index + 1) % nodes]);
     if (!sim_await_quiet(sim, "after clocks were wrong"))
         return;
-    struct brain_object object = expect_everywhere(sim, "after", "{\"a\":4}");
+    struct core_object object = expect_everywhere(sim, "after", "{\"a\":4}");
     if (!sim->result->broken && !is_now(sim, object.created_wall_ms))
         sim_break(sim, "invariant 36: a new object has the creation time of a wrong clock");
 }

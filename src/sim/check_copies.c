@@ -9,17 +9,17 @@
 #include "sim_internal.h"
 
 /* Runs for one seed in this many. */
-#define SEEDS_JUDGED 2
+#define SEEDS_CHECKED 2
 /* The check's temporary node ID. Real simulated IDs are odd. */
 #define TEMPORARY_NODE 2
 #define CHECK_MS_MAX   15000
 
 struct sim_copy {
     struct identity_check *check;
-    const struct sim_machine *original;
+    const struct sim_node *original;
     /* The disk last ran at the copy's address, before the original's last start. */
     bool is_outdated;
-    bool is_cut_off; /* Cannot reach the original, but reaches its peers. */
+    bool is_partitioned; /* Cannot reach the original, but reaches its peers. */
 };
 
 bool copies_receive(struct sim *sim, uint32_t from, const struct effect *effect)
@@ -27,7 +27,7 @@ bool copies_receive(struct sim *sim, uint32_t from, const struct effect *effect)
     if (effect->node != TEMPORARY_NODE)
         return false;
     const struct event event = {.kind = EVENT_STREAM,
-                                .node = sim->machines[from].node,
+                                .node = sim->nodes[from].node_id,
                                 .address = sim_address(from),
                                 .payload = effect->payload};
     if (sim->copy != NULL)
@@ -38,16 +38,16 @@ bool copies_receive(struct sim *sim, uint32_t from, const struct effect *effect)
 static void send_query(struct sim *sim, const struct effect *effect)
 {
     struct event event = {.kind = EVENT_STREAM_FAILED, .address = effect->address};
-    struct sim_machine *machine = NULL;
+    struct sim_node *node = NULL;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct address address = sim_address(i);
         if (address_equal(&address, &effect->address))
-            machine = &sim->machines[i];
+            node = &sim->nodes[i];
     }
-    if (machine != NULL &&
-        (!machine->powered || (sim->copy->is_cut_off && machine == sim->copy->original)))
+    if (node != NULL &&
+        (!node->powered || (sim->copy->is_partitioned && node == sim->copy->original)))
         return;
-    if (machine == NULL || machine->brain == NULL) {
+    if (node == NULL || node->core == NULL) {
         identity_check_take(sim->copy->check, sim->now_ms, &event);
         return;
     }
@@ -55,7 +55,7 @@ static void send_query(struct sim *sim, const struct effect *effect)
                            .node = TEMPORARY_NODE,
                            .address = sim_address(sim->options.nodes),
                            .payload = effect->payload};
-    machine_step(sim, machine, &event);
+    node_step(sim, node, &event);
 }
 
 static void restore_member(struct sim *sim, struct bytes payload)
@@ -65,7 +65,7 @@ static void restore_member(struct sim *sim, struct bytes payload)
     struct buf changed = BUF_INIT;
     wire_arena_init(&arena, (size_t)1 << 20);
     if (sim->copy->is_outdated && wire_member_decode(payload, &arena, &record) == WIRE_OK &&
-        record.node == sim->copy->original->node) {
+        record.node == sim->copy->original->node_id) {
         memcpy(record.address.ip, sim_address(sim->options.nodes).ip, sizeof(record.address.ip));
         record.generation--;
         wire_member_encode(&record, &changed);
@@ -80,13 +80,14 @@ static void restore_member(struct sim *sim, struct bytes payload)
 static void expect(struct sim *sim, struct sim_copy copy, uint32_t at,
                    enum identity_verdict expected, const char *who)
 {
-    const struct identity_config config = {.node = copy.original->node, .address = sim_address(at)};
+    const struct identity_config config = {.node = copy.original->node_id,
+                                           .address = sim_address(at)};
     struct identity_result result = {.verdict = IDENTITY_UNDECIDED};
     struct effects effects;
     effects_init(&effects);
     copy.check = identity_check_new(&config, sim->now_ms);
     sim->copy = &copy;
-    sim_disk_each(sim, &sim->machines[copy.original->index], EFFECT_TABLE_MEMBER, restore_member);
+    sim_disk_each(sim, &sim->nodes[copy.original->index], EFFECT_TABLE_MEMBER, restore_member);
     for (uint64_t end_ms = sim->now_ms + CHECK_MS_MAX;
          result.verdict == IDENTITY_UNDECIDED && sim->now_ms < end_ms && !sim->result->broken;) {
         identity_check_tick(copy.check, sim->now_ms, &effects);
@@ -110,25 +111,25 @@ void check_copies(struct sim *sim)
     struct prng prng;
     prng_seed(&prng, hash64_pair(sim->options.seed, 37));
     uint32_t elsewhere = sim->options.nodes;
-    struct sim_machine *machine = &sim->machines[prng_below(&prng, sim->options.nodes)];
-    const struct sim_copy copy = {.original = machine};
+    struct sim_node *node = &sim->nodes[prng_below(&prng, sim->options.nodes)];
+    const struct sim_copy copy = {.original = node};
     bool has_peers = sim->options.nodes > 1;
-    if (prng_below(&prng, SEEDS_JUDGED) != 0 || !sim_await_quiet(sim, "before a disk is copied"))
+    if (prng_below(&prng, SEEDS_CHECKED) != 0 || !sim_await_quiet(sim, "before a disk is copied"))
         return;
     sim->loss_ppm = 0; /* Loss could make the original look suspect. */
     expect(sim, copy, elsewhere, IDENTITY_IN_USE, "a copy");
     if (has_peers)
-        expect(sim, (struct sim_copy){.original = machine, .is_cut_off = true}, elsewhere,
+        expect(sim, (struct sim_copy){.original = node, .is_partitioned = true}, elsewhere,
                IDENTITY_UNREACHABLE, "a copy that reaches only the peers");
-    machine_kill_agent(sim, machine);
-    expect(sim, copy, machine->index, IDENTITY_FREE, "a restart");
-    machine_power_off(sim, machine);
+    node_kill_agent(sim, node);
+    expect(sim, copy, node->index, IDENTITY_FREE, "a restart");
+    node_power_off(sim, node);
     expect(sim, copy, elsewhere, IDENTITY_FREE, "a copy of a dead node");
     if (has_peers)
-        expect(sim, (struct sim_copy){.original = machine, .is_outdated = true}, elsewhere,
+        expect(sim, (struct sim_copy){.original = node, .is_outdated = true}, elsewhere,
                IDENTITY_SUPERSEDED, "an outdated disk");
     sim->loss_ppm = sim->options.loss_ppm;
-    machine->powered = true;
-    machine_boot(sim, machine);
+    node->powered = true;
+    node_boot(sim, node);
     (void)sim_await_quiet(sim, "after a disk was copied");
 }

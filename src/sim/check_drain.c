@@ -9,13 +9,13 @@
 #include "sim_internal.h"
 
 /* Runs for one seed in this many, because it takes 10 s of virtual time. */
-#define SEEDS_JUDGED 4
-#define CHANGES      4
-#define REPLICAS_MAX 8
+#define SEEDS_CHECKED 4
+#define CHANGES       4
+#define REPLICAS_MAX  8
 /* An agent that is down for 2 s counts as dead, and is not waited for (proto/gossip.md 7.1). */
 #define DOWN_MS_MAX 1500
 /* Larger clusters do not query all members (proto/placement.md 5.2). */
-#define NODES_MAX_JUDGED 64
+#define NODES_MAX_CHECKED 64
 
 /* The pods to which one node forwards new connections. */
 struct table {
@@ -29,13 +29,13 @@ struct sim_drain {
 };
 
 /* Refreshes the node's table, unless its agent is down or not synced. */
-static const struct table *table_of(struct sim *sim, const struct sim_machine *machine)
+static const struct table *table_of(struct sim *sim, const struct sim_node *node)
 {
-    struct table *table = &sim->drain->tables[machine->index];
-    if (machine->brain == NULL || !brain_synced(machine->brain))
+    struct table *table = &sim->drain->tables[node->index];
+    if (node->core == NULL || !core_synced(node->core))
         return table;
     const struct service *service =
-        services_find(brain_services(machine->brain), "default", sim->drain->service_name);
+        services_find(core_services(node->core), "default", sim->drain->service_name);
     table->count = 0;
     for (size_t i = 0; service != NULL && i < service->endpoints_count; i++) {
         /* A terminating pod is ready only while there is no other. */
@@ -47,29 +47,29 @@ static const struct table *table_of(struct sim *sim, const struct sim_machine *m
     return table;
 }
 
-void check_drained(struct sim *sim, const struct sim_machine *machine, const uint8_t uid[static 16])
+void check_drained(struct sim *sim, const struct sim_node *node, const uint8_t uid[static 16])
 {
     for (uint32_t i = 0; sim->drain != NULL && i < sim->options.nodes; i++) {
-        const struct table *table = table_of(sim, &sim->machines[i]);
+        const struct table *table = table_of(sim, &sim->nodes[i]);
         for (size_t j = 0; j < table->count; j++)
             if (memcmp(table->pod_uids[j], uid, 16) == 0)
                 sim_break(sim, "invariant 25: m%u stops pod %02x%02x, to which m%u still forwards",
-                          machine->index, uid[0], uid[1], i);
+                          node->index, uid[0], uid[1], i);
     }
 }
 
 /* Restarts an agent during a rollout. */
 static void change_and_restart(struct sim *sim, struct prng *prng, uint32_t number)
 {
-    struct sim_machine *machine = &sim->machines[prng_below(prng, sim->options.nodes)];
+    struct sim_node *node = &sim->nodes[prng_below(prng, sim->options.nodes)];
     uint32_t replicas = (uint32_t)prng_between(prng, 1, REPLICAS_MAX);
     uint64_t down_ms = prng_between(prng, 1, DOWN_MS_MAX);
     char *body = users_body(sim, number, replicas, NULL);
     users_put(sim, number, body, replicas);
     mem_free(body);
     (void)sim_run_until(sim, sim->now_ms + prng_between(prng, 1, 400));
-    (void)table_of(sim, machine);
-    fault_crash(sim, machine, down_ms);
+    (void)table_of(sim, node);
+    fault_crash(sim, node, down_ms);
     (void)sim_run_until(sim, sim->now_ms + down_ms + prng_between(prng, 200, 1500));
 }
 
@@ -79,12 +79,12 @@ void check_drains(struct sim *sim)
     prng_seed(&prng, hash64_pair(sim->options.seed, 25));
     uint32_t number = (uint32_t)prng_below(&prng, sim->workloads_count);
     uint32_t loss_ppm = sim->loss_ppm;
-    if (prng_below(&prng, SEEDS_JUDGED) != 0 || sim->options.nodes > NODES_MAX_JUDGED)
+    if (prng_below(&prng, SEEDS_CHECKED) != 0 || sim->options.nodes > NODES_MAX_CHECKED)
         return;
-    struct sim_machine *machine = users_pick(sim);
-    if (machine == NULL)
+    struct sim_node *node = users_pick(sim);
+    if (node == NULL)
         return;
-    users_write_service(sim, machine, number);
+    users_write_service(sim, node, number);
     if (!sim_await_quiet(sim, "before agents restart in a rollout"))
         return;
     struct sim_drain drain = {.tables = MEM_NEW_ARRAY(struct table, sim->options.nodes)};

@@ -8,16 +8,16 @@
 #include "sim_internal.h"
 
 /* Runs for one seed in this many, because it takes 30 s of virtual time. */
-#define SEEDS_JUDGED 2
+#define SEEDS_CHECKED 2
 /* Long enough to bind a PVC and start its pods. */
 #define BIND_MS 6000
 
 static void apply_on_side(struct sim *sim, uint32_t side, bool everywhere)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        if (sim->side[i] != side || sim->machines[i].brain == NULL)
+        if (sim->side[i] != side || sim->nodes[i].core == NULL)
             continue;
-        claims_apply_all(sim, &sim->machines[i]);
+        volumes_apply_all(sim, &sim->nodes[i]);
         if (!everywhere)
             return;
     }
@@ -38,33 +38,33 @@ static void apply_in_partition(struct sim *sim, struct prng *prng)
     fault_heal(sim);
 }
 
-static bool is_current(const struct sim_machine *machine, const struct sim_volume *volume)
+static bool is_current(const struct sim_node *node, const struct sim_volume *volume)
 {
-    struct brain_object claim;
-    return brain_object(machine->brain, volume->claim_key, &claim) &&
-           memcmp(claim.uid, volume->claim_uid, sizeof(claim.uid)) == 0;
+    struct core_object pvc;
+    return core_object(node->core, volume->pvc_key, &pvc) &&
+           memcmp(pvc.uid, volume->pvc_uid, sizeof(pvc.uid)) == 0;
 }
 
 /* Volumes from `first` on belong to PVCs that were never deleted. */
-static void judge(struct sim *sim, size_t first)
+static void check(struct sim *sim, size_t first)
 {
-    const struct sim_machine *machine = users_pick(sim);
-    for (size_t i = 0; i < sim->volumes_count && machine != NULL && !sim->result->broken; i++) {
+    const struct sim_node *node = users_pick(sim);
+    for (size_t i = 0; i < sim->volumes_count && node != NULL && !sim->result->broken; i++) {
         const struct sim_volume *volume = &sim->volumes[i];
-        bool current = is_current(machine, volume);
+        bool current = is_current(node, volume);
         if (current != (i >= first))
-            sim_break(sim, "invariant 40: %s %s the volume of PVC %02x%02x", volume->claim_key,
+            sim_break(sim, "invariant 40: %s %s the volume of PVC %02x%02x", volume->pvc_key,
                       current ? "was deleted but regained" : "was never deleted but lost",
-                      volume->claim_uid[0], volume->claim_uid[1]);
+                      volume->pvc_uid[0], volume->pvc_uid[1]);
     }
 }
 
 /* Returns false if a deletion was rejected, because the node's clock ran ahead meanwhile. */
-static bool delete_claims(struct sim *sim, struct sim_machine *machine)
+static bool delete_pvcs(struct sim *sim, struct sim_node *node)
 {
-    claims_delete_all(sim, machine);
+    volumes_delete_all(sim, node);
     for (size_t i = 0; i < sim->volumes_count; i++)
-        if (machine->brain == NULL || is_current(machine, &sim->volumes[i]))
+        if (node->core == NULL || is_current(node, &sim->volumes[i]))
             return false;
     return true;
 }
@@ -73,12 +73,12 @@ void check_duplicates(struct sim *sim)
 {
     struct prng prng;
     prng_seed(&prng, hash64_pair(sim->options.seed, 40));
-    struct sim_machine *machine = users_pick(sim);
+    struct sim_node *node = users_pick(sim);
     /* Lost disks may have destroyed the voter majority. */
-    if (prng_below(&prng, SEEDS_JUDGED) != 0 || sim->options.nodes < 2 || machine == NULL ||
-        promises_broke_disks(sim) || !sim_await_quiet(sim, "before PVCs are deleted"))
+    if (prng_below(&prng, SEEDS_CHECKED) != 0 || sim->options.nodes < 2 || node == NULL ||
+        durability_lost_disks(sim) || !sim_await_quiet(sim, "before PVCs are deleted"))
         return;
-    if (!delete_claims(sim, machine) || !sim_run_until(sim, sim->now_ms + BIND_MS) ||
+    if (!delete_pvcs(sim, node) || !sim_run_until(sim, sim->now_ms + BIND_MS) ||
         !sim_await_quiet(sim, "before duplicate creation"))
         return;
     size_t first = sim->volumes_count;
@@ -87,5 +87,5 @@ void check_duplicates(struct sim *sim)
     else
         apply_in_partition(sim, &prng);
     if (sim_await_quiet(sim, "after duplicate creation"))
-        judge(sim, first);
+        check(sim, first);
 }

@@ -16,21 +16,22 @@ struct placements {
     size_t count, capacity;
 };
 
-static bool note_placement(void *context, const struct wire_claim *claim)
+static bool note_placement(void *context, const struct wire_assignment *assignment)
 {
     struct placements *placements = context;
-    if (jobs_has(claim) || daemons_has(claim) || rules_has(claim) || claims_has(claim) ||
-        members_has(claim))
+    if (jobs_has(assignment) || daemons_has(assignment) || affinity_has(assignment) ||
+        volumes_has(assignment) || statefulset_has(assignment))
         return true; /* These pods finish, have placement constraints, or wait for a lease. */
     MEM_GROW(placements->items, placements->count, placements->capacity);
     struct placement *placement = &placements->items[placements->count++];
-    memcpy(&placement->workload_hash, claim->slot.workload_uid, sizeof(placement->workload_hash));
-    placement->ordinal = claim->slot.ordinal;
-    placement->node = claim->node;
+    memcpy(&placement->workload_hash, assignment->slot.workload_uid,
+           sizeof(placement->workload_hash));
+    placement->ordinal = assignment->slot.ordinal;
+    placement->node = assignment->node;
     return true;
 }
 
-static uint64_t node_now(const struct placements *placements, const struct placement *slot)
+static uint64_t node_of_slot(const struct placements *placements, const struct placement *slot)
 {
     for (size_t i = 0; i < placements->count; i++)
         if (placements->items[i].workload_hash == slot->workload_hash &&
@@ -45,9 +46,9 @@ static void compare_placements(struct sim *sim, const struct placements *before,
 {
     struct placements after = {.items = NULL};
     reason[0] = '\0';
-    brain_each_claim(sim_any_brain(sim, UINT32_MAX), note_placement, &after);
+    core_each_assignment(sim_any_core(sim, UINT32_MAX), note_placement, &after);
     for (size_t i = 0; i < before->count && reason[0] == '\0'; i++) {
-        uint64_t node = node_now(&after, &before->items[i]);
+        uint64_t node = node_of_slot(&after, &before->items[i]);
         bool was_dead = before->items[i].node == dead;
         if (was_dead ? node == dead || node == 0 : node != before->items[i].node)
             (void)snprintf(reason, SIM_REASON_BYTES, "slot %u was on %016llx and is on %016llx",
@@ -79,9 +80,9 @@ static void expect_placements(struct sim *sim, const struct placements *before, 
         sim_break(sim, "invariant 11: %s, %s", when, reason);
 }
 
-static bool count_running(void *context, const struct wire_claim *claim)
+static bool count_running(void *context, const struct wire_assignment *assignment)
 {
-    *(size_t *)context += claim->state == WIRE_CLAIM_STATE_RUNNING;
+    *(size_t *)context += assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING;
     return true;
 }
 
@@ -94,10 +95,10 @@ static void expect_return(struct sim *sim, const struct placements *before, uint
     size_t moved_count = 0, pods_count = 0;
     if (!sim_run_until(sim, sim->now_ms + 30000) || !sim_await_quiet(sim, "after a node returned"))
         return;
-    brain_each_claim(sim_any_brain(sim, UINT32_MAX), note_placement, &after);
-    brain_each_claim(sim_any_brain(sim, UINT32_MAX), count_running, &pods_count);
+    core_each_assignment(sim_any_core(sim, UINT32_MAX), note_placement, &after);
+    core_each_assignment(sim_any_core(sim, UINT32_MAX), count_running, &pods_count);
     for (size_t i = 0; i < before->count; i++) {
-        uint64_t node = node_now(&after, &before->items[i]);
+        uint64_t node = node_of_slot(&after, &before->items[i]);
         if (node == before->items[i].node)
             continue;
         moved_count++;
@@ -121,7 +122,7 @@ static void expect_return(struct sim *sim, const struct placements *before, uint
 void check_one_death(struct sim *sim)
 {
     uint32_t victim = (uint32_t)prng_below(&sim->prng, sim->options.nodes);
-    uint64_t dead = sim->machines[victim].node;
+    uint64_t dead = sim->nodes[victim].node_id;
     struct placements before = {.items = NULL};
     struct placements healed = {.items = NULL};
     if (sim->options.nodes < 3)
@@ -130,14 +131,14 @@ void check_one_death(struct sim *sim)
     if (!sim_run_until(sim, sim->now_ms + 40000) || !sim_await_quiet(sim, "before a node dies"))
         return;
     uint32_t spread = check_spread_begin(sim);
-    brain_each_claim(sim_any_brain(sim, victim), note_placement, &before);
-    machine_power_off(sim, &sim->machines[victim]);
+    core_each_assignment(sim_any_core(sim, victim), note_placement, &before);
+    node_power_off(sim, &sim->nodes[victim]);
     expect_placements(sim, &before, dead, "after a node died");
     check_spread(sim, spread, "after a node died");
-    brain_each_claim(sim_any_brain(sim, victim), note_placement, &healed);
+    core_each_assignment(sim_any_core(sim, victim), note_placement, &healed);
     struct sim_event boot = {
         .kind = SIM_BOOT, .to = victim, .from = victim, .at_ms = sim->now_ms + 1};
-    boot.life = sim->machines[victim].life;
+    boot.incarnation = sim->nodes[victim].incarnation;
     sim_schedule(sim, &boot);
     if (!sim->result->broken)
         expect_return(sim, &healed, dead);

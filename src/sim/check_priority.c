@@ -13,23 +13,23 @@
 #define HIGH "deployments.apps/default/high"
 /* Two of these fit on a node, along with some small pods. */
 #define POD_CPU_MILLI (SIM_CPU_MILLI * 2 / 5)
-#define PATIENCE_MS   60000
+#define TIMEOUT_MS    60000
 
-static void request(struct sim *sim, enum brain_verb verb, const char *key, struct bytes body)
+static void request(struct sim *sim, enum core_verb verb, const char *key, struct bytes body)
 {
-    struct sim_machine *machine = users_pick(sim);
+    struct sim_node *node = users_pick(sim);
     struct event event = {
         .kind = EVENT_REQUEST,
         .request = {.id = ++sim->requests, .verb = verb, .key = key, .body = body}};
-    if (machine != NULL)
-        machine_step(sim, machine, &event);
+    if (node != NULL)
+        node_step(sim, node, &event);
 }
 
 static void apply(struct sim *sim, const char *key, uint32_t replicas, const char *priority)
 {
     char text[1024];
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     const char *name = strrchr(key, '/') + 1;
     int size = snprintf(
         text, sizeof(text),
@@ -39,23 +39,24 @@ static void apply(struct sim *sim, const char *key, uint32_t replicas, const cha
         "\"name\":\"c\",\"image\":\"i:1\",\"resources\":{\"requests\":{\"cpu\":\"%um\"}}}]}}}}",
         name, replicas, name, name, priority, (unsigned)POD_CPU_MILLI);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(spec_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 && objects.count == 1);
+    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
     request(
-        sim, BRAIN_APPLY, key,
+        sim, CORE_APPLY, key,
         (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
 }
 
 /* Counts the workload's Ready pods on all nodes. */
 static uint32_t count_ready(struct sim *sim, const char *key)
 {
-    struct brain_object object;
+    struct core_object object;
     uint32_t count = 0;
-    if (!brain_object(sim_any_brain(sim, UINT32_MAX), key, &object))
+    if (!core_object(sim_any_core(sim, UINT32_MAX), key, &object))
         return 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        for (struct sim_pod *pod = sim_pods_first(&sim->machines[i]); pod != NULL;
+        for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
              pod = sim_pods_next(pod))
             count += pod->ready && !pod->stopping &&
                      memcmp(pod->slot.workload_uid, object.uid, sizeof(object.uid)) == 0;
@@ -65,11 +66,11 @@ static uint32_t count_ready(struct sim *sim, const char *key)
 /* Waits for `count` Ready pods, checking that at least `low_min` low-priority pods stay Ready. */
 static bool await_ready(struct sim *sim, const char *key, uint32_t count, uint32_t low_min)
 {
-    uint64_t give_up_ms = sim->now_ms + PATIENCE_MS;
+    uint64_t give_up_ms = sim->now_ms + TIMEOUT_MS;
     while (count_ready(sim, key) != count) {
         if (sim->now_ms > give_up_ms) {
             sim_break(sim, "invariant 22: %u pods of %s are Ready instead of %u after %d s",
-                      count_ready(sim, key), key, count, PATIENCE_MS / 1000);
+                      count_ready(sim, key), key, count, TIMEOUT_MS / 1000);
             return false;
         }
         if (!sim_run_until(sim, sim->now_ms + 10))
@@ -84,33 +85,33 @@ static bool await_ready(struct sim *sim, const char *key, uint32_t count, uint32
 }
 
 /* Returns how many large pods fit next to the running pods. */
-static uint32_t count_places(const struct sim *sim)
+static uint32_t count_free_slots(const struct sim *sim)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        count += (uint32_t)((SIM_CPU_MILLI - sim->machines[i].used_cpu_milli) / POD_CPU_MILLI);
+        count += (uint32_t)((SIM_CPU_MILLI - sim->nodes[i].used_cpu_milli) / POD_CPU_MILLI);
     return count;
 }
 
 void check_priority(struct sim *sim)
 {
-    uint32_t room = count_places(sim);
+    uint32_t capacity = count_free_slots(sim);
     uint32_t high = (uint32_t)prng_between(&sim->prng, 1, sim->options.nodes);
-    if (room < high)
+    if (capacity < high)
         return;
     const char *priority = "\"priorityClassName\":\"system-cluster-critical\",";
-    apply(sim, LOW, room + 1, "");
-    if (!await_ready(sim, LOW, room, 0))
+    apply(sim, LOW, capacity + 1, "");
+    if (!await_ready(sim, LOW, capacity, 0))
         return;
     apply(sim, HIGH, high, priority);
-    if (!await_ready(sim, HIGH, high, room - high) || !sim_run_until(sim, sim->now_ms + 5000))
+    if (!await_ready(sim, HIGH, high, capacity - high) || !sim_run_until(sim, sim->now_ms + 5000))
         return;
-    if (count_ready(sim, LOW) != room - high)
+    if (count_ready(sim, LOW) != capacity - high)
         sim_break(sim, "invariant 22: %u pods of low priority are Ready, not %u",
-                  count_ready(sim, LOW), room - high);
-    request(sim, BRAIN_DELETE, HIGH, (struct bytes){.data = NULL});
-    if (!await_ready(sim, LOW, room, 0))
+                  count_ready(sim, LOW), capacity - high);
+    request(sim, CORE_DELETE, HIGH, (struct bytes){.data = NULL});
+    if (!await_ready(sim, LOW, capacity, 0))
         return;
-    request(sim, BRAIN_DELETE, LOW, (struct bytes){.data = NULL});
+    request(sim, CORE_DELETE, LOW, (struct bytes){.data = NULL});
     (void)sim_await_quiet(sim, "after pods of different priorities");
 }

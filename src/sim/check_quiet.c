@@ -9,8 +9,8 @@
 
 struct holders {
     struct sim *sim;
-    const struct brain_object *object;
-    struct spec_workload spec;
+    const struct core_object *object;
+    struct model_workload spec;
     uint32_t *counts; /* Indexed by ordinal. */
     uint64_t *nodes;
     bool all_ready, all_current, extra;
@@ -18,53 +18,53 @@ struct holders {
     uint64_t extra_node;
 };
 
-static bool note_holder(void *context, const struct wire_claim *claim)
+static bool note_holder(void *context, const struct wire_assignment *assignment)
 {
     struct holders *holders = context;
-    if (claim->slot.ordinal >= holders->spec.replicas) {
+    if (assignment->slot.ordinal >= holders->spec.replicas) {
         holders->extra = true;
-        holders->extra_ordinal = claim->slot.ordinal;
-        holders->extra_node = claim->node;
+        holders->extra_ordinal = assignment->slot.ordinal;
+        holders->extra_node = assignment->node;
         return true;
     }
-    holders->counts[claim->slot.ordinal]++;
-    holders->nodes[claim->slot.ordinal] = claim->node;
-    holders->all_ready = holders->all_ready && claim->ready;
+    holders->counts[assignment->slot.ordinal]++;
+    holders->nodes[assignment->slot.ordinal] = assignment->node;
+    holders->all_ready = holders->all_ready && assignment->ready;
     holders->all_current =
-        holders->all_current && claim->template_hash == holders->spec.template_hash;
+        holders->all_current && assignment->template_hash == holders->spec.template_hash;
     return true;
 }
 
-static bool collect(struct sim *sim, struct brain *brain, const struct brain_object *object,
+static bool collect(struct sim *sim, struct core *core, const struct core_object *object,
                     struct holders *holders)
 {
     struct error error = ERROR_INIT;
     *holders =
         (struct holders){.sim = sim, .object = object, .all_ready = true, .all_current = true};
-    if (spec_workload_decode(object->body, &holders->spec, &error) < 0)
+    if (model_workload_decode(object->body, &holders->spec, &error) < 0)
         return false;
     holders->counts = MEM_NEW_ARRAY(uint32_t, holders->spec.replicas + 1);
     holders->nodes = MEM_NEW_ARRAY(uint64_t, holders->spec.replicas + 1);
-    brain_each_claim_of(brain, object->uid, note_holder, holders);
+    core_each_assignment_of(core, object->uid, note_holder, holders);
     return true;
 }
 
 static void holders_fini(struct holders *holders)
 {
-    spec_workload_fini(&holders->spec);
+    model_workload_fini(&holders->spec);
     mem_free(holders->counts);
     mem_free(holders->nodes);
 }
 
 /* Returns true if this node sees exactly one Ready, current assignment per slot (invariant 10). */
-static bool workload_settled(struct sim *sim, struct brain *brain, const char *key, char *reason)
+static bool workload_settled(struct sim *sim, struct core *core, const char *key, char *reason)
 {
-    struct brain_object object;
+    struct core_object object;
     struct holders holders;
     bool settled = true;
-    if (!brain_object(brain, key, &object))
+    if (!core_object(core, key, &object))
         return true;
-    if (!collect(sim, brain, &object, &holders))
+    if (!collect(sim, core, &object, &holders))
         return false;
     for (uint32_t i = 0; i < holders.spec.replicas && settled; i++)
         if (holders.counts[i] != 1) {
@@ -85,32 +85,35 @@ static bool workload_settled(struct sim *sim, struct brain *brain, const char *k
     return settled;
 }
 
-static size_t pods_of(struct sim_machine *machine)
+static size_t pods_of(struct sim_node *node)
 {
     size_t count = 0;
-    for (struct sim_pod *pod = sim_pods_first(machine); pod != NULL; pod = sim_pods_next(pod))
+    for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod))
         count += !pod->finished;
     return count;
 }
 
-struct claim_count {
+struct assignment_count {
     bool voters_lost; /* The voter majority may be lost, so volumes may never bind. */
     size_t count, unsettled;
     char example[128]; /* Describes one unsettled pod. */
 };
 
-static bool count_claim(void *context, const struct wire_claim *claim)
+static bool count_assignment(void *context, const struct wire_assignment *assignment)
 {
-    struct claim_count *count = context;
-    if (claim->state == WIRE_CLAIM_STATE_SUCCEEDED || claim->state == WIRE_CLAIM_STATE_FAILED)
+    struct assignment_count *count = context;
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
         return true;
-    if (count->voters_lost && claims_has(claim) && claim->state == WIRE_CLAIM_STATE_INTENT)
+    if (count->voters_lost && volumes_has(assignment) &&
+        assignment->state == WIRE_ASSIGNMENT_STATE_INTENT)
         return true;
     count->count++;
-    if (claim->state != WIRE_CLAIM_STATE_RUNNING && count->unsettled++ == 0)
-        (void)snprintf(count->example, sizeof(count->example), "%.*s on %016llx, %s",
-                       (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
-                       (unsigned long long)claim->node, wire_claim_state_name(claim->state));
+    if (assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING && count->unsettled++ == 0)
+        (void)snprintf(
+            count->example, sizeof(count->example), "%.*s on %016llx, %s",
+            (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
+            (unsigned long long)assignment->node, wire_assignment_state_name(assignment->state));
     return true;
 }
 
@@ -122,45 +125,45 @@ struct counterpart {
     char *reason;
 };
 
-static bool find_claim_of_pod(void *context, const struct wire_claim *claim)
+static bool find_assignment_of_pod(void *context, const struct wire_assignment *assignment)
 {
     struct counterpart *search = context;
-    search->found = memcmp(claim->pod_uid, search->pod_uid, sizeof(claim->pod_uid)) == 0;
+    search->found = memcmp(assignment->pod_uid, search->pod_uid, sizeof(assignment->pod_uid)) == 0;
     return !search->found;
 }
 
-static bool find_claim_without_pod(void *context, const struct wire_claim *claim)
+static bool find_assignment_without_pod(void *context, const struct wire_assignment *assignment)
 {
     struct counterpart *search = context;
-    bool has_pod =
-        claim->state == WIRE_CLAIM_STATE_SUCCEEDED || claim->state == WIRE_CLAIM_STATE_FAILED;
+    bool has_pod = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+                   assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
     for (uint32_t i = 0; i < search->sim->options.nodes && !has_pod; i++)
-        has_pod = search->sim->machines[i].node == claim->node &&
-                  sim_pods_find(&search->sim->machines[i], claim->pod_uid) != NULL;
+        has_pod = search->sim->nodes[i].node_id == assignment->node &&
+                  sim_pods_find(&search->sim->nodes[i], assignment->pod_uid) != NULL;
     if (!has_pod)
-        (void)snprintf(search->reason, SIM_REASON_BYTES,
-                       "the assignment of %.*s on %016llx has no pod",
-                       (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
-                       (unsigned long long)claim->node);
+        (void)snprintf(
+            search->reason, SIM_REASON_BYTES, "the assignment of %.*s on %016llx has no pod",
+            (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
+            (unsigned long long)assignment->node);
     return has_pod;
 }
 
 /* Names an assignment that has no pod, or a pod that has no assignment. */
-static void explain_mismatch(struct sim *sim, struct brain *brain, char *reason)
+static void explain_mismatch(struct sim *sim, struct core *core, char *reason)
 {
     struct counterpart search = {.sim = sim, .reason = reason};
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct sim_pod *pod = sim_pods_first(&sim->machines[i]);
+        struct sim_pod *pod = sim_pods_first(&sim->nodes[i]);
         for (; pod != NULL; pod = sim_pods_next(pod)) {
             search.pod_uid = pod->uid;
             search.found = false;
-            brain_each_claim(brain, find_claim_of_pod, &search);
+            core_each_assignment(core, find_assignment_of_pod, &search);
             if (!search.found)
                 (void)snprintf(reason, SIM_REASON_BYTES, "pod %02x%02x on m%u has no assignment",
                                pod->uid[0], pod->uid[1], i);
         }
     }
-    brain_each_claim(brain, find_claim_without_pod, &search);
+    core_each_assignment(core, find_assignment_without_pod, &search);
 }
 
 struct undecided {
@@ -169,51 +172,51 @@ struct undecided {
 
 /* Finds a member that is neither alive nor evictable. Its assignments still count, even if it is
  * gone for good, like the old identity of a node that lost its disk. */
-static bool find_undecided(void *context, const struct brain_member *member)
+static bool find_undecided(void *context, const struct core_member *member)
 {
     struct undecided *undecided = context;
-    if (member->status == BRAIN_MEMBER_UNKNOWN || member->status == BRAIN_MEMBER_SUSPECT ||
-        (member->status == BRAIN_MEMBER_DEAD && !member->evictable))
+    if (member->status == CORE_MEMBER_UNKNOWN || member->status == CORE_MEMBER_SUSPECT ||
+        (member->status == CORE_MEMBER_DEAD && !member->evictable))
         undecided->node = member->node;
     return undecided->node == 0;
 }
 
-struct brain *sim_any_brain(const struct sim *sim, uint32_t but)
+struct core *sim_any_core(const struct sim *sim, uint32_t but)
 {
-    struct brain *brain = NULL;
+    struct core *core = NULL;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct undecided undecided = {.node = 0};
-        if (i == but || sim->machines[i].brain == NULL)
+        if (i == but || sim->nodes[i].core == NULL)
             continue;
-        brain = sim->machines[i].brain;
-        brain_each_member(brain, find_undecided, &undecided);
+        core = sim->nodes[i].core;
+        core_each_member(core, find_undecided, &undecided);
         if (undecided.node == 0)
             break; /* Prefer it to a new node that does not know who is dead. */
     }
-    return brain;
+    return core;
 }
 
 bool check_quiet(struct sim *sim, char *reason)
 {
-    struct brain_stats first = {.objects = 0};
-    struct brain_stats stats;
+    struct core_stats first = {.objects = 0};
+    struct core_stats stats;
     size_t pods_count = 0;
     bool any = false;
-    struct brain *brain = NULL;
+    struct core *core = NULL;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct sim_machine *machine = &sim->machines[i];
-        if (machine->brain == NULL)
+        struct sim_node *node = &sim->nodes[i];
+        if (node->core == NULL)
             continue;
-        brain = machine->brain;
-        brain_stats(machine->brain, &stats);
-        pods_count += pods_of(machine);
+        core = node->core;
+        core_stats(node->core, &stats);
+        pods_count += pods_of(node);
         if (any && stats.digest_root != first.digest_root) {
             (void)snprintf(reason, SIM_REASON_BYTES,
                            "the state of m%u differs from that of the preceding nodes", i);
             return false;
         }
         struct undecided undecided = {.node = 0};
-        brain_each_member(machine->brain, find_undecided, &undecided);
+        core_each_member(node->core, find_undecided, &undecided);
         if (undecided.node != 0) {
             (void)snprintf(reason, SIM_REASON_BYTES, "m%u does not know the status of %016llx yet",
                            i, (unsigned long long)undecided.node);
@@ -228,27 +231,27 @@ bool check_quiet(struct sim *sim, char *reason)
         first = stats;
         any = true;
     }
-    if (brain == NULL)
+    if (core == NULL)
         return true;
     for (uint32_t i = 0; i < sim->workloads_count; i++)
-        if (!workload_settled(sim, brain, sim->workloads[i].key, reason) ||
-            !workload_settled(sim, sim_any_brain(sim, UINT32_MAX), sim->workloads[i].key, reason))
+        if (!workload_settled(sim, core, sim->workloads[i].key, reason) ||
+            !workload_settled(sim, sim_any_core(sim, UINT32_MAX), sim->workloads[i].key, reason))
             return false;
     if (!jobs_settled(sim, reason) || !daemons_settled(sim, reason) ||
-        !rules_settled(sim, reason) || !claims_settled(sim, reason) ||
-        !members_settled(sim, reason))
+        !affinity_settled(sim, reason) || !volumes_settled(sim, reason) ||
+        !statefulset_settled(sim, reason))
         return false;
-    struct claim_count claims = {.voters_lost = promises_broke_disks(sim)};
-    brain_each_claim(brain, count_claim, &claims);
-    if (claims.unsettled > 0) {
+    struct assignment_count assignments = {.voters_lost = durability_lost_disks(sim)};
+    core_each_assignment(core, count_assignment, &assignments);
+    if (assignments.unsettled > 0) {
         (void)snprintf(reason, SIM_REASON_BYTES, "%zu pods are starting or stopping: %s",
-                       claims.unsettled, claims.example);
+                       assignments.unsettled, assignments.example);
         return false;
     }
-    if (claims.count != pods_count) {
+    if (assignments.count != pods_count) {
         (void)snprintf(reason, SIM_REASON_BYTES, "there are %zu assignments for %zu pods",
-                       claims.count, pods_count);
-        explain_mismatch(sim, brain, reason);
+                       assignments.count, pods_count);
+        explain_mismatch(sim, core, reason);
         return false;
     }
     return true;

@@ -15,7 +15,7 @@
 
 #define ROLLOUTS 2
 /* In a larger cluster, counting all pods would dominate the run time. */
-#define NODES_MAX_JUDGED 100
+#define NODES_MAX_CHECKED 100
 
 static const char *const strategies[] = {
     "{\"rollingUpdate\":{\"maxSurge\":0,\"maxUnavailable\":1}}",
@@ -25,11 +25,12 @@ static const char *const strategies[] = {
 };
 
 /* Returns true if the pod is stopping or draining. */
-static bool is_stopping(const struct sim_machine *machine, const struct sim_pod *pod)
+static bool is_stopping(const struct sim_node *node, const struct sim_pod *pod)
 {
-    const struct wire_claim *claim =
-        machine->brain != NULL ? brain_claim_of_pod(machine->brain, pod->uid) : NULL;
-    return pod->stopping || (claim != NULL && claim->state == WIRE_CLAIM_STATE_STOPPING);
+    const struct wire_assignment *assignment =
+        node->core != NULL ? core_assignment_of_pod(node->core, pod->uid) : NULL;
+    return pod->stopping ||
+           (assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
 }
 
 static void count_pods(struct sim *sim, uint32_t *ret_ready, uint32_t *ret_total)
@@ -37,11 +38,11 @@ static void count_pods(struct sim *sim, uint32_t *ret_ready, uint32_t *ret_total
     const struct sim_rollout *rollout = &sim->rollout;
     *ret_ready = *ret_total = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        for (struct sim_pod *pod = sim_pods_first(&sim->machines[i]); pod != NULL;
+        for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
              pod = sim_pods_next(pod)) {
             if (pod->slot.ordinal >= rollout->desired ||
                 memcmp(pod->slot.workload_uid, rollout->uid, sizeof(rollout->uid)) != 0 ||
-                is_stopping(&sim->machines[i], pod))
+                is_stopping(&sim->nodes[i], pod))
                 continue;
             *ret_ready += pod->ready;
             *ret_total += 1;
@@ -52,47 +53,46 @@ void check_rollout(struct sim *sim)
 {
     const struct sim_rollout *rollout = &sim->rollout;
     uint32_t ready = 0, total = 0;
-    if (!rollout->judged)
+    if (!rollout->checked)
         return;
     count_pods(sim, &ready, &total);
     if (ready + rollout->unavailable < rollout->desired)
         sim_break(sim, "invariant 9: %u of %u pods are Ready, but maxUnavailable is %u", ready,
                   rollout->desired, rollout->unavailable);
-    if (!rollout->news_lost && total > rollout->desired + rollout->surge)
+    if (!rollout->updates_lost && total > rollout->desired + rollout->surge)
         sim_break(sim, "invariant 9: %u pods for %u slots, but maxSurge is %u", total,
                   rollout->desired, rollout->surge);
 }
 
-void check_rollout_member(struct sim *sim, const struct sim_machine *machine, uint64_t node)
+void check_rollout_member(struct sim *sim, const struct sim_node *node, uint64_t node_id)
 {
-    struct brain_member member;
-    if (sim->rollout.judged && brain_member(machine->brain, node, &member) &&
-        (member.status == BRAIN_MEMBER_DEAD || member.status == BRAIN_MEMBER_LEFT)) {
-        sim_trace(sim, "m%u considers a member dead, so the rollout is not checked",
-                  machine->index);
-        sim->rollout.judged = false;
+    struct core_member member;
+    if (sim->rollout.checked && core_member(node->core, node_id, &member) &&
+        (member.status == CORE_MEMBER_DEAD || member.status == CORE_MEMBER_LEFT)) {
+        sim_trace(sim, "m%u considers a member dead, so the rollout is not checked", node->index);
+        sim->rollout.checked = false;
     }
 }
 
 /* Injects a fault that delays updates but kills no node. */
-static void trouble(struct sim *sim, struct prng *prng)
+static void inject_fault(struct sim *sim, struct prng *prng)
 {
-    struct sim_machine *machine = &sim->machines[prng_below(prng, sim->options.nodes)];
+    struct sim_node *node = &sim->nodes[prng_below(prng, sim->options.nodes)];
     uint64_t for_ms = prng_between(prng, 50, 400);
     switch (prng_below(prng, 5)) {
     case 0:
-        fault_stall(sim, machine, for_ms);
+        fault_stall(sim, node, for_ms);
         return;
     case 1:
-        machine->disk_busy_until_ms = sim->now_ms + for_ms;
+        node->disk_busy_until_ms = sim->now_ms + for_ms;
         return;
     case 2:
-        sim->rollout.news_lost = true;
+        sim->rollout.updates_lost = true;
         sim->loss_ppm = 50000;
         return;
     case 3:
-        sim->rollout.news_lost = true;
-        sim->side[machine->index] = 1;
+        sim->rollout.updates_lost = true;
+        sim->side[node->index] = 1;
         (void)sim_run_until(sim, sim->now_ms + for_ms);
         fault_heal(sim);
         return;
@@ -110,21 +110,21 @@ struct change {
 static bool draw_change(struct sim *sim, struct prng *prng, struct change *ret_change)
 {
     struct sim_rollout *rollout = &sim->rollout;
-    struct brain_object object;
-    struct spec_workload spec;
+    struct core_object object;
+    struct model_workload spec;
     struct error error = ERROR_INIT;
-    struct brain *brain = sim_any_brain(sim, UINT32_MAX);
+    struct core *core = sim_any_core(sim, UINT32_MAX);
     uint32_t number = (uint32_t)prng_below(prng, sim->workloads_count);
     bool scales = prng_below(prng, 3) == 0;
     uint32_t replicas = (uint32_t)prng_between(prng, 1, 8);
     const char *strategy = strategies[prng_below(prng, sizeof(strategies) / sizeof(strategies[0]))];
-    if (!brain_object(brain, sim->workloads[number].key, &object) ||
-        spec_workload_decode(object.body, &spec, &error) < 0)
+    if (!core_object(core, sim->workloads[number].key, &object) ||
+        model_workload_decode(object.body, &spec, &error) < 0)
         return false;
     uint32_t before = spec.replicas;
-    spec_workload_fini(&spec);
-    *rollout =
-        (struct sim_rollout){.desired = before, .news_lost = sim_has_fault(sim, SIM_FAULT_REORDER)};
+    model_workload_fini(&spec);
+    *rollout = (struct sim_rollout){.desired = before,
+                                    .updates_lost = sim_has_fault(sim, SIM_FAULT_REORDER)};
     memcpy(rollout->uid, object.uid, sizeof(rollout->uid));
     if (!scales)
         replicas = before;
@@ -137,17 +137,17 @@ static bool draw_change(struct sim *sim, struct prng *prng, struct change *ret_c
 static void apply(struct sim *sim, const struct change *change, bool works)
 {
     struct sim_rollout *rollout = &sim->rollout;
-    struct spec_workload spec;
+    struct model_workload spec;
     struct error error = ERROR_INIT;
     char *body = users_body(sim, change->number, change->replicas, change->strategy);
-    if (spec_workload_decode((struct bytes){(const uint8_t *)body, strlen(body)}, &spec, &error) ==
+    if (model_workload_decode((struct bytes){(const uint8_t *)body, strlen(body)}, &spec, &error) ==
         0) {
-        spec_strategy_resolve(&spec.strategy, spec.replicas, &rollout->surge,
-                              &rollout->unavailable);
-        rollout->judged = sim->options.nodes <= NODES_MAX_JUDGED;
+        model_strategy_resolve(&spec.strategy, spec.replicas, &rollout->surge,
+                               &rollout->unavailable);
+        rollout->checked = sim->options.nodes <= NODES_MAX_CHECKED;
         if (!works)
             sim->broken_template = spec.template_hash;
-        spec_workload_fini(&spec);
+        model_workload_fini(&spec);
     }
     users_put(sim, change->number, body, change->replicas);
     mem_free(body);
@@ -169,9 +169,9 @@ void check_rollouts(struct sim *sim)
         }
         apply(sim, &change, true);
         if (sim->options.faults != 0)
-            trouble(sim, &prng);
+            inject_fault(sim, &prng);
         (void)sim_await_quiet(sim, "after a rollout");
-        sim->rollout.judged = false;
+        sim->rollout.checked = false;
     }
     sim->loss_ppm = loss_ppm;
 }

@@ -6,18 +6,18 @@
 #include "service/service.h"
 #include "sim_internal.h"
 
-static void apply(struct sim *sim, struct sim_machine *machine, const char *key, const char *body)
+static void apply(struct sim *sim, struct sim_node *node, const char *key, const char *body)
 {
     struct event event = {.kind = EVENT_REQUEST,
                           .request = {.id = ++sim->requests,
-                                      .verb = BRAIN_APPLY,
+                                      .verb = CORE_APPLY,
                                       .key = key,
                                       .body = {(const uint8_t *)body, strlen(body)}}};
-    machine_step(sim, machine, &event);
+    node_step(sim, node, &event);
 }
 
 /* Writes a user-managed EndpointSlice. */
-static void write_slice(struct sim *sim, struct sim_machine *machine, uint32_t number)
+static void write_slice(struct sim *sim, struct sim_node *node, uint32_t number)
 {
     char key[64], body[512];
     (void)snprintf(key, sizeof(key), "endpointslices.discovery.k8s.io/default/e%u", number);
@@ -28,10 +28,10 @@ static void write_slice(struct sim *sim, struct sim_machine *machine, uint32_t n
         "\"labels\":{\"kubernetes.io/service-name\":\"s%u\"},\"name\":\"e%u\","
         "\"namespace\":\"default\"},\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]}",
         1 + number % 250, number, number);
-    apply(sim, machine, key, body);
+    apply(sim, node, key, body);
 }
 
-void users_write_service(struct sim *sim, struct sim_machine *machine, uint32_t number)
+void users_write_service(struct sim *sim, struct sim_node *node, uint32_t number)
 {
     char key[64], body[512];
     (void)snprintf(key, sizeof(key), "services/default/s%u", number);
@@ -41,15 +41,15 @@ void users_write_service(struct sim *sim, struct sim_machine *machine, uint32_t 
                    "\"nodePort\":30080,\"port\":80,\"protocol\":\"TCP\",\"targetPort\":8080}],"
                    "\"selector\":{\"app\":\"w%u\"},\"type\":\"NodePort\"}}",
                    number, number);
-    apply(sim, machine, key, body);
+    apply(sim, node, key, body);
     if (number % 2 == 0)
-        write_slice(sim, machine, number);
+        write_slice(sim, node, number);
 }
 
 struct summary {
     struct sim *sim;
     const struct services *services;
-    uint32_t machine;
+    uint32_t node;
     uint64_t hash;
     size_t count;
 };
@@ -65,9 +65,10 @@ static bool visit(void *context, const struct service *service)
     /* A gang's Service is headless. */
     if (service->cluster_ip != 0 &&
         (services_at(summary->services, service->cluster_ip) != service ||
-         services_at_port(summary->services, SPEC_PROTOCOL_TCP, service->node_ports[0]) != service))
+         services_at_port(summary->services, MODEL_PROTOCOL_TCP, service->node_ports[0]) !=
+             service))
         sim_break(summary->sim, "invariant 20: m%u gives the address of %s to two Services",
-                  summary->machine, service->name);
+                  summary->node, service->name);
     mix(summary, service->name, strlen(service->name));
     mix(summary, &service->cluster_ip, sizeof(service->cluster_ip));
     mix(summary, &service->node_ports[0], sizeof(service->node_ports[0]));
@@ -84,13 +85,13 @@ void check_services(struct sim *sim)
     struct summary first = {.count = 0};
     bool any = false;
     for (uint32_t i = 0; i < sim->options.nodes && !sim->result->broken; i++) {
-        if (sim->machines[i].brain == NULL)
+        if (sim->nodes[i].core == NULL)
             continue;
         struct summary summary = {
-            .sim = sim, .services = brain_services(sim->machines[i].brain), .machine = i};
+            .sim = sim, .services = core_services(sim->nodes[i].core), .node = i};
         services_each(summary.services, NULL, visit, &summary);
         if (any && (summary.hash != first.hash || summary.count != first.count))
-            sim_break(sim, "invariant 20: m%u and m%u disagree about Services", first.machine, i);
+            sim_break(sim, "invariant 20: m%u and m%u disagree about Services", first.node, i);
         first = summary;
         any = true;
     }

@@ -12,37 +12,37 @@
 #define POD_CPU_MILLI    100
 #define POD_MEMORY_BYTES (UINT64_C(128) << 20)
 
-static uint32_t replicas_on(struct sim_machine *machine, const uint8_t workload_uid[static 16])
+static uint32_t replicas_on(struct sim_node *node, const uint8_t workload_uid[static 16])
 {
     uint32_t count = 0;
-    for (struct sim_pod *pod = sim_pods_first(machine); pod != NULL; pod = sim_pods_next(pod))
+    for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod))
         count += !pod->stopping && memcmp(pod->slot.workload_uid, workload_uid, 16) == 0;
     return count;
 }
 
-static bool has_room(const struct sim_machine *machine)
+static bool has_capacity(const struct sim_node *node)
 {
-    return machine->used_cpu_milli + POD_CPU_MILLI <= SIM_CPU_MILLI &&
-           machine->used_memory_bytes + POD_MEMORY_BYTES <= machine_memory_bytes(machine->index);
+    return node->used_cpu_milli + POD_CPU_MILLI <= SIM_CPU_MILLI &&
+           node->used_memory_bytes + POD_MEMORY_BYTES <= node_memory_bytes(node->index);
 }
 
 void check_spread(struct sim *sim, uint32_t number, const char *when)
 {
-    struct brain_object object;
+    struct core_object object;
     uint32_t most = 0, least = UINT32_MAX, most_at = 0, least_at = 0;
     if (number == SIM_NO_WORKLOAD || sim->result->broken ||
-        !brain_object(sim_any_brain(sim, UINT32_MAX), sim->workloads[number].key, &object))
+        !core_object(sim_any_core(sim, UINT32_MAX), sim->workloads[number].key, &object))
         return;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct sim_machine *machine = &sim->machines[i];
-        uint32_t count = replicas_on(machine, object.uid);
-        if (machine->brain == NULL)
+        struct sim_node *node = &sim->nodes[i];
+        uint32_t count = replicas_on(node, object.uid);
+        if (node->core == NULL)
             continue;
         if (count > most) {
             most = count;
             most_at = i;
         }
-        if (count < least && has_room(machine)) {
+        if (count < least && has_capacity(node)) {
             least = count;
             least_at = i;
         }
@@ -56,8 +56,8 @@ void check_spread(struct sim *sim, uint32_t number, const char *when)
 static void await_disks(struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (sim->machines[i].disk_busy_until_ms > sim->now_ms)
-            (void)sim_run_until(sim, sim->machines[i].disk_busy_until_ms + 1);
+        if (sim->nodes[i].disk_busy_until_ms > sim->now_ms)
+            (void)sim_run_until(sim, sim->nodes[i].disk_busy_until_ms + 1);
 }
 
 uint32_t check_spread_begin(struct sim *sim)

@@ -15,62 +15,64 @@ static int compare_slots(const struct sim_slot *a, const struct sim_slot *b)
 
 TREE_GENERATE(sim_slots, sim_slot, link, compare_slots)
 
-void check_starts_free(struct sim_machine *machine)
+void check_starts_free(struct sim_node *node)
 {
     struct sim_slot *slot = NULL;
-    while ((slot = RB_ROOT(&machine->slots)) != NULL) {
-        RB_REMOVE(sim_slots, &machine->slots, slot);
+    while ((slot = RB_ROOT(&node->slots)) != NULL) {
+        RB_REMOVE(sim_slots, &node->slots, slot);
         mem_free(slot);
     }
 }
 
-static struct sim_slot *slot_of(struct sim_machine *machine, const struct wire_slot *wire_slot)
+static struct sim_slot *slot_of(struct sim_node *node, const struct wire_slot *wire_slot)
 {
     struct sim_slot probe = {.slot = *wire_slot};
-    struct sim_slot *slot = RB_FIND(sim_slots, &machine->slots, &probe);
+    struct sim_slot *slot = RB_FIND(sim_slots, &node->slots, &probe);
     if (slot == NULL) {
         slot = MEM_NEW(struct sim_slot);
         slot->slot = *wire_slot;
         slot->slot.unknown = (struct bytes){.data = NULL};
-        RB_INSERT(sim_slots, &machine->slots, slot);
+        RB_INSERT(sim_slots, &node->slots, slot);
     }
     return slot;
 }
 
-void check_pod_cut_off(struct sim_machine *machine, const struct sim_pod *pod)
+void check_pod_interrupted(struct sim_node *node, const struct sim_pod *pod)
 {
-    struct sim_slot *slot = slot_of(machine, &pod->slot);
+    struct sim_slot *slot = slot_of(node, &pod->slot);
     if (!pod->stopping && pod->generation < slot->generation)
-        memcpy(slot->cut_off_uid, pod->uid, sizeof(slot->cut_off_uid));
+        memcpy(slot->interrupted_uid, pod->uid, sizeof(slot->interrupted_uid));
 }
 
 /* Checks invariant 8 per node, across crashes and power losses. A node starts only what is on its
  * own disk, so other disks do not matter. */
-static void check_generation(struct sim *sim, struct sim_machine *machine,
-                             const struct wire_claim *claim)
+static void check_generation(struct sim *sim, struct sim_node *node,
+                             const struct wire_assignment *assignment)
 {
-    struct sim_slot *slot = slot_of(machine, &claim->slot);
-    bool goes_on = memcmp(slot->cut_off_uid, claim->pod_uid, sizeof(claim->pod_uid)) == 0;
-    if (claim->object_generation < slot->generation && !goes_on)
-        sim_break(sim, "invariant 8: m%u starts generation %u of slot %u after %u", machine->index,
-                  (unsigned)claim->object_generation, claim->slot.ordinal,
+    struct sim_slot *slot = slot_of(node, &assignment->slot);
+    bool resumes =
+        memcmp(slot->interrupted_uid, assignment->pod_uid, sizeof(assignment->pod_uid)) == 0;
+    if (assignment->object_generation < slot->generation && !resumes)
+        sim_break(sim, "invariant 8: m%u starts generation %u of slot %u after %u", node->index,
+                  (unsigned)assignment->object_generation, assignment->slot.ordinal,
                   (unsigned)slot->generation);
-    if (claim->object_generation > slot->generation)
-        slot->generation = claim->object_generation;
+    if (assignment->object_generation > slot->generation)
+        slot->generation = assignment->object_generation;
 }
 
-void check_pod_started(struct sim *sim, struct sim_machine *machine, const struct wire_claim *claim)
+void check_pod_started(struct sim *sim, struct sim_node *node,
+                       const struct wire_assignment *assignment)
 {
-    if (machine->used_cpu_milli > SIM_CPU_MILLI ||
-        machine->used_memory_bytes > machine_memory_bytes(machine->index))
+    if (node->used_cpu_milli > SIM_CPU_MILLI ||
+        node->used_memory_bytes > node_memory_bytes(node->index))
         sim_break(sim, "invariant 1: the pods on m%u request more CPU or memory than it has",
-                  machine->index);
-    if (jobs_has(claim))
-        jobs_pod_started(sim, machine, claim);
-    if (claims_has(claim))
-        claims_pod_started(sim, machine, claim);
-    if (members_has(claim))
-        members_pod_started(sim, machine, claim);
-    check_constraints(sim, machine, claim);
-    check_generation(sim, machine, claim);
+                  node->index);
+    if (jobs_has(assignment))
+        jobs_pod_started(sim, node, assignment);
+    if (volumes_has(assignment))
+        volumes_pod_started(sim, node, assignment);
+    if (statefulset_has(assignment))
+        statefulset_pod_started(sim, node, assignment);
+    check_constraints(sim, node, assignment);
+    check_generation(sim, node, assignment);
 }

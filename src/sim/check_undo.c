@@ -15,20 +15,20 @@
 /* Time for the previous template to be recorded as complete. */
 #define RECORDED_MS 15000
 /* Runs for one seed in this many, because it takes a minute of virtual time. */
-#define SEEDS_JUDGED 4
+#define SEEDS_CHECKED 4
 
 static bool template_of(struct sim *sim, uint32_t number, uint64_t *ret_hash,
                         uint32_t *ret_replicas)
 {
-    struct brain_object object;
-    struct spec_workload spec;
+    struct core_object object;
+    struct model_workload spec;
     struct error error = ERROR_INIT;
-    if (!brain_object(sim_any_brain(sim, UINT32_MAX), sim->workloads[number].key, &object) ||
-        spec_workload_decode(object.body, &spec, &error) < 0)
+    if (!core_object(sim_any_core(sim, UINT32_MAX), sim->workloads[number].key, &object) ||
+        model_workload_decode(object.body, &spec, &error) < 0)
         return false;
     *ret_hash = spec.template_hash;
     *ret_replicas = spec.replicas;
-    spec_workload_fini(&spec);
+    model_workload_fini(&spec);
     return true;
 }
 
@@ -41,10 +41,10 @@ static char *next_body(struct sim *sim, uint32_t number, uint32_t replicas)
     char *body = NULL;
     json_t *json = json_loads(plain, 0, NULL);
     (void)json_object_set_new(json_object_get(json, "metadata"), "annotations",
-                              json_pack("{s:s}", SPEC_ANNOTATION_UNDO, "true"));
+                              json_pack("{s:s}", MODEL_ANNOTATION_UNDO, "true"));
     (void)json_object_set_new(json_object_get(json, "spec"), "progressDeadlineSeconds",
                               json_integer(DEADLINE_SECONDS));
-    (void)spec_canonicalize(json, &body, &size_bytes, &error);
+    (void)model_canonicalize(json, &body, &size_bytes, &error);
     json_decref(json);
     mem_free(plain);
     return body;
@@ -53,28 +53,28 @@ static char *next_body(struct sim *sim, uint32_t number, uint32_t replicas)
 void check_undo(struct sim *sim)
 {
     struct prng prng;
-    struct spec_workload spec;
+    struct model_workload spec;
     struct error error = ERROR_INIT;
     uint64_t before = 0, after = 0;
     uint32_t replicas = 0;
     prng_seed(&prng, hash64_pair(sim->options.seed, 21));
     uint32_t number = (uint32_t)prng_below(&prng, sim->workloads_count);
-    if (prng_below(&prng, SEEDS_JUDGED) != 0 ||
+    if (prng_below(&prng, SEEDS_CHECKED) != 0 ||
         !sim_await_quiet(sim, "before a rollout that fails") ||
         !sim_run_until(sim, sim->now_ms + RECORDED_MS) ||
         !template_of(sim, number, &before, &replicas) || replicas == 0)
         return;
     char *body = next_body(sim, number, replicas);
-    if (spec_workload_decode((struct bytes){(const uint8_t *)body, strlen(body)}, &spec, &error) ==
+    if (model_workload_decode((struct bytes){(const uint8_t *)body, strlen(body)}, &spec, &error) ==
         0) {
         sim->broken_template = spec.template_hash;
-        spec_workload_fini(&spec);
+        model_workload_fini(&spec);
     }
     users_put(sim, number, body, replicas);
     mem_free(body);
     (void)sim_run_until(sim, sim->now_ms + prng_below(&prng, DEADLINE_SECONDS * 1000));
     if (sim->options.faults != 0 && sim->options.nodes > 2)
-        fault_crash(sim, &sim->machines[prng_below(&prng, sim->options.nodes)], 20000);
+        fault_crash(sim, &sim->nodes[prng_below(&prng, sim->options.nodes)], 20000);
     (void)sim_run_until(sim, sim->now_ms + 3 * DEADLINE_SECONDS * 1000);
     if (sim_await_quiet(sim, "after a rollout that failed") &&
         template_of(sim, number, &after, &replicas) && after != before)

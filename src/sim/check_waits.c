@@ -15,32 +15,32 @@
 /* Members are forgotten after a day. */
 #define FORGOTTEN_MS (25 * 3600 * 1000)
 
-struct census {
+struct pod_count {
     uint32_t count, ready_count;
     uint64_t node; /* The node of the last pod counted. */
     uint8_t pod_uid[16];
     char pod_key[128];
 };
 
-static bool count_pod(void *context, const struct wire_claim *claim)
+static bool count_pod(void *context, const struct wire_assignment *assignment)
 {
-    struct census *census = context;
-    census->count++;
-    census->ready_count += claim->ready;
-    census->node = claim->node;
-    memcpy(census->pod_uid, claim->pod_uid, sizeof(census->pod_uid));
-    (void)snprintf(census->pod_key, sizeof(census->pod_key), "pods/default/%.*s",
-                   (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data);
+    struct pod_count *pod_count = context;
+    pod_count->count++;
+    pod_count->ready_count += assignment->ready;
+    pod_count->node = assignment->node;
+    memcpy(pod_count->pod_uid, assignment->pod_uid, sizeof(pod_count->pod_uid));
+    (void)snprintf(pod_count->pod_key, sizeof(pod_count->pod_key), "pods/default/%.*s",
+                   (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data);
     return true;
 }
 
-static struct census census_of(const struct sim_machine *machine, const char *key)
+static struct pod_count count_pods_of(const struct sim_node *node, const char *key)
 {
-    struct census census = {.count = 0};
-    struct brain_object object;
-    if (machine->brain != NULL && brain_object(machine->brain, key, &object))
-        brain_each_claim_of(machine->brain, object.uid, count_pod, &census);
-    return census;
+    struct pod_count pod_count = {.count = 0};
+    struct core_object object;
+    if (node->core != NULL && core_object(node->core, key, &object))
+        core_each_assignment_of(node->core, object.uid, count_pod, &pod_count);
+    return pod_count;
 }
 
 /* Keeps wall clocks synchronized as NTP would, because a node that drifts ahead rejects writes. */
@@ -49,8 +49,8 @@ static void pass(struct sim *sim, uint64_t ms)
     uint64_t end_ms = sim->now_ms + ms;
     while (sim->now_ms < end_ms && !sim->result->broken) {
         for (uint32_t i = 0; i < sim->options.nodes; i++) {
-            struct sim_machine *machine = &sim->machines[i];
-            machine->clock_skew_ms = (int64_t)(sim->now_ms - machine_now(sim, machine).boot_ms);
+            struct sim_node *node = &sim->nodes[i];
+            node->clock_skew_ms = (int64_t)(sim->now_ms - node_now(sim, node).boot_ms);
         }
         (void)sim_run_until(sim, end_ms - sim->now_ms > 1000 ? sim->now_ms + 1000 : end_ms);
     }
@@ -65,23 +65,23 @@ static void expect(struct sim *sim, bool holds, const char *what)
 /* A workload's only pod, its node, and another node. */
 struct subject {
     const char *key;
-    struct census before;
-    struct sim_machine *holder, *other;
+    struct pod_count before;
+    struct sim_node *holder, *other;
 };
 
 static struct subject subject_of(struct sim *sim, const char *key)
 {
-    struct subject subject = {.key = key, .before = census_of(&sim->machines[0], key)};
+    struct subject subject = {.key = key, .before = count_pods_of(&sim->nodes[0], key)};
     uint32_t index = 0;
-    while (index + 1 < sim->options.nodes && sim->machines[index].node != subject.before.node)
+    while (index + 1 < sim->options.nodes && sim->nodes[index].node_id != subject.before.node)
         index++;
-    subject.holder = &sim->machines[index];
-    subject.other = &sim->machines[(index + 1) % sim->options.nodes];
+    subject.holder = &sim->nodes[index];
+    subject.other = &sim->nodes[(index + 1) % sim->options.nodes];
     expect(sim, subject.before.count == 1, "a workload does not have exactly one pod");
     return subject;
 }
 
-static void cut_off(struct sim *sim, const struct subject *subject, uint64_t ms)
+static void isolate(struct sim *sim, const struct subject *subject, uint64_t ms)
 {
     sim_trace(sim, "m%u is isolated", subject->holder->index);
     sim->side[subject->holder->index] = 1;
@@ -97,14 +97,14 @@ static void reconnect(struct sim *sim)
 /* Returns true if the other node shows the same pod as before, and no second one. */
 static bool is_shown(const struct subject *subject, bool ready)
 {
-    const struct census now = census_of(subject->other, subject->key);
+    const struct pod_count now = count_pods_of(subject->other, subject->key);
     return now.count == 1 && now.ready_count == ready &&
            memcmp(now.pod_uid, subject->before.pod_uid, sizeof(now.pod_uid)) == 0;
 }
 
 static bool is_replaced(const struct subject *subject)
 {
-    const struct census now = census_of(subject->other, subject->key);
+    const struct pod_count now = count_pods_of(subject->other, subject->key);
     return now.count == 1 && now.ready_count == 1 && now.node != subject->before.node;
 }
 
@@ -113,12 +113,11 @@ static bool runs(const struct subject *subject)
     return sim_pods_find(subject->holder, subject->before.pod_uid) != NULL;
 }
 
-static void delete_at(struct sim *sim, struct sim_machine *machine, const char *key)
+static void delete_at(struct sim *sim, struct sim_node *node, const char *key)
 {
-    machine_step(
-        sim, machine,
-        &(struct event){.kind = EVENT_REQUEST,
-                        .request = {.id = ++sim->requests, .verb = BRAIN_DELETE, .key = key}});
+    node_step(sim, node,
+              &(struct event){.kind = EVENT_REQUEST,
+                              .request = {.id = ++sim->requests, .verb = CORE_DELETE, .key = key}});
 }
 
 static void check_toleration(struct sim *sim)
@@ -133,17 +132,17 @@ static void check_toleration(struct sim *sim)
         "tolerations: [{%s, operator: Exists, effect: NoExecute, tolerationSeconds: %d}], "
         "containers: [{name: c, image: 'i:0'}]}}}}",
         tolerations[sim->options.seed % 3], TOLERATED_MS / 1000);
-    jobs_create(sim, &sim->machines[0], DEPLOYMENT_KEY, text);
+    jobs_create(sim, &sim->nodes[0], DEPLOYMENT_KEY, text);
     pass(sim, SLACK_MS);
     struct subject subject = subject_of(sim, DEPLOYMENT_KEY);
-    cut_off(sim, &subject, TOLERATED_MS - 1000);
+    isolate(sim, &subject, TOLERATED_MS - 1000);
     expect(sim, is_shown(&subject, false), "a pod is replaced before its toleration expires");
     pass(sim, SLACK_MS);
     expect(sim, is_replaced(&subject), "a pod is not replaced after its toleration expires");
     reconnect(sim);
 
     subject = subject_of(sim, DEPLOYMENT_KEY);
-    cut_off(sim, &subject, SLACK_MS);
+    isolate(sim, &subject, SLACK_MS);
     delete_at(sim, subject.other, subject.before.pod_key);
     pass(sim, SLACK_MS / 2);
     expect(sim, is_replaced(&subject), "a deleted pod still waits for its node");
@@ -154,24 +153,24 @@ static void check_toleration(struct sim *sim)
 static void check_running_pod(struct sim *sim)
 {
     char key[64];
-    uint32_t number = once_create(sim, &sim->machines[0], false);
+    uint32_t number = once_create(sim, &sim->nodes[0], false);
     (void)snprintf(key, sizeof(key), "pods/default/o%u", number);
     pass(sim, SLACK_MS);
     const struct subject subject = subject_of(sim, key);
     /* An isolated node must not fail the Pods of other nodes. */
     const struct subject bystander = {.holder = subject.other};
     if (sim->options.nodes > 2) {
-        cut_off(sim, &bystander, ONCE_MS + SLACK_MS);
+        isolate(sim, &bystander, ONCE_MS + SLACK_MS);
         reconnect(sim);
         expect(sim, is_shown(&subject, true), "an isolated node failed the Pod of another node");
     }
-    cut_off(sim, &subject, ONCE_MS - SLACK_MS);
+    isolate(sim, &subject, ONCE_MS - SLACK_MS);
     expect(sim, is_shown(&subject, false), "a run-once Pod does not wait for its node");
     reconnect(sim);
     fault_crash(sim, subject.holder, 1000);
     pass(sim, SLACK_MS);
     expect(sim, is_shown(&subject, true), "a run-once Pod does not continue when its node returns");
-    cut_off(sim, &subject, ONCE_MS + SLACK_MS);
+    isolate(sim, &subject, ONCE_MS + SLACK_MS);
     expect(sim, once_has_ended(subject.other, number, "Failed"), "a run-once Pod does not fail");
     reconnect(sim);
     expect(sim, once_has_ended(subject.holder, number, "Failed") && !runs(&subject),
@@ -181,14 +180,14 @@ static void check_running_pod(struct sim *sim)
 static void check_finished_pod(struct sim *sim)
 {
     char key[64];
-    uint32_t number = once_create(sim, &sim->machines[0], true);
+    uint32_t number = once_create(sim, &sim->nodes[0], true);
     (void)snprintf(key, sizeof(key), "pods/default/o%u", number);
     pass(sim, SLACK_MS);
     const struct subject subject = subject_of(sim, key);
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        machine_power_off(sim, &sim->machines[i]);
-        if (&sim->machines[i] != subject.holder)
-            fault_crash(sim, &sim->machines[i], 1000);
+        node_power_off(sim, &sim->nodes[i]);
+        if (&sim->nodes[i] != subject.holder)
+            fault_crash(sim, &sim->nodes[i], 1000);
     }
     pass(sim, sim->options.seed % 16 == 0 ? FORGOTTEN_MS : ONCE_MS + SLACK_MS);
     expect(sim, sim->result->broken || once_has_ended(subject.other, number, "Succeeded"),
@@ -200,7 +199,7 @@ void check_waits(struct sim *sim)
     static void (*const checks[])(struct sim * sim) = {check_toleration, check_running_pod,
                                                        check_finished_pod};
     pass(sim, 2 * SLACK_MS);
-    delete_at(sim, &sim->machines[0], "cronjobs.batch/default/f");
+    delete_at(sim, &sim->nodes[0], "cronjobs.batch/default/f");
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++)
         if (sim->options.nodes > 1 && !sim->result->broken)
             checks[i](sim);

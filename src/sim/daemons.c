@@ -10,14 +10,13 @@
 
 #define KEY "daemonsets.apps/default/d"
 
-bool daemons_has(const struct wire_claim *claim)
+bool daemons_has(const struct wire_assignment *assignment)
 {
-    return claim->workload_key.size_bytes == strlen(KEY) &&
-           memcmp(claim->workload_key.data, KEY, strlen(KEY)) == 0;
+    return assignment->workload_key.size_bytes == strlen(KEY) &&
+           memcmp(assignment->workload_key.data, KEY, strlen(KEY)) == 0;
 }
 
-static void request(struct sim *sim, struct sim_machine *machine, enum brain_verb verb,
-                    struct bytes body)
+static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, struct bytes body)
 {
     struct event event = {.kind = EVENT_REQUEST,
                           .request = {.id = ++sim->requests,
@@ -26,14 +25,14 @@ static void request(struct sim *sim, struct sim_machine *machine, enum brain_ver
                                       .body = body,
                                       /* Applies only to deletions. */
                                       .foreground = sim->daemons_count % 3 > 0}};
-    machine_step(sim, machine, &event);
+    node_step(sim, node, &event);
 }
 
-static void apply(struct sim *sim, struct sim_machine *machine, bool fast)
+static void apply(struct sim *sim, struct sim_node *node, bool fast)
 {
     char text[1024];
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     sim->daemons_count++;
     int size =
         snprintf(text, sizeof(text),
@@ -45,47 +44,48 @@ static void apply(struct sim *sim, struct sim_machine *machine, bool fast)
                  sim->daemons_count % 2 > 0 ? "\"maxSurge\":1,\"maxUnavailable\":0" : "",
                  fast ? "\"nodeSelector\":{\"disk\":\"fast\"}," : "", sim->daemons_count);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(spec_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 && objects.count == 1);
-    sim_trace(sim, "user applies %s at m%u, version %u%s", KEY, machine->index, sim->daemons_count,
+    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
+    sim_trace(sim, "user applies %s at m%u, version %u%s", KEY, node->index, sim->daemons_count,
               fast ? ", on fast disks" : "");
     request(
-        sim, machine, BRAIN_APPLY,
+        sim, node, CORE_APPLY,
         (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
 }
 
-void daemons_write(struct sim *sim, struct sim_machine *machine)
+void daemons_write(struct sim *sim, struct sim_node *node)
 {
     uint64_t choice = prng_below(&sim->daemon_prng, 12);
-    struct brain_object object;
-    if (choice == 0 && brain_object(machine->brain, KEY, &object)) {
-        sim_trace(sim, "user deletes %s at m%u", KEY, machine->index);
-        request(sim, machine, BRAIN_DELETE, (struct bytes){.data = NULL});
+    struct core_object object;
+    if (choice == 0 && core_object(node->core, KEY, &object)) {
+        sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
+        request(sim, node, CORE_DELETE, (struct bytes){.data = NULL});
     } else if (choice < 4) {
-        apply(sim, machine, choice == 3);
+        apply(sim, node, choice == 3);
     }
 }
 
 struct daemons {
     struct sim *sim;
-    const struct brain_object *object; /* NULL if there is none. */
-    struct spec_workload spec;
+    const struct core_object *object; /* NULL if there is none. */
+    struct model_workload spec;
     uint32_t counts[SIM_NODES_MAX];
     bool stale; /* A pod is not Ready, or has another UID or template. */
 };
 
-static bool note_pod(void *context, const struct wire_claim *claim)
+static bool note_pod(void *context, const struct wire_assignment *assignment)
 {
     struct daemons *daemons = context;
-    if (!daemons_has(claim))
+    if (!daemons_has(assignment))
         return true;
     for (uint32_t i = 0; i < daemons->sim->options.nodes; i++)
-        daemons->counts[i] += daemons->sim->machines[i].node == claim->node;
-    daemons->stale =
-        daemons->stale || daemons->object == NULL || !claim->ready ||
-        claim->template_hash != daemons->spec.template_hash ||
-        memcmp(claim->slot.workload_uid, daemons->object->uid, sizeof(daemons->object->uid)) != 0;
+        daemons->counts[i] += daemons->sim->nodes[i].node_id == assignment->node;
+    daemons->stale = daemons->stale || daemons->object == NULL || !assignment->ready ||
+                     assignment->template_hash != daemons->spec.template_hash ||
+                     memcmp(assignment->slot.workload_uid, daemons->object->uid,
+                            sizeof(daemons->object->uid)) != 0;
     return true;
 }
 
@@ -93,34 +93,34 @@ static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
 {
     struct daemons daemons = {.sim = sim};
     struct error error = ERROR_INIT;
-    struct brain_object object;
-    struct brain *brain = sim->machines[observer].brain;
-    if (brain_object(brain, KEY, &object)) {
-        ASSERT(spec_workload_decode(object.body, &daemons.spec, &error) == 0);
+    struct core_object object;
+    struct core *core = sim->nodes[observer].core;
+    if (core_object(core, KEY, &object)) {
+        ASSERT(model_workload_decode(object.body, &daemons.spec, &error) == 0);
         daemons.object = &object;
     }
     bool fast = daemons.spec.node_selector.count > 0;
-    brain_each_claim(brain, note_pod, &daemons);
+    core_each_assignment(core, note_pod, &daemons);
     bool settled = !daemons.stale;
     if (daemons.stale)
         (void)snprintf(reason, SIM_REASON_BYTES, "%s has a stale pod according to m%u", KEY,
                        observer);
     for (uint32_t i = 0; i < sim->options.nodes && settled; i++) {
         bool wanted =
-            daemons.object != NULL && sim->machines[i].brain != NULL && (!fast || sim_is_fast(i));
+            daemons.object != NULL && sim->nodes[i].core != NULL && (!fast || sim_is_fast(i));
         settled = daemons.counts[i] == wanted;
         if (!settled)
             (void)snprintf(reason, SIM_REASON_BYTES, "%s has %u pods on m%u according to m%u", KEY,
                            daemons.counts[i], i, observer);
     }
-    spec_workload_fini(&daemons.spec);
+    model_workload_fini(&daemons.spec);
     return settled;
 }
 
 bool daemons_settled(struct sim *sim, char *reason)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (sim->machines[i].brain != NULL && !is_settled(sim, i, reason))
+        if (sim->nodes[i].core != NULL && !is_settled(sim, i, reason))
             return false;
     return true;
 }

@@ -41,28 +41,28 @@ static size_t get_u32(const uint8_t **at)
     return (size_t)p[0] << 24 | (size_t)p[1] << 16 | (size_t)p[2] << 8 | p[3];
 }
 
-static void drop_record(struct sim *sim, struct sim_machine *machine, struct sim_record *record)
+static void drop_record(struct sim *sim, struct sim_node *node, struct sim_record *record)
 {
-    RB_REMOVE(sim_records, &machine->disk, record);
+    RB_REMOVE(sim_records, &node->disk, record);
     intern_release(sim->shared, record->key);
     intern_release(sim->shared, record->payload);
     mem_free(record);
 }
 
-static void write_record(struct sim *sim, struct sim_machine *machine, enum effect_table table,
+static void write_record(struct sim *sim, struct sim_node *node, enum effect_table table,
                          struct bytes key, struct bytes payload)
 {
     struct sim_record probe = {.table = table, .key = hold(sim, key)};
-    struct sim_record *record = RB_FIND(sim_records, &machine->disk, &probe);
+    struct sim_record *record = RB_FIND(sim_records, &node->disk, &probe);
     if (payload.size_bytes == 0) {
         if (record != NULL)
-            drop_record(sim, machine, record);
+            drop_record(sim, node, record);
     } else if (record == NULL) {
         record = MEM_NEW(struct sim_record);
         record->table = table;
         record->key = hold(sim, key);
         record->payload = hold(sim, payload);
-        RB_INSERT(sim_records, &machine->disk, record);
+        RB_INSERT(sim_records, &node->disk, record);
     } else {
         intern_release(sim->shared, record->payload);
         record->payload = hold(sim, payload);
@@ -70,7 +70,7 @@ static void write_record(struct sim *sim, struct sim_machine *machine, enum effe
     intern_release(sim->shared, probe.key);
 }
 
-void sim_disk_apply(struct sim *sim, struct sim_machine *machine, struct bytes batch)
+void sim_disk_apply(struct sim *sim, struct sim_node *node, struct bytes batch)
 {
     const uint8_t *at = batch.data;
     const uint8_t *end = batch.data + batch.size_bytes;
@@ -82,7 +82,7 @@ void sim_disk_apply(struct sim *sim, struct sim_machine *machine, struct bytes b
         struct bytes payload = {.size_bytes = get_u32(&at)};
         payload.data = at;
         at += payload.size_bytes;
-        write_record(sim, machine, table, key, payload);
+        write_record(sim, node, table, key, payload);
     }
 }
 
@@ -95,76 +95,76 @@ void sim_disk_collect(struct buf *batch, const struct effect *effect)
     buf_append(batch, effect->payload.data, effect->payload.size_bytes);
 }
 
-void sim_disk_commit(struct sim *sim, struct sim_machine *machine, struct buf *batch,
-                     uint64_t sequence)
+void sim_disk_commit(struct sim *sim, struct sim_node *node, struct buf *batch, uint64_t sequence)
 {
     if (batch->size_bytes == 0)
         return;
     uint64_t begin_ms =
-        machine->disk_busy_until_ms > sim->now_ms ? machine->disk_busy_until_ms : sim->now_ms;
-    machine->disk_busy_until_ms = begin_ms + prng_between(&sim->prng, 1, 5);
+        node->disk_busy_until_ms > sim->now_ms ? node->disk_busy_until_ms : sim->now_ms;
+    node->disk_busy_until_ms = begin_ms + prng_between(&sim->prng, 1, 5);
     struct sim_event event = {.kind = SIM_PERSISTED,
-                              .to = machine->index,
-                              .from = machine->index,
-                              .life = machine->life,
+                              .to = node->index,
+                              .from = node->index,
+                              .incarnation = node->incarnation,
                               .number = sequence,
-                              .at_ms = machine->disk_busy_until_ms};
+                              .at_ms = node->disk_busy_until_ms};
     event.payload.data = buf_take(batch, &event.payload.size_bytes);
     sim_schedule(sim, &event);
 }
 
 /* The commit in progress is applied completely or not at all, and later ones are lost. The next
  * agent starts with an idle disk. */
-void sim_disk_die(struct sim *sim, struct sim_machine *machine)
+void sim_disk_die(struct sim *sim, struct sim_node *node)
 {
     struct sim_event *first = NULL;
     for (size_t i = 0; i < sim->heap_count; i++) {
         struct sim_event *event = sim->heap[i];
-        if (event->kind == SIM_PERSISTED && event->to == machine->index &&
-            event->life == machine->life && (first == NULL || event->number < first->number))
+        if (event->kind == SIM_PERSISTED && event->to == node->index &&
+            event->incarnation == node->incarnation &&
+            (first == NULL || event->number < first->number))
             first = event;
     }
     if (first != NULL && prng_below(&sim->fault_prng, 2) == 0) {
-        sim_disk_apply(sim, machine, first->payload);
-        machine->persisted_sequence = first->number;
+        sim_disk_apply(sim, node, first->payload);
+        node->persisted_sequence = first->number;
     }
-    check_forget(machine);
-    machine->asked_sequence = machine->persisted_sequence = 0;
-    machine->disk_busy_until_ms = 0;
+    check_forget(node);
+    node->requested_sequence = node->persisted_sequence = 0;
+    node->disk_busy_until_ms = 0;
 }
 
-void sim_disk_measure(struct sim_machine *machine, uint64_t *records_count, uint64_t *size_bytes)
+void sim_disk_measure(struct sim_node *node, uint64_t *records_count, uint64_t *size_bytes)
 {
     struct sim_record *record = NULL;
-    RB_FOREACH (record, sim_records, &machine->disk) {
+    RB_FOREACH (record, sim_records, &node->disk) {
         ++*records_count;
         *size_bytes += intern_key(record->key).size_bytes + intern_key(record->payload).size_bytes;
     }
 }
 
-void machine_lose_disk(struct sim *sim, struct sim_machine *machine)
+void node_lose_disk(struct sim *sim, struct sim_node *node)
 {
     struct sim_record *record = NULL;
-    while ((record = RB_ROOT(&machine->disk)) != NULL)
-        drop_record(sim, machine, record);
-    check_free(machine); /* The check history is lost too. */
+    while ((record = RB_ROOT(&node->disk)) != NULL)
+        drop_record(sim, node, record);
+    check_free(node); /* The check history is lost too. */
 }
 
-void sim_disk_each(struct sim *sim, struct sim_machine *machine, enum effect_table table,
+void sim_disk_each(struct sim *sim, struct sim_node *node, enum effect_table table,
                    void (*visit)(struct sim *sim, struct bytes payload))
 {
     struct sim_record *record = NULL;
-    RB_FOREACH (record, sim_records, &machine->disk)
+    RB_FOREACH (record, sim_records, &node->disk)
         if (record->table == table)
             visit(sim, intern_key(record->payload));
 }
 
-void sim_disk_restore(struct sim *sim, struct sim_machine *machine)
+void sim_disk_restore(struct sim *sim, struct sim_node *node)
 {
     struct error error = ERROR_INIT;
     struct sim_record *record = NULL;
-    RB_FOREACH (record, sim_records, &machine->disk)
-        if (brain_restore(machine->brain, record->table, intern_key(record->key),
-                          intern_key(record->payload), &error) < 0)
-            sim_break(sim, "m%u cannot restore its state: %s", machine->index, error.message);
+    RB_FOREACH (record, sim_records, &node->disk)
+        if (core_restore(node->core, record->table, intern_key(record->key),
+                         intern_key(record->payload), &error) < 0)
+            sim_break(sim, "m%u cannot restore its state: %s", node->index, error.message);
 }

@@ -2,11 +2,10 @@
 #include "base/assert.h"
 #include "sim_internal.h"
 
-static void schedule(struct sim *sim, enum sim_event_kind kind, uint32_t machine, uint64_t in_ms)
+static void schedule(struct sim *sim, enum sim_event_kind kind, uint32_t node, uint64_t in_ms)
 {
-    struct sim_event event = {
-        .kind = kind, .to = machine, .from = machine, .at_ms = sim->now_ms + in_ms};
-    event.life = sim->machines[machine].life;
+    struct sim_event event = {.kind = kind, .to = node, .from = node, .at_ms = sim->now_ms + in_ms};
+    event.incarnation = sim->nodes[node].incarnation;
     sim_schedule(sim, &event);
 }
 
@@ -14,7 +13,7 @@ static uint32_t running_count(const struct sim *sim)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        count += sim->machines[i].powered && sim->machines[i].brain != NULL;
+        count += sim->nodes[i].powered && sim->nodes[i].core != NULL;
     return count;
 }
 
@@ -30,8 +29,8 @@ void fault_heal(struct sim *sim)
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         sim->side[i] = 0;
     sim->one_way = false;
-    sim->bridge = SIM_NO_MACHINE;
-    sim->cut = true;
+    sim->bridge = SIM_NO_NODE;
+    sim->partitioned = true;
     sim->flap_until_ms = 0;
 }
 
@@ -64,26 +63,26 @@ void fault_flap(struct sim *sim)
         fault_heal(sim);
         return;
     }
-    sim->cut = !sim->cut;
-    sim_trace(sim, "the network is %s", sim->cut ? "partitioned" : "briefly healed");
+    sim->partitioned = !sim->partitioned;
+    sim_trace(sim, "the network is %s", sim->partitioned ? "partitioned" : "briefly healed");
     schedule(sim, SIM_FLAP, 0, sim->mix.flap_ms);
 }
 
 /* ---- Node faults */
 
-void fault_stall(struct sim *sim, struct sim_machine *machine, uint64_t for_ms)
+void fault_stall(struct sim *sim, struct sim_node *node, uint64_t for_ms)
 {
-    if (machine->brain == NULL || machine->stalled)
+    if (node->core == NULL || node->stalled)
         return;
-    machine->stalled = true;
-    sim_trace(sim, "m%u stalls", machine->index);
-    schedule(sim, SIM_RESUME, machine->index, for_ms);
+    node->stalled = true;
+    sim_trace(sim, "m%u stalls", node->index);
+    schedule(sim, SIM_RESUME, node->index, for_ms);
 }
 
-void fault_crash(struct sim *sim, struct sim_machine *machine, uint64_t down_ms)
+void fault_crash(struct sim *sim, struct sim_node *node, uint64_t down_ms)
 {
-    machine_kill_agent(sim, machine);
-    schedule(sim, SIM_BOOT, machine->index, down_ms);
+    node_kill_agent(sim, node);
+    schedule(sim, SIM_BOOT, node->index, down_ms);
 }
 
 static void restart_many(struct sim *sim)
@@ -91,28 +90,27 @@ static void restart_many(struct sim *sim)
     uint64_t percent = draw(sim, 30, 100);
     sim_trace(sim, "%u%% of the agents restart", (unsigned)percent);
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (sim->machines[i].brain != NULL && draw(sim, 1, 100) <= percent)
-            fault_crash(sim, &sim->machines[i], draw(sim, 1, 3000));
+        if (sim->nodes[i].core != NULL && draw(sim, 1, 100) <= percent)
+            fault_crash(sim, &sim->nodes[i], draw(sim, 1, 3000));
 }
 
 /* Forward jumps are small, because writes from far ahead are rejected (proto/state.md 3). */
-static void jump_clock(struct sim *sim, struct sim_machine *machine)
+static void jump_clock(struct sim *sim, struct sim_node *node)
 {
     bool back = draw(sim, 0, 1) == 0;
     uint64_t by_ms = back ? draw(sim, 0, 600000) : draw(sim, 0, 400);
-    machine->clock_skew_ms = back ? -(int64_t)by_ms : (int64_t)by_ms;
-    sim_trace(sim, "m%u's clock is %lld ms off", machine->index, (long long)machine->clock_skew_ms);
+    node->clock_skew_ms = back ? -(int64_t)by_ms : (int64_t)by_ms;
+    sim_trace(sim, "m%u's clock is %lld ms off", node->index, (long long)node->clock_skew_ms);
 }
 
-static void block_disk(struct sim *sim, struct sim_machine *machine, uint64_t for_ms,
-                       const char *why)
+static void block_disk(struct sim *sim, struct sim_node *node, uint64_t for_ms, const char *why)
 {
-    if (machine->disk_busy_until_ms < sim->now_ms + for_ms)
-        machine->disk_busy_until_ms = sim->now_ms + for_ms;
-    sim_trace(sim, "m%u's disk is %s for %u ms", machine->index, why, (unsigned)for_ms);
+    if (node->disk_busy_until_ms < sim->now_ms + for_ms)
+        node->disk_busy_until_ms = sim->now_ms + for_ms;
+    sim_trace(sim, "m%u's disk is %s for %u ms", node->index, why, (unsigned)for_ms);
 }
 
-static void strike(struct sim *sim, enum sim_fault kind, struct sim_machine *machine)
+static void inject(struct sim *sim, enum sim_fault kind, struct sim_node *node)
 {
     bool spare = running_count(sim) * 3 > sim->options.nodes * 2;
     switch (kind) {
@@ -127,36 +125,36 @@ static void strike(struct sim *sim, enum sim_fault kind, struct sim_machine *mac
         partition(sim, kind);
         return;
     case SIM_FAULT_STALL:
-        fault_stall(sim, machine, draw(sim, 50, sim->mix.stall_max_ms));
+        fault_stall(sim, node, draw(sim, 50, sim->mix.stall_max_ms));
         return;
     case SIM_FAULT_CLOCK:
-        jump_clock(sim, machine);
+        jump_clock(sim, node);
         return;
     case SIM_FAULT_SLOW_DISK:
-        block_disk(sim, machine, draw(sim, 10, sim->mix.disk_max_ms / 4), "slow");
+        block_disk(sim, node, draw(sim, 10, sim->mix.disk_max_ms / 4), "slow");
         return;
     case SIM_FAULT_FULL_DISK:
-        block_disk(sim, machine, draw(sim, 1000, 1000 + sim->mix.disk_max_ms), "full");
+        block_disk(sim, node, draw(sim, 1000, 1000 + sim->mix.disk_max_ms), "full");
         return;
     case SIM_FAULT_CRASH:
         if (spare)
-            fault_crash(sim, machine, draw(sim, 100, sim->mix.down_max_ms));
+            fault_crash(sim, node, draw(sim, 100, sim->mix.down_max_ms));
         return;
     case SIM_FAULT_POWER:
         if (spare) {
-            machine_power_off(sim, machine);
-            schedule(sim, SIM_BOOT, machine->index, draw(sim, 500, sim->mix.down_max_ms));
+            node_power_off(sim, node);
+            schedule(sim, SIM_BOOT, node->index, draw(sim, 500, sim->mix.down_max_ms));
         }
         return;
     case SIM_FAULT_LOST_DISK:
         if (spare) {
-            machine_power_off(sim, machine);
-            promises_lose_disk(sim, machine);
-            schedule(sim, SIM_BOOT, machine->index, draw(sim, 500, sim->mix.down_max_ms));
+            node_power_off(sim, node);
+            durability_lose_disk(sim, node);
+            schedule(sim, SIM_BOOT, node->index, draw(sim, 500, sim->mix.down_max_ms));
         }
         return;
     case SIM_FAULT_RESTART:
-        fault_crash(sim, machine, draw(sim, 1, 20));
+        fault_crash(sim, node, draw(sim, 1, 20));
         return;
     case SIM_FAULT_ALL_RESTART:
         if (spare && draw(sim, 0, 3) == 0)
@@ -176,14 +174,14 @@ void faults_next(struct sim *sim)
 {
     if (sim->quiet)
         return;
-    struct sim_machine *machine = &sim->machines[draw(sim, 0, sim->options.nodes - 1)];
+    struct sim_node *node = &sim->nodes[draw(sim, 0, sim->options.nodes - 1)];
     enum sim_fault kind = (enum sim_fault)draw(sim, 0, SIM_FAULTS_COUNT);
     if (kind == SIM_FAULTS_COUNT || draw(sim, 0, 7) == 0) {
         sim_trace(sim, "the network is healed");
         fault_heal(sim);
     } else if (sim_has_fault(sim, kind)) {
         sim->result->faults++;
-        strike(sim, kind, machine);
+        inject(sim, kind, node);
     }
     schedule(sim, SIM_FAULT, 0, draw(sim, 50, sim->mix.gap_max_ms));
 }
@@ -194,13 +192,13 @@ void faults_end(struct sim *sim)
     sim->loss_ppm = sim->options.loss_ppm;
     fault_heal(sim);
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct sim_machine *machine = &sim->machines[i];
-        if (machine->brain == NULL)
+        struct sim_node *node = &sim->nodes[i];
+        if (node->core == NULL)
             schedule(sim, SIM_BOOT, i, draw(sim, 1, 1000));
-        if (machine->stalled)
+        if (node->stalled)
             schedule(sim, SIM_RESUME, i, draw(sim, 1, 1000));
         if (sim_has_fault(sim, SIM_FAULT_CLOCK))
-            machine->clock_skew_ms = (int64_t)draw(sim, 0, 100);
+            node->clock_skew_ms = (int64_t)draw(sim, 0, 100);
     }
     sim_trace(sim, "the faults stop");
 }

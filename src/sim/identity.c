@@ -43,12 +43,12 @@ static bool verify(const void *context, uint64_t node, struct bytes public_key,
 static const uint8_t unknown_field[] = {0xcd, 0xea, 0x60, 0x01};
 static const uint8_t unknown_message[] = {0x92, 0xcd, 0xea, 0x61, 0x81, 0x01, 0x01};
 
-struct bytes machine_news(void)
+struct bytes node_unknown_messages(void)
 {
     return (struct bytes){unknown_message, sizeof(unknown_message)};
 }
 
-uint64_t machine_memory_bytes(uint32_t index)
+uint64_t node_memory_bytes(uint32_t index)
 {
     return index % 4 == 3 ? SIM_MEMORY_SMALL_BYTES : SIM_MEMORY_BYTES;
 }
@@ -65,39 +65,38 @@ uint64_t machine_memory_bytes(uint32_t index)
         }                                                                                          \
     }
 /* Labels by zone. The second applies only to nodes with a fast disk. */
-static struct wire_pair labels[][2] = {LABELS("a"), LABELS("b"), LABELS("c")};
+static struct wire_label labels[][2] = {LABELS("a"), LABELS("b"), LABELS("c")};
 
-void machine_configure(struct sim *sim, struct sim_machine *machine, char name[static 16],
-                       struct brain_config *config)
+void node_configure(struct sim *sim, struct sim_node *node, char name[static 16],
+                    struct core_config *config)
 {
-    struct address address = sim_address(machine->index);
-    (void)snprintf(name, 16, "m%u", machine->index);
-    config->self.node = machine->node;
+    struct address address = sim_address(node->index);
+    (void)snprintf(name, 16, "m%u", node->index);
+    config->self.node = node->node_id;
     config->self.public_key =
-        (struct bytes){(const uint8_t *)&machine->node, sizeof(machine->node)};
-    config->signer = (struct signer){.context = &machine->node, .sign = sim_sign, .verify = verify};
-    config->self.generation = machine->generation;
+        (struct bytes){(const uint8_t *)&node->node_id, sizeof(node->node_id)};
+    config->signer = (struct signer){.context = &node->node_id, .sign = sim_sign, .verify = verify};
+    config->self.generation = node->generation;
     config->shared = sim->shared;
     config->self.name = text_bytes(name);
     memcpy(config->self.address.ip, address.ip, sizeof(address.ip));
     config->self.address.port = address.port;
-    config->self.capacity =
-        (struct wire_resources){.cpu_milli = SIM_CPU_MILLI,
-                                .memory_bytes = machine_memory_bytes(machine->index),
-                                .ephemeral_bytes = SIM_MEMORY_BYTES,
-                                .pods = SIM_PODS_MAX};
-    if (machine->newer)
+    config->self.capacity = (struct wire_resources){.cpu_milli = SIM_CPU_MILLI,
+                                                    .memory_bytes = node_memory_bytes(node->index),
+                                                    .ephemeral_bytes = SIM_MEMORY_BYTES,
+                                                    .pods = SIM_PODS_MAX};
+    if (node->newer)
         config->self.unknown = (struct bytes){unknown_field, sizeof(unknown_field)};
     config->seed = prng_next(&sim->prng);
-    config->self.labels = labels[sim_zone(machine->index)];
-    config->self.labels_count = sim_is_fast(machine->index) ? 2 : 1;
-    config->joining = sim->options.nodes > 1 && machine->index != 0;
+    config->self.labels = labels[sim_zone(node->index)];
+    config->self.labels_count = sim_is_fast(node->index) ? 2 : 1;
+    config->joining = sim->options.nodes > 1 && node->index != 0;
     /* Node 0 starts the cluster. The others use it and one random node as seeds. */
     if (sim->no_seeds)
         return;
-    if (machine->index != 0)
+    if (node->index != 0)
         config->seeds[config->seeds_count++] = sim_address(0);
-    if (machine->index > 1)
+    if (node->index > 1)
         config->seeds[config->seeds_count++] =
-            sim_address((uint32_t)prng_below(&sim->prng, machine->index));
+            sim_address((uint32_t)prng_below(&sim->prng, node->index));
 }

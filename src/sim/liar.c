@@ -16,15 +16,15 @@ void liar_next(struct sim *sim)
     sim_schedule(sim, &event);
 }
 
-static struct sim_machine *anybody(struct sim *sim)
+static struct sim_node *random_node(struct sim *sim)
 {
-    return &sim->machines[prng_below(&sim->liar_prng, sim->options.nodes)];
+    return &sim->nodes[prng_below(&sim->liar_prng, sim->options.nodes)];
 }
 
 /* Forges a newer record of the subject, with the attacker's signature or the old record's. */
-static void forge_record(struct sim *sim, const struct brain_member *subject, struct buf *lie)
+static void forge_record(struct sim *sim, const struct core_member *subject, struct buf *lie)
 {
-    const struct sim_machine *liar = &sim->machines[sim->options.nodes - 1];
+    const struct sim_node *liar = &sim->nodes[sim->options.nodes - 1];
     struct wire_member record = *subject->record;
     struct buf statement = BUF_INIT;
     uint8_t signature[SIGNER_SIGNATURE_BYTES];
@@ -47,14 +47,14 @@ static void forge_record(struct sim *sim, const struct brain_member *subject, st
     if (prng_below(&sim->liar_prng, 2) == 0) {
         record.signature = (struct bytes){.data = NULL};
         wire_member_encode(&record, &statement);
-        sim_sign(&liar->node, (struct bytes){statement.data, statement.size_bytes}, signature);
+        sim_sign(&liar->node_id, (struct bytes){statement.data, statement.size_bytes}, signature);
         record.signature = (struct bytes){signature, sizeof(signature)};
     }
     wire_put_member(lie, &record);
     buf_fini(&statement);
 }
 
-static void accuse(struct sim *sim, const struct brain_member *subject, struct buf *lie)
+static void accuse(struct sim *sim, const struct core_member *subject, struct buf *lie)
 {
     bool dead = prng_below(&sim->liar_prng, 2) == 0;
     const struct wire_accuse accusation = {
@@ -62,8 +62,8 @@ static void accuse(struct sim *sim, const struct brain_member *subject, struct b
         .generation = subject->record->generation,
         .incarnation = subject->record->incarnation,
         .status = dead ? WIRE_MEMBER_STATUS_DEAD : WIRE_MEMBER_STATUS_SUSPECT,
-        .accuser = anybody(sim)->node,
-        .refused = prng_below(&sim->liar_prng, 2) == 0,
+        .accuser = random_node(sim)->node_id,
+        .connection_refused = prng_below(&sim->liar_prng, 2) == 0,
     };
     if (accusation.accuser != accusation.subject)
         wire_put_accuse(lie, &accusation);
@@ -71,21 +71,21 @@ static void accuse(struct sim *sim, const struct brain_member *subject, struct b
 
 /* Forges a complete status of a nonexistent generation, which would invalidate all of the subject's
  * assignments. */
-static void forge_status(const struct brain_member *subject, struct buf *lie)
+static void forge_status(const struct core_member *subject, struct buf *lie)
 {
     const struct wire_node_status status = {.node = subject->node,
                                             .generation = subject->record->generation + 1,
                                             .seq = 1,
-                                            .claims_complete = true};
+                                            .assignments_complete = true};
     wire_put_node_status(lie, &status);
 }
 
-static bool check(void *context, const struct brain_member *member)
+static bool check(void *context, const struct core_member *member)
 {
     struct sim *sim = context;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (sim->machines[i].node == member->node &&
-            (member->record->generation > sim->machines[i].generation + INCARNATION_HONEST_MAX ||
+        if (sim->nodes[i].node_id == member->node &&
+            (member->record->generation > sim->nodes[i].generation + INCARNATION_HONEST_MAX ||
              member->record->incarnation > INCARNATION_HONEST_MAX ||
              (member->record->status == WIRE_MEMBER_STATUS_LEFT)))
             sim_break(sim, "a forged record of m%u was accepted: generation %llu, incarnation %u",
@@ -98,17 +98,17 @@ void liar_lie(struct sim *sim)
 {
     if (sim->quiet)
         return;
-    struct sim_machine *victim = anybody(sim);
-    const struct sim_machine *subject = anybody(sim);
-    const struct sim_machine *name = anybody(sim);
-    struct brain_member member;
+    struct sim_node *victim = random_node(sim);
+    const struct sim_node *subject = random_node(sim);
+    const struct sim_node *name = random_node(sim);
+    struct core_member member;
     struct buf lie = BUF_INIT;
     liar_next(sim);
     uint32_t liar = sim->options.nodes - 1; /* It may forge anything about itself. */
-    if (victim->brain == NULL || name == victim || victim->index == liar || subject->index == liar)
+    if (victim->core == NULL || name == victim || victim->index == liar || subject->index == liar)
         return;
-    brain_each_member(victim->brain, check, sim);
-    if (!brain_member(victim->brain, subject->node, &member) || member.record == NULL)
+    core_each_member(victim->core, check, sim);
+    if (!core_member(victim->core, subject->node_id, &member) || member.record == NULL)
         return;
     switch (prng_below(&sim->liar_prng, 3)) {
     case 0:
@@ -124,7 +124,7 @@ void liar_lie(struct sim *sim)
     struct sim_event event = {.kind = SIM_DATAGRAM,
                               .from = name->index,
                               .to = victim->index,
-                              .life = victim->life,
+                              .incarnation = victim->incarnation,
                               .at_ms = sim->now_ms + 1,
                               .address = sim_address(name->index)};
     if (lie.size_bytes > 0) {

@@ -112,7 +112,7 @@ static bool apply(const struct linear_operation *operation, struct state *state,
 /* Returns the earliest pending return. The next operation must have been called before it. */
 static uint64_t first_return(const struct search *search, uint64_t done)
 {
-    uint64_t first_us = LINEAR_NO_ANSWER;
+    uint64_t first_us = LINEAR_NO_RESPONSE;
     for (size_t i = 0; i < search->count; i++)
         if ((done >> i & 1) == 0 && search->operations[i].return_us < first_us)
             first_us = search->operations[i].return_us;
@@ -121,7 +121,7 @@ static uint64_t first_return(const struct search *search, uint64_t done)
 
 /* Among equivalent writes with unknown outcomes, only the earliest needs to be tried. Each of the
  * others would double the states. */
-static bool has_elder(const struct search *search, uint64_t done, size_t index)
+static bool has_earlier_equivalent(const struct search *search, uint64_t done, size_t index)
 {
     const struct linear_operation *operation = &search->operations[index];
     for (size_t i = 0; i < search->count; i++) {
@@ -152,7 +152,7 @@ static void push_next(struct search *search, struct stack *stack, const struct s
         struct state next = *state;
         if ((state->done >> i & 1) != 0 || is_maybe(operation) != maybes ||
             operation->call_us > first_us || !apply(operation, &next, search->jumps) ||
-            (maybes && has_elder(search, state->done, i)))
+            (maybes && has_earlier_equivalent(search, state->done, i)))
             continue;
         next.done |= UINT64_C(1) << i;
         if (!remember(search, &next))
@@ -202,7 +202,7 @@ enum linear_verdict linear_check(const struct linear_operation *operations, size
     struct search search = {.operations = operations, .count = count, .seen_capacity = 256};
     for (size_t i = 0; i < count; i++) {
         const struct linear_operation *operation = &operations[i];
-        ASSERT(is_maybe(operation) || operation->return_us != LINEAR_NO_ANSWER);
+        ASSERT(is_maybe(operation) || operation->return_us != LINEAR_NO_RESPONSE);
         search.jumps = search.jumps || operation->sequence >= LINEAR_JUMP_MIN ||
                        operation->kind == LINEAR_DELETE || operation->kind == LINEAR_MAYBE_DELETE;
         if (!is_maybe(operation))

@@ -12,8 +12,8 @@
 #define LINEAR_OPERATIONS_MAX 64
 /* The smallest ballot counter. A history without such a sequence or a deletion must count from
  * 1. */
-#define LINEAR_JUMP_MIN  (UINT64_C(1) << 40)
-#define LINEAR_NO_ANSWER UINT64_MAX
+#define LINEAR_JUMP_MIN    (UINT64_C(1) << 40)
+#define LINEAR_NO_RESPONSE UINT64_MAX
 
 enum linear_kind {
     LINEAR_READ,  /* Observed (`sequence`, `tag`) through a read or a conflict. */

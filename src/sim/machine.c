@@ -9,160 +9,158 @@
 #include "sim_internal.h"
 #include "stats.h"
 
-static uint64_t drifted_ms(const struct sim_machine *machine, uint64_t now_ms)
+static uint64_t drifted_ms(const struct sim_node *node, uint64_t now_ms)
 {
-    return (uint64_t)((int64_t)now_ms + (int64_t)now_ms * machine->drift_ppm / 1000000);
+    return (uint64_t)((int64_t)now_ms + (int64_t)now_ms * node->drift_ppm / 1000000);
 }
 
 /* Returns the first virtual time at which the node's clock shows `boot_ms`. */
-static uint64_t undrifted_ms(const struct sim_machine *machine, boot_ms_t boot_ms)
+static uint64_t undrifted_ms(const struct sim_node *node, boot_ms_t boot_ms)
 {
-    if (machine->drift_ppm == 0)
+    if (node->drift_ppm == 0)
         return boot_ms;
-    uint64_t now_ms = (uint64_t)((int64_t)boot_ms * 1000000 / (1000000 + machine->drift_ppm));
-    while (drifted_ms(machine, now_ms) >= boot_ms)
+    uint64_t now_ms = (uint64_t)((int64_t)boot_ms * 1000000 / (1000000 + node->drift_ppm));
+    while (drifted_ms(node, now_ms) >= boot_ms)
         now_ms--;
-    while (drifted_ms(machine, now_ms) < boot_ms)
+    while (drifted_ms(node, now_ms) < boot_ms)
         now_ms++;
     return now_ms;
 }
 
-static void notice(struct sim *sim, struct sim_machine *machine, const struct effect *effect)
+static void notice(struct sim *sim, struct sim_node *node, const struct effect *effect)
 {
     const char *key = (const char *)effect->key.data;
-    uint64_t node = 0;
+    uint64_t node_id = 0;
     if (effect->table == EFFECT_TABLE_OBJECT) {
-        check_object(sim, machine, key);
-        stats_object(sim, machine, key);
-        absences_check_object(sim, machine, key);
+        check_object(sim, node, key);
+        stats_object(sim, node, key);
+        absences_check_object(sim, node, key);
     } else if (effect->table == EFFECT_TABLE_MEMBER) {
         for (size_t i = 0; i < effect->key.size_bytes; i++)
-            node = node << 8 | effect->key.data[i];
-        stats_member(sim, machine, node);
-        check_rollout_member(sim, machine, node);
+            node_id = node_id << 8 | effect->key.data[i];
+        stats_member(sim, node, node_id);
+        check_rollout_member(sim, node, node_id);
     }
 }
 
-static void carry_out(struct sim *sim, struct sim_machine *machine, const struct effect *effect,
-                      struct buf *batch, uint64_t *sequence)
+static void apply_effect(struct sim *sim, struct sim_node *node, const struct effect *effect,
+                         struct buf *batch, uint64_t *sequence)
 {
     switch (effect->kind) {
     case EFFECT_DATAGRAM:
-        sim_send_datagram(sim, machine->index, effect);
+        sim_send_datagram(sim, node->index, effect);
         return;
     case EFFECT_STREAM:
-        if (!copies_receive(sim, machine->index, effect))
-            sim_send_stream(sim, machine->index, effect);
+        if (!copies_receive(sim, node->index, effect))
+            sim_send_stream(sim, node->index, effect);
         return;
     case EFFECT_WATCH:
-        sim_watch(sim, machine, effect);
+        sim_watch(sim, node, effect);
         return;
     case EFFECT_PERSIST:
         sim_disk_collect(batch, effect);
-        *sequence = machine->asked_sequence = effect->sequence;
+        *sequence = node->requested_sequence = effect->sequence;
         return;
     case EFFECT_POD_START:
-        sim_pods_start(sim, machine, effect);
+        sim_pods_start(sim, node, effect);
         return;
     case EFFECT_POD_STOP:
-        sim_pods_stop(sim, machine, effect);
+        sim_pods_stop(sim, node, effect);
         return;
     case EFFECT_POD_UNTIL:
-        sim_pods_limit(sim, machine, effect, undrifted_ms(machine, effect->until_boot_ms));
+        sim_pods_limit(sim, node, effect, undrifted_ms(node, effect->until_boot_ms));
         return;
     case EFFECT_REPLY:
         if (!leases_reply(sim, effect))
-            users_reply(sim, machine, effect);
+            users_reply(sim, node, effect);
         return;
     case EFFECT_NOTIFY:
-        notice(sim, machine, effect);
+        notice(sim, node, effect);
         return;
     case EFFECT_FATAL:
-        sim_break(sim, "node %u reports a fatal error: %s", machine->index,
+        sim_break(sim, "node %u reports a fatal error: %s", node->index,
                   (const char *)effect->text.data);
         return;
     case EFFECT_SERVICES:
-        (void)brain_services(machine->brain);
+        (void)core_services(node->core);
         return;
     case EFFECT_TRACK: /* There is no simulated server to track. */
     case EFFECT_KEYS:  /* The simulated network is not encrypted. */
         return;
     case EFFECT_TRACE:
-        sim_trace(sim, "m%u %s", machine->index, (const char *)effect->text.data);
+        sim_trace(sim, "m%u %s", node->index, (const char *)effect->text.data);
         return;
     }
     UNREACHABLE();
 }
 
-static void plan_wake(struct sim *sim, struct sim_machine *machine)
+static void plan_wake(struct sim *sim, struct sim_node *node)
 {
-    boot_ms_t deadline_ms = brain_deadline(machine->brain);
+    boot_ms_t deadline_ms = core_deadline(node->core);
     if (deadline_ms == BOOT_MS_NEVER)
         return;
-    deadline_ms = undrifted_ms(machine, deadline_ms);
+    deadline_ms = undrifted_ms(node, deadline_ms);
     if (deadline_ms < sim->now_ms)
         deadline_ms = sim->now_ms;
-    if (deadline_ms == machine->wake_at_ms)
+    if (deadline_ms == node->wake_at_ms)
         return;
-    machine->wake_at_ms = deadline_ms;
+    node->wake_at_ms = deadline_ms;
     struct sim_event event = {.kind = SIM_WAKE,
-                              .to = machine->index,
-                              .from = machine->index,
-                              .life = machine->life,
-                              .number = ++machine->wake_number,
+                              .to = node->index,
+                              .from = node->index,
+                              .incarnation = node->incarnation,
+                              .number = ++node->wake_number,
                               .at_ms = deadline_ms};
     sim_schedule(sim, &event);
 }
 
-struct instant machine_now(const struct sim *sim, const struct sim_machine *machine)
+struct instant node_now(const struct sim *sim, const struct sim_node *node)
 {
-    uint64_t boot_ms = drifted_ms(machine, sim->now_ms);
+    uint64_t boot_ms = drifted_ms(node, sim->now_ms);
     return (struct instant){.boot_ms = boot_ms,
-                            .wall_ms =
-                                SIM_EPOCH_WALL_MS + boot_ms + (uint64_t)machine->clock_skew_ms};
+                            .wall_ms = SIM_EPOCH_WALL_MS + boot_ms + (uint64_t)node->clock_skew_ms};
 }
 
-void machine_step(struct sim *sim, struct sim_machine *machine, const struct event *event)
+void node_step(struct sim *sim, struct sim_node *node, const struct event *event)
 {
     struct buf batch = BUF_INIT;
     uint64_t sequence = 0;
-    ASSERT(machine->brain != NULL);
+    ASSERT(node->core != NULL);
     sim->result->steps++;
     effects_clear(&sim->effects);
-    brain_step(machine->brain, machine_now(sim, machine), event, &sim->effects);
-    sim->hash = hash64_pair(sim->hash, sim->now_ms ^ (uint64_t)machine->index << 40);
+    core_step(node->core, node_now(sim, node), event, &sim->effects);
+    sim->hash = hash64_pair(sim->hash, sim->now_ms ^ (uint64_t)node->index << 40);
     sim->hash = effects_hash(&sim->effects, sim->hash);
     for (size_t i = 0; i < sim->effects.count; i++)
-        carry_out(sim, machine, &sim->effects.items[i], &batch, &sequence);
-    sim_disk_commit(sim, machine, &batch, sequence);
+        apply_effect(sim, node, &sim->effects.items[i], &batch, &sequence);
+    sim_disk_commit(sim, node, &batch, sequence);
     buf_fini(&batch);
-    plan_wake(sim, machine);
+    plan_wake(sim, node);
     /* Validate often enough to catch a violation near its cause, but rarely enough to stay fast. */
     if (sim->options.cron_runs == 0 && /* soak.c validates at each sample. */
         sim->result->steps % (sim->options.nodes <= SIM_SMALL_NODES ? 997 : 99991) == 0)
-        brain_validate(machine->brain);
+        core_validate(node->core);
 }
 
-void machine_boot(struct sim *sim, struct sim_machine *machine)
+void node_boot(struct sim *sim, struct sim_node *node)
 {
     char name[16];
-    if (machine->brain != NULL || !machine->powered)
+    if (node->core != NULL || !node->powered)
         return;
-    struct brain_config *config = MEM_NEW(struct brain_config);
-    machine->life++;
-    machine->generation++;
-    machine->wake_at_ms = BOOT_MS_NEVER;
-    machine_configure(sim, machine, name, config);
-    absences_configure(sim, machine, config);
+    struct core_config *config = MEM_NEW(struct core_config);
+    node->incarnation++;
+    node->generation++;
+    node->wake_at_ms = BOOT_MS_NEVER;
+    node_configure(sim, node, name, config);
+    absences_configure(sim, node, config);
     soak_configure(sim, config);
-    machine->brain = brain_new(config, machine_now(sim, machine));
+    node->core = core_new(config, node_now(sim, node));
     mem_free(config);
-    sim_trace(sim, "m%u starts its agent, generation %u", machine->index,
-              (unsigned)machine->generation);
-    sim_disk_restore(sim, machine);
-    machine_step(sim, machine, &(struct event){.kind = EVENT_START});
-    sim_pods_adopt(sim, machine);
-    machine_step(sim, machine, &(struct event){.kind = EVENT_ADOPTION_DONE});
+    sim_trace(sim, "m%u starts its agent, generation %u", node->index, (unsigned)node->generation);
+    sim_disk_restore(sim, node);
+    node_step(sim, node, &(struct event){.kind = EVENT_START});
+    sim_pods_adopt(sim, node);
+    node_step(sim, node, &(struct event){.kind = EVENT_ADOPTION_DONE});
 }
 
 static bool is_about_pod(enum sim_event_kind kind)
@@ -170,63 +168,63 @@ static bool is_about_pod(enum sim_event_kind kind)
     return kind == SIM_POD_READY || kind == SIM_POD_ENDED || kind == SIM_POD_GONE;
 }
 
-void machine_kill_agent(struct sim *sim, struct sim_machine *machine)
+void node_kill_agent(struct sim *sim, struct sim_node *node)
 {
-    if (machine->brain == NULL)
+    if (node->core == NULL)
         return;
-    sim_trace(sim, "m%u: the agent is killed", machine->index);
-    brain_free(machine->brain);
-    machine->brain = NULL;
-    machine->stalled = false;
-    sim_disk_die(sim, machine);
-    machine->life++;
-    machine->watched = SIM_NO_MACHINE;
-    if (machine->powered)
-        sim_hang_up(sim, machine);
-    memset(machine->is_shown, 0, sizeof(machine->is_shown));
-    for (size_t i = 0; i < machine->parked_count; i++) {
+    sim_trace(sim, "m%u: the agent is killed", node->index);
+    core_free(node->core);
+    node->core = NULL;
+    node->stalled = false;
+    sim_disk_die(sim, node);
+    node->incarnation++;
+    node->watched = SIM_NO_NODE;
+    if (node->powered)
+        sim_close_watches(sim, node);
+    memset(node->is_shown, 0, sizeof(node->is_shown));
+    for (size_t i = 0; i < node->parked_count; i++) {
         /* Pods keep running without the agent. */
-        if (is_about_pod(machine->parked[i].kind))
-            sim_pods_deliver(sim, machine, &machine->parked[i]);
-        sim_release(machine->parked[i].payload);
+        if (is_about_pod(node->parked[i].kind))
+            sim_pods_deliver(sim, node, &node->parked[i]);
+        sim_release(node->parked[i].payload);
     }
-    machine->parked_count = 0;
+    node->parked_count = 0;
 }
 
-void machine_power_off(struct sim *sim, struct sim_machine *machine)
+void node_power_off(struct sim *sim, struct sim_node *node)
 {
-    leases_power_off(sim, machine);
-    sim_trace(sim, "m%u loses power", machine->index);
-    machine->powered = false;
-    machine_kill_agent(sim, machine);
-    sim_pods_lose(machine);
+    leases_power_off(sim, node);
+    sim_trace(sim, "m%u loses power", node->index);
+    node->powered = false;
+    node_kill_agent(sim, node);
+    sim_pods_lose(node);
 }
 
-static void park(struct sim_machine *machine, const struct sim_event *event)
+static void park(struct sim_node *node, const struct sim_event *event)
 {
-    MEM_GROW(machine->parked, machine->parked_count, machine->parked_capacity);
-    machine->parked[machine->parked_count++] = *event;
+    MEM_GROW(node->parked, node->parked_count, node->parked_capacity);
+    node->parked[node->parked_count++] = *event;
 }
 
-static void resume(struct sim *sim, struct sim_machine *machine)
+static void resume(struct sim *sim, struct sim_node *node)
 {
-    struct sim_event *parked = machine->parked;
-    size_t parked_count = machine->parked_count;
-    machine->parked = NULL;
-    machine->parked_count = machine->parked_capacity = 0;
-    machine->stalled = false;
-    sim_trace(sim, "m%u resumes", machine->index);
-    machine->wake_at_ms = BOOT_MS_NEVER;
-    machine_step(sim, machine, &(struct event){.kind = EVENT_TIMER});
+    struct sim_event *parked = node->parked;
+    size_t parked_count = node->parked_count;
+    node->parked = NULL;
+    node->parked_count = node->parked_capacity = 0;
+    node->stalled = false;
+    sim_trace(sim, "m%u resumes", node->index);
+    node->wake_at_ms = BOOT_MS_NEVER;
+    node_step(sim, node, &(struct event){.kind = EVENT_TIMER});
     for (size_t i = 0; i < parked_count; i++)
-        machine_deliver(sim, machine, &parked[i]);
+        node_deliver(sim, node, &parked[i]);
     mem_free(parked);
 }
 
-static void deliver_now(struct sim *sim, struct sim_machine *machine, const struct sim_event *event)
+static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim_event *event)
 {
     struct event out = {.address = event->address, .payload = event->payload};
-    out.node = sim->machines[event->from].node;
+    out.node = sim->nodes[event->from].node_id;
     switch (event->kind) {
     case SIM_DATAGRAM:
         out.kind = EVENT_DATAGRAM;
@@ -242,74 +240,74 @@ static void deliver_now(struct sim *sim, struct sim_machine *machine, const stru
         out.kind = EVENT_WATCH_LOST;
         out.node = event->number;
         break;
-    case SIM_REFUSED:
+    case SIM_REJECTED:
         out.kind = EVENT_UNREACHABLE;
         out.refused = true;
         break;
     case SIM_PERSISTED:
-        sim_disk_apply(sim, machine, event->payload);
-        machine->persisted_sequence = event->number;
+        sim_disk_apply(sim, node, event->payload);
+        node->persisted_sequence = event->number;
         out = (struct event){.kind = EVENT_PERSISTED, .sequence = event->number};
         break;
     default:
-        if (event->number != machine->wake_number)
+        if (event->number != node->wake_number)
             return;
-        machine->wake_at_ms = BOOT_MS_NEVER;
+        node->wake_at_ms = BOOT_MS_NEVER;
         out = (struct event){.kind = EVENT_TIMER};
         break;
     }
-    machine_step(sim, machine, &out);
+    node_step(sim, node, &out);
 }
 
-void machine_deliver(struct sim *sim, struct sim_machine *machine, const struct sim_event *event)
+void node_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event)
 {
     if (event->kind == SIM_POD_UNTIL) {
-        sim_pods_expire(sim, machine, event);
+        sim_pods_expire(sim, node, event);
     } else if (event->kind == SIM_BOOT) {
-        if (event->life != machine->life)
+        if (event->incarnation != node->incarnation)
             return; /* It has been started in the meantime. */
-        machine->powered = true;
-        machine_boot(sim, machine);
+        node->powered = true;
+        node_boot(sim, node);
     } else if (event->kind == SIM_RESUME) {
-        if (machine->stalled && machine->brain != NULL)
-            resume(sim, machine);
+        if (node->stalled && node->core != NULL)
+            resume(sim, node);
     } else if (is_about_pod(event->kind)) {
-        if (machine->stalled) {
-            park(machine, event);
+        if (node->stalled) {
+            park(node, event);
             return;
         }
-        sim_pods_deliver(sim, machine, event);
-    } else if (machine->brain != NULL && event->life == machine->life) {
-        if (machine->stalled) {
-            park(machine, event);
+        sim_pods_deliver(sim, node, event);
+    } else if (node->core != NULL && event->incarnation == node->incarnation) {
+        if (node->stalled) {
+            park(node, event);
             return;
         }
-        deliver_now(sim, machine, event);
+        deliver_now(sim, node, event);
     }
     sim_release(event->payload);
 }
 
-void machine_init(struct sim *sim, uint32_t index)
+void node_init(struct sim *sim, uint32_t index)
 {
-    struct sim_machine *machine = &sim->machines[index];
-    machine->index = index;
-    machine->node = hash64(&index, sizeof(index), 77) | 1;
-    machine->generation = 1000;
-    machine->powered = true;
-    machine->watched = SIM_NO_MACHINE;
-    machine->clock_skew_ms = (int64_t)prng_below(&sim->prng, 100);
-    RB_INIT(&machine->disk);
-    RB_INIT(&machine->pods);
-    RB_INIT(&machine->slots);
-    RB_INIT(&machine->deleted);
+    struct sim_node *node = &sim->nodes[index];
+    node->index = index;
+    node->node_id = hash64(&index, sizeof(index), 77) | 1;
+    node->generation = 1000;
+    node->powered = true;
+    node->watched = SIM_NO_NODE;
+    node->clock_skew_ms = (int64_t)prng_below(&sim->prng, 100);
+    RB_INIT(&node->disk);
+    RB_INIT(&node->pods);
+    RB_INIT(&node->slots);
+    RB_INIT(&node->deleted);
 }
 
-void machine_fini(struct sim *sim, struct sim_machine *machine)
+void node_fini(struct sim *sim, struct sim_node *node)
 {
-    brain_free(machine->brain);
-    sim_pods_lose(machine);
-    machine_lose_disk(sim, machine);
-    for (size_t i = 0; i < machine->parked_count; i++)
-        sim_release(machine->parked[i].payload);
-    mem_free(machine->parked);
+    core_free(node->core);
+    sim_pods_lose(node);
+    node_lose_disk(sim, node);
+    for (size_t i = 0; i < node->parked_count; i++)
+        sim_release(node->parked[i].payload);
+    mem_free(node->parked);
 }

@@ -299,7 +299,7 @@ static bool run_one(const struct command *command, struct sim_options options)
     if (options.script != NULL || options.cron_runs > 0 || options.csv != NULL ||
         command->svg_path != NULL)
         return run_measured(command, options);
-    sim_run_apart(&options, &result);
+    sim_run_in_child(&options, &result);
     bool broken = result.broken;
     if (broken)
         print_broken(&options, &result);

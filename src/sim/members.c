@@ -14,28 +14,27 @@
 /* Time after the faults for agents to start, compare clocks and receive all writes. */
 #define SPREAD_MS 5000
 
-bool members_has(const struct wire_claim *claim)
+bool statefulset_has(const struct wire_assignment *assignment)
 {
-    return claim->workload_key.size_bytes == strlen(KEY) &&
-           memcmp(claim->workload_key.data, KEY, strlen(KEY)) == 0;
+    return assignment->workload_key.size_bytes == strlen(KEY) &&
+           memcmp(assignment->workload_key.data, KEY, strlen(KEY)) == 0;
 }
 
-static void request(struct sim *sim, struct sim_machine *machine, enum brain_verb verb,
-                    struct bytes body)
+static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, struct bytes body)
 {
     struct event event = {
         .kind = EVENT_REQUEST,
         .request = {.id = ++sim->requests, .verb = verb, .key = KEY, .body = body}};
-    machine_step(sim, machine, &event);
+    node_step(sim, node, &event);
 }
 
-static void apply(struct sim *sim, struct sim_machine *machine)
+static void apply(struct sim *sim, struct sim_node *node)
 {
     char text[1024];
-    struct spec_objects objects;
-    struct spec_issues issues;
-    uint32_t replicas = (uint32_t)prng_between(&sim->member_prng, 1, MEMBERS_MAX);
-    sim->sets_count += prng_below(&sim->member_prng, 2) == 0;
+    struct model_objects objects;
+    struct model_issues issues;
+    uint32_t replicas = (uint32_t)prng_between(&sim->statefulset_prng, 1, MEMBERS_MAX);
+    sim->sets_count += prng_below(&sim->statefulset_prng, 2) == 0;
     int size = snprintf(
         text, sizeof(text),
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"s\"},"
@@ -44,78 +43,81 @@ static void apply(struct sim *sim, struct sim_machine *machine)
         "\"containers\":[{\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
         replicas, sim->options.seed % 2 == 0 ? "Parallel" : "OrderedReady", sim->sets_count);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(spec_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 && objects.count == 1);
-    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", KEY, machine->index, replicas,
+    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
+    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", KEY, node->index, replicas,
               sim->sets_count);
     request(
-        sim, machine, BRAIN_APPLY,
+        sim, node, CORE_APPLY,
         (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
 }
 
-void members_write(struct sim *sim, struct sim_machine *machine)
+void statefulset_write(struct sim *sim, struct sim_node *node)
 {
-    uint64_t choice = prng_below(&sim->member_prng, 16);
+    uint64_t choice = prng_below(&sim->statefulset_prng, 16);
     if (choice == 0) {
-        sim_trace(sim, "user deletes %s at m%u", KEY, machine->index);
-        request(sim, machine, BRAIN_DELETE, (struct bytes){.data = NULL});
+        sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
+        request(sim, node, CORE_DELETE, (struct bytes){.data = NULL});
     } else if (choice < 6) {
-        apply(sim, machine);
+        apply(sim, node);
     }
 }
 
 /* Lost disks may have destroyed the voter majority, so that no pod of the set can start. The user
  * then deletes the set, once all nodes know its newest version. */
-void members_faults_end(struct sim *sim)
+void statefulset_faults_end(struct sim *sim)
 {
-    struct sim_machine *machine =
-        promises_broke_disks(sim) && sim_run_until(sim, sim->now_ms + SPREAD_MS) ? users_pick(sim)
-                                                                                 : NULL;
-    if (machine != NULL)
-        request(sim, machine, BRAIN_DELETE, (struct bytes){.data = NULL});
+    struct sim_node *node =
+        durability_lost_disks(sim) && sim_run_until(sim, sim->now_ms + SPREAD_MS) ? users_pick(sim)
+                                                                                  : NULL;
+    if (node != NULL)
+        request(sim, node, CORE_DELETE, (struct bytes){.data = NULL});
 }
 
-void members_pod_started(struct sim *sim, const struct sim_machine *machine,
-                         const struct wire_claim *claim)
+void statefulset_pod_started(struct sim *sim, const struct sim_node *node,
+                             const struct wire_assignment *assignment)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        for (struct sim_pod *pod = sim_pods_first(&sim->machines[i]); pod != NULL;
+        for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
              pod = sim_pods_next(pod))
-            if (pod->is_member && !pod->late && pod->slot.ordinal == claim->slot.ordinal &&
-                memcmp(pod->uid, claim->pod_uid, sizeof(pod->uid)) != 0)
-                sim_break(sim, "invariant 3: m%u starts %.*s, which still runs on m%u",
-                          machine->index, (int)claim->pod_name.size_bytes,
-                          (const char *)claim->pod_name.data, i);
+            if (pod->in_statefulset && !pod->late &&
+                pod->slot.ordinal == assignment->slot.ordinal &&
+                memcmp(pod->uid, assignment->pod_uid, sizeof(pod->uid)) != 0)
+                sim_break(sim, "invariant 3: m%u starts %.*s, which still runs on m%u", node->index,
+                          (int)assignment->pod_name.size_bytes,
+                          (const char *)assignment->pod_name.data, i);
 }
 
 struct members {
-    const struct brain_object *object; /* NULL if there is none. */
-    struct spec_workload spec;
+    const struct core_object *object; /* NULL if there is none. */
+    struct model_workload spec;
     uint32_t counts[MEMBERS_MAX];
     /* Describes a pod that is outdated, not Ready or unwanted; "" if there is none. */
     char stale[SIM_REASON_BYTES / 2];
 };
 
-static bool note_pod(void *context, const struct wire_claim *claim)
+static bool note_pod(void *context, const struct wire_assignment *assignment)
 {
     struct members *members = context;
-    if (!members_has(claim))
+    if (!statefulset_has(assignment))
         return true;
-    bool wanted =
-        members->object != NULL && claim->slot.ordinal < members->spec.replicas &&
-        memcmp(claim->slot.workload_uid, members->object->uid, sizeof(members->object->uid)) == 0;
+    bool wanted = members->object != NULL && assignment->slot.ordinal < members->spec.replicas &&
+                  memcmp(assignment->slot.workload_uid, members->object->uid,
+                         sizeof(members->object->uid)) == 0;
     if (wanted)
-        members->counts[claim->slot.ordinal]++;
-    if (wanted && claim->ready && claim->template_hash == members->spec.template_hash)
+        members->counts[assignment->slot.ordinal]++;
+    if (wanted && assignment->ready && assignment->template_hash == members->spec.template_hash)
         return true;
     (void)snprintf(members->stale, sizeof(members->stale), "%.*s on %016llx is %s, %s: %.*s",
-                   (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
-                   (unsigned long long)claim->node, wire_claim_state_name(claim->state),
-                   !wanted        ? "unwanted"
-                   : claim->ready ? "old"
-                                  : "not Ready",
-                   (int)claim->message.size_bytes, (const char *)claim->message.data);
+                   (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
+                   (unsigned long long)assignment->node,
+                   wire_assignment_state_name(assignment->state),
+                   !wanted             ? "unwanted"
+                   : assignment->ready ? "old"
+                                       : "not Ready",
+                   (int)assignment->message.size_bytes, (const char *)assignment->message.data);
     return true;
 }
 
@@ -123,13 +125,13 @@ static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
 {
     struct members members = {.object = NULL};
     struct error error = ERROR_INIT;
-    struct brain_object object;
-    struct brain *brain = sim->machines[observer].brain;
-    if (brain_object(brain, KEY, &object)) {
-        ASSERT(spec_workload_decode(object.body, &members.spec, &error) == 0);
+    struct core_object object;
+    struct core *core = sim->nodes[observer].core;
+    if (core_object(core, KEY, &object)) {
+        ASSERT(model_workload_decode(object.body, &members.spec, &error) == 0);
         members.object = &object;
     }
-    brain_each_claim(brain, note_pod, &members);
+    core_each_assignment(core, note_pod, &members);
     bool settled = members.stale[0] == '\0';
     if (!settled)
         (void)snprintf(reason, SIM_REASON_BYTES, "according to m%u, %s", observer, members.stale);
@@ -139,14 +141,14 @@ static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
             (void)snprintf(reason, SIM_REASON_BYTES, "s-%u has %u pods according to m%u", i,
                            members.counts[i], observer);
     }
-    spec_workload_fini(&members.spec);
+    model_workload_fini(&members.spec);
     return settled;
 }
 
-bool members_settled(struct sim *sim, char *reason)
+bool statefulset_settled(struct sim *sim, char *reason)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (sim->machines[i].brain != NULL && !is_settled(sim, i, reason))
+        if (sim->nodes[i].core != NULL && !is_settled(sim, i, reason))
             return false;
     return true;
 }

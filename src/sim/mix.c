@@ -77,7 +77,7 @@ void mix_init(struct sim *sim)
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         int32_t drift_ppm = (int32_t)draw(&prng, 0, 20000) - 10000;
         bool newer = prng_below(&prng, 3) == 0;
-        sim->machines[i].drift_ppm = sim_has_fault(sim, SIM_FAULT_DRIFT) ? drift_ppm : 0;
-        sim->machines[i].newer = newer && sim_has_fault(sim, SIM_FAULT_VERSIONS);
+        sim->nodes[i].drift_ppm = sim_has_fault(sim, SIM_FAULT_DRIFT) ? drift_ppm : 0;
+        sim->nodes[i].newer = newer && sim_has_fault(sim, SIM_FAULT_VERSIONS);
     }
 }

@@ -9,22 +9,22 @@
 #define LATENCY_MIN_MS 0
 #define LATENCY_MAX_MS 3
 /* A newer node appends its unknown message only to payloads up to this size. */
-#define NEWS_BELOW_BYTES 1100
+#define UPDATES_BELOW_BYTES 1100
 /* How long a connection attempt to an unreachable node takes. */
 #define CONNECT_TIMEOUT_MS 3000
 
-struct address sim_address(uint32_t machine)
+struct address sim_address(uint32_t node)
 {
     struct address address = {.port = SIM_PORT};
     address.ip[10] = address.ip[11] = 0xff;
     address.ip[12] = 10;
-    address.ip[13] = (uint8_t)(machine >> 16);
-    address.ip[14] = (uint8_t)(machine >> 8);
-    address.ip[15] = (uint8_t)machine;
+    address.ip[13] = (uint8_t)(node >> 16);
+    address.ip[14] = (uint8_t)(node >> 8);
+    address.ip[15] = (uint8_t)node;
     return address;
 }
 
-static uint32_t machine_at(const struct sim *sim, const struct address *address)
+static uint32_t node_at(const struct sim *sim, const struct address *address)
 {
     uint32_t index =
         (uint32_t)address->ip[13] << 16 | (uint32_t)address->ip[14] << 8 | address->ip[15];
@@ -32,18 +32,19 @@ static uint32_t machine_at(const struct sim *sim, const struct address *address)
     return index;
 }
 
-struct sim_machine *sim_machine_of(const struct sim *sim, const struct brain_member *member)
+struct sim_node *sim_node_of(const struct sim *sim, const struct core_member *member)
 {
     struct address address;
     memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
-    return &sim->machines[machine_at(sim, &address)];
+    return &sim->nodes[node_at(sim, &address)];
 }
 
 bool sim_reaches(const struct sim *sim, uint32_t from, uint32_t to)
 {
-    if (!sim->machines[from].powered || !sim->machines[to].powered)
+    if (!sim->nodes[from].powered || !sim->nodes[to].powered)
         return false;
-    if (sim->side[from] == sim->side[to] || !sim->cut || from == sim->bridge || to == sim->bridge)
+    if (sim->side[from] == sim->side[to] || !sim->partitioned || from == sim->bridge ||
+        to == sim->bridge)
         return true;
     return sim->one_way && sim->side[from] < sim->side[to];
 }
@@ -62,53 +63,53 @@ static struct sim_event event_to(const struct sim *sim, enum sim_event_kind kind
                               .from = from,
                               .to = to,
                               .at_ms = sim->now_ms + in_ms,
-                              .life = sim->machines[to].life,
+                              .incarnation = sim->nodes[to].incarnation,
                               .address = sim_address(from)};
 }
 
-static struct bytes payload_of(const struct sim_machine *machine, struct bytes payload)
+static struct bytes payload_of(const struct sim_node *node, struct bytes payload)
 {
-    struct bytes news = machine_news();
-    if (!machine->newer || payload.size_bytes > NEWS_BELOW_BYTES)
+    struct bytes updates = node_unknown_messages();
+    if (!node->newer || payload.size_bytes > UPDATES_BELOW_BYTES)
         return sim_copy(payload);
-    uint8_t *data = mem_alloc(1, payload.size_bytes + news.size_bytes);
+    uint8_t *data = mem_alloc(1, payload.size_bytes + updates.size_bytes);
     memcpy(data, payload.data, payload.size_bytes);
-    memcpy(data + payload.size_bytes, news.data, news.size_bytes);
-    return (struct bytes){data, payload.size_bytes + news.size_bytes};
+    memcpy(data + payload.size_bytes, updates.data, updates.size_bytes);
+    return (struct bytes){data, payload.size_bytes + updates.size_bytes};
 }
 
 void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effect)
 {
-    uint32_t to = machine_at(sim, &effect->address);
+    uint32_t to = node_at(sim, &effect->address);
     sim->result->datagrams++;
     sim->result->datagram_bytes += effect->payload.size_bytes;
     bool lost = prng_chance_ppm(&sim->prng, sim->loss_ppm);
     bool twice = prng_chance_ppm(&sim->prng, sim->mix.duplicate_ppm);
     if (lost || !sim_reaches(sim, from, to))
         return;
-    if (sim->machines[to].brain == NULL) { /* The host reports the closed port. */
+    if (sim->nodes[to].core == NULL) { /* The host reports the closed port. */
         if (sim_reaches(sim, to, from)) {
-            struct sim_event refused = event_to(sim, SIM_REFUSED, to, from, latency_ms(sim));
-            sim_schedule(sim, &refused);
+            struct sim_event rejected = event_to(sim, SIM_REJECTED, to, from, latency_ms(sim));
+            sim_schedule(sim, &rejected);
         }
         return;
     }
     for (int i = 0; i <= (int)twice; i++) {
         struct sim_event event = event_to(sim, SIM_DATAGRAM, from, to, latency_ms(sim));
-        event.payload = payload_of(&sim->machines[from], effect->payload);
+        event.payload = payload_of(&sim->nodes[from], effect->payload);
         sim_schedule(sim, &event);
     }
 }
 
 void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect)
 {
-    uint32_t to = machine_at(sim, &effect->address);
+    uint32_t to = node_at(sim, &effect->address);
     sim->result->streams++;
     sim->result->stream_bytes += effect->payload.size_bytes;
     bool both = sim_reaches(sim, from, to) && sim_reaches(sim, to, from);
-    if (both && sim->machines[to].brain != NULL) {
+    if (both && sim->nodes[to].core != NULL) {
         struct sim_event event = event_to(sim, SIM_STREAM, from, to, 1 + latency_ms(sim));
-        event.payload = payload_of(&sim->machines[from], effect->payload);
+        event.payload = payload_of(&sim->nodes[from], effect->payload);
         sim_schedule(sim, &event);
         return;
     }
@@ -126,30 +127,29 @@ static void lose_watch(struct sim *sim, uint32_t watcher, uint32_t watched, uint
     sim_schedule(sim, &lost);
 }
 
-void sim_watch(struct sim *sim, struct sim_machine *machine, const struct effect *effect)
+void sim_watch(struct sim *sim, struct sim_node *node, const struct effect *effect)
 {
-    machine->watched = SIM_NO_MACHINE;
+    node->watched = SIM_NO_NODE;
     if (effect->node == 0)
         return;
-    uint32_t to = machine_at(sim, &effect->address);
-    bool both = sim_reaches(sim, machine->index, to) && sim_reaches(sim, to, machine->index);
-    if (both && sim->machines[to].brain != NULL && sim->machines[to].node == effect->node)
-        machine->watched = to;
+    uint32_t to = node_at(sim, &effect->address);
+    bool both = sim_reaches(sim, node->index, to) && sim_reaches(sim, to, node->index);
+    if (both && sim->nodes[to].core != NULL && sim->nodes[to].node_id == effect->node)
+        node->watched = to;
     else
-        lose_watch(sim, machine->index, to, effect->node,
-                   both ? latency_ms(sim) : CONNECT_TIMEOUT_MS);
+        lose_watch(sim, node->index, to, effect->node, both ? latency_ms(sim) : CONNECT_TIMEOUT_MS);
 }
 
 /* An unreachable watcher is never notified, which is acceptable because watches are only an
  * optimization. */
-void sim_hang_up(struct sim *sim, const struct sim_machine *machine)
+void sim_close_watches(struct sim *sim, const struct sim_node *node)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct sim_machine *watcher = &sim->machines[i];
-        if (watcher->brain == NULL || watcher->watched != machine->index)
+        struct sim_node *watcher = &sim->nodes[i];
+        if (watcher->core == NULL || watcher->watched != node->index)
             continue;
-        watcher->watched = SIM_NO_MACHINE;
-        if (sim_reaches(sim, machine->index, i))
-            lose_watch(sim, i, machine->index, machine->node, latency_ms(sim));
+        watcher->watched = SIM_NO_NODE;
+        if (sim_reaches(sim, node->index, i))
+            lose_watch(sim, i, node->index, node->node_id, latency_ms(sim));
     }
 }

@@ -36,40 +36,41 @@ static struct sim_once *once_of(struct sim *sim)
 
 /* ---- Users */
 
-static void apply_pod(struct sim *sim, struct sim_machine *machine, uint32_t number, uint64_t image)
+static void apply_pod(struct sim *sim, struct sim_node *node, uint32_t number, uint64_t image)
 {
     char key[64], text[512];
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     (void)snprintf(key, sizeof(key), POD_PREFIX "%u", number);
     (void)snprintf(
         text, sizeof(text),
         "{apiVersion: v1, kind: Pod, metadata: {name: o%u}, spec: {restartPolicy: Never, "
         "containers: [{name: c, image: 'i:%u'}]}}",
         number, (unsigned)image);
-    ASSERT(spec_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0 && objects.count == 1);
-    sim_trace(sim, "user applies %s at m%u: i:%u", key, machine->index, (unsigned)image);
+    ASSERT(model_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
+    sim_trace(sim, "user applies %s at m%u: i:%u", key, node->index, (unsigned)image);
     const struct bytes body = {(const uint8_t *)objects.items[0].canonical,
                                objects.items[0].size_bytes};
-    machine_step(
-        sim, machine,
+    node_step(
+        sim, node,
         &(struct event){
             .kind = EVENT_REQUEST,
-            .request = {.id = ++sim->requests, .verb = BRAIN_APPLY, .key = key, .body = body}});
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+            .request = {.id = ++sim->requests, .verb = CORE_APPLY, .key = key, .body = body}});
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
 }
 
-uint32_t once_create(struct sim *sim, struct sim_machine *machine, bool ends)
+uint32_t once_create(struct sim *sim, struct sim_node *node, bool ends)
 {
     uint32_t number = once_of(sim)->pods_count++;
     ASSERT(number < PODS_MAX);
     sim->once->is_endless[number] = !ends;
-    apply_pod(sim, machine, number, 0);
+    apply_pod(sim, node, number, 0);
     return number;
 }
 
-void once_create_cronjob(struct sim *sim, struct sim_machine *machine, const char *policy,
+void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *policy,
                          uint32_t parallelism)
 {
     char text[512];
@@ -79,31 +80,30 @@ void once_create_cronjob(struct sim *sim, struct sim_machine *machine, const cha
                    "parallelism: %u, completions: %u, template: {spec: {restartPolicy: Never, "
                    "containers: [{name: c, image: 'i:0'}]}}}}}}",
                    policy, parallelism, parallelism);
-    jobs_create(sim, machine, CRONJOB_KEY, text);
+    jobs_create(sim, node, CRONJOB_KEY, text);
 }
 
-static bool find_pod(const struct sim_machine *machine, uint32_t number,
-                     struct brain_object *ret_object)
+static bool find_pod(const struct sim_node *node, uint32_t number, struct core_object *ret_object)
 {
     char key[64];
     (void)snprintf(key, sizeof(key), POD_PREFIX "%u", number);
-    return machine->brain != NULL && brain_object(machine->brain, key, ret_object);
+    return node->core != NULL && core_object(node->core, key, ret_object);
 }
 
 void once_write(struct sim *sim)
 {
     struct sim_once *once = once_of(sim);
-    struct sim_machine *machine = users_pick(sim);
-    struct brain_object object;
-    if (machine == NULL || sim->writes_left == 0)
+    struct sim_node *node = users_pick(sim);
+    struct core_object object;
+    if (node == NULL || sim->writes_left == 0)
         return;
     sim->writes_left--;
     if (once->pods_count == 0)
-        once_create_cronjob(sim, machine, "Forbid", 1 + (uint32_t)(sim->options.seed % 2));
-    else if (prng_below(&sim->job_prng, 4) == 0 && find_pod(machine, once->pods_count - 1, &object))
-        apply_pod(sim, machine, once->pods_count - 1, sim->requests);
+        once_create_cronjob(sim, node, "Forbid", 1 + (uint32_t)(sim->options.seed % 2));
+    else if (prng_below(&sim->job_prng, 4) == 0 && find_pod(node, once->pods_count - 1, &object))
+        apply_pod(sim, node, once->pods_count - 1, sim->requests);
     if (once->pods_count < PODS_MAX - PODS_SPARE)
-        (void)once_create(sim, machine, true);
+        (void)once_create(sim, node, true);
 }
 
 /* ---- Pod starts */
@@ -114,35 +114,37 @@ static bool has_prefix(struct bytes key, const char *prefix)
 }
 
 static void check_overlap(struct sim *sim, const struct sim_pod *pod,
-                          const struct wire_claim *claim)
+                          const struct wire_assignment *assignment)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        for (struct sim_pod *other = sim_pods_first(&sim->machines[i]); other != NULL;
+        for (struct sim_pod *other = sim_pods_first(&sim->nodes[i]); other != NULL;
              other = sim_pods_next(other)) {
             bool same_run = memcmp(other->slot.workload_uid, pod->slot.workload_uid, 16) == 0;
-            if (other != pod && other->is_run && !other->finished && !other->late &&
+            if (other != pod && other->is_cron_run && !other->finished && !other->late &&
                 (!same_run || other->slot.ordinal == pod->slot.ordinal))
                 sim_break(sim, "invariant 46: %.*s starts while %s runs on m%u",
-                          (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
+                          (int)assignment->pod_name.size_bytes,
+                          (const char *)assignment->pod_name.data,
                           same_run ? "another pod of its slot" : "another run", i);
         }
 }
 
-uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod, const struct wire_claim *claim)
+uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod,
+                          const struct wire_assignment *assignment)
 {
-    pod->is_run = has_prefix(claim->workload_key, RUN_PREFIX);
-    if (pod->is_run && sim->options.cron_runs > 0)
+    pod->is_cron_run = has_prefix(assignment->workload_key, RUN_PREFIX);
+    if (pod->is_cron_run && sim->options.cron_runs > 0)
         return prng_between(&sim->job_prng, 300, 2000);
-    if (pod->is_run) {
-        check_overlap(sim, pod, claim);
+    if (pod->is_cron_run) {
+        check_overlap(sim, pod, assignment);
         once_of(sim)->run_started_ms = sim->now_ms;
         return prng_between(&sim->job_prng, 10000, 80000);
     }
-    if (!has_prefix(claim->workload_key, POD_PREFIX))
+    if (!has_prefix(assignment->workload_key, POD_PREFIX))
         return 0;
     uint32_t number = 0;
-    for (size_t i = strlen(POD_PREFIX); i < claim->workload_key.size_bytes; i++)
-        number = number * 10 + (uint32_t)(claim->workload_key.data[i] - '0');
+    for (size_t i = strlen(POD_PREFIX); i < assignment->workload_key.size_bytes; i++)
+        number = number * 10 + (uint32_t)(assignment->workload_key.data[i] - '0');
     if (sim->once->has_started[number])
         sim_break(sim, "invariant 45: Pod o%u starts a second time", number);
     sim->once->has_started[number] = true;
@@ -151,12 +153,12 @@ uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod, const struct wir
 
 /* ---- After the faults */
 
-bool once_has_ended(struct sim_machine *machine, uint32_t number, const char *phase)
+bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase)
 {
-    struct brain_object object;
-    if (!find_pod(machine, number, &object))
+    struct core_object object;
+    if (!find_pod(node, number, &object))
         return phase == NULL; /* It was lost before it reached a disk. */
-    json_t *status = brain_workload_status(machine->brain, object.uid);
+    json_t *status = core_workload_status(node->core, object.uid);
     const char *shown = field_text(status, "phase");
     bool ended = phase != NULL ? strcmp(shown, phase) == 0
                                : strcmp(shown, "Succeeded") == 0 || strcmp(shown, "Failed") == 0;
@@ -166,11 +168,10 @@ bool once_has_ended(struct sim_machine *machine, uint32_t number, const char *ph
 
 static bool is_settled(struct sim *sim, uint64_t since_ms, char *reason)
 {
-    struct brain_object object;
+    struct core_object object;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (uint32_t number = 0; number < sim->once->pods_count; number++)
-            if (sim->machines[i].brain == NULL ||
-                !once_has_ended(&sim->machines[i], number, NULL)) {
+            if (sim->nodes[i].core == NULL || !once_has_ended(&sim->nodes[i], number, NULL)) {
                 (void)snprintf(reason, SIM_REASON_BYTES,
                                "invariant 45: Pod o%u has not terminated according to m%u", number,
                                i);
@@ -178,8 +179,8 @@ static bool is_settled(struct sim *sim, uint64_t since_ms, char *reason)
             }
     (void)snprintf(reason, SIM_REASON_BYTES, "invariant 46: the CronJob no longer runs");
     /* Lost disks may have destroyed the voter majority. */
-    return sim->once->run_started_ms > since_ms || promises_broke_disks(sim) ||
-           !brain_object(sim->machines[0].brain, CRONJOB_KEY, &object);
+    return sim->once->run_started_ms > since_ms || durability_lost_disks(sim) ||
+           !core_object(sim->nodes[0].core, CRONJOB_KEY, &object);
 }
 
 void once_settle(struct sim *sim)
@@ -191,6 +192,6 @@ void once_settle(struct sim *sim)
         if (sim->now_ms > since_ms + SETTLE_MS)
             sim_break(sim, "%s", reason);
     sim->result->settled_ms = sim->now_ms - since_ms;
-    if (!sim->result->broken && !promises_broke_disks(sim))
+    if (!sim->result->broken && !durability_lost_disks(sim))
         check_waits(sim);
 }

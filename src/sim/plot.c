@@ -63,9 +63,9 @@ static double most_of(const struct stats_sample *sample)
 }
 
 static void draw_samples(const struct panel *panel, const struct stats *stats, sample_value value,
-                         const char *colour)
+                         const char *color)
 {
-    (void)fprintf(panel->file, "<polyline fill=\"none\" stroke=\"%s\" points=\"", colour);
+    (void)fprintf(panel->file, "<polyline fill=\"none\" stroke=\"%s\" points=\"", color);
     for (size_t i = 0; i < stats->samples_count; i++)
         (void)fprintf(panel->file, "%.1f,%.1f ",
                       x_of(panel, (double)stats->samples[i].at_ms / 1000),

@@ -9,113 +9,113 @@
 #include "sim_internal.h"
 
 /* A requested deletion, acknowledged or not. */
-struct sim_doom {
+struct sim_deletion {
     uint8_t uid[16];
     uint64_t hlc; /* An upper bound on the deletion's version. */
 };
 
-struct sim_promise {
+struct sim_acked_write {
     struct wire_version version; /* The newest acknowledged version; `hlc` is 0 if none. */
     uint8_t uid[16];
-    struct sim_doom *dooms;
-    size_t dooms_count, dooms_capacity;
+    struct sim_deletion *deletions;
+    size_t deletions_count, deletions_capacity;
 };
 
-struct sim_promises {
+struct sim_durability {
     bool loses_disks;
     uint32_t lost_disks;
-    struct sim_promise of[SIM_WORKLOADS_MAX];
+    struct sim_acked_write of[SIM_WORKLOADS_MAX];
 };
 
-void promises_init(struct sim *sim)
+void durability_init(struct sim *sim)
 {
-    sim->promises = MEM_NEW(struct sim_promises);
-    sim->promises->loses_disks = sim->options.nodes >= 3 && sim_has_fault(sim, SIM_FAULT_LOST_DISK);
+    sim->durability = MEM_NEW(struct sim_durability);
+    sim->durability->loses_disks =
+        sim->options.nodes >= 3 && sim_has_fault(sim, SIM_FAULT_LOST_DISK);
 }
 
-void promises_free(struct sim *sim)
+void durability_free(struct sim *sim)
 {
     for (size_t i = 0; i < SIM_WORKLOADS_MAX; i++)
-        mem_free(sim->promises->of[i].dooms);
-    mem_free(sim->promises);
+        mem_free(sim->durability->of[i].deletions);
+    mem_free(sim->durability);
 }
 
-enum brain_ack promises_level(struct sim *sim)
+enum core_ack durability_level(struct sim *sim)
 {
-    if (sim->promises->loses_disks)
-        return prng_below(&sim->write_prng, 4) == 0 ? BRAIN_ACK_ALL : BRAIN_ACK_MAJORITY;
-    return (enum brain_ack)prng_below(&sim->write_prng, 3);
+    if (sim->durability->loses_disks)
+        return prng_below(&sim->write_prng, 4) == 0 ? CORE_ACK_ALL : CORE_ACK_MAJORITY;
+    return (enum core_ack)prng_below(&sim->write_prng, 3);
 }
 
 /* The node returns with a new ID, because its key was on the disk. Node 0 is exempt, because it has
  * no seed to rejoin through. */
-void promises_lose_disk(struct sim *sim, struct sim_machine *machine)
+void durability_lose_disk(struct sim *sim, struct sim_node *node)
 {
-    struct sim_promises *promises = sim->promises;
-    ASSERT(machine->brain == NULL);
-    if (!promises->loses_disks || machine->index == 0 ||
-        promises->lost_disks >= (sim->options.nodes - 1) / 2)
+    struct sim_durability *durability = sim->durability;
+    ASSERT(node->core == NULL);
+    if (!durability->loses_disks || node->index == 0 ||
+        durability->lost_disks >= (sim->options.nodes - 1) / 2)
         return;
-    promises->lost_disks++;
-    sim_trace(sim, "m%u loses its disk", machine->index);
-    machine_lose_disk(sim, machine);
-    machine->node = hash64_pair(machine->node, promises->lost_disks) | 1;
+    durability->lost_disks++;
+    sim_trace(sim, "m%u loses its disk", node->index);
+    node_lose_disk(sim, node);
+    node->node_id = hash64_pair(node->node_id, durability->lost_disks) | 1;
 }
 
-bool promises_broke_disks(const struct sim *sim)
+bool durability_lost_disks(const struct sim *sim)
 {
-    return sim->promises->lost_disks > 0;
+    return sim->durability->lost_disks > 0;
 }
 
-void promises_deleting(struct sim *sim, uint32_t workload, const uint8_t uid[static 16])
+void durability_deleting(struct sim *sim, uint32_t workload, const uint8_t uid[static 16])
 {
-    struct sim_promise *promise = &sim->promises->of[workload];
-    MEM_GROW(promise->dooms, promise->dooms_count, promise->dooms_capacity);
-    struct sim_doom *doom = &promise->dooms[promise->dooms_count++];
-    memcpy(doom->uid, uid, sizeof(doom->uid));
-    doom->hlc = UINT64_MAX;
+    struct sim_acked_write *acked = &sim->durability->of[workload];
+    MEM_GROW(acked->deletions, acked->deletions_count, acked->deletions_capacity);
+    struct sim_deletion *deletion = &acked->deletions[acked->deletions_count++];
+    memcpy(deletion->uid, uid, sizeof(deletion->uid));
+    deletion->hlc = UINT64_MAX;
 }
 
-void promises_deletion_sent(struct sim *sim, uint32_t workload, uint64_t hlc)
+void durability_deletion_sent(struct sim *sim, uint32_t workload, uint64_t hlc)
 {
-    struct sim_promise *promise = &sim->promises->of[workload];
-    ASSERT(promise->dooms_count > 0);
-    promise->dooms[promise->dooms_count - 1].hlc = hlc;
+    struct sim_acked_write *acked = &sim->durability->of[workload];
+    ASSERT(acked->deletions_count > 0);
+    acked->deletions[acked->deletions_count - 1].hlc = hlc;
 }
 
-bool promises_is_doomed(const struct sim *sim, uint32_t workload, const uint8_t uid[static 16])
+bool durability_is_deleting(const struct sim *sim, uint32_t workload, const uint8_t uid[static 16])
 {
-    const struct sim_promise *promise = &sim->promises->of[workload];
-    for (size_t i = 0; i < promise->dooms_count; i++)
-        if (memcmp(promise->dooms[i].uid, uid, sizeof(promise->dooms[i].uid)) == 0)
+    const struct sim_acked_write *acked = &sim->durability->of[workload];
+    for (size_t i = 0; i < acked->deletions_count; i++)
+        if (memcmp(acked->deletions[i].uid, uid, sizeof(acked->deletions[i].uid)) == 0)
             return true;
     return false;
 }
 
-void promises_acknowledged(struct sim *sim, uint32_t workload, const struct wire_object *object)
+void durability_acknowledged(struct sim *sim, uint32_t workload, const struct wire_object *object)
 {
-    struct sim_promise *promise = &sim->promises->of[workload];
-    if (object->version.hlc < promise->version.hlc ||
-        (object->version.hlc == promise->version.hlc &&
-         object->version.node <= promise->version.node))
+    struct sim_acked_write *acked = &sim->durability->of[workload];
+    if (object->version.hlc < acked->version.hlc ||
+        (object->version.hlc == acked->version.hlc && object->version.node <= acked->version.node))
         return;
-    promise->version =
+    acked->version =
         (struct wire_version){.hlc = object->version.hlc, .node = object->version.node};
-    memcpy(promise->uid, object->uid, sizeof(promise->uid));
+    memcpy(acked->uid, object->uid, sizeof(acked->uid));
 }
 
 /* Checks that the acknowledged version or a newer one exists, unless a user deleted it. */
-void promises_check(struct sim *sim, const struct sim_machine *machine, uint32_t workload)
+void durability_check(struct sim *sim, const struct sim_node *node, uint32_t workload)
 {
-    const struct sim_promise *promise = &sim->promises->of[workload];
-    struct brain_object object;
-    bool kept = promise->version.hlc == 0 ||
-                (brain_object(machine->brain, sim->workloads[workload].key, &object) &&
-                 object.version.hlc >= promise->version.hlc);
-    for (size_t i = 0; i < promise->dooms_count; i++)
-        kept = kept || promise->dooms[i].hlc >= promise->version.hlc ||
-               memcmp(promise->dooms[i].uid, promise->uid, sizeof(promise->uid)) == 0;
+    const struct sim_acked_write *acked = &sim->durability->of[workload];
+    struct core_object object;
+    bool kept = acked->version.hlc == 0 ||
+                (core_object(node->core, sim->workloads[workload].key, &object) &&
+                 object.version.hlc >= acked->version.hlc);
+    for (size_t i = 0; i < acked->deletions_count; i++)
+        kept = kept || acked->deletions[i].hlc >= acked->version.hlc ||
+               memcmp(acked->deletions[i].uid, acked->uid, sizeof(acked->uid)) == 0;
     if (!kept)
-        sim_break(sim, "invariant 5: m%u lost an acknowledged write of %s", machine->index,
+        sim_break(sim, "invariant 5: m%u lost an acknowledged write of %s", node->index,
                   sim->workloads[workload].key);
 }

@@ -11,22 +11,22 @@ bool sim_wants_fast(uint32_t workload)
     return workload % 3 == 2;
 }
 
-bool sim_is_fast(uint32_t machine)
+bool sim_is_fast(uint32_t node)
 {
-    return machine % 2 == 0;
+    return node % 2 == 0;
 }
 
 /* Invariant 12: hard constraints are never violated. */
-void check_constraints(struct sim *sim, const struct sim_machine *machine,
-                       const struct wire_claim *claim)
+void check_constraints(struct sim *sim, const struct sim_node *node,
+                       const struct wire_assignment *assignment)
 {
     for (uint32_t i = 0; i < sim->workloads_count; i++) {
         const char *key = sim->workloads[i].key;
-        if (strlen(key) == claim->workload_key.size_bytes &&
-            memcmp(key, claim->workload_key.data, claim->workload_key.size_bytes) == 0 &&
-            sim_wants_fast(i) && !sim_is_fast(machine->index))
+        if (strlen(key) == assignment->workload_key.size_bytes &&
+            memcmp(key, assignment->workload_key.data, assignment->workload_key.size_bytes) == 0 &&
+            sim_wants_fast(i) && !sim_is_fast(node->index))
             sim_break(sim, "invariant 12: m%u runs a pod of %s, which its selector excludes",
-                      machine->index, key);
+                      node->index, key);
     }
 }
 
@@ -34,44 +34,44 @@ struct ready_slots {
     bool ready[1024];
 };
 
-static bool note_ready(void *context, const struct wire_claim *claim)
+static bool note_ready(void *context, const struct wire_assignment *assignment)
 {
     struct ready_slots *slots = context;
-    if (claim->ready && claim->slot.ordinal < 1024)
-        slots->ready[claim->slot.ordinal] = true;
+    if (assignment->ready && assignment->slot.ordinal < 1024)
+        slots->ready[assignment->slot.ordinal] = true;
     return true;
 }
 
-static void check_workload(struct sim *sim, struct sim_machine *machine, const char *key)
+static void check_workload(struct sim *sim, struct sim_node *node, const char *key)
 {
-    struct brain_object object;
-    struct spec_workload spec;
+    struct core_object object;
+    struct model_workload spec;
     struct error error = ERROR_INIT;
     struct ready_slots slots = {.ready = {false}};
     uint8_t uid[16];
     char text[512];
-    if (!brain_object(machine->brain, key, &object) ||
-        spec_workload_decode(object.body, &spec, &error) < 0)
+    if (!core_object(node->core, key, &object) ||
+        model_workload_decode(object.body, &spec, &error) < 0)
         return;
     memcpy(uid, object.uid, sizeof(uid));
-    brain_each_claim_of(machine->brain, uid, note_ready, &slots);
+    core_each_assignment_of(node->core, uid, note_ready, &slots);
     for (uint32_t i = 0; i < spec.replicas && i < 1024; i++) {
-        (void)brain_why_pending(machine->brain, uid, i, text, sizeof(text));
+        (void)core_why_pending(node->core, uid, i, text, sizeof(text));
         if (!slots.ready[i] && text[0] == '\0')
             sim_break(sim, "invariant 17: m%u gives no reason why slot %u of %s is pending",
-                      machine->index, i, key);
+                      node->index, i, key);
     }
-    spec_workload_fini(&spec);
+    model_workload_fini(&spec);
 }
 
-static bool backs_off(const struct sim *sim, struct brain *brain)
+static bool backs_off(const struct sim *sim, struct core *core)
 {
-    struct brain_object object;
+    struct core_object object;
     char text[512];
     for (uint32_t i = 0; i < sim->workloads_count; i++) {
-        bool there = brain_object(brain, sim->workloads[i].key, &object);
+        bool there = core_object(core, sim->workloads[i].key, &object);
         for (uint32_t k = 0; there && k < sim->workloads[i].replicas; k++)
-            if (strstr(brain_why_pending(brain, object.uid, k, text, sizeof(text)), "back-off") !=
+            if (strstr(core_why_pending(core, object.uid, k, text, sizeof(text)), "back-off") !=
                 NULL)
                 return true;
     }
@@ -81,7 +81,7 @@ static bool backs_off(const struct sim *sim, struct brain *brain)
 bool sim_backs_off(const struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (sim->machines[i].brain != NULL && backs_off(sim, sim->machines[i].brain))
+        if (sim->nodes[i].core != NULL && backs_off(sim, sim->nodes[i].core))
             return true;
     return false;
 }
@@ -89,9 +89,9 @@ bool sim_backs_off(const struct sim *sim)
 void check_reasons(struct sim *sim)
 {
     uint32_t number = (uint32_t)prng_below(&sim->prng, sim->options.nodes);
-    struct sim_machine *machine = &sim->machines[number];
-    if (machine->brain == NULL || machine->stalled || sim->workloads_count == 0)
+    struct sim_node *node = &sim->nodes[number];
+    if (node->core == NULL || node->stalled || sim->workloads_count == 0)
         return;
     uint32_t workload = (uint32_t)prng_below(&sim->prng, sim->workloads_count);
-    check_workload(sim, machine, sim->workloads[workload].key);
+    check_workload(sim, node, sim->workloads[workload].key);
 }

@@ -33,9 +33,9 @@ static const struct {
               "\"labelSelector\":{\"matchLabels\":{\"app\":\"even\"}}}],"},
 };
 
-uint32_t sim_zone(uint32_t machine)
+uint32_t sim_zone(uint32_t node)
 {
-    return machine % ZONES_COUNT;
+    return node % ZONES_COUNT;
 }
 
 static void key_of(enum ruled ruled, char key[static 64])
@@ -43,33 +43,33 @@ static void key_of(enum ruled ruled, char key[static 64])
     (void)snprintf(key, 64, PREFIX "%s", table[ruled].name);
 }
 
-bool rules_has(const struct wire_claim *claim)
+bool affinity_has(const struct wire_assignment *assignment)
 {
     char key[64];
     for (enum ruled i = 0; i < RULED_COUNT; i++) {
         key_of(i, key);
-        if (claim->workload_key.size_bytes == strlen(key) &&
-            memcmp(claim->workload_key.data, key, strlen(key)) == 0)
+        if (assignment->workload_key.size_bytes == strlen(key) &&
+            memcmp(assignment->workload_key.data, key, strlen(key)) == 0)
             return true;
     }
     return false;
 }
 
-static void request(struct sim *sim, struct sim_machine *machine, enum brain_verb verb,
-                    const char *key, struct bytes body)
+static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, const char *key,
+                    struct bytes body)
 {
     struct event event = {
         .kind = EVENT_REQUEST,
         .request = {.id = ++sim->requests, .verb = verb, .key = key, .body = body}};
-    machine_step(sim, machine, &event);
+    node_step(sim, node, &event);
 }
 
 /* Sets maxUnavailable, because a rule may leave no place for a new pod until an old one stops. */
-static void apply(struct sim *sim, struct sim_machine *machine, enum ruled ruled, uint32_t replicas)
+static void apply(struct sim *sim, struct sim_node *node, enum ruled ruled, uint32_t replicas)
 {
     char text[1024], key[64];
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     const char *name = table[ruled].name;
     int size = snprintf(
         text, sizeof(text),
@@ -78,54 +78,55 @@ static void apply(struct sim *sim, struct sim_machine *machine, enum ruled ruled
         "\"selector\":{\"matchLabels\":{\"app\":\"%s\"}},\"template\":{"
         "\"metadata\":{\"labels\":{\"app\":\"%s\"}},\"spec\":{%s\"containers\":[{"
         "\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
-        name, replicas, name, name, table[ruled].rule, ++sim->rules_count / 3);
+        name, replicas, name, name, table[ruled].rule, ++sim->affinity_writes_count / 3);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(spec_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 && objects.count == 1);
+    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
     key_of(ruled, key);
-    sim_trace(sim, "user applies %s at m%u: %u replicas", key, machine->index, replicas);
+    sim_trace(sim, "user applies %s at m%u: %u replicas", key, node->index, replicas);
     request(
-        sim, machine, BRAIN_APPLY, key,
+        sim, node, CORE_APPLY, key,
         (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
 }
 
-void rules_write(struct sim *sim, struct sim_machine *machine)
+void affinity_write(struct sim *sim, struct sim_node *node)
 {
-    enum ruled ruled = (enum ruled)prng_below(&sim->rule_prng, RULED_COUNT);
-    uint64_t choice = prng_below(&sim->rule_prng, 12);
-    struct brain_object object;
+    enum ruled ruled = (enum ruled)prng_below(&sim->affinity_prng, RULED_COUNT);
+    uint64_t choice = prng_below(&sim->affinity_prng, 12);
+    struct core_object object;
     char key[64];
     key_of(ruled, key);
     uint32_t replicas_max = table[ruled].replicas_max;
     if (ruled == APART && sim->options.nodes < replicas_max)
         replicas_max = sim->options.nodes;
-    if (choice == 0 && brain_object(machine->brain, key, &object)) {
-        sim_trace(sim, "user deletes %s at m%u", key, machine->index);
-        request(sim, machine, BRAIN_DELETE, key, (struct bytes){.data = NULL});
+    if (choice == 0 && core_object(node->core, key, &object)) {
+        sim_trace(sim, "user deletes %s at m%u", key, node->index);
+        request(sim, node, CORE_DELETE, key, (struct bytes){.data = NULL});
     } else if (choice < 6) {
-        apply(sim, machine, ruled, (uint32_t)prng_between(&sim->rule_prng, 1, replicas_max));
+        apply(sim, node, ruled, (uint32_t)prng_between(&sim->affinity_prng, 1, replicas_max));
     }
 }
 
 struct placed {
     struct sim *sim;
-    struct spec_workload spec;
+    struct model_workload spec;
     uint32_t counts[SLOTS_MAX]; /* Assignments per slot. */
     uint32_t zones[ZONES_COUNT];
     bool stale; /* A pod is not Ready, outdated or unwanted. */
 };
 
-static bool note_pod(void *context, const struct wire_claim *claim)
+static bool note_pod(void *context, const struct wire_assignment *assignment)
 {
     struct placed *placed = context;
-    bool known = claim->slot.ordinal < placed->spec.replicas;
-    placed->stale = placed->stale || !known || !claim->ready ||
-                    claim->template_hash != placed->spec.template_hash;
+    bool known = assignment->slot.ordinal < placed->spec.replicas;
+    placed->stale = placed->stale || !known || !assignment->ready ||
+                    assignment->template_hash != placed->spec.template_hash;
     if (known)
-        placed->counts[claim->slot.ordinal]++;
+        placed->counts[assignment->slot.ordinal]++;
     for (uint32_t i = 0; i < placed->sim->options.nodes; i++)
-        if (placed->sim->machines[i].node == claim->node)
+        if (placed->sim->nodes[i].node_id == assignment->node)
             placed->zones[sim_zone(i)]++;
     return true;
 }
@@ -136,7 +137,7 @@ static bool holds(const struct sim *sim, enum ruled ruled, const struct placed *
     bool lonely = false;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         uint32_t count = placed->zones[sim_zone(i)];
-        if (sim->machines[i].brain == NULL)
+        if (sim->nodes[i].core == NULL)
             continue;
         most = count > most ? count : most;
         least = count < least ? count : least;
@@ -149,14 +150,14 @@ static bool is_settled(struct sim *sim, uint32_t observer, enum ruled ruled, cha
 {
     struct placed placed = {.sim = sim};
     struct error error = ERROR_INIT;
-    struct brain_object object;
+    struct core_object object;
     char key[64];
     key_of(ruled, key);
-    struct brain *brain = sim->machines[observer].brain;
-    if (!brain_object(brain, key, &object))
+    struct core *core = sim->nodes[observer].core;
+    if (!core_object(core, key, &object))
         return true;
-    ASSERT(spec_workload_decode(object.body, &placed.spec, &error) == 0);
-    brain_each_claim_of(brain, object.uid, note_pod, &placed);
+    ASSERT(model_workload_decode(object.body, &placed.spec, &error) == 0);
+    core_each_assignment_of(core, object.uid, note_pod, &placed);
     bool settled = !placed.stale;
     for (uint32_t i = 0; i < placed.spec.replicas; i++)
         settled = settled && placed.counts[i] == 1;
@@ -166,15 +167,15 @@ static bool is_settled(struct sim *sim, uint32_t observer, enum ruled ruled, cha
                        "%s %s according to m%u: %u replicas, with %u, %u and %u pods per zone", key,
                        settled ? "violates its rule (invariant 21)" : "is not settled", observer,
                        placed.spec.replicas, placed.zones[0], placed.zones[1], placed.zones[2]);
-    spec_workload_fini(&placed.spec);
+    model_workload_fini(&placed.spec);
     return settled && right;
 }
 
-bool rules_settled(struct sim *sim, char *reason)
+bool affinity_settled(struct sim *sim, char *reason)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (enum ruled ruled = 0; ruled < RULED_COUNT; ruled++)
-            if (sim->machines[i].brain != NULL && !is_settled(sim, i, ruled, reason))
+            if (sim->nodes[i].core != NULL && !is_settled(sim, i, ruled, reason))
                 return false;
     return true;
 }

@@ -14,7 +14,7 @@
     "\"name\":\"c\",\"image\":\"i:0\",\"resources\":{\"requests\":{\"cpu\":\"100m\",\"memory\":"   \
     "\"128Mi\"}}}]}}}"
 
-void runs_write(struct sim *sim, struct sim_machine *machine, uint32_t number)
+void runs_write(struct sim *sim, struct sim_node *node, uint32_t number)
 {
     char key[64], text[1024];
     (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", number);
@@ -23,27 +23,27 @@ void runs_write(struct sim *sim, struct sim_machine *machine, uint32_t number)
                    "\"name\":\"j%u\"},\"spec\":{\"steps\":[" STEP(
                        "b", "\"after\":[\"a\"],") "," STEP("a", "") "]}}",
                    number);
-    sim_trace(sim, "user creates %s at m%u", key, machine->index);
-    jobs_create(sim, machine, key, text);
+    sim_trace(sim, "user creates %s at m%u", key, node->index);
+    jobs_create(sim, node, key, text);
 }
 
-bool runs_settled(const struct sim_machine *machine, uint32_t number, char *reason)
+bool runs_settled(const struct sim_node *node, uint32_t number, char *reason)
 {
-    struct spec_key key;
-    struct brain_object object;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(text, sizeof(text), KEY_PREFIX "%u", number);
-    if (machine->brain == NULL || !brain_object(machine->brain, text, &object) ||
-        !spec_key_parse(text, &key))
+    if (node->core == NULL || !core_object(node->core, text, &object) ||
+        !model_key_parse(text, &key))
         return true;
-    spec_progress_key(&key, SPEC_KIND_PIPELINERUNPROGRESS, object.uid);
+    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, object.uid);
     json_t *json = NULL;
-    if (brain_object(machine->brain, spec_key_format(&key, text), &object))
+    if (core_object(node->core, model_key_format(&key, text), &object))
         json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     bool succeeded = strcmp(field_text(json, "status.phase"), "Succeeded") == 0;
     json_decref(json);
     if (!succeeded)
         (void)snprintf(reason, SIM_REASON_BYTES, KEY_PREFIX "%u has not succeeded according to m%u",
-                       number, machine->index);
+                       number, node->index);
     return succeeded;
 }

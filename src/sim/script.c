@@ -25,10 +25,10 @@ struct reader {
     bool failed;
 };
 
-static void complain(struct reader *reader, const char *format, ...)
+static void report_error(struct reader *reader, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-static void complain(struct reader *reader, const char *format, ...)
+static void report_error(struct reader *reader, const char *format, ...)
 {
     va_list arguments;
     if (reader->failed)
@@ -47,7 +47,7 @@ static const char *take(struct reader *reader, const char *what)
 {
     if (reader->at < reader->words_count)
         return reader->words[reader->at++];
-    complain(reader, "expected %s at the end of the line", what);
+    report_error(reader, "expected %s at the end of the line", what);
     return "";
 }
 
@@ -62,7 +62,7 @@ static void take_word(struct reader *reader, const char *word)
 {
     const char *found = take(reader, word);
     if (strcmp(found, word) != 0)
-        complain(reader, "found '%s', expected '%s'", found, word);
+        report_error(reader, "found '%s', expected '%s'", found, word);
 }
 
 static double parse(struct reader *reader, const char *word, const char **ret_unit)
@@ -70,7 +70,7 @@ static double parse(struct reader *reader, const char *word, const char **ret_un
     char *end = NULL;
     double number = strtod(word, &end);
     if (word[0] < '0' || word[0] > '9')
-        complain(reader, "'%s' is not a number", word);
+        report_error(reader, "'%s' is not a number", word);
     *ret_unit = end;
     return number;
 }
@@ -81,7 +81,7 @@ static uint64_t take_count(struct reader *reader, const char *what, uint64_t max
     const char *unit = "";
     double number = parse(reader, word, &unit);
     if (!reader->failed && (*unit != '\0' || number < 1 || number > (double)max))
-        complain(reader, "'%s' is not %s from 1 to %llu", word, what, (unsigned long long)max);
+        report_error(reader, "'%s' is not %s from 1 to %llu", word, what, (unsigned long long)max);
     return reader->failed ? 1 : (uint64_t)number;
 }
 
@@ -91,9 +91,9 @@ static uint64_t take_time(struct reader *reader)
     const char *unit = "";
     double number = parse(reader, word, &unit);
     if (strcmp(unit, "ms") != 0 && strcmp(unit, "s") != 0)
-        complain(reader, "'%s' is not a time such as 300ms or 2.5s", word);
+        report_error(reader, "'%s' is not a time such as 300ms or 2.5s", word);
     if (number > 86400)
-        complain(reader, "'%s' is more than a day", word);
+        report_error(reader, "'%s' is more than a day", word);
     return reader->failed ? 0 : (uint64_t)(number * (unit[0] == 's' ? 1000 : 1) + 0.5);
 }
 
@@ -112,7 +112,8 @@ static bool parse_range(struct reader *reader, const char *word, struct script_s
     if (*end != '\0' && *end != ',')
         return false;
     if (first > last || last >= reader->script->nodes)
-        complain(reader, "'%s' is outside the range m0 to m%u", word, reader->script->nodes - 1);
+        report_error(reader, "'%s' is outside the range m0 to m%u", word,
+                     reader->script->nodes - 1);
     set->ranges[set->ranges_count].first = (uint32_t)first;
     set->ranges[set->ranges_count++].last = (uint32_t)last;
     return *end == '\0' || parse_range(reader, end + 1, set);
@@ -122,7 +123,7 @@ static void take_set(struct reader *reader)
 {
     struct script_statement *statement = reader->statement;
     if (statement->sets_count == SCRIPT_SETS_MAX) {
-        complain(reader, "more than %d sides", SCRIPT_SETS_MAX);
+        report_error(reader, "more than %d sides", SCRIPT_SETS_MAX);
         return;
     }
     struct script_set *set = &statement->sets[statement->sets_count++];
@@ -135,8 +136,9 @@ static void take_set(struct reader *reader)
         set->random_count =
             (uint32_t)take_count(reader, "a number of nodes", reader->script->nodes);
     else if (!parse_range(reader, word, set))
-        complain(reader, "'%s' is not all, same, random COUNT, or a list of nodes such as m3,m5-m9",
-                 word);
+        report_error(reader,
+                     "'%s' is not all, same, random COUNT, or a list of nodes such as m3,m5-m9",
+                     word);
 }
 
 /* ---- Statements */
@@ -160,7 +162,7 @@ static void read_loss(struct reader *reader)
     const char *unit = "";
     double percent = parse(reader, word, &unit);
     if (strcmp(unit, "%") != 0 || percent > 100)
-        complain(reader, "'%s' is not a percentage such as 10%%", word);
+        report_error(reader, "'%s' is not a percentage such as 10%%", word);
     reader->statement->number = (uint64_t)(percent * 10000 + 0.5);
 }
 
@@ -181,10 +183,10 @@ static void read_await(struct reader *reader)
     while (number < CONDITIONS_COUNT && strcmp(conditions[number].name, word) != 0)
         number++;
     if (number == CONDITIONS_COUNT) {
-        complain(reader,
-                 "unknown condition '%s'; use agreed, first-dead, all-dead, restart-seen, "
-                 "delivered or settled",
-                 word);
+        report_error(reader,
+                     "unknown condition '%s'; use agreed, first-dead, all-dead, restart-seen, "
+                     "delivered or settled",
+                     word);
         return;
     }
     reader->statement->condition = (enum script_condition)number;
@@ -200,7 +202,7 @@ static void read_absences(struct reader *reader)
 {
     reader->statement->count = take_count(reader, "a number of rounds", 1000);
     if (reader->script->nodes < ABSENCES_NODES_MIN)
-        complain(reader, "absences needs at least %d nodes", ABSENCES_NODES_MIN);
+        report_error(reader, "absences needs at least %d nodes", ABSENCES_NODES_MIN);
 }
 
 static void read_expect(struct reader *reader)
@@ -212,7 +214,7 @@ static void read_expect(struct reader *reader)
     while (stats_metric_names[known] != NULL && strcmp(stats_metric_names[known], metric) != 0)
         known++;
     if (stats_metric_names[known] == NULL) {
-        complain(reader, "unknown metric '%s'; see docs/simulator.md", metric);
+        report_error(reader, "unknown metric '%s'; see docs/simulator.md", metric);
         return;
     }
     (void)snprintf(statement->metric, sizeof(statement->metric), "%s", metric);
@@ -221,14 +223,14 @@ static void read_expect(struct reader *reader)
         if (strcmp(comparisons[i], comparison) == 0)
             statement->comparison = comparison[0];
     if (statement->comparison == 0)
-        complain(reader, "'%s' is not <=, >= or =", comparison);
+        report_error(reader, "'%s' is not <=, >= or =", comparison);
     const char *unit = "";
     const char *word = take(reader, "a value");
     statement->value = parse(reader, word, &unit);
     if (strcmp(unit, "s") == 0)
         statement->value *= 1000;
     else if (*unit != '\0' && strcmp(unit, "ms") != 0)
-        complain(reader, "'%s' is not a number or a time", word);
+        report_error(reader, "'%s' is not a number or a time", word);
 }
 
 static void read_updates(struct reader *reader)
@@ -244,7 +246,7 @@ static void read_repeat(struct reader *reader)
 {
     reader->statement->count = take_count(reader, "a repeat count", 100000);
     if (reader->open_count == DEPTH_MAX)
-        complain(reader, "repeat is nested %d deep, which is too deep", DEPTH_MAX + 1);
+        report_error(reader, "repeat is nested %d deep, which is too deep", DEPTH_MAX + 1);
     else
         reader->open[reader->open_count++] = reader->script->statements_count;
 }
@@ -252,7 +254,7 @@ static void read_repeat(struct reader *reader)
 static void read_end(struct reader *reader)
 {
     if (reader->open_count == 0) {
-        complain(reader, "end without repeat");
+        report_error(reader, "end without repeat");
         return;
     }
     uint32_t begin = reader->open[--reader->open_count];
@@ -320,12 +322,12 @@ static void read_statement(struct reader *reader)
         number++;
     if (strcmp(word, "nodes") == 0) {
         if (script->statements_count > 0)
-            complain(reader, "nodes must come before all other statements");
+            report_error(reader, "nodes must come before all other statements");
         script->nodes = (uint32_t)take_count(reader, "a number of nodes", SIM_NODES_MAX);
     } else if (number == VERBS_COUNT) {
-        complain(reader, "unknown statement '%s'; see docs/simulator.md", word);
+        report_error(reader, "unknown statement '%s'; see docs/simulator.md", word);
     } else if (script->statements_count == SCRIPT_STATEMENTS_MAX) {
-        complain(reader, "more than %d statements", SCRIPT_STATEMENTS_MAX);
+        report_error(reader, "more than %d statements", SCRIPT_STATEMENTS_MAX);
     } else {
         reader->statement = &script->statements[script->statements_count];
         *reader->statement =
@@ -334,7 +336,7 @@ static void read_statement(struct reader *reader)
         script->statements_count++;
     }
     if (reader->at < reader->words_count)
-        complain(reader, "unexpected word '%s'", reader->words[reader->at]);
+        report_error(reader, "unexpected word '%s'", reader->words[reader->at]);
 }
 
 static void read_line(struct reader *reader, char *text)
@@ -346,7 +348,7 @@ static void read_line(struct reader *reader, char *text)
     for (char *word = strtok_r(text, " \t\r", &rest); word != NULL;
          word = strtok_r(NULL, " \t\r", &rest)) {
         if (reader->words_count == WORDS_MAX) {
-            complain(reader, "more than %d words", WORDS_MAX);
+            report_error(reader, "more than %d words", WORDS_MAX);
             return;
         }
         reader->words[reader->words_count++] = word;
@@ -371,12 +373,12 @@ struct script *script_load(const char *path)
         bool whole = strchr(text, '\n') != NULL || feof(file);
         read_line(&reader, text);
         if (!whole)
-            complain(&reader, "line is longer than %d bytes", LINE_BYTES_MAX - 2);
+            report_error(&reader, "line is longer than %d bytes", LINE_BYTES_MAX - 2);
     }
     (void)fclose(file);
     if (reader.open_count > 0) {
         reader.line = script->statements[reader.open[reader.open_count - 1]].line;
-        complain(&reader, "repeat without end");
+        report_error(&reader, "repeat without end");
     }
     if (!reader.failed)
         return script;

@@ -25,9 +25,9 @@ struct player {
     uint64_t left[SCRIPT_STATEMENTS_MAX]; /* Remaining iterations of each `repeat`. */
 };
 
-static bool runs(const struct sim_machine *machine)
+static bool runs(const struct sim_node *node)
 {
-    return machine->brain != NULL && !machine->stalled;
+    return node->core != NULL && !node->stalled;
 }
 
 /* ---- Sets */
@@ -39,7 +39,7 @@ static void draw_set(struct player *player, uint32_t count)
     memset(player->drawn, 0, sim->options.nodes * sizeof(bool));
     while (count > 0 && tries-- > 0) {
         uint32_t number = (uint32_t)prng_below(&sim->fault_prng, sim->options.nodes);
-        if (player->drawn[number] || !runs(&sim->machines[number]))
+        if (player->drawn[number] || !runs(&sim->nodes[number]))
             continue;
         player->drawn[number] = true;
         count--;
@@ -77,7 +77,7 @@ static bool pass(struct player *player, uint64_t until_ms)
         if (sim->now_ms % STATS_SAMPLE_MS < POLL_MS)
             stats_sample(sim);
         if (few && sim->now_ms % EVICTIONS_PERIOD_MS < POLL_MS)
-            stats_look_for_evictions(sim);
+            stats_count_evictions(sim);
     }
     return true;
 }
@@ -87,53 +87,52 @@ static bool pass(struct player *player, uint64_t until_ms)
 static bool is_agreed(const struct player *player)
 {
     const struct sim *sim = player->sim;
-    struct brain *reference = NULL;
+    struct core *reference = NULL;
     uint64_t hash = 0;
     uint32_t running_count = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        running_count += runs(&sim->machines[i]);
+        running_count += runs(&sim->nodes[i]);
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct brain_stats stats;
-        if (!runs(&sim->machines[i]))
+        struct core_stats stats;
+        if (!runs(&sim->nodes[i]))
             continue;
-        brain_stats(sim->machines[i].brain, &stats);
+        core_stats(sim->nodes[i].core, &stats);
         if (stats.members_alive != running_count ||
             (reference != NULL && stats.members_hash != hash))
             return false;
         hash = stats.members_hash;
-        reference = sim->machines[i].brain;
+        reference = sim->nodes[i].core;
     }
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct brain_member member;
-        if (runs(&sim->machines[i]) && (!brain_member(reference, sim->machines[i].node, &member) ||
-                                        member.status != BRAIN_MEMBER_ALIVE))
+        struct core_member member;
+        if (runs(&sim->nodes[i]) && (!core_member(reference, sim->nodes[i].node_id, &member) ||
+                                     member.status != CORE_MEMBER_ALIVE))
             return false;
     }
     return true;
 }
 
-static bool takes_for_dead(const struct player *player, struct brain *brain)
+static bool considers_dead(const struct player *player, struct core *core)
 {
     const struct sim *sim = player->sim;
     for (uint32_t i = 0; i < player->list_count; i++) {
-        struct brain_member member;
-        if (brain_member(brain, sim->machines[player->list[i]].node, &member) &&
-            member.status != BRAIN_MEMBER_DEAD && member.status != BRAIN_MEMBER_LEFT)
+        struct core_member member;
+        if (core_member(core, sim->nodes[player->list[i]].node_id, &member) &&
+            member.status != CORE_MEMBER_DEAD && member.status != CORE_MEMBER_LEFT)
             return false;
     }
     return true;
 }
 
-static bool knows_lives(const struct player *player, struct brain *brain, uint32_t but)
+static bool knows_generations(const struct player *player, struct core *core, uint32_t but)
 {
     const struct sim *sim = player->sim;
     for (uint32_t i = 0; i < player->list_count; i++) {
-        const struct sim_machine *machine = &sim->machines[player->list[i]];
-        struct brain_member member;
-        if (machine->index != but &&
-            (machine->brain == NULL || !brain_member(brain, machine->node, &member) ||
-             member.status != BRAIN_MEMBER_ALIVE ||
-             member.record->generation != machine->generation))
+        const struct sim_node *node = &sim->nodes[player->list[i]];
+        struct core_member member;
+        if (node->index != but &&
+            (node->core == NULL || !core_member(core, node->node_id, &member) ||
+             member.status != CORE_MEMBER_ALIVE || member.record->generation != node->generation))
             return false;
     }
     return true;
@@ -141,10 +140,10 @@ static bool knows_lives(const struct player *player, struct brain *brain, uint32
 
 static bool seen_by(const struct player *player, uint32_t observer)
 {
-    struct brain *brain = player->sim->machines[observer].brain;
+    struct core *core = player->sim->nodes[observer].core;
     if (player->statement->condition == SCRIPT_RESTART_SEEN)
-        return knows_lives(player, brain, observer);
-    return takes_for_dead(player, brain);
+        return knows_generations(player, core, observer);
+    return considers_dead(player, core);
 }
 
 static bool holds(const struct player *player)
@@ -165,7 +164,7 @@ static bool holds(const struct player *player)
     }
     for (uint32_t i = 0; i < player->sim->options.nodes; i++) {
         bool excluded = player->chosen[i] && player->statement->condition != SCRIPT_RESTART_SEEN;
-        if (runs(&player->sim->machines[i]) && !excluded && seen_by(player, i) == first)
+        if (runs(&player->sim->nodes[i]) && !excluded && seen_by(player, i) == first)
             return first;
     }
     return !first;
@@ -223,27 +222,27 @@ static void expect(struct player *player)
 
 /* ---- Actions */
 
-static void act_on(struct player *player, struct sim_machine *machine)
+static void act_on(struct player *player, struct sim_node *node)
 {
     struct sim *sim = player->sim;
-    machine->disturbed = true;
+    node->disturbed = true;
     switch (player->statement->verb) {
     case SCRIPT_START:
-        machine->disturbed = false;
-        machine->powered = true;
-        machine_boot(sim, machine);
+        node->disturbed = false;
+        node->powered = true;
+        node_boot(sim, node);
         return;
     case SCRIPT_KILL:
-        machine_kill_agent(sim, machine);
+        node_kill_agent(sim, node);
         return;
     case SCRIPT_POWER_OFF:
-        machine_power_off(sim, machine);
+        node_power_off(sim, node);
         return;
     case SCRIPT_RESTART:
-        fault_crash(sim, machine, 1);
+        fault_crash(sim, node, 1);
         return;
     default:
-        fault_stall(sim, machine, player->statement->ms);
+        fault_stall(sim, node, player->statement->ms);
         return;
     }
 }
@@ -252,15 +251,15 @@ static void act_on(struct player *player, struct sim_machine *machine)
 static void introduce(struct player *player)
 {
     const struct sim *sim = player->sim;
-    struct brain_introduction *all = MEM_NEW_ARRAY(struct brain_introduction, player->list_count);
+    struct core_introduction *all = MEM_NEW_ARRAY(struct core_introduction, player->list_count);
     for (uint32_t i = 0; i < player->list_count; i++)
-        if (runs(&sim->machines[player->list[i]]))
-            all[i] = brain_introduction(sim->machines[player->list[i]].brain);
+        if (runs(&sim->nodes[player->list[i]]))
+            all[i] = core_introduction(sim->nodes[player->list[i]].core);
     for (uint32_t i = 0; i < player->list_count; i++) {
-        const struct sim_machine *to = &sim->machines[player->list[i]];
+        const struct sim_node *to = &sim->nodes[player->list[i]];
         for (uint32_t j = 0; j < player->list_count && runs(to); j++)
             if (i != j && all[j].record != NULL)
-                brain_introduce(to->brain, machine_now(sim, to), &all[j]);
+                core_introduce(to->core, node_now(sim, to), &all[j]);
     }
     mem_free(all);
 }
@@ -284,7 +283,7 @@ static void split(struct player *player)
         for (uint32_t i = 0; i < sim->options.nodes; i++) {
             if (player->chosen[i])
                 sim->side[i] = side;
-            sim->machines[i].disturbed = true;
+            sim->nodes[i].disturbed = true;
         }
     }
 }
@@ -315,7 +314,7 @@ static uint32_t act(struct player *player, uint32_t at)
         choose(player, &statement->sets[0]);
         for (uint32_t i = 0; i < sim->options.nodes; i++)
             if (player->chosen[i])
-                act_on(player, &sim->machines[i]);
+                act_on(player, &sim->nodes[i]);
         break;
     case SCRIPT_INTRODUCE:
         choose(player, &statement->sets[0]);

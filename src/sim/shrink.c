@@ -39,7 +39,7 @@ static bool read_whole(int fd, void *data, size_t size_bytes)
     return true;
 }
 
-void sim_run_apart(const struct sim_options *options, struct sim_result *ret_result)
+void sim_run_in_child(const struct sim_options *options, struct sim_result *ret_result)
 {
     int ends[2];
     int status = 0;
@@ -85,7 +85,7 @@ static bool attempt(struct search *search, struct sim_options options)
 {
     for (uint64_t i = 0; i < SEEDS_EACH && search->runs < RUNS_MAX; i++, search->runs++) {
         struct sim_result result;
-        sim_run_apart(&options, &result);
+        sim_run_in_child(&options, &result);
         if (result.broken && same_kind(result.invariant, search->result.invariant)) {
             search->best = options;
             search->result = result;

@@ -14,7 +14,7 @@
  * probing of dead nodes. */
 #define SETTLE_MS_MAX 120000
 /* How often a node is checked for the reasons of pending slots. */
-#define LOOK_PERIOD_MS 250
+#define CHECK_PERIOD_MS 250
 
 static void plan(struct sim *sim)
 {
@@ -30,9 +30,9 @@ static void plan(struct sim *sim)
         struct sim_event write = {.kind = SIM_WRITE, .at_ms = sim->now_ms + at_ms};
         sim_schedule(sim, &write);
     }
-    for (uint64_t at_ms = 5000; at_ms < sim->options.duration_ms; at_ms += LOOK_PERIOD_MS) {
-        struct sim_event look = {.kind = SIM_LOOK, .at_ms = sim->now_ms + at_ms};
-        sim_schedule(sim, &look);
+    for (uint64_t at_ms = 5000; at_ms < sim->options.duration_ms; at_ms += CHECK_PERIOD_MS) {
+        struct sim_event check = {.kind = SIM_CHECK, .at_ms = sim->now_ms + at_ms};
+        sim_schedule(sim, &check);
     }
     if (sim->options.liar && sim->options.nodes > 2)
         liar_next(sim);
@@ -54,7 +54,7 @@ bool sim_run_until(struct sim *sim, uint64_t until_ms)
             liar_lie(sim);
         else if (event.kind == SIM_UPDATE)
             users_update(sim, (size_t)event.number);
-        else if (event.kind == SIM_LOOK)
+        else if (event.kind == SIM_CHECK)
             check_reasons(sim);
         else if (event.kind == SIM_WRITE && !sim->quiet && sim->options.run_once)
             once_write(sim);
@@ -63,7 +63,7 @@ bool sim_run_until(struct sim *sim, uint64_t until_ms)
         else if (event.kind == SIM_LEASE)
             leases_act(sim, event.number);
         else if (event.kind != SIM_WRITE)
-            machine_deliver(sim, &sim->machines[event.to], &event);
+            node_deliver(sim, &sim->nodes[event.to], &event);
     }
     if (!sim->result->broken)
         sim->now_ms = until_ms;
@@ -97,7 +97,7 @@ static void settle(struct sim *sim)
         once_settle(sim);
         return;
     }
-    members_faults_end(sim);
+    statefulset_faults_end(sim);
     (void)sim_await_quiet(sim, "after the last fault");
     sim->result->settled_ms = sim->now_ms - begin_ms;
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && !sim->result->broken; i++)
@@ -116,19 +116,19 @@ static void init(struct sim *sim, const struct sim_options *options, struct sim_
     prng_seed(&sim->write_prng, hash64_pair(options->seed, 14));
     prng_seed(&sim->job_prng, hash64_pair(options->seed, 18));
     prng_seed(&sim->daemon_prng, hash64_pair(options->seed, 19));
-    prng_seed(&sim->rule_prng, hash64_pair(options->seed, 20));
-    prng_seed(&sim->claim_prng, hash64_pair(options->seed, 21));
-    prng_seed(&sim->member_prng, hash64_pair(options->seed, 22));
+    prng_seed(&sim->affinity_prng, hash64_pair(options->seed, 20));
+    prng_seed(&sim->volume_prng, hash64_pair(options->seed, 21));
+    prng_seed(&sim->statefulset_prng, hash64_pair(options->seed, 22));
     effects_init(&sim->effects);
     sim->shared = intern_new();
-    sim->machines = MEM_NEW_ARRAY(struct sim_machine, sim->options.nodes);
+    sim->nodes = MEM_NEW_ARRAY(struct sim_node, sim->options.nodes);
     sim->side = MEM_NEW_ARRAY(uint32_t, sim->options.nodes);
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        machine_init(sim, i);
+        node_init(sim, i);
     mix_init(sim);
     fault_heal(sim);
     users_init(sim);
-    promises_init(sim);
+    durability_init(sim);
     leases_init(sim);
     stats_init(sim);
 }
@@ -138,8 +138,8 @@ static void run_scenario(struct sim *sim)
     sim->quiet = true;
     script_run(sim, sim->options.script);
     for (uint32_t i = 0; i < sim->options.nodes; i += 1 + sim->options.nodes / SIM_SMALL_NODES)
-        if (sim->machines[i].brain != NULL)
-            brain_validate(sim->machines[i].brain);
+        if (sim->nodes[i].core != NULL)
+            core_validate(sim->nodes[i].core);
 }
 
 /* Runs user writes and faults, and then the final checks. */
@@ -185,16 +185,16 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     ret_result->trace_hash = sim->hash;
     ret_result->virtual_ms = sim->now_ms;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        machine_fini(sim, &sim->machines[i]);
+        node_fini(sim, &sim->nodes[i]);
     sim_events_free(sim);
     leases_fini(sim);
     effects_fini(&sim->effects);
-    mem_free(sim->machines);
+    mem_free(sim->nodes);
     mem_free(sim->side);
     mem_free(sim->pending);
     mem_free(sim->volumes);
     mem_free(sim->once);
-    promises_free(sim);
+    durability_free(sim);
     intern_free(sim->shared);
     stats_free(sim);
     mem_free(sim);

@@ -17,7 +17,7 @@ enum sim_event_kind {
     SIM_STREAM,
     SIM_STREAM_FAILED,
     SIM_WATCH_LOST,
-    SIM_REFUSED,
+    SIM_REJECTED,
     SIM_PERSISTED,
     SIM_POD_READY,
     SIM_POD_ENDED, /* A Job's pod exits on its own. */
@@ -32,7 +32,7 @@ enum sim_event_kind {
     SIM_LEASE,  /* Register client `number` acts. */
     SIM_UPDATE, /* A scenario writes `number` bytes to a new key. */
     SIM_LIE,    /* The malicious node acts. */
-    SIM_LOOK,   /* Check the invariants that always hold. */
+    SIM_CHECK,  /* Check the invariants that always hold. */
 };
 
 struct sim_event {
@@ -41,8 +41,8 @@ struct sim_event {
     enum sim_event_kind kind;
     uint32_t to; /* Node index. */
     uint32_t from;
-    uint64_t life;   /* The incarnation of `to` when scheduled. Stale events are dropped. */
-    uint64_t number; /* A persist sequence, a wakeup number, or as noted above. */
+    uint64_t incarnation; /* The incarnation of `to` when scheduled. Stale events are dropped. */
+    uint64_t number;      /* A persist sequence, a wakeup number, or as noted above. */
     uint8_t pod_uid[16];
     struct address address;
     struct bytes payload; /* Owned. */
@@ -63,8 +63,8 @@ struct sim_pod {
     struct bytes tag; /* Owned. */
     bool ready, stopping;
     bool finished, failed;   /* For a Job's pod. */
-    bool is_run;             /* Belongs to the CronJob that forbids concurrent runs. */
-    bool is_member;          /* Belongs to the StatefulSet. */
+    bool is_cron_run;        /* Belongs to the CronJob that forbids concurrent runs. */
+    bool in_statefulset;     /* Belongs to the StatefulSet. */
     boot_ms_t until_boot_ms; /* The deadline for running, or 0. */
     bool late;               /* Stopped at the deadline, until that is extended. */
     struct wire_slot slot;
@@ -79,7 +79,7 @@ struct sim_slot {
     struct wire_slot slot;
     uint64_t generation;
     /* An older pod that a power loss interrupted, which may resume. Zeroed if none. */
-    uint8_t cut_off_uid[16];
+    uint8_t interrupted_uid[16];
 };
 RB_HEAD(sim_slots, sim_slot);
 
@@ -91,15 +91,15 @@ struct sim_uid {
 };
 RB_HEAD(sim_uids, sim_uid);
 
-struct sim_machine {
+struct sim_node {
     uint32_t index;
-    uint64_t node;
-    uint64_t life;         /* Increases with every agent start. */
+    uint64_t node_id;
+    uint64_t incarnation;  /* Increases with every agent start. */
     uint64_t generation;   /* Survives restarts. */
     bool powered;          /* The host has power. */
     bool stalled;          /* The agent is paused. */
     uint32_t watched;      /* The node that it watches, or `SIM_NO_NODE`. */
-    struct brain *brain;   /* NULL while the agent is down. */
+    struct core *core;     /* NULL while the agent is down. */
     int64_t clock_skew_ms; /* Wall clock offset. */
     int32_t drift_ppm;     /* Applies to both clocks. */
     bool disturbed;        /* A fault affected it in this window (stats.h). */
@@ -107,7 +107,7 @@ struct sim_machine {
     uint64_t wake_number;
     boot_ms_t wake_at_ms;
     uint64_t disk_busy_until_ms;
-    uint64_t asked_sequence, persisted_sequence; /* For this incarnation. */
+    uint64_t requested_sequence, persisted_sequence; /* For this incarnation. */
     struct sim_records disk;
     struct sim_pods pods;
     struct sim_slots slots;
@@ -131,7 +131,7 @@ struct sim_mix {
         disk_max_ms, down_max_ms, flap_ms;
 };
 
-#define SIM_NO_MACHINE UINT32_MAX
+#define SIM_NO_NODE UINT32_MAX
 /* Up to this many nodes, O(n) work per node is done for all of them. */
 #define SIM_SMALL_NODES 200
 
@@ -151,9 +151,9 @@ struct sim_workload {
 
 /* The first node that had a PVC's data (claims.c). */
 struct sim_volume {
-    char claim_key[64];
-    uint8_t claim_uid[16];
-    uint64_t node;
+    char pvc_key[64];
+    uint8_t pvc_uid[16];
+    uint64_t node_id;
 };
 
 #define SIM_JOBS_MAX        4
@@ -167,8 +167,8 @@ struct sim_job {
 
 struct sim_pending {
     uint64_t request;
-    uint32_t machine;
-    uint64_t life;
+    uint32_t node;
+    uint64_t incarnation;
     uint32_t workload;
     bool deletes;
     uint32_t replicas;
@@ -176,8 +176,8 @@ struct sim_pending {
 
 /* A rollout being checked (check_rollout.c). */
 struct sim_rollout {
-    bool judged;
-    bool news_lost; /* Updates may be lost or very late, so the surge is not checked. */
+    bool checked;
+    bool updates_lost; /* Updates may be lost or very late, so the surge is not checked. */
     uint8_t uid[16];
     uint32_t desired; /* Slots that exist both before and after. */
     uint32_t surge, unavailable;
@@ -188,24 +188,24 @@ struct sim {
     struct sim_result *result;
     /* Separate generators, so that removing faults or writes leaves the rest of a run unchanged. */
     struct prng prng, fault_prng, write_prng;
-    struct prng liar_prng, job_prng, daemon_prng, rule_prng, claim_prng, member_prng;
+    struct prng liar_prng, job_prng, daemon_prng, affinity_prng, volume_prng, statefulset_prng;
     struct sim_mix mix;
     uint64_t now_ms;
     struct sim_event **heap;
     size_t heap_count, heap_capacity;
     uint64_t orders;
-    struct sim_machine *machines;
+    struct sim_node *nodes;
     struct effects effects;
     struct intern *shared; /* Interns the records of all nodes and disks. */
     uint32_t *side;        /* Each node's side of the partition. */
     bool one_way;          /* Side 0 does not receive from side 1. */
-    bool cut;              /* False while a flapping partition is healed. */
+    bool partitioned;      /* False while a flapping partition is healed. */
     uint32_t bridge;       /* The node that reaches all sides, or `SIM_NO_NODE`. */
     uint64_t flap_until_ms;
     uint32_t writes_left;
     uint32_t loss_ppm;
     bool quiet; /* Faults and writes have stopped. */
-    struct sim_promises *promises;
+    struct sim_durability *durability;
     struct stats *stats;
     bool no_seeds; /* Agents start without seeds. */
     uint32_t updates_left;
@@ -214,11 +214,11 @@ struct sim {
     uint32_t workloads_count;
     struct sim_job jobs[SIM_JOBS_MAX];
     uint32_t jobs_count;
-    bool has_cronjob;           /* A user has tried to create the CronJob. */
-    uint32_t daemons_count;     /* Versions of the DaemonSet. */
-    uint32_t rules_count;       /* Writes of Deployments with pod affinity rules. */
-    uint32_t sets_count;        /* Versions of the StatefulSet. */
-    uint32_t claim_users_count; /* Versions of the Deployment that uses a PVC. */
+    bool has_cronjob;               /* A user has tried to create the CronJob. */
+    uint32_t daemons_count;         /* Versions of the DaemonSet. */
+    uint32_t affinity_writes_count; /* Writes of Deployments with pod affinity rules. */
+    uint32_t sets_count;            /* Versions of the StatefulSet. */
+    uint32_t pvc_users_count;       /* Versions of the Deployment that uses a PVC. */
     struct sim_volume *volumes;
     size_t volumes_count, volumes_capacity;
     struct sim_pending *pending;
@@ -246,79 +246,78 @@ struct bytes sim_copy(struct bytes bytes);
 void sim_release(struct bytes bytes);
 
 /* ---- network.c */
-struct address sim_address(uint32_t machine);
+struct address sim_address(uint32_t node);
 void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effect);
 void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect);
-void sim_watch(struct sim *sim, struct sim_machine *machine, const struct effect *effect);
+void sim_watch(struct sim *sim, struct sim_node *node, const struct effect *effect);
 /* Closes the watch connections to a node whose agent has exited. */
-void sim_hang_up(struct sim *sim, const struct sim_machine *machine);
-struct sim_machine *sim_machine_of(const struct sim *sim, const struct brain_member *member);
+void sim_close_watches(struct sim *sim, const struct sim_node *node);
+struct sim_node *sim_node_of(const struct sim *sim, const struct core_member *member);
 bool sim_reaches(const struct sim *sim, uint32_t from, uint32_t to);
 
 /* ---- machine.c */
-void machine_init(struct sim *sim, uint32_t index);
-void machine_fini(struct sim *sim, struct sim_machine *machine);
-struct instant machine_now(const struct sim *sim, const struct sim_machine *machine);
-void machine_boot(struct sim *sim, struct sim_machine *machine);
-void machine_kill_agent(struct sim *sim, struct sim_machine *machine);
-void machine_power_off(struct sim *sim, struct sim_machine *machine);
-void machine_step(struct sim *sim, struct sim_machine *machine, const struct event *event);
-void machine_deliver(struct sim *sim, struct sim_machine *machine, const struct sim_event *event);
+void node_init(struct sim *sim, uint32_t index);
+void node_fini(struct sim *sim, struct sim_node *node);
+struct instant node_now(const struct sim *sim, const struct sim_node *node);
+void node_boot(struct sim *sim, struct sim_node *node);
+void node_kill_agent(struct sim *sim, struct sim_node *node);
+void node_power_off(struct sim *sim, struct sim_node *node);
+void node_step(struct sim *sim, struct sim_node *node, const struct event *event);
+void node_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event);
 
 /* ---- identity.c */
-uint64_t machine_memory_bytes(uint32_t index);
+uint64_t node_memory_bytes(uint32_t index);
 /* `config` points to `name` and the node. */
-void machine_configure(struct sim *sim, struct sim_machine *machine, char name[static 16],
-                       struct brain_config *config);
+void node_configure(struct sim *sim, struct sim_node *node, char name[static 16],
+                    struct core_config *config);
 /* Returns the unknown messages that a newer node appends to its packets. */
-struct bytes machine_news(void);
+struct bytes node_unknown_messages(void);
 /* Signs as the node whose ID `node_id` points to. */
-void sim_sign(const void *node, struct bytes statement,
+void sim_sign(const void *node_id, struct bytes statement,
               uint8_t ret_signature[static SIGNER_SIGNATURE_BYTES]);
 
 /* ---- pods.c */
-struct sim_pod *sim_pods_first(struct sim_machine *machine);
+struct sim_pod *sim_pods_first(struct sim_node *node);
 struct sim_pod *sim_pods_next(struct sim_pod *pod);
 /* Returns NULL if the node does not run the pod. */
-struct sim_pod *sim_pods_find(struct sim_machine *machine, const uint8_t uid[static 16]);
-void sim_pods_start(struct sim *sim, struct sim_machine *machine, const struct effect *effect);
-void sim_pods_stop(struct sim *sim, struct sim_machine *machine, const struct effect *effect);
+struct sim_pod *sim_pods_find(struct sim_node *node, const uint8_t uid[static 16]);
+void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect *effect);
+void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *effect);
 /* Sets the result of the pod's readiness probe. */
-void sim_pods_probe(struct sim *sim, struct sim_machine *machine, struct sim_pod *pod, bool ready);
+void sim_pods_probe(struct sim *sim, struct sim_node *node, struct sim_pod *pod, bool ready);
 /* Sets the pod's deadline, which is `at_ms` in virtual time. */
-void sim_pods_limit(struct sim *sim, struct sim_machine *machine, const struct effect *effect,
+void sim_pods_limit(struct sim *sim, struct sim_node *node, const struct effect *effect,
                     uint64_t at_ms);
 /* Stops a pod at its deadline, as the shim does without an agent. The agent restarts it if the
  * deadline is extended. */
-void sim_pods_expire(struct sim *sim, struct sim_machine *machine, const struct sim_event *event);
+void sim_pods_expire(struct sim *sim, struct sim_node *node, const struct sim_event *event);
 /* Delivers a pod's readiness or exit. */
-void sim_pods_deliver(struct sim *sim, struct sim_machine *machine, const struct sim_event *event);
+void sim_pods_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event);
 /* Reports the running pods to a restarted agent. */
-void sim_pods_adopt(struct sim *sim, struct sim_machine *machine);
+void sim_pods_adopt(struct sim *sim, struct sim_node *node);
 /* Drops all pods after a power loss. */
-void sim_pods_lose(struct sim_machine *machine);
+void sim_pods_lose(struct sim_node *node);
 
 /* ---- disk.c */
 /* Adds a write to the batch that a step commits atomically. */
 void sim_disk_collect(struct buf *batch, const struct effect *effect);
-void sim_disk_commit(struct sim *sim, struct sim_machine *machine, struct buf *batch,
-                     uint64_t sequence);
-void sim_disk_apply(struct sim *sim, struct sim_machine *machine, struct bytes batch);
+void sim_disk_commit(struct sim *sim, struct sim_node *node, struct buf *batch, uint64_t sequence);
+void sim_disk_apply(struct sim *sim, struct sim_node *node, struct bytes batch);
 /* Adds the disk's record count and size to the outputs. */
-void sim_disk_measure(struct sim_machine *machine, uint64_t *records_count, uint64_t *size_bytes);
+void sim_disk_measure(struct sim_node *node, uint64_t *records_count, uint64_t *size_bytes);
 /* Decides the fate of commits in progress when the agent crashes. */
-void sim_disk_die(struct sim *sim, struct sim_machine *machine);
+void sim_disk_die(struct sim *sim, struct sim_node *node);
 /* Loads the disk into a core that has not started. */
-void sim_disk_restore(struct sim *sim, struct sim_machine *machine);
-void sim_disk_each(struct sim *sim, struct sim_machine *machine, enum effect_table table,
+void sim_disk_restore(struct sim *sim, struct sim_node *node);
+void sim_disk_each(struct sim *sim, struct sim_node *node, enum effect_table table,
                    void (*visit)(struct sim *sim, struct bytes payload));
 /* The node must be powered off. */
-void machine_lose_disk(struct sim *sim, struct sim_machine *machine);
+void node_lose_disk(struct sim *sim, struct sim_node *node);
 
 /* ---- users.c */
 void users_init(struct sim *sim);
 /* Returns a random node that accepts writes, or NULL. */
-struct sim_machine *users_pick(struct sim *sim);
+struct sim_node *users_pick(struct sim *sim);
 void users_write(struct sim *sim);
 /* Applies a Deployment with this many replicas. */
 void users_apply(struct sim *sim, uint32_t replicas);
@@ -329,23 +328,23 @@ void users_update(struct sim *sim, size_t size_bytes);
 char *users_body(struct sim *sim, uint32_t workload, uint32_t replicas, const char *strategy);
 /* Writes the workload through a random node. */
 void users_put(struct sim *sim, uint32_t workload, const char *body, uint32_t replicas);
-void users_reply(struct sim *sim, struct sim_machine *machine, const struct effect *effect);
+void users_reply(struct sim *sim, struct sim_node *node, const struct effect *effect);
 
 /* ---- runs.c */
 /* Creates a pipeline run instead of Job `number`. */
-void runs_write(struct sim *sim, struct sim_machine *machine, uint32_t number);
+void runs_write(struct sim *sim, struct sim_node *node, uint32_t number);
 /* Returns true if the node sees the run as finished, or there is none. */
-bool runs_settled(const struct sim_machine *machine, uint32_t number, char *reason);
+bool runs_settled(const struct sim_node *node, uint32_t number, char *reason);
 
 /* ---- jobs.c */
 /* Occasionally creates a Job. */
-void jobs_write(struct sim *sim, struct sim_machine *machine);
+void jobs_write(struct sim *sim, struct sim_node *node);
 /* Creates an object from the manifest in `text`. */
-void jobs_create(struct sim *sim, struct sim_machine *machine, const char *key, const char *text);
-bool jobs_has(const struct wire_claim *claim); /* True for a Job's pod. */
-void jobs_pod_started(struct sim *sim, const struct sim_machine *machine,
-                      const struct wire_claim *claim);
-bool jobs_pod_fails(struct sim *sim, const struct wire_claim *claim);
+void jobs_create(struct sim *sim, struct sim_node *node, const char *key, const char *text);
+bool jobs_has(const struct wire_assignment *assignment); /* True for a Job's pod. */
+void jobs_pod_started(struct sim *sim, const struct sim_node *node,
+                      const struct wire_assignment *assignment);
+bool jobs_pod_fails(struct sim *sim, const struct wire_assignment *assignment);
 /* Returns true if all nodes see all Jobs finished. Otherwise sets `reason`. */
 bool jobs_settled(struct sim *sim, char *reason);
 
@@ -353,80 +352,82 @@ bool jobs_settled(struct sim *sim, char *reason);
 /* Creates or edits a Pod with restartPolicy Never. The first call also creates a CronJob. */
 void once_write(struct sim *sim);
 /* Checks a pod that starts or restarts. Returns how long it runs, or 0 if until stopped. */
-uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod, const struct wire_claim *claim);
+uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod,
+                          const struct wire_assignment *assignment);
 /* Replaces the other checks after the faults. */
 void once_settle(struct sim *sim);
 /* Creates Pod "o<number>", which runs until it is stopped unless it `ends`. Returns the number. */
-uint32_t once_create(struct sim *sim, struct sim_machine *machine, bool ends);
+uint32_t once_create(struct sim *sim, struct sim_node *node, bool ends);
 /* Returns true if the node shows the Pod in this final phase, or in any if `phase` is NULL. */
-bool once_has_ended(struct sim_machine *machine, uint32_t number, const char *phase);
+bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase);
 /* Creates a CronJob "f" that runs each minute. */
-void once_create_cronjob(struct sim *sim, struct sim_machine *machine, const char *policy,
+void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *policy,
                          uint32_t parallelism);
 
 /* ---- check_waits.c */
 void check_waits(struct sim *sim);
 
 /* ---- soak.c, for `options.cron_runs` */
-void soak_configure(const struct sim *sim, struct brain_config *config);
+void soak_configure(const struct sim *sim, struct core_config *config);
 void soak_run(struct sim *sim);
 
 /* ---- daemons.c */
 /* Occasionally changes the DaemonSet. */
-void daemons_write(struct sim *sim, struct sim_machine *machine);
-bool daemons_has(const struct wire_claim *claim); /* True for a DaemonSet pod. */
+void daemons_write(struct sim *sim, struct sim_node *node);
+bool daemons_has(const struct wire_assignment *assignment); /* True for a DaemonSet pod. */
 /* Returns true if all nodes see a DaemonSet pod on each eligible node. Otherwise sets `reason`. */
 bool daemons_settled(struct sim *sim, char *reason);
 
 /* ---- rules.c */
-uint32_t sim_zone(uint32_t machine); /* 0 to 2 */
+uint32_t sim_zone(uint32_t node); /* 0 to 2 */
 /* Occasionally changes a Deployment with pod affinity rules. */
-void rules_write(struct sim *sim, struct sim_machine *machine);
-bool rules_has(const struct wire_claim *claim); /* True for a pod of such a Deployment. */
+void affinity_write(struct sim *sim, struct sim_node *node);
+bool affinity_has(
+    const struct wire_assignment *assignment); /* True for a pod of such a Deployment. */
 /* Returns true if all nodes see these pods running within their rules. Otherwise sets `reason`. */
-bool rules_settled(struct sim *sim, char *reason);
+bool affinity_settled(struct sim *sim, char *reason);
 /* ---- members.c */
 /* Occasionally changes the StatefulSet. */
-void members_write(struct sim *sim, struct sim_machine *machine);
-bool members_has(const struct wire_claim *claim); /* True for a StatefulSet pod. */
-void members_pod_started(struct sim *sim, const struct sim_machine *machine,
-                         const struct wire_claim *claim);
+void statefulset_write(struct sim *sim, struct sim_node *node);
+bool statefulset_has(const struct wire_assignment *assignment); /* True for a StatefulSet pod. */
+void statefulset_pod_started(struct sim *sim, const struct sim_node *node,
+                             const struct wire_assignment *assignment);
 /* Deletes the StatefulSet if lost disks may have destroyed the voter majority. */
-void members_faults_end(struct sim *sim);
+void statefulset_faults_end(struct sim *sim);
 /* Returns true if all nodes see a pod for each StatefulSet replica. Otherwise sets `reason`. */
-bool members_settled(struct sim *sim, char *reason);
+bool statefulset_settled(struct sim *sim, char *reason);
 
 /* ---- claims.c */
 /* Occasionally changes the PVC or the Deployment that uses it. */
-void claims_write(struct sim *sim, struct sim_machine *machine);
+void volumes_write(struct sim *sim, struct sim_node *node);
 /* Occasionally changes the StatefulSet that has a PVC per replica. */
-void claims_write_set(struct sim *sim, struct sim_machine *machine);
+void volumes_write_set(struct sim *sim, struct sim_node *node);
 /* Applies fixed manifests of the PVC, its Deployment and the StatefulSet. */
-void claims_apply_all(struct sim *sim, struct sim_machine *machine);
+void volumes_apply_all(struct sim *sim, struct sim_node *node);
 /* Deletes those objects and the StatefulSet's PVCs. */
-void claims_delete_all(struct sim *sim, struct sim_machine *machine);
-bool claims_has(const struct wire_claim *claim); /* True for a pod that uses a PVC. */
-void claims_pod_started(struct sim *sim, const struct sim_machine *machine,
-                        const struct wire_claim *claim);
+void volumes_delete_all(struct sim *sim, struct sim_node *node);
+bool volumes_has(const struct wire_assignment *assignment); /* True for a pod that uses a PVC. */
+void volumes_pod_started(struct sim *sim, const struct sim_node *node,
+                         const struct wire_assignment *assignment);
 /* Returns true if all nodes see the pods running where their data is. Otherwise sets `reason`. */
-bool claims_settled(struct sim *sim, char *reason);
+bool volumes_settled(struct sim *sim, char *reason);
 
 /* ---- promises.c */
-void promises_init(struct sim *sim);
-void promises_free(struct sim *sim);
+void durability_init(struct sim *sim);
+void durability_free(struct sim *sim);
 /* Returns the acknowledgment level for the next write. */
-enum brain_ack promises_level(struct sim *sim);
+enum core_ack durability_level(struct sim *sim);
 /* Occasionally erases the disk of a powered-off node. */
-void promises_lose_disk(struct sim *sim, struct sim_machine *machine);
+void durability_lose_disk(struct sim *sim, struct sim_node *node);
 /* Records a request to delete `uid`. */
-void promises_deleting(struct sim *sim, uint32_t workload, const uint8_t uid[static 16]);
+void durability_deleting(struct sim *sim, uint32_t workload, const uint8_t uid[static 16]);
 /* Records that the last deletion request produced no version newer than `hlc`. */
-void promises_deletion_sent(struct sim *sim, uint32_t workload, uint64_t hlc);
+void durability_deletion_sent(struct sim *sim, uint32_t workload, uint64_t hlc);
 /* Returns true if a user has ever requested the deletion of `uid`. */
-bool promises_is_doomed(const struct sim *sim, uint32_t workload, const uint8_t uid[static 16]);
-void promises_acknowledged(struct sim *sim, uint32_t workload, const struct wire_object *object);
-bool promises_broke_disks(const struct sim *sim);
-void promises_check(struct sim *sim, const struct sim_machine *machine, uint32_t workload);
+bool durability_is_deleting(const struct sim *sim, uint32_t workload, const uint8_t uid[static 16]);
+void durability_acknowledged(struct sim *sim, uint32_t workload, const struct wire_object *object);
+bool durability_lost_disks(const struct sim *sim);
+void durability_check(struct sim *sim, const struct sim_node *node, uint32_t workload);
 
 /* ---- leases.c */
 void leases_init(struct sim *sim);
@@ -434,7 +435,7 @@ void leases_fini(struct sim *sim);
 void leases_act(struct sim *sim, uint64_t number);
 bool leases_reply(struct sim *sim,
                   const struct effect *effect); /* False if the request is not a lease client's. */
-void leases_power_off(struct sim *sim, const struct sim_machine *machine);
+void leases_power_off(struct sim *sim, const struct sim_node *node);
 void leases_check(struct sim *sim); /* Call after the faults have ended. */
 
 /* ---- mix.c */
@@ -446,14 +447,14 @@ void faults_next(struct sim *sim);
 void faults_end(struct sim *sim);
 void fault_heal(struct sim *sim); /* Ends all network faults. */
 void fault_flap(struct sim *sim);
-void fault_stall(struct sim *sim, struct sim_machine *machine, uint64_t for_ms);
-void fault_crash(struct sim *sim, struct sim_machine *machine, uint64_t down_ms);
+void fault_stall(struct sim *sim, struct sim_node *node, uint64_t for_ms);
+void fault_crash(struct sim *sim, struct sim_node *node, uint64_t down_ms);
 
 /* ---- reasons.c */
 bool sim_wants_fast(uint32_t workload);
-bool sim_is_fast(uint32_t machine);
-void check_constraints(struct sim *sim, const struct sim_machine *machine,
-                       const struct wire_claim *claim);
+bool sim_is_fast(uint32_t node);
+void check_constraints(struct sim *sim, const struct sim_node *node,
+                       const struct wire_assignment *assignment);
 /* Returns true if a slot is backing off because nodes repeatedly died soon after starting its
  * workload. */
 bool sim_backs_off(const struct sim *sim);
@@ -466,30 +467,30 @@ void liar_next(struct sim *sim);
 void liar_lie(struct sim *sim);
 
 /* ---- check_starts.c */
-void check_pod_started(struct sim *sim, struct sim_machine *machine,
-                       const struct wire_claim *claim);
+void check_pod_started(struct sim *sim, struct sim_node *node,
+                       const struct wire_assignment *assignment);
 /* Records that a power loss interrupted the pod. */
-void check_pod_cut_off(struct sim_machine *machine, const struct sim_pod *pod);
-void check_starts_free(struct sim_machine *machine);
+void check_pod_interrupted(struct sim_node *node, const struct sim_pod *pod);
+void check_starts_free(struct sim_node *node);
 
 /* ---- check_state.c */
-void check_object(struct sim *sim, struct sim_machine *machine, const char *key);
+void check_object(struct sim *sim, struct sim_node *node, const char *key);
 void check_settled(struct sim *sim);
 /* Frees the node's check history. */
-void check_free(struct sim_machine *machine);
+void check_free(struct sim_node *node);
 /* Drops the history that was not on disk when the agent crashed. */
-void check_forget(struct sim_machine *machine);
+void check_forget(struct sim_node *node);
 
 /* ---- check_quiet.c */
 /* Returns true if the cluster has converged. Otherwise sets `reason`. */
 bool check_quiet(struct sim *sim, char *reason);
 /* Returns the core of a node other than `but`, preferably one that knows every member's status, or
  * NULL. */
-struct brain *sim_any_brain(const struct sim *sim, uint32_t but);
+struct core *sim_any_core(const struct sim *sim, uint32_t but);
 
 /* ---- check_services.c */
 /* Creates a Service for the workload's pods. */
-void users_write_service(struct sim *sim, struct sim_machine *machine, uint32_t number);
+void users_write_service(struct sim *sim, struct sim_node *node, uint32_t number);
 void check_services(struct sim *sim);
 
 /* ---- check_moves.c */
@@ -511,7 +512,7 @@ void check_rollouts(struct sim *sim);
 /* Call when a pod starts, becomes Ready, stops or is gone. */
 void check_rollout(struct sim *sim);
 /* Call when a node's view of a member changes. */
-void check_rollout_member(struct sim *sim, const struct sim_machine *machine, uint64_t node);
+void check_rollout_member(struct sim *sim, const struct sim_node *node, uint64_t node_id);
 
 /* ---- check_canary.c */
 void check_canary(struct sim *sim);
@@ -520,8 +521,7 @@ void check_canary(struct sim *sim);
 /* Checks rollouts behind a Service while agents restart. */
 void check_drains(struct sim *sim);
 /* Call when a node tells a pod to stop. */
-void check_drained(struct sim *sim, const struct sim_machine *machine,
-                   const uint8_t uid[static 16]);
+void check_drained(struct sim *sim, const struct sim_node *node, const uint8_t uid[static 16]);
 
 /* ---- check_clocks.c */
 void check_clocks(struct sim *sim);

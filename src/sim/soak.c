@@ -16,27 +16,27 @@
 
 /* Totals over all nodes. */
 struct usage {
-    uint64_t heap_bytes, disk_bytes, disk_records, objects, claims, tombstones;
+    uint64_t heap_bytes, disk_bytes, disk_records, objects, assignments, tombstones;
 };
 
 static struct usage measure(struct sim *sim)
 {
     struct usage usage = {.heap_bytes = 0};
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct sim_machine *machine = &sim->machines[i];
-        struct brain_stats stats;
-        check_starts_free(machine); /* Exclude the simulator's own per-slot history. */
-        brain_validate(machine->brain);
-        brain_stats(machine->brain, &stats);
-        struct brain_member self;
-        if (brain_member(machine->brain, machine->node, &self) && self.problems_count > 0)
+        struct sim_node *node = &sim->nodes[i];
+        struct core_stats stats;
+        check_starts_free(node); /* Exclude the simulator's own per-slot history. */
+        core_validate(node->core);
+        core_stats(node->core, &stats);
+        struct core_member self;
+        if (core_member(node->core, node->node_id, &self) && self.problems_count > 0)
             sim_break(sim, "invariant 48: m%u reports a problem: %.*s", i,
                       (int)self.problems[0].message.size_bytes,
                       (const char *)self.problems[0].message.data);
         usage.objects += stats.objects;
-        usage.claims += stats.claims;
+        usage.assignments += stats.assignments;
         usage.tombstones += stats.tombstones;
-        sim_disk_measure(machine, &usage.disk_records, &usage.disk_bytes);
+        sim_disk_measure(node, &usage.disk_records, &usage.disk_bytes);
     }
     const struct mallinfo2 heap = mallinfo2();
     usage.heap_bytes = heap.uordblks + heap.hblkhd;
@@ -51,19 +51,19 @@ static void expect_flat(struct sim *sim, const char *what, uint64_t half, uint64
                   what, half, end);
 }
 
-static void judge(struct sim *sim, const struct usage *half, const struct usage *end)
+static void check(struct sim *sim, const struct usage *half, const struct usage *end)
 {
     uint64_t nodes = sim->options.nodes, slack = RECORDS_SLACK * nodes;
     expect_flat(sim, "tombstones", half->tombstones, end->tombstones, slack);
     expect_flat(sim, "objects", half->objects, end->objects, slack);
-    expect_flat(sim, "assignments", half->claims, end->claims, slack);
+    expect_flat(sim, "assignments", half->assignments, end->assignments, slack);
     expect_flat(sim, "records on disk", half->disk_records, end->disk_records, slack);
     expect_flat(sim, "bytes of heap", half->heap_bytes, end->heap_bytes,
                 half->heap_bytes / 50 + HEAP_SLACK_BYTES * nodes);
 }
 
 /* A shorter run keeps fewer tombstones, so that it reaches the same steady state. */
-void soak_configure(const struct sim *sim, struct brain_config *config)
+void soak_configure(const struct sim *sim, struct core_config *config)
 {
     if (sim->options.cron_runs > 0 && sim->options.cron_runs < TOMBSTONES_FLAT_RUNS)
         config->tombstones_max = RECORDS_SLACK + sim->options.cron_runs / 8;
@@ -74,12 +74,12 @@ void soak_run(struct sim *sim)
     struct usage half = {.heap_bytes = 0}, usage = half;
     sim->quiet = true;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        machine_boot(sim, &sim->machines[i]);
+        node_boot(sim, &sim->nodes[i]);
     /* Samples are taken in the middle of a minute, between two runs. */
     uint64_t begin_ms = MINUTE_MS + MINUTE_MS / 2 - SIM_EPOCH_WALL_MS % MINUTE_MS;
     if (!sim_run_until(sim, begin_ms))
         return;
-    once_create_cronjob(sim, &sim->machines[0], sim->options.cron_forbids ? "Forbid" : "Allow", 1);
+    once_create_cronjob(sim, &sim->nodes[0], sim->options.cron_forbids ? "Forbid" : "Allow", 1);
     for (uint64_t sample = 1; sample <= SAMPLES_COUNT; sample++) {
         uint64_t runs = sim->options.cron_runs * sample / SAMPLES_COUNT;
         if (!sim_run_until(sim, begin_ms + runs * MINUTE_MS))
@@ -90,11 +90,11 @@ void soak_run(struct sim *sim)
                      " records, %" PRIu64 " objects, %" PRIu64 " assignments, %" PRIu64
                      " tombstones\n",
                      sim->result->pods_started, usage.heap_bytes >> 10, usage.disk_bytes >> 10,
-                     usage.disk_records, usage.objects, usage.claims, usage.tombstones);
+                     usage.disk_records, usage.objects, usage.assignments, usage.tombstones);
         (void)fflush(stdout);
         if (sim->result->pods_started < runs)
             sim_break(sim, "invariant 48: only %" PRIu64 " of %" PRIu64 " runs have started",
                       sim->result->pods_started, runs);
     }
-    judge(sim, &half, &usage);
+    check(sim, &half, &usage);
 }

@@ -43,44 +43,44 @@ void stats_reset(struct sim *sim)
     stats->deaths = stats->false_positives = stats->false_positives_minus = 0;
     stats->false_evictions = stats->pods_started = stats->pods_stopped = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        sim->machines[i].disturbed = sim->machines[i].brain == NULL || sim->machines[i].stalled;
+        sim->nodes[i].disturbed = sim->nodes[i].core == NULL || sim->nodes[i].stalled;
 }
 
 /* ---- Members */
 
-void stats_member(struct sim *sim, const struct sim_machine *machine, uint64_t node)
+void stats_member(struct sim *sim, const struct sim_node *node, uint64_t node_id)
 {
-    struct brain_member member;
-    if (!brain_member(machine->brain, node, &member) || member.status != BRAIN_MEMBER_DEAD)
+    struct core_member member;
+    if (!core_member(node->core, node_id, &member) || member.status != CORE_MEMBER_DEAD)
         return;
-    const struct sim_machine *subject = sim_machine_of(sim, &member);
+    const struct sim_node *subject = sim_node_of(sim, &member);
     sim->stats->deaths++;
-    if (subject->disturbed || subject->node != node)
+    if (subject->disturbed || subject->node_id != node_id)
         return;
     sim->stats->false_positives++;
-    sim->stats->false_positives_minus += !machine->disturbed;
+    sim->stats->false_positives_minus += !node->disturbed;
 }
 
 struct evictions {
     struct sim *sim;
 };
 
-static bool look_for_eviction(void *context, const struct brain_member *member)
+static bool count_eviction(void *context, const struct core_member *member)
 {
     struct evictions *evictions = context;
-    const struct sim_machine *subject = sim_machine_of(evictions->sim, member);
-    if (member->status == BRAIN_MEMBER_DEAD && member->evictable && subject->node == member->node &&
-        !subject->disturbed)
+    const struct sim_node *subject = sim_node_of(evictions->sim, member);
+    if (member->status == CORE_MEMBER_DEAD && member->evictable &&
+        subject->node_id == member->node && !subject->disturbed)
         evictions->sim->stats->false_evictions++;
     return true;
 }
 
-void stats_look_for_evictions(struct sim *sim)
+void stats_count_evictions(struct sim *sim)
 {
     struct evictions evictions = {.sim = sim};
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (sim->machines[i].brain != NULL && !sim->machines[i].stalled)
-            brain_each_member(sim->machines[i].brain, look_for_eviction, &evictions);
+        if (sim->nodes[i].core != NULL && !sim->nodes[i].stalled)
+            core_each_member(sim->nodes[i].core, count_eviction, &evictions);
 }
 
 void stats_sample(struct sim *sim)
@@ -88,15 +88,15 @@ void stats_sample(struct sim *sim)
     struct stats *stats = sim->stats;
     struct stats_sample sample = {.at_ms = sim->now_ms, .alive_min = UINT32_MAX};
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct brain_stats brain;
-        if (sim->machines[i].brain == NULL)
+        struct core_stats core;
+        if (sim->nodes[i].core == NULL)
             continue;
-        brain_stats(sim->machines[i].brain, &brain);
+        core_stats(sim->nodes[i].core, &core);
         sample.running_count++;
-        if (brain.members_alive < sample.alive_min)
-            sample.alive_min = brain.members_alive;
-        if (brain.members_alive > sample.alive_max)
-            sample.alive_max = brain.members_alive;
+        if (core.members_alive < sample.alive_min)
+            sample.alive_min = core.members_alive;
+        if (core.members_alive > sample.alive_max)
+            sample.alive_max = core.members_alive;
     }
     if (sample.running_count == 0)
         sample.alive_min = 0;
@@ -119,7 +119,7 @@ uint32_t stats_update(struct sim *sim, char key[static 64])
     return update->number;
 }
 
-void stats_object(struct sim *sim, const struct sim_machine *machine, const char *key)
+void stats_object(struct sim *sim, const struct sim_node *node, const char *key)
 {
     struct stats *stats = sim->stats;
     if (stats->updates_count == 0 || strncmp(key, UPDATE_PREFIX, strlen(UPDATE_PREFIX)) != 0)
@@ -128,10 +128,10 @@ void stats_object(struct sim *sim, const struct sim_machine *machine, const char
     if (number < stats->updates[0].number)
         return; /* It belongs to an earlier window. */
     struct stats_update *update = &stats->updates[number - stats->updates[0].number];
-    uint8_t bit = (uint8_t)(1U << machine->index % 8);
-    if ((update->seen[machine->index / 8] & bit) != 0)
+    uint8_t bit = (uint8_t)(1U << node->index % 8);
+    if ((update->seen[node->index / 8] & bit) != 0)
         return;
-    update->seen[machine->index / 8] |= bit;
+    update->seen[node->index / 8] |= bit;
     update->seen_count++;
     MEM_GROW(stats->latencies_ms, stats->latencies_count, stats->latencies_capacity);
     stats->latencies_ms[stats->latencies_count++] = (uint32_t)(sim->now_ms - update->at_ms);
@@ -141,7 +141,7 @@ bool stats_delivered(const struct sim *sim)
 {
     for (size_t i = 0; i < sim->stats->updates_count; i++)
         for (uint32_t j = 0; j < sim->options.nodes; j++)
-            if (sim->machines[j].brain != NULL &&
+            if (sim->nodes[j].core != NULL &&
                 (sim->stats->updates[i].seen[j / 8] >> j % 8 & 1) == 0)
                 return false;
     return true;

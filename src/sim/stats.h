@@ -42,15 +42,15 @@ void stats_init(struct sim *sim);
 void stats_free(struct sim *sim);
 void stats_reset(struct sim *sim);
 /* Call when a node's view of a member or an object changes. */
-void stats_member(struct sim *sim, const struct sim_machine *machine, uint64_t node);
-void stats_object(struct sim *sim, const struct sim_machine *machine, const char *key);
+void stats_member(struct sim *sim, const struct sim_node *node, uint64_t node_id);
+void stats_object(struct sim *sim, const struct sim_node *node, const char *key);
 /* Starts tracking a write to a new key, and returns its number. */
 uint32_t stats_update(struct sim *sim, char key[static 64]);
 /* Returns true if every running node has every update of the window. */
 bool stats_delivered(const struct sim *sim);
 void stats_sample(struct sim *sim);
 /* Counts healthy nodes that some node considers evictable. */
-void stats_look_for_evictions(struct sim *sim);
+void stats_count_evictions(struct sim *sim);
 
 /* Returns false for an unknown metric. Times are in milliseconds. */
 bool stats_metric(struct sim *sim, const char *name, double *ret_value);

@@ -13,7 +13,7 @@
  * end. */
 #define SETTLE_US UINT64_C(15000000)
 /* Time for one final read, which may meet a roster change. */
-#define LOOK_US UINT64_C(6000000)
+#define READ_TIMEOUT_US UINT64_C(6000000)
 /* Allows many collector passes, since one fails whenever a voter is wrongly considered dead. */
 #define FREE_US UINT64_C(600000000)
 
@@ -82,7 +82,7 @@ static bool next_event(struct trial *trial, struct trial_event *ret_event)
 
 /* ---- Faults */
 
-static void part(struct trial *trial)
+static void partition(struct trial *trial)
 {
     uint32_t sides = (uint32_t)prng_between(&trial->prng, 2, 3);
     trial->one_way = prng_below(&trial->prng, 4) == 0;
@@ -107,12 +107,12 @@ static void pause_node(struct trial *trial, struct trial_node *node)
                                                .at_us = trial->now_us +
                                                         prng_between(&trial->prng, 100000, 7000000),
                                                .to = node->index,
-                                               .life = node->life});
+                                               .incarnation = node->incarnation});
 }
 
 static void crash_node(struct trial *trial, struct trial_node *node)
 {
-    node_crash(trial, node, prng_below(&trial->prng, 2) == 0);
+    voter_crash(trial, node, prng_below(&trial->prng, 2) == 0);
     trial_schedule(trial, (struct trial_event){.kind = TRIAL_START,
                                                .at_us = trial->now_us +
                                                         prng_between(&trial->prng, 10000, 4000000),
@@ -137,7 +137,7 @@ static void fault(struct trial *trial)
     trial->result->faults++;
     switch (prng_below(&trial->prng, 8)) {
     case 0:
-        part(trial);
+        partition(trial);
         break;
     case 1:
         heal(trial);
@@ -170,13 +170,13 @@ static void handle(struct trial *trial, struct trial_event *event)
 {
     if (event->kind == TRIAL_CLIENT)
         client_act(trial, &trial->clients[event->number]);
-    else if (event->kind == TRIAL_CRASH && trial->nodes[event->to].life == event->life &&
-             !trial->quiet)
+    else if (event->kind == TRIAL_CRASH &&
+             trial->nodes[event->to].incarnation == event->incarnation && !trial->quiet)
         crash_node(trial, &trial->nodes[event->to]);
     else if (event->kind == TRIAL_CRASH)
         return;
     else if (event->kind != TRIAL_FAULT)
-        node_deliver(trial, &trial->nodes[event->to], event);
+        voter_deliver(trial, &trial->nodes[event->to], event);
     else if (!trial->quiet)
         fault(trial);
 }
@@ -191,7 +191,7 @@ static void run_until(struct trial *trial, uint64_t until_us)
         trial->now_us = until_us;
 }
 
-static void disarm(struct trial *trial)
+static void stop_faults(struct trial *trial)
 {
     trial->quiet = true;
     trial->loss_ppm = trial->late_ppm = 0;
@@ -199,12 +199,12 @@ static void disarm(struct trial *trial)
     for (uint32_t i = 0; i < trial->nodes_count; i++) {
         struct trial_node *node = &trial->nodes[i];
         if (node->registers == NULL)
-            node_start(trial, node);
+            voter_start(trial, node);
         if (node->paused)
             trial_schedule(trial, (struct trial_event){.kind = TRIAL_RESUME,
                                                        .at_us = trial->now_us,
                                                        .to = i,
-                                                       .life = node->life});
+                                                       .incarnation = node->incarnation});
     }
 }
 
@@ -232,14 +232,14 @@ static void await_freeing(struct trial *trial)
 {
     uint64_t until_us = trial->now_us + FREE_US;
     while (!trial->result->broken && has_left_overs(trial) && trial->now_us < until_us)
-        run_until(trial, trial->now_us + LOOK_US);
+        run_until(trial, trial->now_us + READ_TIMEOUT_US);
     if (has_left_overs(trial))
         trial_break(trial, "invariant 6: a deleted register is never freed");
 }
 
 static void finish(struct trial *trial)
 {
-    disarm(trial);
+    stop_faults(trial);
     run_until(trial, trial->now_us + SETTLE_US);
     for (uint32_t i = 0; i < trial->clients_count; i++)
         if (trial->clients[i].request != 0)
@@ -247,8 +247,8 @@ static void finish(struct trial *trial)
     uint64_t done_before = trial->result->done;
     for (uint32_t i = 0; i < trial->clients_count && !trial->result->broken; i++)
         for (uint32_t key = 0; key < TRIAL_KEYS && !trial->result->broken; key++) {
-            client_look(trial, &trial->clients[i], key);
-            run_until(trial, trial->now_us + LOOK_US);
+            client_final_read(trial, &trial->clients[i], key);
+            run_until(trial, trial->now_us + READ_TIMEOUT_US);
             if (trial->result->done != ++done_before)
                 trial_break(trial, "%s cannot read after the faults have ended",
                             trial->clients[i].holder);
@@ -270,8 +270,8 @@ static void write_first_roster(struct trial *trial, uint32_t voters_count)
     struct wire_roster wire = register_roster_to_wire(&roster);
     wire_roster_encode(&wire, &payload);
     for (uint32_t i = 0; i < trial->nodes_count; i++)
-        node_write(&trial->nodes[i], (struct bytes){(const uint8_t *)"r", 1},
-                   (struct bytes){payload.data, payload.size_bytes});
+        voter_write(&trial->nodes[i], (struct bytes){(const uint8_t *)"r", 1},
+                    (struct bytes){payload.data, payload.size_bytes});
     buf_fini(&payload);
 }
 
@@ -292,7 +292,7 @@ static void init_nodes(struct trial *trial)
     if (voters_count > 1 || trial->nodes_count == 1 || prng_below(&trial->prng, 2) == 0)
         write_first_roster(trial, voters_count);
     for (uint32_t i = 0; i < trial->nodes_count; i++)
-        node_start(trial, &trial->nodes[i]);
+        voter_start(trial, &trial->nodes[i]);
 }
 
 static void init_clients(struct trial *trial)
@@ -323,7 +323,7 @@ static void init(struct trial *trial, const struct trial_options *options,
     *trial = (struct trial){.options = *options, .result = result, .now_us = 1000000};
     prng_seed(&trial->prng, options->seed);
     wire_arena_init(&trial->arena, (size_t)1 << 20);
-    node_output_init(trial);
+    voter_output_init(trial);
     trial->loss_ppm = losses[prng_below(&trial->prng, 5)];
     trial->late_ppm = lates[prng_below(&trial->prng, 3)];
     trial->duplicate_ppm = prng_below(&trial->prng, 2) == 0 ? 0 : 50000;
@@ -353,7 +353,7 @@ void trial_run(const struct trial_options *options, struct trial_result *ret_res
         finish(trial);
     ret_result->virtual_us = trial->now_us;
     for (uint32_t i = 0; i < trial->nodes_count; i++)
-        node_fini(&trial->nodes[i]);
+        voter_fini(&trial->nodes[i]);
     for (size_t i = 0; i < trial->heap_count; i++) {
         void *data = NULL;
         memcpy(&data, &trial->heap[i].payload.data, sizeof(data));

@@ -26,26 +26,26 @@ static void act_again(struct trial *trial, const struct trial_client *client, ui
 
 /* ---- Leases */
 
-static bool believes_now(const struct trial *trial, const struct trial_client *client)
+static bool holds_lease_now(const struct trial *trial, const struct trial_client *client)
 {
-    return client->believes &&
-           node_clock_ms(trial, &trial->nodes[client->node]) < client->believes_until_ms;
+    return client->holds_lease &&
+           voter_clock_ms(trial, &trial->nodes[client->node]) < client->holds_until_ms;
 }
 
 /* Checks invariant 2. A client starts holding a lease only here, so any overlap starts here too. */
-static void begin_to_believe(struct trial *trial, struct trial_client *client,
-                             const struct register_result *result)
+static void note_grant(struct trial *trial, struct trial_client *client,
+                       const struct register_result *result)
 {
     uint64_t token = result->value.lease.token;
     bool renewed = token == trial->token_max && trial->token_holder == client->index &&
                    client->verb != REGISTER_ACQUIRE;
-    if (client->verb == REGISTER_RENEW && !client->believes)
+    if (client->verb == REGISTER_RENEW && !client->holds_lease)
         return; /* It has released the lease in the meantime. */
-    client->believes = true;
-    client->believes_until_ms = result->holds_until_boot_ms;
+    client->holds_lease = true;
+    client->holds_until_ms = result->holds_until_boot_ms;
     client->token = token;
     client->lease_sequence = result->value.sequence;
-    if (!believes_now(trial, client))
+    if (!holds_lease_now(trial, client))
         return;
     trial->result->grants += !renewed;
     trial_trace(trial, "%s holds the lease with token %llu", client->holder,
@@ -56,7 +56,7 @@ static void begin_to_believe(struct trial *trial, struct trial_client *client,
     trial->token_max = token;
     trial->token_holder = client->index;
     for (uint32_t i = 0; i < trial->clients_count; i++)
-        if (i != client->index && believes_now(trial, &trial->clients[i]))
+        if (i != client->index && holds_lease_now(trial, &trial->clients[i]))
             trial_break(trial, "invariant 2: %s and %s hold the lease at once", client->holder,
                         trial->clients[i].holder);
 }
@@ -82,25 +82,26 @@ static void choose_lease(struct trial *trial, struct trial_client *client,
     static const uint32_t durations_ms[] = {1000, 2000, 5000};
     uint64_t choice = prng_below(&trial->prng, 10);
     request->verb = choice < 2 ? REGISTER_READ : REGISTER_ACQUIRE;
-    if (client->believes && choice >= 2)
+    if (client->holds_lease && choice >= 2)
         request->verb = choice < 7   ? REGISTER_RENEW
                         : choice < 9 ? REGISTER_RELEASE
                                      : REGISTER_ACQUIRE;
     request->token = client->token;
     request->duration_ms = durations_ms[prng_below(&trial->prng, 3)];
     request->holder = (struct bytes){(const uint8_t *)client->holder, strlen(client->holder)};
-    if (client->believes && prng_chance_ppm(&trial->prng, trial->delete_ppm)) {
+    if (client->holds_lease && prng_chance_ppm(&trial->prng, trial->delete_ppm)) {
         request->verb = REGISTER_DELETE;
         request->check_sequence = true;
         request->sequence = client->lease_sequence;
     }
     if (request->verb == REGISTER_RELEASE || request->verb == REGISTER_DELETE)
-        client->believes = false; /* Stop relying on the lease first. */
+        client->holds_lease = false; /* Stop relying on the lease first. */
     else if (request->verb != REGISTER_READ && prng_below(&trial->prng, 4) == 0)
         request->verb = REGISTER_REPLACE;
 }
 
-static void ask(struct trial *trial, struct trial_client *client, struct register_request *request)
+static void submit(struct trial *trial, struct trial_client *client,
+                   struct register_request *request)
 {
     struct trial_node *node = node_of(trial, client);
     uint64_t body = ++trial->requests;
@@ -113,13 +114,13 @@ static void ask(struct trial *trial, struct trial_client *client, struct registe
     trial->history[client->key][client->history] = (struct linear_operation){
         .kind = request->verb == REGISTER_DELETE ? LINEAR_MAYBE_DELETE : LINEAR_MAYBE,
         .call_us = trial->now_us,
-        .return_us = LINEAR_NO_ANSWER,
+        .return_us = LINEAR_NO_RESPONSE,
         .checks = request->check_sequence,
         .expected = request->sequence};
     trial->result->operations++;
     trial_trace(trial, "%s at n%u requests verb %d on %s", client->holder, client->node,
                 (int)request->verb, keys[client->key]);
-    node_submit(trial, node, request);
+    voter_submit(trial, node, request);
 }
 
 void client_act(struct trial *trial, struct trial_client *client)
@@ -144,14 +145,14 @@ void client_act(struct trial *trial, struct trial_client *client)
         choose_plain(trial, client, &request);
     else
         choose_lease(trial, client, &request);
-    ask(trial, client, &request);
+    submit(trial, client, &request);
 }
 
-void client_look(struct trial *trial, struct trial_client *client, uint32_t key)
+void client_final_read(struct trial *trial, struct trial_client *client, uint32_t key)
 {
     struct register_request request = {.verb = REGISTER_READ};
     client->key = key;
-    ask(trial, client, &request);
+    submit(trial, client, &request);
 }
 
 bool client_is_obsolete(struct trial *trial, const struct register_idle *idle)
@@ -164,7 +165,7 @@ bool client_is_obsolete(struct trial *trial, const struct register_idle *idle)
     trial->history[key][trial->history_count[key]++] =
         (struct linear_operation){.kind = LINEAR_MAYBE_DELETE,
                                   .call_us = trial->now_us,
-                                  .return_us = LINEAR_NO_ANSWER,
+                                  .return_us = LINEAR_NO_RESPONSE,
                                   .checks = true,
                                   .expected = idle->value->sequence};
     return true;
@@ -177,8 +178,8 @@ static void forget(struct trial *trial, const struct trial_client *client)
 {
     struct linear_operation *operation = &trial->history[client->key][client->history];
     *operation = (struct linear_operation){.kind = LINEAR_MAYBE,
-                                           .call_us = LINEAR_NO_ANSWER,
-                                           .return_us = LINEAR_NO_ANSWER,
+                                           .call_us = LINEAR_NO_RESPONSE,
+                                           .return_us = LINEAR_NO_RESPONSE,
                                            .checks = true,
                                            .expected = UINT64_MAX};
 }
@@ -276,9 +277,9 @@ void client_reply(struct trial *trial, const struct register_result *result)
     bool grants = client->verb == REGISTER_ACQUIRE || client->verb == REGISTER_RENEW ||
                   client->verb == REGISTER_REPLACE;
     if (result->outcome == REGISTER_DONE && grants)
-        begin_to_believe(trial, client, result);
+        note_grant(trial, client, result);
     else if (result->outcome == REGISTER_CONFLICT && client->verb == REGISTER_RENEW)
-        client->believes = false;
+        client->holds_lease = false;
     client->request = 0;
     act_after(trial, client, result);
 }
@@ -286,7 +287,7 @@ void client_reply(struct trial *trial, const struct register_result *result)
 void client_lost(struct trial *trial, struct trial_client *client, bool power)
 {
     if (power)
-        client->believes = false; /* The client dies with its node. */
+        client->holds_lease = false; /* The client dies with its node. */
     if (client->request == 0)
         return;
     client->request = 0;

@@ -27,7 +27,7 @@ struct trial_event {
     uint64_t at_us, order;
     enum trial_event_kind kind;
     uint32_t to, from;
-    uint64_t life; /* The incarnation of `to`. Stale events are dropped. */
+    uint64_t incarnation; /* The incarnation of `to`. Stale events are dropped. */
     uint64_t number;
     struct bytes payload; /* Owned. */
 };
@@ -41,7 +41,7 @@ struct trial_write {
 struct trial_node {
     uint32_t index;
     uint64_t id;
-    uint64_t life;
+    uint64_t incarnation;
     struct registers *registers; /* NULL while the node is down. */
     bool paused;
     bool gone;               /* Should lose its vote. */
@@ -64,8 +64,8 @@ struct trial_client {
     uint32_t key;
     enum register_verb verb;
     char holder[8];
-    bool believes; /* Valid until `holds_until_ms` on its node's clock. */
-    uint64_t believes_until_ms;
+    bool holds_lease; /* Valid until `holds_until_ms` on its node's clock. */
+    uint64_t holds_until_ms;
     uint64_t token;
     uint64_t seen_sequence;  /* Last sequence seen of the plain register. */
     uint64_t lease_sequence; /* Sequence of its last grant or renewal. */
@@ -113,25 +113,25 @@ void trial_trace(const struct trial *trial, const char *format, ...)
 void trial_schedule(struct trial *trial, struct trial_event event);
 
 /* ---- trial_node.c */
-uint64_t node_clock_ms(const struct trial *trial, const struct trial_node *node);
+uint64_t voter_clock_ms(const struct trial *trial, const struct trial_node *node);
 /* Returns the virtual time at which the node's clock shows `clock_ms`. */
-uint64_t node_when_us(const struct trial *trial, const struct trial_node *node, uint64_t clock_ms);
-void node_start(struct trial *trial, struct trial_node *node);
+uint64_t voter_when_us(const struct trial *trial, const struct trial_node *node, uint64_t clock_ms);
+void voter_start(struct trial *trial, struct trial_node *node);
 /* Crashes the process or, with `power`, the whole host with its clock and clients. */
-void node_crash(struct trial *trial, struct trial_node *node, bool power);
-void node_deliver(struct trial *trial, struct trial_node *node, struct trial_event *event);
-void node_submit(struct trial *trial, struct trial_node *node,
-                 const struct register_request *request);
-void node_write(struct trial_node *node, struct bytes key, struct bytes payload);
+void voter_crash(struct trial *trial, struct trial_node *node, bool power);
+void voter_deliver(struct trial *trial, struct trial_node *node, struct trial_event *event);
+void voter_submit(struct trial *trial, struct trial_node *node,
+                  const struct register_request *request);
+void voter_write(struct trial_node *node, struct bytes key, struct bytes payload);
 /* Returns a drift of up to 1%, often the maximum. */
 int64_t trial_drift_ppm(struct trial *trial);
-void node_fini(struct trial_node *node);
-void node_output_init(struct trial *trial);
+void voter_fini(struct trial_node *node);
+void voter_output_init(struct trial *trial);
 
 /* ---- trial_client.c */
 void client_act(struct trial *trial, struct trial_client *client);
 /* Reads a key after the faults have ended, which must succeed. */
-void client_look(struct trial *trial, struct trial_client *client, uint32_t key);
+void client_final_read(struct trial *trial, struct trial_client *client, uint32_t key);
 void client_reply(struct trial *trial, const struct register_result *result);
 /* Marks the client's request as indeterminate after its node crashed. */
 void client_lost(struct trial *trial, struct trial_client *client, bool power);

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "trial_internal.h"
 
-static struct bytes own(struct bytes bytes)
+static struct bytes copy_bytes(struct bytes bytes)
 {
     if (bytes.size_bytes == 0)
         return (struct bytes){.data = NULL};
@@ -14,7 +14,7 @@ static struct bytes own(struct bytes bytes)
                           .size_bytes = bytes.size_bytes};
 }
 
-static void disown(struct bytes bytes)
+static void free_bytes(struct bytes bytes)
 {
     void *data = NULL;
     memcpy(&data, &bytes.data, sizeof(data));
@@ -23,16 +23,16 @@ static void disown(struct bytes bytes)
 
 /* ---- Clock */
 
-uint64_t node_clock_ms(const struct trial *trial, const struct trial_node *node)
+uint64_t voter_clock_ms(const struct trial *trial, const struct trial_node *node)
 {
     uint64_t elapsed_us = trial->now_us - node->clock_since_us;
     return node->clock_base_ms +
            elapsed_us * (uint64_t)(1000000 + node->drift_ppm) / 1000000 / 1000;
 }
 
-uint64_t node_when_us(const struct trial *trial, const struct trial_node *node, uint64_t clock_ms)
+uint64_t voter_when_us(const struct trial *trial, const struct trial_node *node, uint64_t clock_ms)
 {
-    if (clock_ms <= node_clock_ms(trial, node))
+    if (clock_ms <= voter_clock_ms(trial, node))
         return trial->now_us;
     uint64_t elapsed_us =
         (clock_ms - node->clock_base_ms) * 1000 * 1000000 / (uint64_t)(1000000 + node->drift_ppm) +
@@ -61,17 +61,17 @@ static bool same_key(struct bytes a, struct bytes b)
     return a.size_bytes == b.size_bytes && memcmp(a.data, b.data, a.size_bytes) == 0;
 }
 
-void node_write(struct trial_node *node, struct bytes key, struct bytes payload)
+void voter_write(struct trial_node *node, struct bytes key, struct bytes payload)
 {
     size_t at = 0;
     while (at < node->disk_count && !same_key(node->disk[at].key, key))
         at++;
     if (at == node->disk_count) {
         MEM_GROW(node->disk, node->disk_count, node->disk_capacity);
-        node->disk[node->disk_count++] = (struct trial_write){.key = own(key)};
+        node->disk[node->disk_count++] = (struct trial_write){.key = copy_bytes(key)};
     }
-    disown(node->disk[at].payload);
-    node->disk[at].payload = own(payload);
+    free_bytes(node->disk[at].payload);
+    node->disk[at].payload = copy_bytes(payload);
 }
 
 static void sync_up_to(struct trial_node *node, uint64_t sequence)
@@ -83,9 +83,9 @@ static void sync_up_to(struct trial_node *node, uint64_t sequence)
             node->unsynced[kept_count++] = *write;
             continue;
         }
-        node_write(node, write->key, write->payload);
-        disown(write->key);
-        disown(write->payload);
+        voter_write(node, write->key, write->payload);
+        free_bytes(write->key);
+        free_bytes(write->payload);
     }
     node->unsynced_count = kept_count;
 }
@@ -95,8 +95,10 @@ static uint64_t take_persist(void *context, struct bytes key, struct bytes paylo
     struct trial *trial = context;
     struct trial_node *node = &trial->nodes[trial->acting];
     MEM_GROW(node->unsynced, node->unsynced_count, node->unsynced_capacity);
-    node->unsynced[node->unsynced_count++] = (struct trial_write){
-        .key = own(key), .payload = own(payload), .sequence = ++node->persist_sequence};
+    node->unsynced[node->unsynced_count++] =
+        (struct trial_write){.key = copy_bytes(key),
+                             .payload = copy_bytes(payload),
+                             .sequence = ++node->persist_sequence};
     return node->persist_sequence;
 }
 
@@ -110,14 +112,14 @@ static void begin_sync(struct trial *trial, struct trial_node *node, uint64_t se
     trial_schedule(trial, (struct trial_event){.kind = TRIAL_SYNCED,
                                                .at_us = node->disk_busy_us,
                                                .to = node->index,
-                                               .life = node->life,
+                                               .incarnation = node->incarnation,
                                                .number = node->persist_sequence});
     if (!trial->quiet && prng_chance_ppm(&trial->prng, trial->torn_ppm))
         trial_schedule(trial, (struct trial_event){
                                   .kind = TRIAL_CRASH,
                                   .at_us = prng_between(&trial->prng, begin_us, node->disk_busy_us),
                                   .to = node->index,
-                                  .life = node->life});
+                                  .incarnation = node->incarnation});
 }
 
 /* ---- Network */
@@ -149,8 +151,8 @@ static void send(void *context, uint64_t node, struct bytes payload)
                                                    .at_us = trial->now_us + latency_us(trial),
                                                    .to = to,
                                                    .from = trial->acting,
-                                                   .life = trial->nodes[to].life,
-                                                   .payload = own(payload)});
+                                                   .incarnation = trial->nodes[to].incarnation,
+                                                   .payload = copy_bytes(payload)});
 }
 
 /* Notifies only a few peers. The others learn of the roster through queries or rejections. */
@@ -205,7 +207,7 @@ static bool is_obsolete(void *context, const struct register_idle *idle)
     return client_is_obsolete(context, idle);
 }
 
-void node_output_init(struct trial *trial)
+void voter_output_init(struct trial *trial)
 {
     trial->output = (struct register_output){.context = trial,
                                              .send = send,
@@ -221,7 +223,7 @@ void node_output_init(struct trial *trial)
 
 static struct instant now_of(const struct trial *trial, const struct trial_node *node)
 {
-    return (struct instant){.boot_ms = node_clock_ms(trial, node),
+    return (struct instant){.boot_ms = voter_clock_ms(trial, node),
                             .wall_ms = TRIAL_EPOCH_MS + trial->now_us / 1000};
 }
 
@@ -230,18 +232,18 @@ static void plan_wake(struct trial *trial, struct trial_node *node)
     boot_ms_t deadline_ms = registers_deadline(node->registers);
     if (deadline_ms == BOOT_MS_NEVER)
         return;
-    uint64_t at_us = node_when_us(trial, node, deadline_ms);
+    uint64_t at_us = voter_when_us(trial, node, deadline_ms);
     if (at_us == node->wake_us)
         return;
     node->wake_us = at_us;
     trial_schedule(trial, (struct trial_event){.kind = TRIAL_WAKE,
                                                .at_us = at_us,
                                                .to = node->index,
-                                               .life = node->life,
+                                               .incarnation = node->incarnation,
                                                .number = at_us});
 }
 
-void node_start(struct trial *trial, struct trial_node *node)
+void voter_start(struct trial *trial, struct trial_node *node)
 {
     if (node->registers != NULL)
         return;
@@ -249,7 +251,7 @@ void node_start(struct trial *trial, struct trial_node *node)
     uint64_t sequence_before = node->persist_sequence = 0;
     node->wake_us = 0;
     node->disk_busy_us = 0;
-    node->life++;
+    node->incarnation++;
     node->registers = registers_new(&config);
     for (size_t i = 0; i < node->disk_count; i++)
         if (node->disk[i].payload.size_bytes > 0 &&
@@ -264,7 +266,7 @@ void node_start(struct trial *trial, struct trial_node *node)
     trial_trace(trial, "n%u starts", node->index);
 }
 
-void node_crash(struct trial *trial, struct trial_node *node, bool power)
+void voter_crash(struct trial *trial, struct trial_node *node, bool power)
 {
     if (node->registers == NULL)
         return;
@@ -274,16 +276,16 @@ void node_crash(struct trial *trial, struct trial_node *node, bool power)
         sync_up_to(node,
                    node->unsynced[prng_below(&trial->prng, node->unsynced_count)].sequence - 1);
     for (size_t i = 0; i < node->unsynced_count; i++) {
-        disown(node->unsynced[i].key);
-        disown(node->unsynced[i].payload);
+        free_bytes(node->unsynced[i].key);
+        free_bytes(node->unsynced[i].payload);
     }
     node->unsynced_count = 0;
     registers_free(node->registers);
     node->registers = NULL;
     node->paused = false;
-    node->life++;
+    node->incarnation++;
     for (size_t i = 0; i < node->parked_count; i++)
-        disown(node->parked[i].payload);
+        free_bytes(node->parked[i].payload);
     node->parked_count = 0;
     for (uint32_t i = 0; i < trial->clients_count; i++)
         if (trial->clients[i].node == node->index)
@@ -295,19 +297,19 @@ void node_crash(struct trial *trial, struct trial_node *node, bool power)
     }
 }
 
-void node_fini(struct trial_node *node)
+void voter_fini(struct trial_node *node)
 {
     registers_free(node->registers);
     for (size_t i = 0; i < node->disk_count; i++) {
-        disown(node->disk[i].key);
-        disown(node->disk[i].payload);
+        free_bytes(node->disk[i].key);
+        free_bytes(node->disk[i].payload);
     }
     for (size_t i = 0; i < node->unsynced_count; i++) {
-        disown(node->unsynced[i].key);
-        disown(node->unsynced[i].payload);
+        free_bytes(node->unsynced[i].key);
+        free_bytes(node->unsynced[i].payload);
     }
     for (size_t i = 0; i < node->parked_count; i++)
-        disown(node->parked[i].payload);
+        free_bytes(node->parked[i].payload);
     mem_free(node->disk);
     mem_free(node->unsynced);
     mem_free(node->parked);
@@ -349,8 +351,8 @@ static void step(struct trial *trial, struct trial_node *node, const struct tria
     plan_wake(trial, node);
 }
 
-void node_submit(struct trial *trial, struct trial_node *node,
-                 const struct register_request *request)
+void voter_submit(struct trial *trial, struct trial_node *node,
+                  const struct register_request *request)
 {
     uint64_t sequence_before = node->persist_sequence;
     trial->acting = node->index;
@@ -359,11 +361,11 @@ void node_submit(struct trial *trial, struct trial_node *node,
     plan_wake(trial, node);
 }
 
-void node_deliver(struct trial *trial, struct trial_node *node, struct trial_event *event)
+void voter_deliver(struct trial *trial, struct trial_node *node, struct trial_event *event)
 {
     if (event->kind == TRIAL_START) {
-        node_start(trial, node);
-    } else if (node->registers == NULL || event->life != node->life) {
+        voter_start(trial, node);
+    } else if (node->registers == NULL || event->incarnation != node->incarnation) {
         /* Drop the stale event. */
     } else if (event->kind == TRIAL_RESUME) {
         struct trial_event *parked = node->parked;
@@ -373,9 +375,9 @@ void node_deliver(struct trial *trial, struct trial_node *node, struct trial_eve
         node->parked_count = node->parked_capacity = 0;
         trial_trace(trial, "n%u resumes", node->index);
         for (size_t i = 0; i < parked_count; i++) {
-            if (node->registers != NULL && parked[i].life == node->life)
+            if (node->registers != NULL && parked[i].incarnation == node->incarnation)
                 step(trial, node, &parked[i]);
-            disown(parked[i].payload);
+            free_bytes(parked[i].payload);
         }
         mem_free(parked);
         node->wake_us = 0;
@@ -391,5 +393,5 @@ void node_deliver(struct trial *trial, struct trial_node *node, struct trial_eve
             node->wake_us = 0;
         step(trial, node, event);
     }
-    disown(event->payload);
+    free_bytes(event->payload);
 }

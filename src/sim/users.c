@@ -23,8 +23,8 @@ static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_num
                      const char *strategy, size_t *ret_size_bytes)
 {
     char text[1024];
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     int size = snprintf(
         text, sizeof(text),
         "{\"apiVersion\":\"apps/"
@@ -38,36 +38,36 @@ static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_num
         strategy != NULL ? strategy : "", strategy != NULL ? "," : "", workload, workload,
         sim_wants_fast(workload) ? "\"nodeSelector\":{\"disk\":\"fast\"}," : "", template_number);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(spec_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 && objects.count == 1);
+    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
     char *canonical = mem_strndup(objects.items[0].canonical, objects.items[0].size_bytes);
     *ret_size_bytes = objects.items[0].size_bytes;
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
     return canonical;
 }
 
 /* A node that cannot issue versions rejects writes, so the user tries another. */
-static bool takes_writes(const struct sim_machine *machine)
+static bool takes_writes(const struct sim_node *node)
 {
-    struct brain_clocks clocks;
-    if (machine->brain == NULL || machine->stalled || !brain_has_synchronized(machine->brain))
+    struct core_clocks clocks;
+    if (node->core == NULL || node->stalled || !core_has_synchronized(node->core))
         return false;
-    brain_clocks(machine->brain, &clocks);
+    core_clocks(node->core, &clocks);
     return !clocks.rejects_writes;
 }
 
-static struct sim_machine *pick_live(struct sim *sim)
+static struct sim_node *pick_live(struct sim *sim)
 {
     for (int tries = 0; tries < 100; tries++) {
-        struct sim_machine *machine =
-            &sim->machines[prng_below(&sim->write_prng, sim->options.nodes)];
-        if (takes_writes(machine))
-            return machine;
+        struct sim_node *node = &sim->nodes[prng_below(&sim->write_prng, sim->options.nodes)];
+        if (takes_writes(node))
+            return node;
     }
     return NULL;
 }
 
-static void send(struct sim *sim, struct sim_machine *machine, const struct brain_request *request,
+static void send(struct sim *sim, struct sim_node *node, const struct core_request *request,
                  const struct sim_pending *pending)
 {
     struct event event = {.kind = EVENT_REQUEST, .request = *request};
@@ -75,43 +75,43 @@ static void send(struct sim *sim, struct sim_machine *machine, const struct brai
     MEM_GROW(sim->pending, sim->pending_count, sim->pending_capacity);
     sim->pending[sim->pending_count] = *pending;
     sim->pending[sim->pending_count].request = sim->requests;
-    sim->pending[sim->pending_count].machine = machine->index;
-    sim->pending[sim->pending_count++].life = machine->life;
-    machine_step(sim, machine, &event);
+    sim->pending[sim->pending_count].node = node->index;
+    sim->pending[sim->pending_count++].incarnation = node->incarnation;
+    node_step(sim, node, &event);
 }
 
 void users_write(struct sim *sim)
 {
-    struct sim_machine *machine = pick_live(sim);
+    struct sim_node *node = pick_live(sim);
     uint32_t number = (uint32_t)prng_below(&sim->write_prng, sim->workloads_count);
     struct sim_workload *workload = &sim->workloads[number];
     uint64_t choice = prng_below(&sim->write_prng, 10);
-    if (machine == NULL || sim->writes_left == 0)
+    if (node == NULL || sim->writes_left == 0)
         return;
     sim->writes_left--;
-    jobs_write(sim, machine);
-    daemons_write(sim, machine);
-    rules_write(sim, machine);
-    claims_write(sim, machine);
-    claims_write_set(sim, machine);
-    members_write(sim, machine);
-    struct brain_request request = {
-        .verb = BRAIN_APPLY, .key = workload->key, .ack = promises_level(sim)};
+    jobs_write(sim, node);
+    daemons_write(sim, node);
+    affinity_write(sim, node);
+    volumes_write(sim, node);
+    volumes_write_set(sim, node);
+    statefulset_write(sim, node);
+    struct core_request request = {
+        .verb = CORE_APPLY, .key = workload->key, .ack = durability_level(sim)};
     struct sim_pending pending = {.workload = number};
     if (workload->exists && choice == 0) {
-        request.verb = BRAIN_DELETE;
+        request.verb = CORE_DELETE;
         pending.deletes = true;
-        struct brain_object object;
-        bool there = brain_object(machine->brain, workload->key, &object);
+        struct core_object object;
+        bool there = core_object(node->core, workload->key, &object);
         uint8_t uid[16] = {0};
         if (there)
             memcpy(uid, object.uid, sizeof(uid));
-        sim_trace(sim, "user deletes %s at m%u", workload->key, machine->index);
+        sim_trace(sim, "user deletes %s at m%u", workload->key, node->index);
         if (there)
-            promises_deleting(sim, number, uid);
-        send(sim, machine, &request, &pending);
+            durability_deleting(sim, number, uid);
+        send(sim, node, &request, &pending);
         if (there)
-            promises_deletion_sent(sim, number, brain_hlc(machine->brain));
+            durability_deletion_sent(sim, number, core_hlc(node->core));
         return;
     }
     if (!workload->exists || choice < 5)
@@ -123,26 +123,26 @@ void users_write(struct sim *sim)
     size_t size_bytes = 0;
     char *body = body_of(number, workload->replicas, workload->template_number, NULL, &size_bytes);
     request.body = (struct bytes){.data = (const uint8_t *)body, .size_bytes = size_bytes};
-    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", workload->key, machine->index,
+    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", workload->key, node->index,
               workload->replicas, workload->template_number);
-    send(sim, machine, &request, &pending);
+    send(sim, node, &request, &pending);
     mem_free(body);
-    if (machine->brain != NULL)
-        users_write_service(sim, machine, number);
+    if (node->core != NULL)
+        users_write_service(sim, node, number);
 }
 
 void users_apply(struct sim *sim, uint32_t replicas)
 {
-    struct sim_machine *machine = pick_live(sim);
+    struct sim_node *node = pick_live(sim);
     struct sim_workload *workload = &sim->workloads[0];
     size_t size_bytes = 0;
-    if (machine == NULL)
+    if (node == NULL)
         return;
     workload->replicas = replicas;
     char *body = body_of(0, replicas, 0, NULL, &size_bytes);
-    const struct brain_request request = {
-        .verb = BRAIN_APPLY, .key = workload->key, .body = {(const uint8_t *)body, size_bytes}};
-    send(sim, machine, &request, &(struct sim_pending){.replicas = replicas});
+    const struct core_request request = {
+        .verb = CORE_APPLY, .key = workload->key, .body = {(const uint8_t *)body, size_bytes}};
+    send(sim, node, &request, &(struct sim_pending){.replicas = replicas});
     mem_free(body);
 }
 
@@ -153,31 +153,31 @@ char *users_body(struct sim *sim, uint32_t number, uint32_t replicas, const char
                    &size_bytes);
 }
 
-struct sim_machine *users_pick(struct sim *sim)
+struct sim_node *users_pick(struct sim *sim)
 {
     return pick_live(sim);
 }
 
 void users_put(struct sim *sim, uint32_t number, const char *body, uint32_t replicas)
 {
-    struct sim_machine *machine = users_pick(sim);
+    struct sim_node *node = users_pick(sim);
     struct sim_workload *workload = &sim->workloads[number];
-    const struct brain_request request = {
-        .verb = BRAIN_APPLY, .key = workload->key, .body = {(const uint8_t *)body, strlen(body)}};
-    if (machine == NULL)
+    const struct core_request request = {
+        .verb = CORE_APPLY, .key = workload->key, .body = {(const uint8_t *)body, strlen(body)}};
+    if (node == NULL)
         return;
     workload->replicas = replicas;
-    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", workload->key, machine->index,
+    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", workload->key, node->index,
               replicas, workload->template_number);
-    send(sim, machine, &request, &(struct sim_pending){.workload = number, .replicas = replicas});
+    send(sim, node, &request, &(struct sim_pending){.workload = number, .replicas = replicas});
 }
 
 void users_update(struct sim *sim, size_t size_bytes)
 {
-    struct sim_machine *machine = pick_live(sim);
+    struct sim_node *node = pick_live(sim);
     char key[64];
     sim->updates_left--;
-    if (machine == NULL)
+    if (node == NULL)
         return;
     (void)stats_update(sim, key);
     sim->updated_ms = sim->now_ms;
@@ -188,10 +188,10 @@ void users_update(struct sim *sim, size_t size_bytes)
     buf_printf(&body, "\"}}");
     struct event event = {.kind = EVENT_REQUEST,
                           .request = {.id = ++sim->requests,
-                                      .verb = BRAIN_APPLY,
+                                      .verb = CORE_APPLY,
                                       .key = key,
                                       .body = {body.data, body.size_bytes}}};
-    machine_step(sim, machine, &event);
+    node_step(sim, node, &event);
     buf_fini(&body);
 }
 
@@ -202,7 +202,7 @@ static int compare_versions(const struct wire_version *a, const struct wire_vers
     return a->node < b->node ? -1 : a->node > b->node;
 }
 
-void users_reply(struct sim *sim, struct sim_machine *machine, const struct effect *effect)
+void users_reply(struct sim *sim, struct sim_node *node, const struct effect *effect)
 {
     size_t at = 0;
     while (at < sim->pending_count && sim->pending[at].request != effect->request)
@@ -211,7 +211,7 @@ void users_reply(struct sim *sim, struct sim_machine *machine, const struct effe
         return;
     struct sim_pending pending = sim->pending[at];
     sim->pending[at] = sim->pending[--sim->pending_count];
-    ASSERT(pending.machine == machine->index && pending.life == machine->life);
+    ASSERT(pending.node == node->index && pending.incarnation == node->incarnation);
     struct sim_workload *workload = &sim->workloads[pending.workload];
     struct wire_arena arena;
     struct wire_object object;
@@ -225,7 +225,7 @@ void users_reply(struct sim *sim, struct sim_machine *machine, const struct effe
             workload->exists = false;
         memcpy(workload->deleted_uid, object.uid, sizeof(object.uid));
     } else {
-        promises_acknowledged(sim, pending.workload, &object);
+        durability_acknowledged(sim, pending.workload, &object);
     }
     if (!pending.deletes && compare_versions(&object.version, &workload->acked) > 0) {
         workload->exists = true;

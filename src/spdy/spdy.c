@@ -20,11 +20,11 @@ enum type {
     TYPE_ACCEPT = 2,
     TYPE_RESET = 3,
     TYPE_PING = 6,
-    TYPE_GOODBYE = 7,
+    TYPE_GOAWAY = 7,
 };
 
 struct spdy {
-    z_stream unpacking, packing;
+    z_stream inflater, deflater;
     uint8_t head[HEAD_BYTES];
     size_t head_bytes;
     bool in_frame;
@@ -55,7 +55,7 @@ static const char dictionary_rest[] =
     "-8charset=iso-8859-1,utf-,*,enq=0.";
 
 /* Builds the dictionary: each word with a length prefix, followed by the rest verbatim. */
-static void make_dictionary(struct buf *dictionary)
+static void build_dictionary(struct buf *dictionary)
 {
     for (const char *word = dictionary_words; *word != '\0'; word += *word == '|') {
         size_t length = strcspn(word, "|");
@@ -81,12 +81,12 @@ static void append_number(struct buf *out, uint32_t number)
 
 /* Decompresses headers into `spdy->block` and returns their size, or 0 if they are invalid or too
  * large. */
-static size_t unpack(struct spdy *spdy, struct bytes packed)
+static size_t decompress(struct spdy *spdy, struct bytes compressed)
 {
-    z_stream *stream = &spdy->unpacking;
+    z_stream *stream = &spdy->inflater;
     int result = Z_OK;
-    stream->next_in = (uint8_t *)(uintptr_t)packed.data;
-    stream->avail_in = (unsigned)packed.size_bytes;
+    stream->next_in = (uint8_t *)(uintptr_t)compressed.data;
+    stream->avail_in = (unsigned)compressed.size_bytes;
     stream->next_out = spdy->block;
     stream->avail_out = SPDY_BLOCK_BYTES_MAX;
     while (result == Z_OK && stream->avail_in > 0 && stream->avail_out > 0) {
@@ -94,7 +94,7 @@ static size_t unpack(struct spdy *spdy, struct bytes packed)
         if (result != Z_NEED_DICT)
             continue;
         struct buf dictionary = BUF_INIT;
-        make_dictionary(&dictionary);
+        build_dictionary(&dictionary);
         result = inflateSetDictionary(stream, dictionary.data, (unsigned)dictionary.size_bytes);
         buf_fini(&dictionary);
     }
@@ -105,7 +105,7 @@ static size_t unpack(struct spdy *spdy, struct bytes packed)
 
 /* Reads a length-prefixed string, and moves it over its prefix to make space for a NUL. Returns
  * NULL if it is truncated. */
-static const char *take_text(uint8_t *block, size_t size_bytes, size_t *at)
+static const char *read_string(uint8_t *block, size_t size_bytes, size_t *at)
 {
     if (size_bytes - *at < 4)
         return NULL;
@@ -119,17 +119,17 @@ static const char *take_text(uint8_t *block, size_t size_bytes, size_t *at)
     return text;
 }
 
-static int read_headers(struct spdy *spdy, struct bytes packed, struct spdy_event *event)
+static int read_headers(struct spdy *spdy, struct bytes compressed, struct spdy_event *event)
 {
-    size_t size_bytes = unpack(spdy, packed), at = 4;
+    size_t size_bytes = decompress(spdy, compressed), at = 4;
     if (size_bytes < 4 || number_at(spdy->block) > SPDY_HEADERS_MAX)
         return -1;
     event->headers = spdy->headers;
     event->headers_count = number_at(spdy->block);
     for (size_t i = 0; i < event->headers_count; i++) {
-        spdy->headers[i].name = take_text(spdy->block, size_bytes, &at);
+        spdy->headers[i].name = read_string(spdy->block, size_bytes, &at);
         spdy->headers[i].value =
-            spdy->headers[i].name != NULL ? take_text(spdy->block, size_bytes, &at) : NULL;
+            spdy->headers[i].name != NULL ? read_string(spdy->block, size_bytes, &at) : NULL;
         if (spdy->headers[i].value == NULL)
             return -1;
     }
@@ -150,11 +150,11 @@ struct spdy *spdy_new(void)
 {
     struct spdy *spdy = MEM_NEW(struct spdy);
     struct buf dictionary = BUF_INIT;
-    ASSERT(inflateInit(&spdy->unpacking) == Z_OK);
-    ASSERT(deflateInit(&spdy->packing, Z_DEFAULT_COMPRESSION) == Z_OK);
-    make_dictionary(&dictionary);
-    ASSERT(deflateSetDictionary(&spdy->packing, dictionary.data, (unsigned)dictionary.size_bytes) ==
-           Z_OK);
+    ASSERT(inflateInit(&spdy->inflater) == Z_OK);
+    ASSERT(deflateInit(&spdy->deflater, Z_DEFAULT_COMPRESSION) == Z_OK);
+    build_dictionary(&dictionary);
+    ASSERT(deflateSetDictionary(&spdy->deflater, dictionary.data,
+                                (unsigned)dictionary.size_bytes) == Z_OK);
     buf_fini(&dictionary);
     buf_init(&spdy->control, SPDY_CONTROL_BYTES_MAX);
     spdy->block = mem_alloc(SPDY_BLOCK_BYTES_MAX, 1);
@@ -165,24 +165,22 @@ void spdy_free(struct spdy *spdy)
 {
     if (spdy == NULL)
         return;
-    (void)inflateEnd(&spdy->unpacking);
-    (void)deflateEnd(&spdy->packing);
+    (void)inflateEnd(&spdy->inflater);
+    (void)deflateEnd(&spdy->deflater);
     buf_fini(&spdy->control);
     mem_free(spdy->block);
     mem_free(spdy);
 }
 
 /* Parses a complete control frame. Returns 1 for an event, 0 if it is ignored, or -1 on error. */
-static int take_control(struct spdy *spdy, struct spdy_event *event)
+static int parse_control(struct spdy *spdy, struct spdy_event *event)
 {
     const struct buf *body = &spdy->control;
     uint16_t type = (uint16_t)(spdy->head[2] << 8 | spdy->head[3]);
     if (((spdy->head[0] & 0x7f) << 8 | spdy->head[1]) != VERSION)
         return -1;
-    size_t fixed_bytes = type == TYPE_OPEN                            ? 10
-                         : type == TYPE_RESET || type == TYPE_GOODBYE ? 8
-                                                                      : 4;
-    if (type != TYPE_OPEN && type != TYPE_RESET && type != TYPE_PING && type != TYPE_GOODBYE)
+    size_t fixed_bytes = type == TYPE_OPEN ? 10 : type == TYPE_RESET || type == TYPE_GOAWAY ? 8 : 4;
+    if (type != TYPE_OPEN && type != TYPE_RESET && type != TYPE_PING && type != TYPE_GOAWAY)
         return 0;
     if (body->size_bytes < fixed_bytes)
         return -1;
@@ -203,8 +201,8 @@ static int take_control(struct spdy *spdy, struct spdy_event *event)
         event->kind = SPDY_PING;
         event->stream = number_at(body->data);
         return 1;
-    case TYPE_GOODBYE:
-        event->kind = SPDY_GOODBYE;
+    case TYPE_GOAWAY:
+        event->kind = SPDY_GOAWAY;
         return 1;
     case TYPE_ACCEPT:
         break;
@@ -254,7 +252,7 @@ int spdy_read(struct spdy *spdy, struct bytes *data, struct spdy_event *ret_even
                 return -1;
             if (spdy->in_frame && data->size_bytes == 0)
                 return 0;
-            int result = spdy->in_frame ? 0 : take_control(spdy, ret_event);
+            int result = spdy->in_frame ? 0 : parse_control(spdy, ret_event);
             if (result != 0)
                 return result;
         } else if (taken.size_bytes > 0 || !spdy->in_frame) {
@@ -280,17 +278,17 @@ static void append_control(struct buf *out, enum type type, size_t size_bytes)
 void spdy_write_accept(struct spdy *spdy, uint32_t stream, struct buf *out)
 {
     static uint8_t no_headers[4];
-    uint8_t packed[256];
-    z_stream *packing = &spdy->packing;
-    packing->next_in = no_headers;
-    packing->avail_in = sizeof(no_headers);
-    packing->next_out = packed;
-    packing->avail_out = sizeof(packed);
-    ASSERT(deflate(packing, Z_SYNC_FLUSH) == Z_OK && packing->avail_out > 0);
-    size_t packed_bytes = sizeof(packed) - packing->avail_out;
-    append_control(out, TYPE_ACCEPT, 4 + packed_bytes);
+    uint8_t compressed[256];
+    z_stream *deflater = &spdy->deflater;
+    deflater->next_in = no_headers;
+    deflater->avail_in = sizeof(no_headers);
+    deflater->next_out = compressed;
+    deflater->avail_out = sizeof(compressed);
+    ASSERT(deflate(deflater, Z_SYNC_FLUSH) == Z_OK && deflater->avail_out > 0);
+    size_t compressed_bytes = sizeof(compressed) - deflater->avail_out;
+    append_control(out, TYPE_ACCEPT, 4 + compressed_bytes);
     append_number(out, stream);
-    buf_append(out, packed, packed_bytes);
+    buf_append(out, compressed, compressed_bytes);
 }
 
 void spdy_write_data(uint32_t stream, struct bytes data, bool last, struct buf *out)

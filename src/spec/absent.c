@@ -7,7 +7,7 @@
 
 #define ADMISSION "admissionregistration.k8s.io"
 
-static const struct spec_absent kinds[] = {
+static const struct model_unsupported kinds[] = {
     {"", "v1", "PodTemplate", "podtemplates", NULL, false},
     {"certificates.k8s.io", "v1", "CertificateSigningRequest", "certificatesigningrequests", "csr",
      true},
@@ -23,9 +23,8 @@ static const struct spec_absent kinds[] = {
 };
 #define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
-#define ROUTES_ARE_INGRESSES                                                                       \
-    "use an Ingress for hosts, paths and certificates; every node serves it"
-#define COPIES_ARE_CLAIMS "use `shoal volume snapshot CLAIM` to copy a claim's data to a new claim"
+#define ADVICE_INGRESS  "use an Ingress for hosts, paths and certificates; every node serves it"
+#define ADVICE_SNAPSHOT "use `shoal volume snapshot CLAIM` to copy a claim's data to a new claim"
 
 /* Alternatives to unsupported kinds. This includes kinds that discovery does not list, because
  * Kubernetes removed them or only administrators write them. */
@@ -40,10 +39,10 @@ static const struct {
      "operators are not supported; write the Deployments and Services that they would create"},
     {"DeviceClass", "request devices in a container's resource limits"},
     {"FlowSchema", "each agent already serves its clients fairly"},
-    {"GRPCRoute", ROUTES_ARE_INGRESSES},
-    {"Gateway", ROUTES_ARE_INGRESSES},
-    {"GatewayClass", ROUTES_ARE_INGRESSES},
-    {"HTTPRoute", ROUTES_ARE_INGRESSES},
+    {"GRPCRoute", ADVICE_INGRESS},
+    {"Gateway", ADVICE_INGRESS},
+    {"GatewayClass", ADVICE_INGRESS},
+    {"HTTPRoute", ADVICE_INGRESS},
     {"Lease", "leases are created by programs, not by manifests"},
     {"MutatingAdmissionPolicy", "CEL policies are not evaluated"},
     {"MutatingWebhookConfiguration",
@@ -60,12 +59,12 @@ static const struct {
     {"ValidatingAdmissionPolicyBinding", "CEL policies are not evaluated"},
     {"ValidatingWebhookConfiguration", "webhooks are not called; use roles and the namespace label "
                                        "pod-security.kubernetes.io/enforce to restrict writes"},
-    {"VolumeSnapshot", COPIES_ARE_CLAIMS},
-    {"VolumeSnapshotClass", COPIES_ARE_CLAIMS},
-    {"VolumeSnapshotContent", COPIES_ARE_CLAIMS},
+    {"VolumeSnapshot", ADVICE_SNAPSHOT},
+    {"VolumeSnapshotClass", ADVICE_SNAPSHOT},
+    {"VolumeSnapshotContent", ADVICE_SNAPSHOT},
 };
 
-const char *spec_absent_instead(const char *kind)
+const char *model_unsupported_advice(const char *kind)
 {
     for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++)
         if (strcmp(advice[i].kind, kind) == 0)
@@ -73,48 +72,50 @@ const char *spec_absent_instead(const char *kind)
     return NULL;
 }
 
-const struct spec_absent *spec_absent_next(size_t *index)
+const struct model_unsupported *model_unsupported_next(size_t *index)
 {
     while (*index < KINDS_COUNT) {
-        const struct spec_absent *absent = &kinds[(*index)++];
-        if (spec_kind_find_resource(absent->group, absent->version, absent->plural) == NULL)
-            return absent;
+        const struct model_unsupported *unsupported = &kinds[(*index)++];
+        if (model_kind_find_resource(unsupported->group, unsupported->version,
+                                     unsupported->plural) == NULL)
+            return unsupported;
     }
     return NULL;
 }
 
-const struct spec_absent *spec_absent_find(const char *name)
+const struct model_unsupported *model_unsupported_find(const char *name)
 {
-    const struct spec_absent *absent = NULL;
-    for (size_t index = 0; (absent = spec_absent_next(&index)) != NULL;)
-        if (strcmp(absent->name, name) == 0)
-            return absent;
+    const struct model_unsupported *unsupported = NULL;
+    for (size_t index = 0; (unsupported = model_unsupported_next(&index)) != NULL;)
+        if (strcmp(unsupported->name, name) == 0)
+            return unsupported;
     return NULL;
 }
 
-const struct spec_absent *spec_absent_find_typed(const char *typed)
+const struct model_unsupported *model_unsupported_find_typed(const char *typed)
 {
-    const struct spec_absent *absent = NULL;
+    const struct model_unsupported *unsupported = NULL;
     size_t length = strcspn(typed, ".");
     const char *group = typed[length] == '.' ? typed + length + 1 : "";
-    for (size_t index = 0; (absent = spec_absent_next(&index)) != NULL;) {
-        const char *const words[] = {absent->plural, absent->name, absent->short_name};
+    for (size_t index = 0; (unsupported = model_unsupported_next(&index)) != NULL;) {
+        const char *const words[] = {unsupported->plural, unsupported->name,
+                                     unsupported->short_name};
         for (size_t i = 0; i < 3; i++)
             if (words[i] != NULL && strlen(words[i]) == length &&
                 strncasecmp(words[i], typed, length) == 0 &&
-                (group[0] == '\0' || strcasecmp(group, absent->group) == 0))
-                return absent;
+                (group[0] == '\0' || strcasecmp(group, unsupported->group) == 0))
+                return unsupported;
     }
     return NULL;
 }
 
-const struct spec_absent *spec_absent_find_resource(const char *group, const char *version,
-                                                    const char *plural)
+const struct model_unsupported *
+model_unsupported_find_resource(const char *group, const char *version, const char *plural)
 {
-    const struct spec_absent *absent = NULL;
-    for (size_t index = 0; (absent = spec_absent_next(&index)) != NULL;)
-        if (strcmp(absent->group, group) == 0 && strcmp(absent->version, version) == 0 &&
-            strcmp(absent->plural, plural) == 0)
-            return absent;
+    const struct model_unsupported *unsupported = NULL;
+    for (size_t index = 0; (unsupported = model_unsupported_next(&index)) != NULL;)
+        if (strcmp(unsupported->group, group) == 0 && strcmp(unsupported->version, version) == 0 &&
+            strcmp(unsupported->plural, plural) == 0)
+            return unsupported;
     return NULL;
 }

@@ -7,7 +7,7 @@
 
 #include "spec/quantity.h"
 
-const char *spec_amount_bytes(uint64_t bytes, char text[static SPEC_AMOUNT_TEXT_BYTES_MAX])
+const char *model_amount_bytes(uint64_t bytes, char text[static MODEL_AMOUNT_TEXT_BYTES_MAX])
 {
     static const char *const units[] = {"", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"};
     size_t unit = 0;
@@ -19,59 +19,59 @@ const char *spec_amount_bytes(uint64_t bytes, char text[static SPEC_AMOUNT_TEXT_
     }
     uint64_t tenth = rest * 10 / 1024;
     if (bytes < 10 && tenth > 0)
-        (void)snprintf(text, SPEC_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%" PRIu64 "%s", bytes, tenth,
+        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%" PRIu64 "%s", bytes, tenth,
                        units[unit]);
     else
-        (void)snprintf(text, SPEC_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 "%s", bytes, units[unit]);
+        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 "%s", bytes, units[unit]);
     return text;
 }
 
-const char *spec_amount_cores(uint64_t milli, char text[static SPEC_AMOUNT_TEXT_BYTES_MAX])
+const char *model_amount_cores(uint64_t milli, char text[static MODEL_AMOUNT_TEXT_BYTES_MAX])
 {
     /* Round up so that a nonzero amount never shows as 0. */
     uint64_t hundredths = (milli + 9) / 10;
     uint64_t rest = hundredths % 100;
     if (rest == 0)
-        (void)snprintf(text, SPEC_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, hundredths / 100);
+        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, hundredths / 100);
     else if (rest % 10 == 0)
-        (void)snprintf(text, SPEC_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%" PRIu64, hundredths / 100,
+        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%" PRIu64, hundredths / 100,
                        rest / 10);
     else
-        (void)snprintf(text, SPEC_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%02" PRIu64, hundredths / 100,
-                       rest);
+        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64 ".%02" PRIu64,
+                       hundredths / 100, rest);
     return text;
 }
 
 static const char *format(bool cpu, bool memory, uint64_t value,
-                          char text[static SPEC_AMOUNT_TEXT_BYTES_MAX])
+                          char text[static MODEL_AMOUNT_TEXT_BYTES_MAX])
 {
     if (cpu)
-        return spec_amount_cores(value, text);
+        return model_amount_cores(value, text);
     if (memory)
-        return spec_amount_bytes(value, text);
-    (void)snprintf(text, SPEC_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, value);
+        return model_amount_bytes(value, text);
+    (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, value);
     return text;
 }
 
-const char *spec_amount_used(const char *resource, const char *used, const char *whole,
-                             char text[static 2 * SPEC_AMOUNT_TEXT_BYTES_MAX],
-                             uint64_t *ret_percent)
+const char *model_amount_used(const char *resource, const char *used, const char *whole,
+                              char text[static 2 * MODEL_AMOUNT_TEXT_BYTES_MAX],
+                              uint64_t *ret_percent)
 {
-    char left[SPEC_AMOUNT_TEXT_BYTES_MAX] = "?";
-    char right[SPEC_AMOUNT_TEXT_BYTES_MAX] = "?";
+    char left[MODEL_AMOUNT_TEXT_BYTES_MAX] = "?";
+    char right[MODEL_AMOUNT_TEXT_BYTES_MAX] = "?";
     uint64_t used_value = 0;
     uint64_t whole_value = 0;
     bool cpu = strcmp(resource, "cpu") == 0;
     bool memory = strcmp(resource, "memory") == 0 || strcmp(resource, "ephemeral-storage") == 0;
-    enum spec_quantity_verdict (*parse)(const char *text, uint64_t *ret_value) =
-        cpu ? spec_quantity_parse_milli : spec_quantity_parse_whole;
-    bool used_known = used[0] != '\0' && parse(used, &used_value) == SPEC_QUANTITY_OK;
-    bool whole_known = whole[0] != '\0' && parse(whole, &whole_value) == SPEC_QUANTITY_OK;
+    enum model_quantity_result (*parse)(const char *text, uint64_t *ret_value) =
+        cpu ? model_quantity_parse_milli : model_quantity_parse_whole;
+    bool used_known = used[0] != '\0' && parse(used, &used_value) == MODEL_QUANTITY_OK;
+    bool whole_known = whole[0] != '\0' && parse(whole, &whole_value) == MODEL_QUANTITY_OK;
     if (used_known)
         (void)format(cpu, memory, used_value, left);
     if (whole_known)
         (void)format(cpu, memory, whole_value, right);
-    (void)snprintf(text, 2 * SPEC_AMOUNT_TEXT_BYTES_MAX, "%s/%s", left, right);
+    (void)snprintf(text, 2 * MODEL_AMOUNT_TEXT_BYTES_MAX, "%s/%s", left, right);
     if (ret_percent != NULL)
         *ret_percent = used_known && whole_known && whole_value >= 100
                            ? used_value / (whole_value / 100)

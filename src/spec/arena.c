@@ -9,28 +9,28 @@
 /* One chunk holds a typical decoded Deployment, yet thousands of chunks use little memory. */
 #define CHUNK_BYTES 256
 
-struct spec_arena_chunk {
-    struct spec_arena_chunk *next;
+struct model_arena_chunk {
+    struct model_arena_chunk *next;
     size_t used_bytes;
     size_t capacity_bytes;
     _Alignas(max_align_t) unsigned char data[];
 };
 
-static void chunk_add(struct spec_arena *arena, size_t size_bytes)
+static void chunk_add(struct model_arena *arena, size_t size_bytes)
 {
     size_t capacity_bytes = size_bytes > CHUNK_BYTES ? size_bytes : CHUNK_BYTES;
-    struct spec_arena_chunk *chunk = mem_alloc(1, sizeof(*chunk) + capacity_bytes);
+    struct model_arena_chunk *chunk = mem_alloc(1, sizeof(*chunk) + capacity_bytes);
     chunk->capacity_bytes = capacity_bytes;
     chunk->next = arena->chunks;
     arena->chunks = chunk;
 }
 
-void *spec_arena_alloc(struct spec_arena *arena, size_t count, size_t size_bytes)
+void *model_arena_alloc(struct model_arena *arena, size_t count, size_t size_bytes)
 {
     ASSERT(size_bytes > 0 && count <= (SIZE_MAX / 2) / size_bytes);
     size_t align = _Alignof(max_align_t);
     size_t needed_bytes = (count * size_bytes + align - 1) / align * align;
-    struct spec_arena_chunk *chunk = arena->chunks;
+    struct model_arena_chunk *chunk = arena->chunks;
     if (chunk == NULL || chunk->capacity_bytes - chunk->used_bytes < needed_bytes) {
         chunk_add(arena, needed_bytes);
         chunk = arena->chunks;
@@ -40,17 +40,17 @@ void *spec_arena_alloc(struct spec_arena *arena, size_t count, size_t size_bytes
     return memory;
 }
 
-char *spec_arena_text(struct spec_arena *arena, const char *text, size_t size_bytes)
+char *model_arena_text(struct model_arena *arena, const char *text, size_t size_bytes)
 {
-    char *copy = spec_arena_alloc(arena, size_bytes + 1, 1);
+    char *copy = model_arena_alloc(arena, size_bytes + 1, 1);
     memcpy(copy, text, size_bytes);
     return copy;
 }
 
-void spec_arena_free(struct spec_arena_chunk *chunks)
+void model_arena_free(struct model_arena_chunk *chunks)
 {
     while (chunks != NULL) {
-        struct spec_arena_chunk *next = chunks->next;
+        struct model_arena_chunk *next = chunks->next;
         mem_free(chunks);
         chunks = next;
     }

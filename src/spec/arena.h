@@ -4,18 +4,18 @@
 
 #include <stddef.h>
 
-struct spec_arena_chunk;
+struct model_arena_chunk;
 
 /* Invariant: every allocation lies within one chunk and is aligned for any type. */
-struct spec_arena {
-    struct spec_arena_chunk *chunks; /* Newest first. Copy this pointer to transfer ownership. */
+struct model_arena {
+    struct model_arena_chunk *chunks; /* Newest first. Copy this pointer to transfer ownership. */
 };
 
 /* Returns zeroed memory; never NULL. */
-void *spec_arena_alloc(struct spec_arena *arena, size_t count, size_t size_bytes);
-char *spec_arena_text(struct spec_arena *arena, const char *text, size_t size_bytes);
-void spec_arena_free(struct spec_arena_chunk *chunks);
+void *model_arena_alloc(struct model_arena *arena, size_t count, size_t size_bytes);
+char *model_arena_text(struct model_arena *arena, const char *text, size_t size_bytes);
+void model_arena_free(struct model_arena_chunk *chunks);
 
-#define SPEC_ARENA_ARRAY(arena, type, n) ((type *)spec_arena_alloc((arena), (n), sizeof(type)))
+#define MODEL_ARENA_ARRAY(arena, type, n) ((type *)model_arena_alloc((arena), (n), sizeof(type)))
 
 #endif

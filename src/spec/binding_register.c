@@ -14,17 +14,17 @@
 #define PREFIX_CHARS (sizeof(PREFIX) - 1)
 #define HASH_CHARS   32
 
-const char *spec_binding_register(const char *key, char text[static SPEC_BINDING_REGISTER_BYTES])
+const char *model_binding_register(const char *key, char text[static MODEL_BINDING_REGISTER_BYTES])
 {
-    (void)snprintf(text, SPEC_BINDING_REGISTER_BYTES, "volume%s", key + strcspn(key, "/"));
+    (void)snprintf(text, MODEL_BINDING_REGISTER_BYTES, "volume%s", key + strcspn(key, "/"));
     return text;
 }
 
 /* Copies the part of `key` after the prefix. Returns false if the prefix is missing or the length
  * is invalid. */
-static bool take_rest(struct bytes key, char rest[static SPEC_KEY_TEXT_BYTES_MAX])
+static bool take_rest(struct bytes key, char rest[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    if (key.size_bytes <= PREFIX_CHARS || key.size_bytes >= SPEC_KEY_TEXT_BYTES_MAX ||
+    if (key.size_bytes <= PREFIX_CHARS || key.size_bytes >= MODEL_KEY_TEXT_BYTES_MAX ||
         memcmp(key.data, PREFIX, PREFIX_CHARS) != 0)
         return false;
     memcpy(rest, key.data + PREFIX_CHARS, key.size_bytes - PREFIX_CHARS);
@@ -32,9 +32,9 @@ static bool take_rest(struct bytes key, char rest[static SPEC_KEY_TEXT_BYTES_MAX
     return true;
 }
 
-bool spec_binding_keys(struct bytes name, struct spec_binding_keys *ret_keys)
+bool model_binding_keys(struct bytes name, struct model_binding_keys *ret_keys)
 {
-    char rest[SPEC_KEY_TEXT_BYTES_MAX], hash[HASH_CHARS + 1];
+    char rest[MODEL_KEY_TEXT_BYTES_MAX], hash[HASH_CHARS + 1];
     if (!take_rest(name, rest) || strchr(rest, '/') == NULL)
         return false;
     ret_keys->is_claim = rest[0] != '/';
@@ -45,26 +45,26 @@ bool spec_binding_keys(struct bytes name, struct spec_binding_keys *ret_keys)
                    hash64(ret_keys->subject, size_bytes, 1),
                    hash64(ret_keys->subject, size_bytes, 2));
     (void)snprintf(ret_keys->legacy, sizeof(ret_keys->legacy), PREFIX "%s", hash);
-    if (name.size_bytes <= SPEC_BINDING_KEY_CHARS_MAX)
+    if (name.size_bytes <= MODEL_BINDING_KEY_CHARS_MAX)
         (void)snprintf(ret_keys->current, sizeof(ret_keys->current), PREFIX "%.*s",
-                       (int)(SPEC_BINDING_KEY_CHARS_MAX - PREFIX_CHARS), rest);
+                       (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS), rest);
     else
         (void)snprintf(ret_keys->current, sizeof(ret_keys->current), PREFIX "%.*s#%s",
-                       (int)(SPEC_BINDING_KEY_CHARS_MAX - PREFIX_CHARS - 1 - HASH_CHARS), rest,
+                       (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS - 1 - HASH_CHARS), rest,
                        hash);
     return true;
 }
 
-bool spec_binding_holder(struct bytes key, struct bytes value,
-                         struct spec_binding_holder *ret_holder)
+bool model_binding_holder(struct bytes key, struct bytes value,
+                          struct model_binding_holder *ret_holder)
 {
-    char rest[SPEC_KEY_TEXT_BYTES_MAX];
+    char rest[MODEL_KEY_TEXT_BYTES_MAX];
     if (!take_rest(key, rest))
         return false;
-    json_t *json = spec_stored_parse(value.data, value.size_bytes);
+    json_t *json = model_stored_parse(value.data, value.size_bytes);
     ret_holder->in_claim_register = json_object_get(json, "claim") != NULL;
-    bool valid = spec_uid_parse(field_text(json, ret_holder->in_claim_register ? "claim" : "uid"),
-                                ret_holder->uid);
+    bool valid = model_uid_parse(field_text(json, ret_holder->in_claim_register ? "claim" : "uid"),
+                                 ret_holder->uid);
     if (!ret_holder->in_claim_register)
         (void)snprintf(rest, sizeof(rest), "%s/%s", field_text(json, "namespace"),
                        field_text(json, "name"));

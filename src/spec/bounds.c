@@ -11,14 +11,14 @@
 /* Resource names: cpu, memory, storage, and a few devices. Quotas and limit ranges visit each. */
 #define QUANTITIES_MAX 32
 
-uint32_t spec_schema_items_max(const struct spec_schema_field *field)
+uint32_t model_schema_items_max(const struct model_schema_field *field)
 {
     if (field->items_max > 0)
         return field->items_max;
-    return field->type == SPEC_TYPE_QUANTITY ? QUANTITIES_MAX : ITEMS_MAX;
+    return field->type == MODEL_TYPE_QUANTITY ? QUANTITIES_MAX : ITEMS_MAX;
 }
 
-uint32_t spec_schema_bytes_max(const struct spec_schema_field *field)
+uint32_t model_schema_bytes_max(const struct model_schema_field *field)
 {
     return field->bytes_max > 0 ? field->bytes_max : BYTES_MAX;
 }
@@ -27,7 +27,7 @@ uint32_t spec_schema_bytes_max(const struct spec_schema_field *field)
 
 static int fail_depth(struct error *error)
 {
-    return error_set(error, ERROR_LIMIT, "nested more than %d levels deep", SPEC_DEPTH_MAX);
+    return error_set(error, ERROR_LIMIT, "nested more than %d levels deep", MODEL_DEPTH_MAX);
 }
 
 static int fail_values(size_t values_max, struct error *error)
@@ -47,7 +47,7 @@ static int scan(struct bytes text, size_t values_max, struct error *error)
             continue;
         }
         bool opens = c == '{' || c == '[';
-        if (opens && ++depth > SPEC_DEPTH_MAX)
+        if (opens && ++depth > MODEL_DEPTH_MAX)
             return fail_depth(error);
         if ((c == '}' || c == ']') && depth > 0)
             depth--;
@@ -59,10 +59,10 @@ static int scan(struct bytes text, size_t values_max, struct error *error)
     return 0;
 }
 
-json_t *spec_parse_bounded(struct bytes text, size_t values_max, struct error *error)
+json_t *model_parse_bounded(struct bytes text, size_t values_max, struct error *error)
 {
     json_error_t problem;
-    spec_json_prepare();
+    model_json_prepare();
     if (scan(text, values_max, error) < 0)
         return NULL;
     json_t *json = json_loadb(text.size_bytes > 0 ? (const char *)text.data : "", text.size_bytes,
@@ -73,8 +73,8 @@ json_t *spec_parse_bounded(struct bytes text, size_t values_max, struct error *e
     return json;
 }
 
-int spec_measure(const json_t *json, size_t depth, size_t values_max, size_t *values_count,
-                 struct error *error)
+int model_measure(const json_t *json, size_t depth, size_t values_max, size_t *values_count,
+                  struct error *error)
 {
     const char *key = NULL;
     json_t *value = NULL;
@@ -82,14 +82,14 @@ int spec_measure(const json_t *json, size_t depth, size_t values_max, size_t *va
         return fail_values(values_max, error);
     if (!json_is_object(json) && !json_is_array(json))
         return 0;
-    if (depth >= SPEC_DEPTH_MAX)
+    if (depth >= MODEL_DEPTH_MAX)
         return fail_depth(error);
     for (size_t i = 0; i < json_array_size(json); i++)
-        if (spec_measure(json_array_get(json, i), depth + 1, values_max, values_count, error) < 0)
+        if (model_measure(json_array_get(json, i), depth + 1, values_max, values_count, error) < 0)
             return -1;
     json_object_foreach((json_t *)(uintptr_t)json, key, value)
     {
-        if (spec_measure(value, depth + 1, values_max, values_count, error) < 0)
+        if (model_measure(value, depth + 1, values_max, values_count, error) < 0)
             return -1;
     }
     return 0;

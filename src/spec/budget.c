@@ -5,41 +5,42 @@
 #include "decode.h"
 #include "spec/field.h"
 
-bool spec_budget_decode(const json_t *budget, struct spec_budget *ret_budget)
+bool model_budget_decode(const json_t *budget, struct model_budget *ret_budget)
 {
-    struct spec_decoder decoder = {.wrong = ""};
-    const json_t *spec = spec_decode_object(&decoder, budget, "spec");
-    bool counts_missing = json_object_get(spec, "maxUnavailable") != NULL;
-    *ret_budget = (struct spec_budget){
+    struct model_decoder decoder = {.invalid_field = ""};
+    const json_t *spec = model_decode_object(&decoder, budget, "spec");
+    bool is_max_unavailable = json_object_get(spec, "maxUnavailable") != NULL;
+    *ret_budget = (struct model_budget){
         .selects = json_object_get(spec, "selector") != NULL,
-        .selector = spec_decode_selector(&decoder, spec, "selector"),
-        .counts_missing = counts_missing,
-        .share =
-            spec_decode_share(&decoder, spec, counts_missing ? "maxUnavailable" : "minAvailable"),
-        .frees_unhealthy = strcmp(spec_decode_text(&decoder, spec, "unhealthyPodEvictionPolicy"),
-                                  "AlwaysAllow") == 0,
+        .selector = model_decode_selector(&decoder, spec, "selector"),
+        .is_max_unavailable = is_max_unavailable,
+        .share = model_decode_int_or_percent(
+            &decoder, spec, is_max_unavailable ? "maxUnavailable" : "minAvailable"),
+        .always_evict_unhealthy =
+            strcmp(model_decode_text(&decoder, spec, "unhealthyPodEvictionPolicy"),
+                   "AlwaysAllow") == 0,
         .memory = decoder.arena.chunks,
     };
-    if (decoder.wrong[0] == '\0')
+    if (decoder.invalid_field[0] == '\0')
         return true;
-    spec_budget_fini(ret_budget);
+    model_budget_fini(ret_budget);
     return false;
 }
 
-void spec_budget_fini(struct spec_budget *budget)
+void model_budget_fini(struct model_budget *budget)
 {
-    spec_arena_free(budget->memory);
-    *budget = (struct spec_budget){.memory = NULL};
+    model_arena_free(budget->memory);
+    *budget = (struct model_budget){.memory = NULL};
 }
 
-bool spec_budget_selects(const struct spec_budget *budget, const json_t *pod)
+bool model_budget_selects(const struct model_budget *budget, const json_t *pod)
 {
-    struct spec_decoder decoder = {.wrong = ""};
-    struct spec_pairs labels =
-        spec_decode_pairs(&decoder, json_object_get(pod, "metadata"), "labels");
-    bool selects = budget->selects && decoder.wrong[0] == '\0' &&
-                   spec_selector_matches(&budget->selector, &labels);
-    spec_arena_free(decoder.arena.chunks);
+    struct model_decoder decoder = {.invalid_field = ""};
+    struct model_pairs labels =
+        model_decode_pairs(&decoder, json_object_get(pod, "metadata"), "labels");
+    bool selects = budget->selects && decoder.invalid_field[0] == '\0' &&
+                   model_selector_matches(&budget->selector, &labels);
+    model_arena_free(decoder.arena.chunks);
     return selects;
 }
 
@@ -49,14 +50,15 @@ static uint32_t above(uint64_t number, uint64_t other)
 }
 
 /* Percentages round up for both minAvailable and maxUnavailable. */
-struct spec_budget_state spec_budget_count(const struct spec_budget *budget,
-                                           const struct spec_budget_pods *pods)
+struct model_budget_state model_budget_count(const struct model_budget *budget,
+                                             const struct model_budget_pods *pods)
 {
-    bool by_wanted = budget->counts_missing || budget->share.percent;
+    bool by_wanted = budget->is_max_unavailable || budget->share.percent;
     uint32_t expected = by_wanted ? pods->wanted : pods->count;
-    uint64_t amount = spec_share_resolve(budget->share, expected, true);
-    uint32_t desired_healthy = budget->counts_missing ? above(expected, amount) : (uint32_t)amount;
-    return (struct spec_budget_state){
+    uint64_t amount = model_int_or_percent_resolve(budget->share, expected, true);
+    uint32_t desired_healthy =
+        budget->is_max_unavailable ? above(expected, amount) : (uint32_t)amount;
+    return (struct model_budget_state){
         .expected = expected,
         .desired_healthy = desired_healthy,
         .healthy = pods->healthy_count,
@@ -64,9 +66,9 @@ struct spec_budget_state spec_budget_count(const struct spec_budget *budget,
     };
 }
 
-bool spec_budget_allows(const struct spec_budget *budget, const struct spec_budget_state *state,
-                        bool pod_is_healthy)
+bool model_budget_allows(const struct model_budget *budget, const struct model_budget_state *state,
+                         bool pod_is_healthy)
 {
     bool complete = state->desired_healthy > 0 && state->healthy >= state->desired_healthy;
-    return state->allowed > 0 || (!pod_is_healthy && (budget->frees_unhealthy || complete));
+    return state->allowed > 0 || (!pod_is_healthy && (budget->always_evict_unhealthy || complete));
 }

@@ -15,38 +15,38 @@
 
 /* Parses a step such as "25:30m" or "100", skipping spaces. Returns the rest of the input, or NULL
  * on error. */
-static const char *parse_step(const char *at, struct spec_canary_step *ret_step)
+static const char *parse_step(const char *at, struct model_canary_step *ret_step)
 {
     at += strspn(at, " ");
     size_t digits_count = strspn(at, "0123456789");
     if (digits_count == 0 || digits_count > WEIGHT_DIGITS_MAX)
         return NULL;
-    *ret_step = (struct spec_canary_step){.weight = (uint32_t)strtoul(at, NULL, 10)};
+    *ret_step = (struct model_canary_step){.weight = (uint32_t)strtoul(at, NULL, 10)};
     at += digits_count;
     if (*at == ':') {
         struct error ignored = ERROR_INIT;
-        char pause[WHEN_TEXT_BYTES_MAX];
+        char pause[TIMESTAMP_TEXT_BYTES_MAX];
         size_t length = strcspn(++at, ", ");
         if (length >= sizeof(pause))
             return NULL;
         (void)snprintf(pause, sizeof(pause), "%.*s", (int)length, at);
-        if (when_parse_duration(pause, &ret_step->pause_ms, &ignored) < 0)
+        if (duration_parse(pause, &ret_step->pause_ms, &ignored) < 0)
             return NULL;
         at += length;
     }
     return at + strspn(at, " ");
 }
 
-int spec_canary_steps_parse(const char *text, uint32_t weight_total,
-                            struct spec_canary_steps *ret_steps, struct error *error)
+int model_canary_steps_parse(const char *text, uint32_t weight_total,
+                             struct model_canary_steps *ret_steps, struct error *error)
 {
-    struct spec_canary_steps steps = {.count = 0};
+    struct model_canary_steps steps = {.count = 0};
     const char *at = text;
     do {
-        struct spec_canary_step step;
-        if (steps.count == SPEC_CANARY_STEPS_MAX)
+        struct model_canary_step step;
+        if (steps.count == MODEL_CANARY_STEPS_MAX)
             return error_set(error, ERROR_INVALID, "must have at most %d steps",
-                             SPEC_CANARY_STEPS_MAX);
+                             MODEL_CANARY_STEPS_MAX);
         at = parse_step(at, &step);
         if (at == NULL || *at != (step.pause_ms > 0 ? ',' : '\0'))
             return error_set(error, ERROR_INVALID,
@@ -62,26 +62,26 @@ int spec_canary_steps_parse(const char *text, uint32_t weight_total,
     return 0;
 }
 
-size_t spec_canary_step_at(const struct spec_canary_steps *steps, uint32_t weight)
+size_t model_canary_step_at(const struct model_canary_steps *steps, uint32_t weight)
 {
-    ASSERT(steps->count > 0 && steps->count <= SPEC_CANARY_STEPS_MAX);
+    ASSERT(steps->count > 0 && steps->count <= MODEL_CANARY_STEPS_MAX);
     size_t index = steps->count - 1;
     while (index > 0 && steps->items[index].weight > weight)
         index--;
     return index;
 }
 
-struct spec_key spec_canary_progress_key(const char *namespace_name, const uint8_t uid[static 16])
+struct model_key model_canary_progress_key(const char *namespace_name, const uint8_t uid[static 16])
 {
-    struct spec_key key = {.kind = SPEC_KIND_CANARYPROGRESS};
+    struct model_key key = {.kind = MODEL_KIND_CANARYPROGRESS};
     (void)snprintf(key.namespace_name, sizeof(key.namespace_name), "%s", namespace_name);
-    (void)spec_uid_format(uid, key.name);
+    (void)model_uid_format(uid, key.name);
     return key;
 }
 
-uint32_t spec_canary_progress_weight(struct bytes progress)
+uint32_t model_canary_progress_weight(struct bytes progress)
 {
-    json_t *json = spec_stored_parse(progress.data, progress.size_bytes);
+    json_t *json = model_stored_parse(progress.data, progress.size_bytes);
     uint32_t weight = (uint32_t)field_number(json, "status.weight", 0);
     json_decref(json);
     return weight;

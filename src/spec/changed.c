@@ -19,15 +19,15 @@ static bool same_around_metadata(struct bytes a, struct bytes b)
                        (struct bytes){b.data + tail_b, b.size_bytes - tail_b});
 }
 
-bool spec_changed(struct bytes canonical_old, struct bytes canonical_new)
+bool model_changed(struct bytes canonical_old, struct bytes canonical_new)
 {
     if (canonical_old.size_bytes == canonical_new.size_bytes &&
         memcmp(canonical_old.data, canonical_new.data, canonical_old.size_bytes) == 0)
         return false;
     if (same_around_metadata(canonical_old, canonical_new))
         return false;
-    json_t *before = spec_stored_parse(canonical_old.data, canonical_old.size_bytes);
-    json_t *after = spec_stored_parse(canonical_new.data, canonical_new.size_bytes);
+    json_t *before = model_stored_parse(canonical_old.data, canonical_old.size_bytes);
+    json_t *after = model_stored_parse(canonical_new.data, canonical_new.size_bytes);
     bool changed = true;
     if (json_is_object(before) && json_is_object(after)) {
         (void)json_object_del(before, "metadata");

@@ -37,25 +37,25 @@ static bool is_number(const char *text)
 static bool is_time(const char *text)
 {
     wall_ms_t wall_ms = 0;
-    return when_parse(text, &wall_ms);
+    return timestamp_parse(text, &wall_ms);
 }
 
 static bool is_percent(const char *text)
 {
     uint32_t percent = 0;
-    return spec_ingress_percent(text, &percent);
+    return model_ingress_percent(text, &percent);
 }
 
 static bool is_canary_steps(const char *text)
 {
-    struct spec_canary_steps steps;
+    struct model_canary_steps steps;
     struct error ignored = ERROR_INIT;
-    return spec_canary_steps_parse(text, CANARY_WEIGHT_MAX, &steps, &ignored) == 0;
+    return model_canary_steps_parse(text, CANARY_WEIGHT_MAX, &steps, &ignored) == 0;
 }
 
 static bool is_step_name(const char *text)
 {
-    return text != NULL && spec_format_fits(SPEC_FORMAT_LABEL_NAME, text);
+    return text != NULL && model_format_fits(MODEL_FORMAT_LABEL_NAME, text);
 }
 
 static bool is_digest(const char *text)
@@ -81,12 +81,12 @@ static bool is_images(const char *text)
 
 static bool is_files(const char *text)
 {
-    json_t *files = spec_json_parse(text, SPEC_OBJECT_VALUES_MAX),
+    json_t *files = model_json_parse(text, MODEL_OBJECT_VALUES_MAX),
            *from = json_object_get(files, "from"), *digest = NULL;
-    const char *to = spec_json_text(files, "to"), *step = NULL;
+    const char *to = model_json_text(files, "to"), *step = NULL;
     size_t valid_count = (size_t)is_step_name(to) + (size_t)json_is_object(from);
     bool valid = json_is_object(files) && json_object_size(files) == valid_count &&
-                 json_object_size(from) <= SPEC_FILES_SOURCES_MAX;
+                 json_object_size(from) <= MODEL_FILES_SOURCES_MAX;
     json_object_foreach(from, step, digest)
     {
         const char *value = json_text(digest);
@@ -99,20 +99,20 @@ static bool is_files(const char *text)
 static bool is_grid_parameter(const json_t *parameter)
 {
     const json_t *values = json_object_get(parameter, "values");
-    const char *name = spec_json_text(parameter, "name");
+    const char *name = model_json_text(parameter, "name");
     for (size_t i = 0; i < json_array_size(values); i++)
         if (!json_is_string(json_array_get(values, i)))
             return false;
-    return name != NULL && spec_format_fits(SPEC_FORMAT_LABEL_VALUE, name) &&
-           json_array_size(values) > 0 && json_array_size(values) <= SPEC_GRID_MAX &&
+    return name != NULL && model_format_fits(MODEL_FORMAT_LABEL_VALUE, name) &&
+           json_array_size(values) > 0 && json_array_size(values) <= MODEL_GRID_MAX &&
            json_object_size(parameter) == 2;
 }
 
 static bool is_grid(const char *text)
 {
-    json_t *grid = spec_json_parse(text, SPEC_GRID_VALUES_MAX);
-    bool valid = json_is_array(grid) && json_array_size(grid) <= SPEC_GRID_PARAMETERS_MAX &&
-                 spec_grid_size(grid) <= SPEC_GRID_MAX;
+    json_t *grid = model_json_parse(text, MODEL_GRID_VALUES_MAX);
+    bool valid = json_is_array(grid) && json_array_size(grid) <= MODEL_GRID_PARAMETERS_MAX &&
+                 model_grid_size(grid) <= MODEL_GRID_MAX;
     for (size_t i = 0; i < json_array_size(grid); i++)
         valid = valid && is_grid_parameter(json_array_get(grid, i));
     json_decref(grid);
@@ -134,29 +134,29 @@ struct known {
 
 static const struct known table[] = {
     /* Set by users. */
-    {SPEC_ANNOTATION_PLACEMENT, .choices = {"spread", "pack"}},
-    {SPEC_ANNOTATION_REBALANCE, .choices = {"always", "never"}},
-    {SPEC_ANNOTATION_UNDO, FLAG},
+    {MODEL_ANNOTATION_PLACEMENT, .choices = {"spread", "pack"}},
+    {MODEL_ANNOTATION_REBALANCE, .choices = {"always", "never"}},
+    {MODEL_ANNOTATION_UNDO, FLAG},
     {PREFIX "gang", FLAG},
     {PREFIX "restart-on-change", FLAG},
-    {SPEC_ANNOTATION_CANARY_MIRROR, FLAG},
-    {SPEC_ANNOTATION_CANARY_ERRORS, .fits = is_percent,
+    {MODEL_ANNOTATION_CANARY_MIRROR, FLAG},
+    {MODEL_ANNOTATION_CANARY_ERRORS, .fits = is_percent,
      .expected = "a percentage of the canary's requests, such as \"5%\""},
-    {SPEC_ANNOTATION_CANARY_STEPS, .fits = is_canary_steps,
+    {MODEL_ANNOTATION_CANARY_STEPS, .fits = is_canary_steps,
      .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "
                  "25:30m, 100\""},
     /* Set by Shoal. Clients send them back, and anyone who can write an object can set them. */
-    {SPEC_ANNOTATION_FILES, .fits = is_files,
+    {MODEL_ANNOTATION_FILES, .fits = is_files,
      .expected = "JSON such as {\"to\": \"train\", \"from\": {\"prepare\": \"sha256:DIGEST\"}}; "
                  "pipelines set it from the `files` of a step"},
-    {SPEC_ANNOTATION_GRID, .fits = is_grid,
+    {MODEL_ANNOTATION_GRID, .fits = is_grid,
      .expected = "JSON such as [{\"name\": \"rate\", \"values\": [\"0.1\"]}]; pipelines set it "
                  "from the `grid` of a step"},
-    {SPEC_ANNOTATION_IMAGES, .fits = is_images,
+    {MODEL_ANNOTATION_IMAGES, .fits = is_images,
      .expected = "CONTAINER=DIGEST pairs separated by spaces"},
-    {SPEC_ANNOTATION_ROLLOUT, .choices = {"complete", "failed"}},
-    {.name = SPEC_ANNOTATION_UNDONE},
-    {.name = SPEC_ANNOTATION_CANARY_STOPPED},
+    {MODEL_ANNOTATION_ROLLOUT, .choices = {"complete", "failed"}},
+    {.name = MODEL_ANNOTATION_UNDONE},
+    {.name = MODEL_ANNOTATION_CANARY_STOPPED},
     {PREFIX "scheduled-timestamp", .fits = is_time,
      .expected = "a time such as 2030-01-31T08:00:00Z"},
     {PREFIX "configs-changed", NUMBER},
@@ -164,43 +164,43 @@ static const struct known table[] = {
     {PREFIX "slot", NUMBER},
     {PREFIX "adopted", FLAG},
     /* Labels. Their values have passed the check for label values. */
-    {SPEC_LABEL_RUN, .is_label = true},
-    {SPEC_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
-    {SPEC_LABEL_SNAPSHOT_OF, .is_label = true},
+    {MODEL_LABEL_RUN, .is_label = true},
+    {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
+    {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
 };
 
-static void check_value(struct spec_checker *checker, const struct known *known, const char *value,
-                        const struct spec_path *path)
+static void check_value(struct model_checker *checker, const struct known *known, const char *value,
+                        const struct model_path *path)
 {
     const char *const *choices = known->choices;
     if (choices[0] != NULL && strcmp(value, choices[0]) != 0 && strcmp(value, choices[1]) != 0)
-        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
-                          "unsupported value '%.*s': must be %s or %s", SPEC_SHOWN_CHARS_MAX, value,
-                          choices[0], choices[1]);
+        model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED,
+                           "unsupported value '%.*s': must be %s or %s", MODEL_SHOWN_CHARS_MAX,
+                           value, choices[0], choices[1]);
     else if (known->fits != NULL && !known->fits(value))
-        spec_check_report(checker, path, SPEC_REASON_INVALID, "must be %s", known->expected);
+        model_check_report(checker, path, MODEL_REASON_INVALID, "must be %s", known->expected);
 }
 
 /* An unknown name is only a warning, since a newer version in the same cluster may have set it. */
-static void warn_unknown(struct spec_checker *checker, const char *name, bool is_label,
-                         const struct spec_path *path)
+static void warn_unknown(struct model_checker *checker, const char *name, bool is_label,
+                         const struct model_path *path)
 {
-    struct spec_nearest nearest;
-    spec_nearest_init(&nearest, name + strlen(PREFIX));
-    bool is_shown = checker->warnings_kept < SPEC_ISSUES_PER_DOCUMENT_MAX;
-    for (size_t i = 0; i < SPEC_COUNT(table) && is_shown; i++)
+    struct model_nearest nearest;
+    model_nearest_init(&nearest, name + strlen(PREFIX));
+    bool is_shown = checker->warnings_kept < MODEL_ISSUES_PER_DOCUMENT_MAX;
+    for (size_t i = 0; i < MODEL_COUNT(table) && is_shown; i++)
         if (table[i].is_label == is_label)
-            spec_nearest_offer(&nearest, table[i].name + strlen(PREFIX));
+            model_nearest_offer(&nearest, table[i].name + strlen(PREFIX));
     const char *what = is_label ? "label" : "annotation";
     if (nearest.best != NULL)
-        spec_check_warn(checker, path, "ignored: unknown %s; did you mean " PREFIX "%s?", what,
-                        nearest.best);
+        model_check_warn(checker, path, "ignored: unknown %s; did you mean " PREFIX "%s?", what,
+                         nearest.best);
     else
-        spec_check_warn(checker, path, "ignored: unknown %s", what);
+        model_check_warn(checker, path, "ignored: unknown %s", what);
 }
 
-static void check_map(struct spec_checker *checker, json_t *map, bool is_label,
-                      const struct spec_path *path)
+static void check_map(struct model_checker *checker, json_t *map, bool is_label,
+                      const struct model_path *path)
 {
     const char *name = NULL;
     json_t *value = NULL;
@@ -209,20 +209,20 @@ static void check_map(struct spec_checker *checker, json_t *map, bool is_label,
         size_t i = 0;
         if (strncasecmp(name, PREFIX, strlen(PREFIX)) != 0)
             continue;
-        while (i < SPEC_COUNT(table) &&
+        while (i < MODEL_COUNT(table) &&
                (table[i].is_label != is_label || strcmp(table[i].name, name) != 0))
             i++;
-        if (i < SPEC_COUNT(table))
-            check_value(checker, &table[i], json_text(value), SPEC_PATH_MAP_KEY(path, name));
+        if (i < MODEL_COUNT(table))
+            check_value(checker, &table[i], json_text(value), MODEL_PATH_MAP_KEY(path, name));
         else
-            warn_unknown(checker, name, is_label, SPEC_PATH_MAP_KEY(path, name));
+            warn_unknown(checker, name, is_label, MODEL_PATH_MAP_KEY(path, name));
     }
 }
 
-void spec_check_annotations(struct spec_checker *checker, const json_t *metadata,
-                            const struct spec_path *path)
+void model_check_annotations(struct model_checker *checker, const json_t *metadata,
+                             const struct model_path *path)
 {
     check_map(checker, json_object_get(metadata, "annotations"), false,
-              SPEC_PATH_KEY(path, "annotations"));
-    check_map(checker, json_object_get(metadata, "labels"), true, SPEC_PATH_KEY(path, "labels"));
+              MODEL_PATH_KEY(path, "annotations"));
+    check_map(checker, json_object_get(metadata, "labels"), true, MODEL_PATH_KEY(path, "labels"));
 }

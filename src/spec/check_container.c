@@ -14,11 +14,11 @@
 
 /* --- environment --- */
 
-void spec_check_env(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+void model_check_env(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     if (json_object_get(object, "value") != NULL && json_object_get(object, "valueFrom") != NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "valueFrom"), SPEC_REASON_INVALID,
-                          "cannot be set together with value");
+        model_check_report(checker, MODEL_PATH_KEY(path, "valueFrom"), MODEL_REASON_INVALID,
+                           "cannot be set together with value");
 }
 
 /* --- resources --- */
@@ -26,26 +26,27 @@ void spec_check_env(struct spec_checker *checker, json_t *object, const struct s
 static uint64_t amount_of(const char *name, const json_t *json)
 {
     uint64_t amount = 0;
-    if (spec_resource_kind(name) == SPEC_RESOURCE_CPU)
-        (void)spec_quantity_parse_milli(json_text(json), &amount);
+    if (model_resource_kind(name) == MODEL_RESOURCE_CPU)
+        (void)model_quantity_parse_milli(json_text(json), &amount);
     else
-        (void)spec_quantity_parse_whole(json_text(json), &amount);
+        (void)model_quantity_parse_whole(json_text(json), &amount);
     return amount;
 }
 
-static void check_device(struct spec_checker *checker, const struct spec_path *path,
+static void check_device(struct model_checker *checker, const struct model_path *path,
                          const char *name, const json_t *limit, uint64_t requested)
 {
     if (limit == NULL)
-        spec_check_report(checker, path, SPEC_REASON_REQUIRED,
-                          "a device request requires a matching entry in limits");
+        model_check_report(checker, path, MODEL_REASON_REQUIRED,
+                           "a device request requires a matching entry in limits");
     else if (amount_of(name, limit) != requested)
-        spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "must equal the limit of %s: devices cannot be shared", json_text(limit));
+        model_check_report(checker, path, MODEL_REASON_INVALID,
+                           "must equal the limit of %s: devices cannot be shared",
+                           json_text(limit));
 }
 
-void spec_check_resources(struct spec_checker *checker, json_t *object,
-                          const struct spec_path *path)
+void model_check_resources(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
 {
     json_t *limits = json_object_get(object, "limits");
     json_t *requests = json_object_get(object, "requests");
@@ -53,21 +54,21 @@ void spec_check_resources(struct spec_checker *checker, json_t *object,
     json_t *request;
     json_object_foreach(requests, name, request)
     {
-        const struct spec_path *at = SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "requests"), name);
+        const struct model_path *at = MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, "requests"), name);
         const json_t *limit = json_object_get(limits, name);
         uint64_t requested = amount_of(name, request);
-        if (spec_resource_kind(name) == SPEC_RESOURCE_COUNT)
+        if (model_resource_kind(name) == MODEL_RESOURCE_COUNT)
             check_device(checker, at, name, limit, requested);
         else if (limit != NULL && requested > amount_of(name, limit))
-            spec_check_report(checker, at, SPEC_REASON_INVALID, "%s exceeds the limit of %s",
-                              json_text(request), json_text(limit));
+            model_check_report(checker, at, MODEL_REASON_INVALID, "%s exceeds the limit of %s",
+                               json_text(request), json_text(limit));
     }
     const json_t *memory = json_object_get(limits, "memory");
     uint64_t memory_bytes = memory != NULL ? amount_of("memory", memory) : 0;
     if (memory_bytes > 0 && memory_bytes < POD_MEMORY_BYTES_MIN)
-        spec_check_report(
-            checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "limits"), "memory"),
-            SPEC_REASON_INVALID,
+        model_check_report(
+            checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, "limits"), "memory"),
+            MODEL_REASON_INVALID,
             "%s bytes is too little memory to start a program; use a unit, such as 64Mi",
             json_text(memory));
     static const char *const maps[] = {"limits", "requests"};
@@ -78,67 +79,69 @@ void spec_check_resources(struct spec_checker *checker, json_t *object,
 
 /* --- probes --- */
 
-void spec_check_exec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+void model_check_exec(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const json_t *command = json_object_get(object, "command");
     const char *program = json_string_value(json_array_get(command, 0));
     if (program != NULL && program[0] == '\0')
-        spec_check_report(checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "command"), 0),
-                          SPEC_REASON_REQUIRED, "must not be empty: it names the program to run");
+        model_check_report(checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "command"), 0),
+                           MODEL_REASON_REQUIRED, "must not be empty: it names the program to run");
 }
 
-void spec_check_grpc(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+void model_check_grpc(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
-    const char *service = spec_json_text(object, "service");
+    const char *service = model_json_text(object, "service");
     if (service != NULL && strlen(service) > POD_GRPC_SERVICE_BYTES_MAX)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "service"), SPEC_REASON_TOO_LONG,
-                          "is %zu bytes long; the limit is %d", strlen(service),
-                          POD_GRPC_SERVICE_BYTES_MAX);
+        model_check_report(checker, MODEL_PATH_KEY(path, "service"), MODEL_REASON_TOO_LONG,
+                           "is %zu bytes long; the limit is %d", strlen(service),
+                           POD_GRPC_SERVICE_BYTES_MAX);
 }
 
 /* Checks that exactly one of the NULL-terminated `handlers` is set. `listed` names them for the
  * message. */
-static void check_handler(struct spec_checker *checker, const json_t *object,
+static void check_handler(struct model_checker *checker, const json_t *object,
                           const char *const *handlers, const char *listed,
-                          const struct spec_path *path)
+                          const struct model_path *path)
 {
     size_t count = 0;
     for (const char *const *handler = handlers; *handler != NULL; handler++)
         count += json_object_get(object, *handler) != NULL;
     if (count > 1)
-        spec_check_report(checker, path, SPEC_REASON_FORBIDDEN, "must have only one of %s", listed);
-    else if (count == 0 && spec_check_clean(checker))
-        spec_check_report(checker, path, SPEC_REASON_REQUIRED, "must have one of %s", listed);
+        model_check_report(checker, path, MODEL_REASON_FORBIDDEN, "must have only one of %s",
+                           listed);
+    else if (count == 0 && model_check_has_no_errors(checker))
+        model_check_report(checker, path, MODEL_REASON_REQUIRED, "must have one of %s", listed);
 }
 
-static void check_probe_handler(struct spec_checker *checker, const json_t *object,
-                                const struct spec_path *path)
+static void check_probe_handler(struct model_checker *checker, const json_t *object,
+                                const struct model_path *path)
 {
     static const char *const handlers[] = {"exec", "httpGet", "tcpSocket", "grpc", NULL};
     check_handler(checker, object, handlers, "exec, httpGet, tcpSocket and grpc", path);
 }
 
-void spec_check_hook(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+void model_check_hook(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     static const char *const handlers[] = {"exec", "httpGet", "sleep", NULL};
     check_handler(checker, object, handlers, "exec, httpGet and sleep", path);
 }
 
-void spec_check_probe(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+void model_check_probe(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     check_probe_handler(checker, object, path);
     if (json_object_get(object, "terminationGracePeriodSeconds") != NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "terminationGracePeriodSeconds"),
-                          SPEC_REASON_INVALID, "is allowed only in livenessProbe and startupProbe");
+        model_check_report(checker, MODEL_PATH_KEY(path, "terminationGracePeriodSeconds"),
+                           MODEL_REASON_INVALID,
+                           "is allowed only in livenessProbe and startupProbe");
 }
 
-void spec_check_liveness_probe(struct spec_checker *checker, json_t *object,
-                               const struct spec_path *path)
+void model_check_liveness_probe(struct model_checker *checker, json_t *object,
+                                const struct model_path *path)
 {
     check_probe_handler(checker, object, path);
     if (json_integer_value(json_object_get(object, "successThreshold")) > 1)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "successThreshold"), SPEC_REASON_INVALID,
-                          "must be 1");
+        model_check_report(checker, MODEL_PATH_KEY(path, "successThreshold"), MODEL_REASON_INVALID,
+                           "must be 1");
 }
 
 /* --- security --- */
@@ -153,32 +156,34 @@ static bool has_text(const json_t *list, const char *text)
     return false;
 }
 
-void spec_check_seccomp(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+void model_check_seccomp(struct model_checker *checker, json_t *object,
+                         const struct model_path *path)
 {
-    const char *type = spec_json_text(object, "type");
+    const char *type = model_json_text(object, "type");
     bool is_local = type != NULL && strcmp(type, "Localhost") == 0;
     bool has_name = json_object_get(object, "localhostProfile") != NULL;
-    if (is_local && !has_name && spec_check_clean(checker))
-        spec_check_report(checker, SPEC_PATH_KEY(path, "localhostProfile"), SPEC_REASON_REQUIRED,
-                          "is required when type is Localhost: it names a file in the node's "
-                          "seccomp profile directory");
+    if (is_local && !has_name && model_check_has_no_errors(checker))
+        model_check_report(checker, MODEL_PATH_KEY(path, "localhostProfile"), MODEL_REASON_REQUIRED,
+                           "is required when type is Localhost: it names a file in the node's "
+                           "seccomp profile directory");
     else if (!is_local && type != NULL && has_name)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "localhostProfile"), SPEC_REASON_INVALID,
-                          "is allowed only when type is Localhost");
+        model_check_report(checker, MODEL_PATH_KEY(path, "localhostProfile"), MODEL_REASON_INVALID,
+                           "is allowed only when type is Localhost");
 }
 
-void spec_check_security(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+void model_check_security(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
 {
     if (!json_is_false(json_object_get(object, "allowPrivilegeEscalation")))
         return;
-    const struct spec_path *at = SPEC_PATH_KEY(path, "allowPrivilegeEscalation");
+    const struct model_path *at = MODEL_PATH_KEY(path, "allowPrivilegeEscalation");
     const json_t *added = json_object_get(json_object_get(object, "capabilities"), "add");
     if (json_is_true(json_object_get(object, "privileged")))
-        spec_check_report(checker, at, SPEC_REASON_INVALID,
-                          "cannot be false when privileged is true");
+        model_check_report(checker, at, MODEL_REASON_INVALID,
+                           "cannot be false when privileged is true");
     else if (has_text(added, "SYS_ADMIN"))
-        spec_check_report(checker, at, SPEC_REASON_INVALID,
-                          "cannot be false when the capability SYS_ADMIN is added");
+        model_check_report(checker, at, MODEL_REASON_INVALID,
+                           "cannot be false when the capability SYS_ADMIN is added");
 }
 
 /* --- the container --- */
@@ -190,15 +195,15 @@ static size_t first_with(json_t *seen, const char *key, size_t index)
     const json_t *earlier = json_object_get(seen, key);
     if (earlier != NULL)
         return (size_t)json_integer_value(earlier);
-    spec_json_put(seen, key, json_integer((json_int_t)index));
+    model_json_put(seen, key, json_integer((json_int_t)index));
     return index;
 }
 
-static void check_port(struct spec_checker *checker, const json_t *port, size_t index,
-                       json_t *names, json_t *numbers, const struct spec_path *path)
+static void check_port(struct model_checker *checker, const json_t *port, size_t index,
+                       json_t *names, json_t *numbers, const struct model_path *path)
 {
-    const char *name = spec_json_text(port, "name");
-    const char *protocol = spec_json_text(port, "protocol");
+    const char *name = model_json_text(port, "name");
+    const char *protocol = model_json_text(port, "protocol");
     char number[32];
     snprintf(number, sizeof(number), "%" JSON_INTEGER_FORMAT "/%.4s",
              json_integer_value(json_object_get(port, "containerPort")),
@@ -207,20 +212,20 @@ static void check_port(struct spec_checker *checker, const json_t *port, size_t 
     bool numbered = json_object_get(port, "containerPort") != NULL;
     size_t same_number = numbered ? first_with(numbers, number, index) : index;
     if (same_name != index)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "name"), SPEC_REASON_DUPLICATE,
-                          "name '%s' is already used by ports[%zu]", name, same_name);
+        model_check_report(checker, MODEL_PATH_KEY(path, "name"), MODEL_REASON_DUPLICATE,
+                           "name '%s' is already used by ports[%zu]", name, same_name);
     else if (same_number != index)
-        spec_check_warn(checker, path, "duplicates ports[%zu]", same_number);
+        model_check_warn(checker, path, "duplicates ports[%zu]", same_number);
 }
 
-static void check_ports(struct spec_checker *checker, const json_t *container,
-                        const struct spec_path *path)
+static void check_ports(struct model_checker *checker, const json_t *container,
+                        const struct model_path *path)
 {
-    const struct spec_path *at = SPEC_PATH_KEY(path, "ports");
+    const struct model_path *at = MODEL_PATH_KEY(path, "ports");
     const json_t *ports = json_object_get(container, "ports");
-    json_t *names = spec_json_made(json_object()), *numbers = spec_json_made(json_object());
+    json_t *names = model_json_require(json_object()), *numbers = model_json_require(json_object());
     for (size_t i = 0; i < json_array_size(ports); i++)
-        check_port(checker, json_array_get(ports, i), i, names, numbers, SPEC_PATH_INDEX(at, i));
+        check_port(checker, json_array_get(ports, i), i, names, numbers, MODEL_PATH_INDEX(at, i));
     json_decref(names);
     json_decref(numbers);
 }
@@ -240,61 +245,62 @@ static bool hides_devices(const json_t *container, const char *path)
 }
 
 /* Checks what can be known about subPathExpr before its variables are expanded. */
-void spec_check_volume_mount(struct spec_checker *checker, json_t *object,
-                             const struct spec_path *path)
+void model_check_volume_mount(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
 {
-    const char *expression = spec_json_text(object, "subPathExpr");
+    const char *expression = model_json_text(object, "subPathExpr");
     if (expression == NULL)
         return;
     if (json_object_get(object, "subPath") != NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "subPathExpr"), SPEC_REASON_FORBIDDEN,
-                          "cannot be set together with subPath");
-    else if (!spec_format_fits(SPEC_FORMAT_FILE_PATH, expression))
-        spec_check_report(checker, SPEC_PATH_KEY(path, "subPathExpr"), SPEC_REASON_INVALID,
-                          "must be %s", spec_format_expected(SPEC_FORMAT_FILE_PATH));
+        model_check_report(checker, MODEL_PATH_KEY(path, "subPathExpr"), MODEL_REASON_FORBIDDEN,
+                           "cannot be set together with subPath");
+    else if (!model_format_fits(MODEL_FORMAT_FILE_PATH, expression))
+        model_check_report(checker, MODEL_PATH_KEY(path, "subPathExpr"), MODEL_REASON_INVALID,
+                           "must be %s", model_format_expected(MODEL_FORMAT_FILE_PATH));
 }
 
 /* Mounts that propagate to the host give control of the node, so they require a privileged
  * container. */
-static void check_propagation(struct spec_checker *checker, const json_t *container,
-                              const struct spec_path *path)
+static void check_propagation(struct model_checker *checker, const json_t *container,
+                              const struct model_path *path)
 {
     const json_t *mounts = json_object_get(container, "volumeMounts");
     for (size_t i = 0; i < json_array_size(mounts) && !is_privileged(container); i++) {
-        const char *propagation = spec_json_text(json_array_get(mounts, i), "mountPropagation");
+        const char *propagation = model_json_text(json_array_get(mounts, i), "mountPropagation");
         if (propagation != NULL && strcmp(propagation, "Bidirectional") == 0)
-            spec_check_report(checker,
-                              SPEC_PATH_KEY(SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "volumeMounts"), i),
-                                            "mountPropagation"),
-                              SPEC_REASON_FORBIDDEN,
-                              "Bidirectional requires securityContext.privileged: true");
+            model_check_report(
+                checker,
+                MODEL_PATH_KEY(MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "volumeMounts"), i),
+                               "mountPropagation"),
+                MODEL_REASON_FORBIDDEN, "Bidirectional requires securityContext.privileged: true");
     }
 }
 
-static void check_mounts(struct spec_checker *checker, json_t *container,
-                         const struct spec_path *path)
+static void check_mounts(struct model_checker *checker, json_t *container,
+                         const struct model_path *path)
 {
-    const struct spec_path *at = SPEC_PATH_KEY(path, "volumeMounts");
+    const struct model_path *at = MODEL_PATH_KEY(path, "volumeMounts");
     json_t *mounts = json_object_get(container, "volumeMounts");
-    json_t *seen = spec_json_made(json_object());
+    json_t *seen = model_json_require(json_object());
     for (size_t i = 0; i < json_array_size(mounts); i++) {
         json_t *mount = json_array_get(mounts, i);
-        const char *mount_path = spec_json_text(mount, "mountPath");
+        const char *mount_path = model_json_text(mount, "mountPath");
         if (mount_path == NULL)
             continue;
-        char *clean = spec_path_clean(mount_path);
-        spec_json_put(mount, "mountPath", json_string(clean));
+        char *clean = model_path_clean(mount_path);
+        model_json_put(mount, "mountPath", json_string(clean));
         if (hides_devices(container, clean))
-            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "mountPath"),
-                              SPEC_REASON_FORBIDDEN,
-                              "cannot mount over %s unless securityContext.privileged is true; use "
-                              "another path, such as /host/dev",
-                              clean);
+            model_check_report(
+                checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "mountPath"),
+                MODEL_REASON_FORBIDDEN,
+                "cannot mount over %s unless securityContext.privileged is true; use "
+                "another path, such as /host/dev",
+                clean);
         size_t first = first_with(seen, clean, i);
         if (first != i)
-            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "mountPath"),
-                              SPEC_REASON_INVALID, "'%.*s' is already used by volumeMounts[%zu]",
-                              SPEC_SHOWN_CHARS_MAX, clean, first);
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "mountPath"),
+                               MODEL_REASON_INVALID, "'%.*s' is already used by volumeMounts[%zu]",
+                               MODEL_SHOWN_CHARS_MAX, clean, first);
         mem_free(clean);
     }
     json_decref(seen);
@@ -302,23 +308,23 @@ static void check_mounts(struct spec_checker *checker, json_t *container,
 
 /* Warns about duplicate variables. As in Kubernetes, the last one wins. A set keeps the check
  * linear. */
-static void check_env_names(struct spec_checker *checker, const json_t *container,
-                            const struct spec_path *path)
+static void check_env_names(struct model_checker *checker, const json_t *container,
+                            const struct model_path *path)
 {
-    const struct spec_path *at = SPEC_PATH_KEY(path, "env");
+    const struct model_path *at = MODEL_PATH_KEY(path, "env");
     const json_t *env = json_object_get(container, "env");
-    json_t *seen = spec_json_made(json_object());
+    json_t *seen = model_json_require(json_object());
     for (size_t i = 0; i < json_array_size(env); i++) {
-        const char *name = spec_json_text(json_array_get(env, i), "name");
+        const char *name = model_json_text(json_array_get(env, i), "name");
         if (name == NULL)
             continue;
         const json_t *earlier = json_object_get(seen, name);
         if (earlier != NULL)
-            spec_check_warn(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "name"),
-                            "'%.*s' overrides env[%" JSON_INTEGER_FORMAT
-                            "], which has the same name",
-                            SPEC_SHOWN_CHARS_MAX, name, json_integer_value(earlier));
-        spec_json_put(seen, name, json_integer((json_int_t)i));
+            model_check_warn(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "name"),
+                             "'%.*s' overrides env[%" JSON_INTEGER_FORMAT
+                             "], which has the same name",
+                             MODEL_SHOWN_CHARS_MAX, name, json_integer_value(earlier));
+        model_json_put(seen, name, json_integer((json_int_t)i));
     }
     json_decref(seen);
 }
@@ -327,46 +333,46 @@ static bool port_named(const json_t *container, const char *name)
 {
     const json_t *ports = json_object_get(container, "ports");
     for (size_t i = 0; i < json_array_size(ports); i++) {
-        const char *port_name = spec_json_text(json_array_get(ports, i), "name");
+        const char *port_name = model_json_text(json_array_get(ports, i), "name");
         if (port_name != NULL && strcmp(port_name, name) == 0)
             return true;
     }
     return false;
 }
 
-static void check_named_port(struct spec_checker *checker, const json_t *container,
-                             const json_t *handler, const struct spec_path *path)
+static void check_named_port(struct model_checker *checker, const json_t *container,
+                             const json_t *handler, const struct model_path *path)
 {
     static const char *const actions[] = {"httpGet", "tcpSocket"};
-    for (size_t i = 0; i < SPEC_COUNT(actions); i++) {
-        const char *name = spec_json_text(json_object_get(handler, actions[i]), "port");
+    for (size_t i = 0; i < MODEL_COUNT(actions); i++) {
+        const char *name = model_json_text(json_object_get(handler, actions[i]), "port");
         if (name != NULL && !port_named(container, name))
-            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, actions[i]), "port"),
-                              SPEC_REASON_INVALID, "the container has no port named '%s'", name);
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, actions[i]), "port"),
+                               MODEL_REASON_INVALID, "the container has no port named '%s'", name);
     }
 }
 
-static void check_named_ports(struct spec_checker *checker, const json_t *container,
-                              const struct spec_path *path)
+static void check_named_ports(struct model_checker *checker, const json_t *container,
+                              const struct model_path *path)
 {
     static const char *const probes[] = {"startupProbe", "readinessProbe", "livenessProbe"};
     static const char *const hooks[] = {"postStart", "preStop"};
     const json_t *lifecycle = json_object_get(container, "lifecycle");
-    for (size_t i = 0; i < SPEC_COUNT(probes); i++)
+    for (size_t i = 0; i < MODEL_COUNT(probes); i++)
         check_named_port(checker, container, json_object_get(container, probes[i]),
-                         SPEC_PATH_KEY(path, probes[i]));
-    for (size_t i = 0; i < SPEC_COUNT(hooks); i++)
+                         MODEL_PATH_KEY(path, probes[i]));
+    for (size_t i = 0; i < MODEL_COUNT(hooks); i++)
         check_named_port(checker, container, json_object_get(lifecycle, hooks[i]),
-                         SPEC_PATH_KEY(SPEC_PATH_KEY(path, "lifecycle"), hooks[i]));
+                         MODEL_PATH_KEY(MODEL_PATH_KEY(path, "lifecycle"), hooks[i]));
 }
 
-void spec_check_container(struct spec_checker *checker, json_t *object,
-                          const struct spec_path *path)
+void model_check_container(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
 {
-    const char *image = spec_json_text(object, "image");
+    const char *image = model_json_text(object, "image");
     if (image != NULL && json_object_get(object, "imagePullPolicy") == NULL)
-        spec_json_put(object, "imagePullPolicy",
-                      json_string(spec_image_moves(image) ? "Always" : "IfNotPresent"));
+        model_json_put(object, "imagePullPolicy",
+                       json_string(model_image_has_mutable_tag(image) ? "Always" : "IfNotPresent"));
     check_ports(checker, object, path);
     check_mounts(checker, object, path);
     check_propagation(checker, object, path);

@@ -6,16 +6,16 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#define SPEC_CLAIM_TEMPLATES_MAX 32 /* More than any real pod needs. */
+#define MODEL_CLAIM_TEMPLATES_MAX 32 /* More than any real pod needs. */
 
 /* Returns the templates of a canonical object of any kind. The result is NULL or empty if there are
  * none. */
-const json_t *spec_claim_templates(const json_t *object);
-bool spec_claim_templates_have(const json_t *templates, const char *name);
+const json_t *model_claim_templates(const json_t *object);
+bool model_claim_templates_have(const json_t *templates, const char *name);
 
 /* Adds a volume for each of the pod's PVCs to `pod_spec`, replacing volumes of the same name. */
-void spec_claim_templates_mount(const json_t *templates, const char *pod_name, json_t *pod_spec);
+void model_claim_templates_mount(const json_t *templates, const char *pod_name, json_t *pod_spec);
 /* Adds placeholder volumes to a pod template for the PVC templates that it does not list. */
-void spec_claim_templates_complete(const json_t *templates, json_t *pod_spec);
+void model_claim_templates_complete(const json_t *templates, json_t *pod_spec);
 
 #endif

@@ -65,7 +65,7 @@ static bool parse_decimal(const char *text, struct decimal *ret_decimal)
 }
 
 /* Compares the absolute values of two nonzero numbers. */
-static int compare_sizes(const struct decimal *a, const struct decimal *b)
+static int compare_magnitudes(const struct decimal *a, const struct decimal *b)
 {
     size_t i = 0, j = 0;
     if (a->exponent != b->exponent)
@@ -89,7 +89,7 @@ static int sign_of(const struct decimal *decimal)
 static int compare(const struct decimal *a, const struct decimal *b)
 {
     int sign = sign_of(a);
-    return sign != sign_of(b) ? sign - sign_of(b) : sign * compare_sizes(a, b);
+    return sign != sign_of(b) ? sign - sign_of(b) : sign * compare_magnitudes(a, b);
 }
 
 /* ---- conditions */
@@ -98,7 +98,7 @@ static const char *const signs[] = {"==", "!=", ">=", "<=", ">", "<"}; /* Longes
 
 static const char *sign_at(const char *text)
 {
-    for (size_t i = 0; i < SPEC_COUNT(signs); i++)
+    for (size_t i = 0; i < MODEL_COUNT(signs); i++)
         if (strncmp(text, signs[i], strlen(signs[i])) == 0)
             return signs[i];
     return NULL;
@@ -144,8 +144,8 @@ void condition_fini(struct condition *condition)
     buf_fini(&condition->right);
 }
 
-int condition_holds(const char *sign, const char *left, const char *right, bool *ret_holds,
-                    struct error *error)
+int condition_evaluate(const char *sign, const char *left, const char *right, bool *ret_holds,
+                       struct error *error)
 {
     struct decimal a, b;
     bool equality = sign[0] == '=' || sign[0] == '!';

@@ -19,7 +19,7 @@ void condition_fini(struct condition *condition);
 
 /* Evaluates a comparison. Numbers are compared exactly. Other strings support only == and !=, and
  * fail with ERROR_INVALID for other operators. */
-int condition_holds(const char *sign, const char *left, const char *right, bool *ret_holds,
-                    struct error *error);
+int condition_evaluate(const char *sign, const char *left, const char *right, bool *ret_holds,
+                       struct error *error);
 
 #endif

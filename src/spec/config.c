@@ -12,7 +12,7 @@
 
 /* Each object has two maps from key to bytes: values usable as variables, and values for files
  * only. */
-#define TEXTS    "texts"
+#define STRINGS  "texts"
 #define BINARIES "binaries"
 
 /* ---- referenced objects */
@@ -20,10 +20,10 @@
 static void note(json_t *names, const char *name)
 {
     if (name != NULL && name[0] != '\0')
-        spec_json_put(names, name, json_null());
+        model_json_put(names, name, json_null());
 }
 
-static void note_container(json_t *names, const struct spec_container *container)
+static void note_container(json_t *names, const struct model_container *container)
 {
     for (size_t i = 0; i < container->env_from_count; i++)
         note(names, container->env_from[i].object);
@@ -31,10 +31,10 @@ static void note_container(json_t *names, const struct spec_container *container
         note(names, container->env[i].value.object);
 }
 
-json_t *spec_config_names(const struct spec_pod *pod)
+json_t *model_config_names(const struct model_pod *pod)
 {
-    spec_json_prepare();
-    json_t *names = spec_json_made(json_object());
+    model_json_prepare();
+    json_t *names = model_json_require(json_object());
     for (size_t i = 0; i < pod->init_containers_count; i++)
         note_container(names, &pod->init_containers[i]);
     for (size_t i = 0; i < pod->containers_count; i++)
@@ -47,19 +47,19 @@ json_t *spec_config_names(const struct spec_pod *pod)
 
 static bool is_token(const char *name)
 {
-    return strncmp(name, SPEC_CONFIG_TOKENS, strlen(SPEC_CONFIG_TOKENS)) == 0;
+    return strncmp(name, MODEL_CONFIG_TOKENS, strlen(MODEL_CONFIG_TOKENS)) == 0;
 }
 
-static const struct spec_kind_info *kind_of(const char *name)
+static const struct model_kind_info *kind_of(const char *name)
 {
-    return strncmp(name, "secrets/", strlen("secrets/")) == 0 ? &spec_kind_secret
-                                                              : &spec_kind_configmap;
+    return strncmp(name, "secrets/", strlen("secrets/")) == 0 ? &model_kind_secret
+                                                              : &model_kind_configmap;
 }
 
-bool spec_config_object(const struct spec_pod *pod, const char *name, struct spec_key *ret_key)
+bool model_config_object(const struct model_pod *pod, const char *name, struct model_key *ret_key)
 {
     return !is_token(name) &&
-           spec_key_set(ret_key, kind_of(name)->kind, pod->namespace_name, strchr(name, '/') + 1);
+           model_key_set(ret_key, kind_of(name)->kind, pod->namespace_name, strchr(name, '/') + 1);
 }
 
 /* ---- contents */
@@ -72,57 +72,58 @@ static void put_decoded(json_t *map, const json_t *encoded)
     {
         struct buf data = BUF_INIT;
         base64_decode(json_text(value), &data);
-        spec_json_put(map, key, json_stringn_nocheck(buf_text(&data), data.size_bytes));
+        model_json_put(map, key, json_stringn_nocheck(buf_text(&data), data.size_bytes));
         buf_fini(&data);
     }
 }
 
-void spec_config_put(json_t *configs, const char *name, const json_t *object)
+void model_config_put(json_t *configs, const char *name, const json_t *object)
 {
-    json_t *texts = spec_json_made(json_object()), *binaries = spec_json_made(json_object());
-    if (kind_of(name) == &spec_kind_secret) {
-        put_decoded(texts, json_object_get(object, "data"));
+    json_t *strings = model_json_require(json_object()),
+           *binaries = model_json_require(json_object());
+    if (kind_of(name) == &model_kind_secret) {
+        put_decoded(strings, json_object_get(object, "data"));
     } else {
-        (void)json_object_update(texts, json_object_get(object, "data"));
+        (void)json_object_update(strings, json_object_get(object, "data"));
         put_decoded(binaries, json_object_get(object, "binaryData"));
     }
-    json_t *both = spec_json_made(json_object());
-    spec_json_put(both, TEXTS, texts);
-    spec_json_put(both, BINARIES, binaries);
-    spec_json_put(configs, name, both);
+    json_t *both = model_json_require(json_object());
+    model_json_put(both, STRINGS, strings);
+    model_json_put(both, BINARIES, binaries);
+    model_json_put(configs, name, both);
 }
 
-struct spec_config_token spec_config_token(const char *name)
+struct model_config_token model_config_token(const char *name)
 {
     char *end = NULL;
     ASSERT(is_token(name));
-    uint64_t ttl_s = strtoull(name + strlen(SPEC_CONFIG_TOKENS), &end, 10);
-    return (struct spec_config_token){.ttl_s = ttl_s, .audience = end + 1};
+    uint64_t ttl_s = strtoull(name + strlen(MODEL_CONFIG_TOKENS), &end, 10);
+    return (struct model_config_token){.ttl_s = ttl_s, .audience = end + 1};
 }
 
-void spec_config_put_text(json_t *configs, const char *name, const char *key, const char *text)
+void model_config_put_text(json_t *configs, const char *name, const char *key, const char *text)
 {
-    json_t *texts = spec_json_made(json_object()), *both = spec_json_made(json_object());
-    spec_json_put(texts, key, json_string(text));
-    spec_json_put(both, TEXTS, texts);
-    spec_json_put(configs, name, both);
+    json_t *strings = model_json_require(json_object()), *both = model_json_require(json_object());
+    model_json_put(strings, key, json_string(text));
+    model_json_put(both, STRINGS, strings);
+    model_json_put(configs, name, both);
 }
 
-void spec_config_put_broken(json_t *configs, const char *name, const char *why)
+void model_config_put_broken(json_t *configs, const char *name, const char *why)
 {
-    spec_json_put(configs, name, json_string(why));
+    model_json_put(configs, name, json_string(why));
 }
 
-json_t *spec_config_texts(const json_t *configs, const char *name)
+json_t *model_config_strings(const json_t *configs, const char *name)
 {
-    return json_object_get(json_object_get(configs, name), TEXTS);
+    return json_object_get(json_object_get(configs, name), STRINGS);
 }
 
-bool spec_config_key(const json_t *configs, const char *name, const char *key, bool binary,
-                     struct bytes *ret_value)
+bool model_config_key(const json_t *configs, const char *name, const char *key, bool binary,
+                      struct bytes *ret_value)
 {
     const json_t *object = json_object_get(configs, name);
-    const json_t *value = json_object_get(json_object_get(object, TEXTS), key);
+    const json_t *value = json_object_get(json_object_get(object, STRINGS), key);
     if (value == NULL && binary)
         value = json_object_get(json_object_get(object, BINARIES), key);
     if (value == NULL)
@@ -134,8 +135,8 @@ bool spec_config_key(const json_t *configs, const char *name, const char *key, b
 /* ---- checking references */
 
 /* Checks that the object exists and has `key`, unless `key` is NULL. */
-static int need(const json_t *configs, const char *name, const char *key, bool binary,
-                struct error *error)
+static int require_key(const json_t *configs, const char *name, const char *key, bool binary,
+                       struct error *error)
 {
     struct bytes value;
     const char *kind = kind_of(name)->singular, *object = strchr(name, '/') + 1;
@@ -146,20 +147,20 @@ static int need(const json_t *configs, const char *name, const char *key, bool b
         return error_set(error, ERROR_NOT_FOUND, "%s", json_text(found));
     if (json_is_string(found))
         return error_set(error, ERROR_INVALID, "%s \"%s\": %s", kind, object, json_text(found));
-    if (key != NULL && !spec_config_key(configs, name, key, binary, &value))
+    if (key != NULL && !model_config_key(configs, name, key, binary, &value))
         return error_set(error, ERROR_NOT_FOUND, "%s \"%s\" has no key \"%s\"", kind, object, key);
     return 0;
 }
 
-static int check_variable(const json_t *configs, const struct spec_value *value,
+static int check_variable(const json_t *configs, const struct model_value *value,
                           struct error *error)
 {
     struct bytes bytes;
-    if (value->source != SPEC_VALUE_KEY)
+    if (value->source != MODEL_VALUE_KEY)
         return 0;
-    if (!value->optional && need(configs, value->object, value->text, false, error) < 0)
+    if (!value->optional && require_key(configs, value->object, value->text, false, error) < 0)
         return -1;
-    if (spec_config_key(configs, value->object, value->text, false, &bytes) &&
+    if (model_config_key(configs, value->object, value->text, false, &bytes) &&
         /* Longer values fail in `model_process_build`. */
         bytes.size_bytes < POD_ARGUMENT_BYTES_MAX &&
         memchr(bytes.data, 0, bytes.size_bytes) != NULL)
@@ -170,12 +171,12 @@ static int check_variable(const json_t *configs, const struct spec_value *value,
     return 0;
 }
 
-static int check_container(const struct spec_container *container, const json_t *configs,
+static int check_container(const struct model_container *container, const json_t *configs,
                            struct error *error)
 {
     for (size_t i = 0; i < container->env_from_count; i++)
         if (!container->env_from[i].optional &&
-            need(configs, container->env_from[i].object, NULL, false, error) < 0)
+            require_key(configs, container->env_from[i].object, NULL, false, error) < 0)
             return -1;
     for (size_t i = 0; i < container->env_count; i++)
         if (check_variable(configs, &container->env[i].value, error) < 0)
@@ -183,20 +184,20 @@ static int check_container(const struct spec_container *container, const json_t 
     return 0;
 }
 
-int spec_config_check_volume(const struct spec_volume *volume, const json_t *configs,
-                             struct error *error)
+int model_config_check_volume(const struct model_volume *volume, const json_t *configs,
+                              struct error *error)
 {
     for (size_t i = 0; i < volume->items_count; i++) {
-        const struct spec_volume_item *item = &volume->items[i];
-        if (item->value.source == SPEC_VALUE_KEY && !item->value.optional &&
-            need(configs, item->value.object, item->path != NULL ? item->value.text : NULL, true,
-                 error) < 0)
+        const struct model_volume_item *item = &volume->items[i];
+        if (item->value.source == MODEL_VALUE_KEY && !item->value.optional &&
+            require_key(configs, item->value.object, item->path != NULL ? item->value.text : NULL,
+                        true, error) < 0)
             return -1;
     }
     return 0;
 }
 
-int spec_config_check(const struct spec_pod *pod, const json_t *configs, struct error *error)
+int model_config_check(const struct model_pod *pod, const json_t *configs, struct error *error)
 {
     for (size_t i = 0; i < pod->init_containers_count; i++)
         if (check_container(&pod->init_containers[i], configs, error) < 0)
@@ -205,7 +206,7 @@ int spec_config_check(const struct spec_pod *pod, const json_t *configs, struct 
         if (check_container(&pod->containers[i], configs, error) < 0)
             return -1;
     for (size_t i = 0; i < pod->volumes_count; i++)
-        if (spec_config_check_volume(&pod->volumes[i], configs, error) < 0)
+        if (model_config_check_volume(&pod->volumes[i], configs, error) < 0)
             return -1;
     return 0;
 }
@@ -213,27 +214,27 @@ int spec_config_check(const struct spec_pod *pod, const json_t *configs, struct 
 /* ---- files */
 
 struct files {
-    int (*take)(void *context, const struct spec_file *file, struct error *error);
+    int (*take)(void *context, const struct model_file *file, struct error *error);
     void *context;
     size_t size_bytes;
     struct error *error;
 };
 
-static int hand_out(struct files *files, const char *path, uint32_t mode, struct bytes data)
+static int emit_file(struct files *files, const char *path, uint32_t mode, struct bytes data)
 {
-    const struct spec_file file = {.path = path, .mode = mode, .data = data};
+    const struct model_file file = {.path = path, .mode = mode, .data = data};
     files->size_bytes += data.size_bytes;
-    if (files->size_bytes > SPEC_CONFIG_VOLUME_BYTES_MAX)
+    if (files->size_bytes > MODEL_CONFIG_VOLUME_BYTES_MAX)
         return error_set(files->error, ERROR_LIMIT,
                          "the files of a volume must not exceed %zu bytes in total",
-                         SPEC_CONFIG_VOLUME_BYTES_MAX);
+                         MODEL_CONFIG_VOLUME_BYTES_MAX);
     return files->take(files->context, &file, files->error);
 }
 
-static int hand_out_all(struct files *files, const struct spec_volume_item *item,
-                        const json_t *configs)
+static int emit_all_files(struct files *files, const struct model_volume_item *item,
+                          const json_t *configs)
 {
-    static const char *const maps[] = {TEXTS, BINARIES};
+    static const char *const maps[] = {STRINGS, BINARIES};
     for (size_t i = 0; i < 2; i++) {
         json_t *map = json_object_get(json_object_get(configs, item->value.object), maps[i]);
         const char *key = NULL;
@@ -242,30 +243,30 @@ static int hand_out_all(struct files *files, const struct spec_volume_item *item
         {
             const struct bytes data = {(const uint8_t *)json_text(value),
                                        json_string_length(value)};
-            if (hand_out(files, key, item->mode, data) < 0)
+            if (emit_file(files, key, item->mode, data) < 0)
                 return -1;
         }
     }
     return 0;
 }
 
-int spec_config_each_file(const struct spec_volume *volume, const struct spec_pod *pod,
-                          const struct spec_pod_facts *facts,
-                          int (*take)(void *context, const struct spec_file *file,
-                                      struct error *error),
-                          void *context, struct error *error)
+int model_config_each_file(const struct model_volume *volume, const struct model_pod *pod,
+                           const struct model_pod_facts *facts,
+                           int (*take)(void *context, const struct model_file *file,
+                                       struct error *error),
+                           void *context, struct error *error)
 {
     struct files files = {.take = take, .context = context, .error = error};
     int result = 0;
-    ASSERT(volume->kind == SPEC_VOLUME_FILES);
+    ASSERT(volume->kind == MODEL_VOLUME_FILES);
     for (size_t i = 0; i < volume->items_count && result == 0; i++) {
-        const struct spec_volume_item *item = &volume->items[i];
+        const struct model_volume_item *item = &volume->items[i];
         struct buf data = BUF_INIT;
         if (item->path == NULL)
-            result = hand_out_all(&files, item, facts->configs);
-        else if (spec_value_append(&item->value, pod, NULL, facts, &data))
-            result = hand_out(&files, item->path, item->mode,
-                              (struct bytes){data.data, data.size_bytes});
+            result = emit_all_files(&files, item, facts->configs);
+        else if (model_value_append(&item->value, pod, NULL, facts, &data))
+            result = emit_file(&files, item->path, item->mode,
+                               (struct bytes){data.data, data.size_bytes});
         buf_fini(&data);
     }
     return result;

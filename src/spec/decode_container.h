@@ -6,17 +6,17 @@
 #include "spec/pod.h"
 
 /* Pod-level settings that apply to every container. */
-struct spec_container_context {
+struct model_container_context {
     const json_t *pod_security; /* May be NULL. */
-    const struct spec_volume *volumes;
+    const struct model_volume *volumes;
     size_t volumes_count;
     bool host_network;
 };
 
-void spec_decode_container(struct spec_decoder *decoder,
-                           const struct spec_container_context *context, json_t *json,
-                           struct spec_container *ret_container);
-enum spec_pull_policy spec_decode_pull_policy(struct spec_decoder *decoder, const json_t *json,
-                                              const char *key);
+void model_decode_container(struct model_decoder *decoder,
+                            const struct model_container_context *context, json_t *json,
+                            struct model_container *ret_container);
+enum model_pull_policy model_decode_pull_policy(struct model_decoder *decoder, const json_t *json,
+                                                const char *key);
 
 #endif

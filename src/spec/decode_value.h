@@ -6,15 +6,15 @@
 #include "spec/pod.h"
 
 /* Names such as "limits.cpu", in the order of `enum model_amount_name`. NULL-terminated. */
-extern const char *const spec_amount_names[];
+extern const char *const model_amount_names[];
 
 /* Returns an object name in the format of spec/config.h, such as "secrets/db". */
-const char *spec_decode_reference(struct spec_decoder *decoder, const char *plural,
-                                  const char *name);
+const char *model_decode_reference(struct model_decoder *decoder, const char *plural,
+                                   const char *name);
 /* `from` has one of fieldRef, resourceFieldRef, configMapKeyRef and secretKeyRef. */
-struct spec_value spec_decode_value(struct spec_decoder *decoder, const json_t *from);
+struct model_value model_decode_value(struct model_decoder *decoder, const json_t *from);
 /* Decodes a configMap, secret, downwardAPI or projected volume. Returns false for other volumes. */
-bool spec_decode_files(struct spec_decoder *decoder, const json_t *json,
-                       struct spec_volume *volume);
+bool model_decode_files(struct model_decoder *decoder, const json_t *json,
+                        struct model_volume *volume);
 
 #endif

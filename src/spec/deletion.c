@@ -10,14 +10,14 @@
 
 static json_t *parse(struct bytes body)
 {
-    spec_json_prepare();
-    return spec_stored_parse(body.data, body.size_bytes);
+    model_json_prepare();
+    return model_stored_parse(body.data, body.size_bytes);
 }
 
 static void dump(json_t *object, struct buf *ret_body)
 {
     size_t size_bytes = 0;
-    char *text = spec_json_dump(object, &size_bytes);
+    char *text = model_json_dump(object, &size_bytes);
     buf_append(ret_body, text, size_bytes);
     mem_free(text);
     json_decref(object);
@@ -37,45 +37,46 @@ static bool has(const json_t *list, const char *text)
     return find(list, text) < json_array_size(list);
 }
 
-struct spec_deletion spec_deletion_of_metadata(const json_t *metadata)
+struct model_deletion model_deletion_of_metadata(const json_t *metadata)
 {
     const json_t *finalizers = json_object_get(metadata, "finalizers");
-    return (struct spec_deletion){.marked = json_object_get(metadata, "deletionTimestamp") != NULL,
-                                  .waits = json_array_size(finalizers) > 0,
-                                  .foreground = has(finalizers, SPEC_FINALIZER_FOREGROUND)};
+    return (struct model_deletion){.marked = json_object_get(metadata, "deletionTimestamp") != NULL,
+                                   .has_finalizers = json_array_size(finalizers) > 0,
+                                   .foreground = has(finalizers, MODEL_FINALIZER_FOREGROUND)};
 }
 
-struct spec_deletion spec_deletion_of(struct bytes body)
+struct model_deletion model_deletion_of(struct bytes body)
 {
     /* A terminating object always has finalizers. */
-    if (!spec_json_mentions(body, "\"finalizers\":[", 7))
-        return (struct spec_deletion){.marked = false};
+    if (!model_json_contains(body, "\"finalizers\":[", 7))
+        return (struct model_deletion){.marked = false};
     json_t *object = parse(body);
-    struct spec_deletion deletion = spec_deletion_of_metadata(json_object_get(object, "metadata"));
+    struct model_deletion deletion =
+        model_deletion_of_metadata(json_object_get(object, "metadata"));
     json_decref(object);
     return deletion;
 }
 
-void spec_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_ms,
-                        struct buf *ret_body)
+void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_ms,
+                         struct buf *ret_body)
 {
     json_t *object = parse(body), *metadata = json_object_get(object, "metadata");
     json_t *finalizers = json_object_get(metadata, "finalizers");
-    char text[WHEN_TEXT_BYTES_MAX];
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (json_object_get(metadata, "deletionTimestamp") == NULL)
-        spec_json_put(metadata, "deletionTimestamp",
-                      spec_json_made(json_string(when_format(now_wall_ms, text))));
+        model_json_put(metadata, "deletionTimestamp",
+                       model_json_require(json_string(timestamp_format(now_wall_ms, text))));
     if (foreground && finalizers == NULL) {
-        finalizers = spec_json_made(json_array());
-        spec_json_put(metadata, "finalizers", finalizers);
+        finalizers = model_json_require(json_array());
+        model_json_put(metadata, "finalizers", finalizers);
     }
-    if (foreground && !has(finalizers, SPEC_FINALIZER_FOREGROUND))
-        spec_json_push(finalizers, spec_json_made(json_string(SPEC_FINALIZER_FOREGROUND)));
+    if (foreground && !has(finalizers, MODEL_FINALIZER_FOREGROUND))
+        model_json_push(finalizers, model_json_require(json_string(MODEL_FINALIZER_FOREGROUND)));
     dump(object, ret_body);
 }
 
-int spec_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
-                       struct error *error)
+int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
+                        struct error *error)
 {
     json_t *old = parse(before), *object = parse(after);
     const json_t *old_metadata = json_object_get(old, "metadata");
@@ -89,14 +90,14 @@ int spec_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_
                 error, ERROR_DENIED,
                 "metadata.finalizers: cannot add \"%.100s\": the object is being deleted", name);
     }
-    spec_json_put(metadata, "deletionTimestamp",
-                  json_incref(json_object_get(old_metadata, "deletionTimestamp")));
+    model_json_put(metadata, "deletionTimestamp",
+                   json_incref(json_object_get(old_metadata, "deletionTimestamp")));
     json_decref(old);
     dump(object, ret_body);
     return result;
 }
 
-void spec_deletion_release(struct bytes body, const char *finalizer, struct buf *ret_body)
+void model_deletion_release(struct bytes body, const char *finalizer, struct buf *ret_body)
 {
     json_t *object = parse(body), *metadata = json_object_get(object, "metadata");
     json_t *finalizers = json_object_get(metadata, "finalizers");

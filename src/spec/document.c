@@ -97,14 +97,14 @@ static bool differs_from_yaml(const char *text, size_t size_bytes)
 /* libyaml checks %TAG directives in quadratic time. */
 #define DIRECTIVES_MAX 100
 
-static int check_directives(const char *text, size_t size_bytes, struct spec_position *ret_position,
-                            struct error *error)
+static int check_directives(const char *text, size_t size_bytes,
+                            struct model_position *ret_position, struct error *error)
 {
     uint32_t line = 1, directives_count = 0;
     for (size_t i = 0; i < size_bytes; i++) {
         bool first = i == 0 || text[i - 1] == '\n' || text[i - 1] == '\r';
         if (first && text[i] == '%' && ++directives_count > DIRECTIVES_MAX) {
-            *ret_position = (struct spec_position){.line = line, .column = 1};
+            *ret_position = (struct model_position){.line = line, .column = 1};
             return error_set(error, ERROR_LIMIT,
                              "more than %d directives (lines that start with %%) in one file",
                              DIRECTIVES_MAX);
@@ -117,9 +117,9 @@ static int check_directives(const char *text, size_t size_bytes, struct spec_pos
 /* --- documents --- */
 
 struct reading {
-    struct spec_documents documents;
+    struct model_documents documents;
     size_t capacity;
-    const struct spec_limits *limits;
+    const struct model_limits *limits;
 };
 
 static int fail_too_many(const struct reading *reading, struct error *error)
@@ -131,14 +131,14 @@ static int fail_too_many(const struct reading *reading, struct error *error)
 static int add(struct reading *reading, json_t *json, uint32_t root, size_t list_item,
                struct error *error)
 {
-    struct spec_documents *documents = &reading->documents;
+    struct model_documents *documents = &reading->documents;
     if (documents->count == reading->limits->documents_max) {
         json_decref(json);
         return fail_too_many(reading, error);
     }
     MEM_GROW(documents->items, documents->count, reading->capacity);
     documents->items[documents->count++] =
-        (struct spec_document){.json = json, .root = root, .list_item = (uint32_t)list_item};
+        (struct model_document){.json = json, .root = root, .list_item = (uint32_t)list_item};
     return 0;
 }
 
@@ -146,7 +146,7 @@ static int add(struct reading *reading, json_t *json, uint32_t root, size_t list
  * NULL. */
 static json_t *list_items(const json_t *json)
 {
-    const char *kind = spec_json_text(json, "kind");
+    const char *kind = model_json_text(json, "kind");
     size_t count = kind != NULL ? strlen(kind) : 0;
     if (count < 4 || strcmp(kind + count - 4, "List") != 0)
         return NULL;
@@ -155,22 +155,22 @@ static json_t *list_items(const json_t *json)
 }
 
 /* Adds a document, or each item of a List. Takes ownership of `value.json`. */
-static int add_flat(struct reading *reading, struct spec_compose_value value,
-                    struct spec_position *position, struct error *error)
+static int add_flat(struct reading *reading, struct model_compose_value value,
+                    struct model_position *position, struct error *error)
 {
-    struct spec_positions *positions = reading->documents.positions;
+    struct model_positions *positions = reading->documents.positions;
     *position = positions->nodes[value.node].at;
     if (json_is_null(value.json))
         return 0;
     json_t *items = list_items(value.json);
     if (items == NULL)
         return add(reading, value.json, value.node, 0, error);
-    const struct spec_position_child *list =
-        spec_positions_child(positions, value.node, "items", 0);
+    const struct model_position_child *list =
+        model_positions_child(positions, value.node, "items", 0);
     int result = 0;
     for (size_t i = 0; i < json_array_size(items) && result == 0; i++) {
-        const struct spec_position_child *item =
-            spec_positions_child(positions, list->node, NULL, i);
+        const struct model_position_child *item =
+            model_positions_child(positions, list->node, NULL, i);
         *position = item->at;
         result = add(reading, json_incref(json_array_get(items, i)), item->node, i + 1, error);
     }
@@ -179,22 +179,22 @@ static int add_flat(struct reading *reading, struct spec_compose_value value,
 }
 
 /* Parses the documents of one segment. */
-static int read_piece(struct reading *reading, struct spec_composer *composer,
-                      const struct spec_piece *piece, struct spec_position *ret_position,
-                      struct error *error)
+static int read_segment(struct reading *reading, struct model_composer *composer,
+                        const struct model_segment *segment, struct model_position *ret_position,
+                        struct error *error)
 {
     struct buf replaced;
-    struct bytes text = piece->text;
+    struct bytes text = segment->text;
     int result;
     buf_init(&replaced, text.size_bytes * strlen("\\u007f") + 1);
-    if (piece->json && differs_from_yaml((const char *)text.data, text.size_bytes)) {
+    if (segment->json && differs_from_yaml((const char *)text.data, text.size_bytes)) {
         json_to_yaml((const char *)text.data, text.size_bytes, &replaced);
         text = (struct bytes){.data = replaced.data, .size_bytes = replaced.size_bytes};
     }
-    spec_composer_feed(composer, text, piece->at);
+    model_composer_feed(composer, text, segment->at);
     do {
-        struct spec_compose_value value;
-        result = spec_composer_next(composer, &value);
+        struct model_compose_value value;
+        result = model_composer_next(composer, &value);
         if (result < 0)
             *ret_position = composer->failed_at;
         else if (result > 0)
@@ -204,34 +204,34 @@ static int read_piece(struct reading *reading, struct spec_composer *composer,
     return result;
 }
 
-static int read_all(struct reading *reading, struct bytes text, struct spec_position *ret_position,
+static int read_all(struct reading *reading, struct bytes text, struct model_position *ret_position,
                     struct error *error)
 {
-    struct spec_composer composer;
-    struct spec_pieces pieces;
-    struct spec_piece piece;
-    uint32_t pieces_count = 0;
+    struct model_composer composer;
+    struct model_segments segments;
+    struct model_segment segment;
+    uint32_t segments_count = 0;
     int result = 0;
-    spec_composer_init(&composer, reading->limits, error);
+    model_composer_init(&composer, reading->limits, error);
     reading->documents.positions = composer.positions;
-    spec_pieces_init(&pieces, text);
-    while (result == 0 && spec_pieces_next(&pieces, &piece)) {
+    model_segments_init(&segments, text);
+    while (result == 0 && model_segments_next(&segments, &segment)) {
         /* There may be one empty segment between two objects. */
-        if (++pieces_count > 2 * reading->limits->documents_max + 1)
+        if (++segments_count > 2 * reading->limits->documents_max + 1)
             result = fail_too_many(reading, error);
         else
-            result = read_piece(reading, &composer, &piece, ret_position, error);
+            result = read_segment(reading, &composer, &segment, ret_position, error);
     }
-    spec_composer_fini(&composer);
+    model_composer_fini(&composer);
     return result;
 }
 
-int spec_documents_read(const void *text, size_t size_bytes, const struct spec_limits *limits,
-                        struct spec_documents *ret_documents, struct spec_position *ret_position,
-                        struct error *error)
+int model_documents_read(const void *text, size_t size_bytes, const struct model_limits *limits,
+                         struct model_documents *ret_documents, struct model_position *ret_position,
+                         struct error *error)
 {
-    spec_json_prepare();
-    *ret_position = (struct spec_position){0, 0};
+    model_json_prepare();
+    *ret_position = (struct model_position){0, 0};
     if (size_bytes > limits->size_bytes_max)
         return error_set(error, ERROR_LIMIT, "input is too large: %zu bytes; the limit is %zu",
                          size_bytes, limits->size_bytes_max);
@@ -241,27 +241,27 @@ int spec_documents_read(const void *text, size_t size_bytes, const struct spec_l
     int result = read_all(&reading, (struct bytes){.data = text, .size_bytes = size_bytes},
                           ret_position, error);
     if (result != 0)
-        spec_documents_fini(&reading.documents);
+        model_documents_fini(&reading.documents);
     else
         *ret_documents = reading.documents;
     return result;
 }
 
-int spec_documents_parse(const void *text, size_t size_bytes, const struct spec_limits *limits,
-                         struct spec_documents *ret_documents, struct error *error)
+int model_documents_parse(const void *text, size_t size_bytes, const struct model_limits *limits,
+                          struct model_documents *ret_documents, struct error *error)
 {
-    struct spec_position position;
-    int result = spec_documents_read(text, size_bytes, limits, ret_documents, &position, error);
+    struct model_position position;
+    int result = model_documents_read(text, size_bytes, limits, ret_documents, &position, error);
     if (result != 0 && position.line > 0)
         error_prefix(error, "%u:%u", position.line, position.column);
     return result;
 }
 
-void spec_documents_fini(struct spec_documents *documents)
+void model_documents_fini(struct model_documents *documents)
 {
     for (size_t i = 0; i < documents->count; i++)
         json_decref(documents->items[i].json);
     mem_free(documents->items);
-    spec_positions_free(documents->positions);
-    *documents = (struct spec_documents){.items = NULL};
+    model_positions_free(documents->positions);
+    *documents = (struct model_documents){.items = NULL};
 }

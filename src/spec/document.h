@@ -4,8 +4,8 @@
 
 #include "spec/document.h"
 
-int spec_documents_read(const void *text, size_t size_bytes, const struct spec_limits *limits,
-                        struct spec_documents *ret_documents, struct spec_position *ret_position,
-                        struct error *error);
+int model_documents_read(const void *text, size_t size_bytes, const struct model_limits *limits,
+                         struct model_documents *ret_documents, struct model_position *ret_position,
+                         struct error *error);
 
 #endif

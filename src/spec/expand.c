@@ -4,7 +4,8 @@
 
 #include "base/memory.h"
 
-void spec_expand(const char *text, spec_expand_lookup *lookup, void *context, struct buf *expanded)
+void model_expand(const char *text, model_expand_lookup *lookup, void *context,
+                  struct buf *expanded)
 {
     const char *last_end = strrchr(text, ')'); /* Avoids a quadratic search for each "$(". */
     while (*text != '\0' && !expanded->overflowed) {

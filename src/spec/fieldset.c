@@ -10,48 +10,48 @@
 /* JSON values in the name of a list item: a map with at most two keys. */
 #define STEP_VALUES_MAX 3
 
-enum fieldset_kind fieldset_kind_of(const struct spec_schema_field *field, const json_t *value)
+enum fieldset_kind fieldset_kind_of(const struct model_schema_field *field, const json_t *value)
 {
     if (field == NULL || field->atomic)
         return FIELDSET_WHOLE;
     if (json_is_object(value) && json_object_size(value) > 0) {
-        bool fields = field->shape == SPEC_SHAPE_MAP ||
-                      (field->shape == SPEC_SHAPE_SINGLE && field->object != NULL);
+        bool fields = field->shape == MODEL_SHAPE_MAP ||
+                      (field->shape == MODEL_SHAPE_SINGLE && field->object != NULL);
         return fields ? FIELDSET_FIELDS : FIELDSET_WHOLE;
     }
     if (!json_is_array(value) || json_array_size(value) == 0 || field->merge_key == NULL)
         return FIELDSET_WHOLE;
     if (field->object != NULL)
         return FIELDSET_ITEMS;
-    return field->merge_key[0] == '\0' ? FIELDSET_TEXTS : FIELDSET_WHOLE;
+    return field->merge_key[0] == '\0' ? FIELDSET_STRINGS : FIELDSET_WHOLE;
 }
 
-const struct spec_schema_field *fieldset_member(const struct spec_schema_field *field,
-                                                const char *name)
+const struct model_schema_field *fieldset_member(const struct model_schema_field *field,
+                                                 const char *name)
 {
-    bool object = field != NULL && field->object != NULL && field->shape != SPEC_SHAPE_MAP;
-    return object ? spec_schema_find(field->object, name) : NULL;
+    bool object = field != NULL && field->object != NULL && field->shape != MODEL_SHAPE_MAP;
+    return object ? model_schema_find(field->object, name) : NULL;
 }
 
-static struct spec_schema_field root_of(const struct spec_schema_object *schema)
+static struct model_schema_field root_of(const struct model_schema_object *schema)
 {
-    return (struct spec_schema_field){.type = SPEC_TYPE_OBJECT, .object = schema};
+    return (struct model_schema_field){.type = MODEL_TYPE_OBJECT, .object = schema};
 }
 
 /* ---- list item keys */
 
 /* Returns the item's keys as a new reference, such as {"containerPort": 80, "protocol": "TCP"}. */
-static json_t *keys_of(const struct spec_schema_field *field, const json_t *item)
+static json_t *keys_of(const struct model_schema_field *field, const json_t *item)
 {
     const char *const names[] = {field->merge_key, field->merge_also};
-    json_t *keys = spec_json_made(json_object());
+    json_t *keys = model_json_require(json_object());
     for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
         json_t *value = json_object_get(item, names[i]);
-        const struct spec_schema_field *member = spec_schema_find(field->object, names[i]);
+        const struct model_schema_field *member = model_schema_find(field->object, names[i]);
         if (value != NULL)
-            spec_json_put(keys, names[i], json_incref(value));
-        else if (member != NULL && member->fallback != NULL)
-            spec_json_put(keys, names[i], spec_json_made(json_string(member->fallback)));
+            model_json_put(keys, names[i], json_incref(value));
+        else if (member != NULL && member->default_value != NULL)
+            model_json_put(keys, names[i], model_json_require(json_string(member->default_value)));
     }
     return keys;
 }
@@ -67,7 +67,7 @@ size_t fieldset_find_item(struct list_index *index, const json_t *list, const js
 static void put_name(struct buf *name, const char *prefix, const json_t *keys)
 {
     size_t size_bytes = 0;
-    char *text = spec_json_dump(keys, &size_bytes);
+    char *text = model_json_dump(keys, &size_bytes);
     buf_clear(name);
     buf_printf(name, "%s%s", prefix, text);
     mem_free(text);
@@ -76,16 +76,16 @@ static void put_name(struct buf *name, const char *prefix, const json_t *keys)
 /* ---- computing sets from documents */
 
 static json_t *changed_value(const json_t *before, json_t *after,
-                             const struct spec_schema_field *field);
+                             const struct model_schema_field *field);
 
 static void put_member(json_t *set, const char *name, json_t *child)
 {
     if (child != NULL)
-        spec_json_put(set, name, child);
+        model_json_put(set, name, child);
 }
 
 static void changed_fields(json_t *set, const json_t *before, json_t *after,
-                           const struct spec_schema_field *field)
+                           const struct model_schema_field *field)
 {
     const char *key = NULL;
     json_t *value = NULL;
@@ -101,9 +101,9 @@ static void changed_fields(json_t *set, const json_t *before, json_t *after,
 }
 
 static void changed_items(json_t *set, const json_t *before, json_t *after,
-                          const struct spec_schema_field *field)
+                          const struct model_schema_field *field)
 {
-    struct spec_schema_field single = root_of(field->object);
+    struct model_schema_field single = root_of(field->object);
     struct buf name = BUF_INIT;
     struct list_index index;
     list_index_init(&index, before, field, LIST_KEYS_ALL);
@@ -112,10 +112,10 @@ static void changed_items(json_t *set, const json_t *before, json_t *after,
         const json_t *old = json_array_get(before, fieldset_find_item(&index, before, item, i));
         if (json_equal(old, item))
             continue;
-        json_t *keys = keys_of(field, item), *child = spec_json_made(json_object());
+        json_t *keys = keys_of(field, item), *child = model_json_require(json_object());
         changed_fields(child, old, item, &single);
         if (old == NULL)
-            spec_json_put(child, SELF, spec_json_made(json_object()));
+            model_json_put(child, SELF, model_json_require(json_object()));
         put_name(&name, "k:", keys);
         if (json_object_size(child) > 0)
             put_member(set, buf_text(&name), child);
@@ -127,7 +127,7 @@ static void changed_items(json_t *set, const json_t *before, json_t *after,
     buf_fini(&name);
 }
 
-static void changed_texts(json_t *set, const json_t *before, const json_t *after)
+static void changed_strings(json_t *set, const json_t *before, const json_t *after)
 {
     struct buf name = BUF_INIT;
     struct list_index index;
@@ -137,7 +137,7 @@ static void changed_texts(json_t *set, const json_t *before, const json_t *after
         if (list_index_find(&index, text) != SIZE_MAX)
             continue;
         put_name(&name, "v:", text);
-        spec_json_put(set, buf_text(&name), spec_json_made(json_object()));
+        model_json_put(set, buf_text(&name), model_json_require(json_object()));
     }
     list_index_fini(&index);
     buf_fini(&name);
@@ -145,12 +145,12 @@ static void changed_texts(json_t *set, const json_t *before, const json_t *after
 
 /* Returns NULL if nothing was added or changed. */
 static json_t *changed_value(const json_t *before, json_t *after,
-                             const struct spec_schema_field *field)
+                             const struct model_schema_field *field)
 {
     json_t *set = NULL;
     if (before != NULL && json_equal(before, after))
         return NULL;
-    set = spec_json_made(json_object());
+    set = model_json_require(json_object());
     switch (fieldset_kind_of(field, after)) {
     case FIELDSET_WHOLE:
         return set;
@@ -160,8 +160,8 @@ static json_t *changed_value(const json_t *before, json_t *after,
     case FIELDSET_ITEMS:
         changed_items(set, before, after, field);
         break;
-    case FIELDSET_TEXTS:
-        changed_texts(set, before, after);
+    case FIELDSET_STRINGS:
+        changed_strings(set, before, after);
         break;
     }
     if (json_object_size(set) > 0)
@@ -171,11 +171,11 @@ static json_t *changed_value(const json_t *before, json_t *after,
 }
 
 json_t *fieldset_changed(const json_t *before, json_t *after,
-                         const struct spec_schema_object *schema)
+                         const struct model_schema_object *schema)
 {
-    const struct spec_schema_field root = root_of(schema);
+    const struct model_schema_field root = root_of(schema);
     json_t *set = changed_value(before, after, &root);
-    return set != NULL ? set : spec_json_made(json_object());
+    return set != NULL ? set : model_json_require(json_object());
 }
 
 /* ---- sets from clients */
@@ -186,7 +186,7 @@ static bool is_step(const char *name)
         return true;
     if (strncmp(name, "k:", 2) != 0 && strncmp(name, "v:", 2) != 0)
         return false;
-    json_t *value = spec_json_parse(name + 2, STEP_VALUES_MAX);
+    json_t *value = model_json_parse(name + 2, STEP_VALUES_MAX);
     bool good = value != NULL && (name[0] == 'v' || json_is_object(value));
     json_decref(value);
     return good;
@@ -218,7 +218,7 @@ void fieldset_add(json_t *set, json_t *other)
         if (ours != NULL && json_object_size(ours) > 0)
             fieldset_add(ours, theirs);
         else if (ours == NULL || json_object_size(theirs) > 0)
-            spec_json_put(set, key, spec_json_made(json_deep_copy(theirs)));
+            model_json_put(set, key, model_json_require(json_deep_copy(theirs)));
     }
 }
 
@@ -244,7 +244,7 @@ void fieldset_subtract(json_t *set, json_t *other)
 
 json_t *fieldset_common(json_t *a, json_t *b)
 {
-    json_t *common = spec_json_made(json_object());
+    json_t *common = model_json_require(json_object());
     const char *key = NULL;
     json_t *ours = NULL;
     json_object_foreach(a, key, ours)
@@ -255,7 +255,7 @@ json_t *fieldset_common(json_t *a, json_t *b)
         json_t *child = fieldset_common(ours, theirs);
         if (json_object_size(child) > 0 || json_object_size(ours) == 0 ||
             json_object_size(theirs) == 0)
-            spec_json_put(common, key, child);
+            model_json_put(common, key, child);
         else
             json_decref(child);
     }
@@ -264,7 +264,7 @@ json_t *fieldset_common(json_t *a, json_t *b)
 
 static void spare_item(json_t *item, const char *name)
 {
-    json_t *keys = spec_json_parse(name + 2, STEP_VALUES_MAX), *value = NULL;
+    json_t *keys = model_json_parse(name + 2, STEP_VALUES_MAX), *value = NULL;
     const char *key = NULL;
     struct buf field = BUF_INIT;
     (void)json_object_del(item, SELF);
@@ -298,7 +298,7 @@ void fieldset_spare_items(json_t *set, json_t *others)
 
 /* ---- removing fields from a document */
 
-static void remove_fields(json_t *value, json_t *set, const struct spec_schema_field *field);
+static void remove_fields(json_t *value, json_t *set, const struct model_schema_field *field);
 
 static bool is_empty(const json_t *value)
 {
@@ -307,9 +307,9 @@ static bool is_empty(const json_t *value)
 }
 
 /* Applies the "k:" and "v:" steps of `set` to a list. */
-static void remove_items(json_t *list, json_t *set, const struct spec_schema_field *field)
+static void remove_items(json_t *list, json_t *set, const struct model_schema_field *field)
 {
-    const struct spec_schema_field single = root_of(field != NULL ? field->object : NULL);
+    const struct model_schema_field single = root_of(field != NULL ? field->object : NULL);
     struct list_index index, removed;
     const char *name = NULL;
     json_t *child = NULL;
@@ -321,7 +321,7 @@ static void remove_items(json_t *list, json_t *set, const struct spec_schema_fie
     {
         if (strncmp(name, has_keys ? "k:" : "v:", 2) != 0)
             continue;
-        json_t *keys = spec_json_parse(name + 2, STEP_VALUES_MAX);
+        json_t *keys = model_json_parse(name + 2, STEP_VALUES_MAX);
         size_t at = list_index_find(&index, keys);
         if (at != SIZE_MAX && (!has_keys || json_object_get(child, SELF) != NULL)) {
             list_index_add(&removed, keys, at);
@@ -338,7 +338,7 @@ static void remove_items(json_t *list, json_t *set, const struct spec_schema_fie
     mem_free(visited);
 }
 
-static void remove_fields(json_t *value, json_t *set, const struct spec_schema_field *field)
+static void remove_fields(json_t *value, json_t *set, const struct model_schema_field *field)
 {
     const char *name = NULL;
     json_t *child = NULL;
@@ -356,9 +356,9 @@ static void remove_fields(json_t *value, json_t *set, const struct spec_schema_f
     }
 }
 
-void fieldset_remove(json_t *document, json_t *set, const struct spec_schema_object *schema)
+void fieldset_remove(json_t *document, json_t *set, const struct model_schema_object *schema)
 {
-    const struct spec_schema_field root = root_of(schema);
+    const struct model_schema_field root = root_of(schema);
     remove_fields(document, set, &root);
 }
 
@@ -372,14 +372,14 @@ static void append_step(struct buf *path, const char *name)
         buf_printf(path, plain ? ".%s" : "[\"%s\"]", name + 2);
         return;
     }
-    json_t *keys = spec_json_parse(name + 2, STEP_VALUES_MAX), *value = NULL;
+    json_t *keys = model_json_parse(name + 2, STEP_VALUES_MAX), *value = NULL;
     const char *key = NULL;
     bool first = true;
     buf_append_text(path, "[");
     json_object_foreach(keys, key, value)
     {
         size_t size_bytes = 0;
-        char *text = spec_json_dump(value, &size_bytes);
+        char *text = model_json_dump(value, &size_bytes);
         buf_printf(path, "%s%s=%s", first ? "" : ",", key, text);
         mem_free(text);
         first = false;

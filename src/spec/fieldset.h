@@ -14,7 +14,7 @@
 /* Returns a new, possibly empty set of the fields that `after` adds or changes. If `before` is
  * NULL, that is all fields. */
 json_t *fieldset_changed(const json_t *before, json_t *after,
-                         const struct spec_schema_object *schema);
+                         const struct model_schema_object *schema);
 
 /* Returns whether `set`, which a client may have sent, has the form described above. The functions
  * below require it. */
@@ -32,7 +32,7 @@ void fieldset_spare_items(json_t *set, json_t *others);
 
 /* Deletes the fields in `set` from the document, along with any maps and lists that become
  * empty. */
-void fieldset_remove(json_t *document, json_t *set, const struct spec_schema_object *schema);
+void fieldset_remove(json_t *document, json_t *set, const struct model_schema_object *schema);
 
 /* Calls `each` with the path of every field, such as ".spec.containers[name=\"web\"].image". */
 void fieldset_each(json_t *set, void (*each)(void *context, const char *path), void *context);
@@ -44,14 +44,14 @@ size_t fieldset_find_item(struct list_index *index, const json_t *list, const js
 
 /* How a field is owned and merged. */
 enum fieldset_kind {
-    FIELDSET_WHOLE,  /* A scalar or atomic value. */
-    FIELDSET_FIELDS, /* A map or object, merged by key. */
-    FIELDSET_ITEMS,  /* A list, merged by merge keys. */
-    FIELDSET_TEXTS,  /* A set of strings. */
+    FIELDSET_WHOLE,   /* A scalar or atomic value. */
+    FIELDSET_FIELDS,  /* A map or object, merged by key. */
+    FIELDSET_ITEMS,   /* A list, merged by merge keys. */
+    FIELDSET_STRINGS, /* A set of strings. */
 };
-enum fieldset_kind fieldset_kind_of(const struct spec_schema_field *field, const json_t *value);
+enum fieldset_kind fieldset_kind_of(const struct model_schema_field *field, const json_t *value);
 /* Returns the schema of a member of an object, or NULL if the member is treated as atomic. */
-const struct spec_schema_field *fieldset_member(const struct spec_schema_field *field,
-                                                const char *name);
+const struct model_schema_field *fieldset_member(const struct model_schema_field *field,
+                                                 const char *name);
 
 #endif

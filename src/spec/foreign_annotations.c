@@ -90,7 +90,7 @@ static const char *const controller_words[] = {"ingress", "gateway", "proxy", "r
 static const char *product_of(const char *key)
 {
     size_t key_bytes = strcspn(key, "/");
-    for (size_t i = 0; i < SPEC_COUNT(controllers) && key[key_bytes] == '/'; i++) {
+    for (size_t i = 0; i < MODEL_COUNT(controllers) && key[key_bytes] == '/'; i++) {
         size_t bytes = strlen(controllers[i].domain);
         if (bytes <= key_bytes &&
             memcmp(key + key_bytes - bytes, controllers[i].domain, bytes) == 0 &&
@@ -130,32 +130,32 @@ static bool may_protect(const char *key, const char *value)
 {
     if (value[0] == '\0' || is_word(value, "false") || is_word(value, "none"))
         return false;
-    return has_word(key, protective_words, SPEC_COUNT(protective_words)) ||
+    return has_word(key, protective_words, MODEL_COUNT(protective_words)) ||
            is_word(value, "internal");
 }
 
 /* Returns true for annotations that Shoal implements or validates elsewhere. */
 static bool is_own(const char *key)
 {
-    static const char *const prefixes[] = {SPEC_INGRESS_ANNOTATION,       "shoal.dev/",
+    static const char *const prefixes[] = {MODEL_INGRESS_ANNOTATION,      "shoal.dev/",
                                            "kubernetes.io/ingress.class", "cert-manager.io/",
                                            "acme.cert-manager.io/",       "external-dns."};
-    for (size_t i = 0; i < SPEC_COUNT(prefixes); i++)
+    for (size_t i = 0; i < MODEL_COUNT(prefixes); i++)
         if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0)
             return true;
     return false;
 }
 
-bool spec_foreign_annotation_protects(const char *key, const char *value)
+bool model_foreign_annotation_protects(const char *key, const char *value)
 {
     return !is_own(key) && product_of(key) != NULL && may_protect(key, value);
 }
 
-void spec_check_foreign_annotations(struct spec_checker *checker, const json_t *object, bool all,
-                                    const struct spec_path *path)
+void model_check_foreign_annotations(struct model_checker *checker, const json_t *object, bool all,
+                                     const struct model_path *path)
 {
     json_t *pairs = json_object_get(json_object_get(object, "metadata"), "annotations");
-    const struct spec_path *at = SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "annotations");
+    const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations");
     const char *key = NULL;
     json_t *value = NULL;
     json_object_foreach(pairs, key, value)
@@ -165,11 +165,11 @@ void spec_check_foreign_annotations(struct spec_checker *checker, const json_t *
         if (is_own(key) || text == NULL)
             continue;
         if (may_protect(key, text))
-            spec_check_warn(checker, SPEC_PATH_MAP_KEY(at, key),
-                            "is not enforced by Shoal: clients that it would block are allowed");
-        else if (all &&
-                 (product != NULL || has_word(key, controller_words, SPEC_COUNT(controller_words))))
-            spec_check_warn(checker, SPEC_PATH_MAP_KEY(at, key), "is for %s; Shoal ignores it",
-                            product != NULL ? product : "another controller");
+            model_check_warn(checker, MODEL_PATH_MAP_KEY(at, key),
+                             "is not enforced by Shoal: clients that it would block are allowed");
+        else if (all && (product != NULL ||
+                         has_word(key, controller_words, MODEL_COUNT(controller_words))))
+            model_check_warn(checker, MODEL_PATH_MAP_KEY(at, key), "is for %s; Shoal ignores it",
+                             product != NULL ? product : "another controller");
     }
 }

@@ -6,10 +6,10 @@
 #include "kinds/common.h"
 
 /* Returns true if a known controller uses the annotation to authenticate or restrict clients. */
-bool spec_foreign_annotation_protects(const char *key, const char *value);
+bool model_foreign_annotation_protects(const char *key, const char *value);
 /* Warns about annotations that may restrict access. With `all`, also warns about other ingress
  * controller annotations. */
-void spec_check_foreign_annotations(struct spec_checker *checker, const json_t *object, bool all,
-                                    const struct spec_path *path);
+void model_check_foreign_annotations(struct model_checker *checker, const json_t *object, bool all,
+                                     const struct model_path *path);
 
 #endif

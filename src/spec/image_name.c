@@ -102,7 +102,7 @@ static void split(char *reference, char **ret_tag, char **ret_digest)
     }
 }
 
-const char *spec_image_problem(const char *text)
+const char *model_image_problem(const char *text)
 {
     if (strpbrk(text, " \t\r\n") != NULL)
         return "it must not contain whitespace";
@@ -119,11 +119,11 @@ const char *spec_image_problem(const char *text)
     return problem;
 }
 
-bool spec_image_moves(const char *image)
+bool model_image_has_mutable_tag(const char *image)
 {
     char *reference = mem_strdup(image), *tag, *digest;
     split(reference, &tag, &digest);
-    bool moves = digest == NULL && (tag == NULL || strcmp(tag, "latest") == 0);
+    bool is_mutable = digest == NULL && (tag == NULL || strcmp(tag, "latest") == 0);
     mem_free(reference);
-    return moves;
+    return is_mutable;
 }

@@ -6,26 +6,26 @@
 /* Listing more issues than this for one file would not help the user. */
 #define ISSUES_MAX 1000
 
-const char *spec_reason_name(enum spec_reason reason)
+const char *model_reason_name(enum model_reason reason)
 {
     switch (reason) {
-    case SPEC_REASON_REQUIRED:
+    case MODEL_REASON_REQUIRED:
         return "FieldValueRequired";
-    case SPEC_REASON_INVALID:
-    case SPEC_REASON_UNKNOWN_FIELD:
-    case SPEC_REASON_DOCUMENT:
+    case MODEL_REASON_INVALID:
+    case MODEL_REASON_UNKNOWN_FIELD:
+    case MODEL_REASON_DOCUMENT:
         return "FieldValueInvalid";
-    case SPEC_REASON_TYPE_INVALID:
+    case MODEL_REASON_TYPE_INVALID:
         return "FieldValueTypeInvalid";
-    case SPEC_REASON_NOT_SUPPORTED:
+    case MODEL_REASON_NOT_SUPPORTED:
         return "FieldValueNotSupported";
-    case SPEC_REASON_DUPLICATE:
+    case MODEL_REASON_DUPLICATE:
         return "FieldValueDuplicate";
-    case SPEC_REASON_FORBIDDEN:
+    case MODEL_REASON_FORBIDDEN:
         return "FieldValueForbidden";
-    case SPEC_REASON_TOO_LONG:
+    case MODEL_REASON_TOO_LONG:
         return "FieldValueTooLong";
-    case SPEC_REASON_TOO_MANY:
+    case MODEL_REASON_TOO_MANY:
         return "FieldValueTooMany";
     }
     return "FieldValueInvalid";
@@ -58,8 +58,8 @@ static void append_clean(struct buf *clean, const char *text)
     }
 }
 
-void spec_issues_add(struct spec_issues *issues, const struct spec_issue *issue, const char *path,
-                     const char *format, va_list arguments)
+void model_issues_add(struct model_issues *issues, const struct model_issue *issue,
+                      const char *path, const char *format, va_list arguments)
 {
     if (!issue->warning)
         issues->errors_count++;
@@ -73,23 +73,23 @@ void spec_issues_add(struct spec_issues *issues, const struct spec_issue *issue,
     append_clean(&message, buf_text(&raw));
     buf_fini(&raw);
     MEM_GROW(issues->items, issues->count, issues->capacity);
-    struct spec_issue *added = &issues->items[issues->count++];
+    struct model_issue *added = &issues->items[issues->count++];
     *added = *issue;
     added->path = mem_strdup(path);
     added->message = (char *)buf_take(&message, &(size_t){0});
 }
 
-void spec_issues_fini(struct spec_issues *issues)
+void model_issues_fini(struct model_issues *issues)
 {
     for (size_t i = 0; i < issues->count; i++) {
         mem_free(issues->items[i].path);
         mem_free(issues->items[i].message);
     }
     mem_free(issues->items);
-    *issues = (struct spec_issues){.items = NULL};
+    *issues = (struct model_issues){.items = NULL};
 }
 
-void spec_issue_format(const struct spec_issue *issue, const char *file, struct buf *text)
+void model_issue_format(const struct model_issue *issue, const char *file, struct buf *text)
 {
     if (file != NULL) {
         buf_append_text(text, file);
@@ -104,43 +104,43 @@ void spec_issue_format(const struct spec_issue *issue, const char *file, struct 
     buf_append_text(text, issue->message);
 }
 
-void spec_checker_init(struct spec_checker *checker, const struct spec_documents *documents,
-                       const struct spec_document *document, size_t document_index,
-                       struct spec_issues *issues)
+void model_checker_init(struct model_checker *checker, const struct model_documents *documents,
+                        const struct model_document *document, size_t document_index,
+                        struct model_issues *issues)
 {
-    *checker = (struct spec_checker){.documents = documents,
-                                     .document = document,
-                                     .document_index = document_index,
-                                     .issues = issues,
-                                     .issues_first = issues->count};
+    *checker = (struct model_checker){.documents = documents,
+                                      .document = document,
+                                      .document_index = document_index,
+                                      .issues = issues,
+                                      .issues_first = issues->count};
 }
 
 /* Unknown fields are only warnings unless validation is strict. */
-static bool is_warning(const struct spec_checker *checker, enum spec_reason reason)
+static bool is_warning(const struct model_checker *checker, enum model_reason reason)
 {
-    return reason == SPEC_REASON_UNKNOWN_FIELD && checker->unknown != SPEC_UNKNOWN_REFUSED;
+    return reason == MODEL_REASON_UNKNOWN_FIELD && checker->unknown != MODEL_UNKNOWN_REJECTED;
 }
 
-bool spec_check_is_shown(const struct spec_checker *checker, enum spec_reason reason)
+bool model_check_is_shown(const struct model_checker *checker, enum model_reason reason)
 {
-    if (reason == SPEC_REASON_UNKNOWN_FIELD && checker->unknown == SPEC_UNKNOWN_DROPPED)
+    if (reason == MODEL_REASON_UNKNOWN_FIELD && checker->unknown == MODEL_UNKNOWN_DROPPED)
         return false;
     size_t kept = is_warning(checker, reason) ? checker->warnings_kept : checker->errors_kept;
-    return kept < SPEC_ISSUES_PER_DOCUMENT_MAX;
+    return kept < MODEL_ISSUES_PER_DOCUMENT_MAX;
 }
 
-static bool is_before(const struct spec_issue *a, const struct spec_issue *b)
+static bool is_before(const struct model_issue *a, const struct model_issue *b)
 {
     return a->position.line != b->position.line ? a->position.line < b->position.line
                                                 : a->position.column < b->position.column;
 }
 
 /* Uses insertion sort, because there are few issues and the sort must be stable. */
-void spec_checker_finish(struct spec_checker *checker)
+void model_checker_finish(struct model_checker *checker)
 {
-    struct spec_issue *items = checker->issues->items;
+    struct model_issue *items = checker->issues->items;
     for (size_t i = checker->issues_first + 1; i < checker->issues->count; i++) {
-        struct spec_issue issue = items[i];
+        struct model_issue issue = items[i];
         size_t at = i;
         for (; at > checker->issues_first && is_before(&issue, &items[at - 1]); at--)
             items[at] = items[at - 1];
@@ -148,15 +148,15 @@ void spec_checker_finish(struct spec_checker *checker)
     }
 }
 
-__attribute__((format(printf, 5, 0))) static void add(struct spec_checker *checker,
-                                                      const struct spec_path *path,
-                                                      enum spec_reason reason, bool warning,
+__attribute__((format(printf, 5, 0))) static void add(struct model_checker *checker,
+                                                      const struct model_path *path,
+                                                      enum model_reason reason, bool warning,
                                                       const char *format, va_list arguments)
 {
     if (!warning)
         checker->errors_count++;
     size_t *kept = warning ? &checker->warnings_kept : &checker->errors_kept;
-    if (*kept == SPEC_ISSUES_PER_DOCUMENT_MAX) {
+    if (*kept == MODEL_ISSUES_PER_DOCUMENT_MAX) {
         checker->issues->dropped_count++;
         checker->issues->errors_count += !warning;
         return;
@@ -164,30 +164,30 @@ __attribute__((format(printf, 5, 0))) static void add(struct spec_checker *check
     (*kept)++;
     struct buf text;
     buf_init(&text, 4096);
-    spec_path_format(path, &text);
-    struct spec_issue issue = {
+    model_path_format(path, &text);
+    struct model_issue issue = {
         .reason = reason, .warning = warning, .document = checker->document_index};
     if (checker->documents != NULL)
-        issue.position = spec_documents_locate(checker->documents, checker->document, path);
-    spec_issues_add(checker->issues, &issue, buf_text(&text), format, arguments);
+        issue.position = model_documents_locate(checker->documents, checker->document, path);
+    model_issues_add(checker->issues, &issue, buf_text(&text), format, arguments);
     buf_fini(&text);
 }
 
-void spec_check_report(struct spec_checker *checker, const struct spec_path *path,
-                       enum spec_reason reason, const char *format, ...)
+void model_check_report(struct model_checker *checker, const struct model_path *path,
+                        enum model_reason reason, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    if (reason != SPEC_REASON_UNKNOWN_FIELD || checker->unknown != SPEC_UNKNOWN_DROPPED)
+    if (reason != MODEL_REASON_UNKNOWN_FIELD || checker->unknown != MODEL_UNKNOWN_DROPPED)
         add(checker, path, reason, is_warning(checker, reason), format, arguments);
     va_end(arguments);
 }
 
-void spec_check_warn(struct spec_checker *checker, const struct spec_path *path, const char *format,
-                     ...)
+void model_check_warn(struct model_checker *checker, const struct model_path *path,
+                      const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    add(checker, path, SPEC_REASON_NOT_SUPPORTED, true, format, arguments);
+    add(checker, path, MODEL_REASON_NOT_SUPPORTED, true, format, arguments);
     va_end(arguments);
 }

@@ -9,35 +9,35 @@
 /* Any nonzero value. Zero would make jansson read system randomness. */
 #define HASH_SEED 0x5110a1
 
-void spec_json_prepare(void)
+void model_json_prepare(void)
 {
     json_object_seed(HASH_SEED);
 }
 
-json_t *spec_json_made(json_t *json)
+json_t *model_json_require(json_t *json)
 {
     ASSERT(json != NULL);
     return json;
 }
 
-void spec_json_put(json_t *object, const char *key, json_t *value)
+void model_json_put(json_t *object, const char *key, json_t *value)
 {
     int put = json_object_set_new_nocheck(object, key, value);
     ASSERT(put == 0);
 }
 
-void spec_json_push(json_t *array, json_t *value)
+void model_json_push(json_t *array, json_t *value)
 {
     int pushed = json_array_append_new(array, value);
     ASSERT(pushed == 0);
 }
 
-const char *spec_json_text(const json_t *object, const char *key)
+const char *model_json_text(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(object, key));
 }
 
-const char *spec_json_type_name(const json_t *json)
+const char *model_json_type_name(const json_t *json)
 {
     switch (json_typeof(json)) {
     case JSON_OBJECT:
@@ -65,7 +65,7 @@ static int append(const char *data, size_t size_bytes, void *context)
     return 0;
 }
 
-char *spec_json_dump(const json_t *json, size_t *ret_size_bytes)
+char *model_json_dump(const json_t *json, size_t *ret_size_bytes)
 {
     struct buf text;
     buf_init(&text, 0);
@@ -75,7 +75,7 @@ char *spec_json_dump(const json_t *json, size_t *ret_size_bytes)
     return (char *)buf_take(&text, ret_size_bytes);
 }
 
-bool spec_json_mentions(struct bytes canonical, const char *text, size_t rare_at)
+bool model_json_contains(struct bytes canonical, const char *text, size_t rare_at)
 {
     const uint8_t *at = canonical.data, *end = canonical.data + canonical.size_bytes;
     const size_t text_bytes = strlen(text);
@@ -89,9 +89,9 @@ bool spec_json_mentions(struct bytes canonical, const char *text, size_t rare_at
     return false;
 }
 
-json_t *spec_json_parse(const char *text, size_t values_max)
+json_t *model_json_parse(const char *text, size_t values_max)
 {
     struct error ignored = ERROR_INIT;
-    return spec_parse_bounded((struct bytes){(const uint8_t *)text, strlen(text)}, values_max,
-                              &ignored);
+    return model_parse_bounded((struct bytes){(const uint8_t *)text, strlen(text)}, values_max,
+                               &ignored);
 }

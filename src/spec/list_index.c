@@ -9,15 +9,15 @@
 #define ITEM_WORK_BYTES 64
 
 /* The length of a string comes first, so different keys never give the same name. */
-static void append_key(struct buf *name, const json_t *value, const char *fallback)
+static void append_key(struct buf *name, const json_t *value, const char *default_value)
 {
-    const char *text = value == NULL ? fallback : json_string_value(value);
+    const char *text = value == NULL ? default_value : json_string_value(value);
     size_t size_bytes = 0;
     if (text != NULL) {
         buf_printf(name, "s%zu:", strlen(text));
         buf_append_text(name, text);
     } else if (value != NULL) {
-        char *dumped = spec_json_dump(value, &size_bytes);
+        char *dumped = model_json_dump(value, &size_bytes);
         buf_append(name, dumped, size_bytes);
         mem_free(dumped);
     }
@@ -31,18 +31,18 @@ static const char *name_of(struct list_index *index, const json_t *item)
         append_key(&index->name, item, NULL);
     for (size_t i = 0; i < 2 && index->keys[i] != NULL; i++) {
         const json_t *value = json_object_get(item, index->keys[i]);
-        const struct spec_schema_field *member =
-            value == NULL ? spec_schema_find(index->schema, index->keys[i]) : NULL;
-        append_key(&index->name, value, member != NULL ? member->fallback : NULL);
+        const struct model_schema_field *member =
+            value == NULL ? model_schema_find(index->schema, index->keys[i]) : NULL;
+        append_key(&index->name, value, member != NULL ? member->default_value : NULL);
     }
     index->work_bytes += ITEM_WORK_BYTES + index->name.size_bytes;
     return buf_text(&index->name);
 }
 
 void list_index_init(struct list_index *index, const json_t *list,
-                     const struct spec_schema_field *field, enum list_keys keys)
+                     const struct model_schema_field *field, enum list_keys keys)
 {
-    *index = (struct list_index){.positions = spec_json_made(json_object()), .name = BUF_INIT};
+    *index = (struct list_index){.positions = model_json_require(json_object()), .name = BUF_INIT};
     if (field != NULL && field->object != NULL && field->merge_key != NULL) {
         index->schema = field->object;
         index->keys[0] = field->merge_key;
@@ -70,7 +70,7 @@ void list_index_add(struct list_index *index, const json_t *item, size_t positio
 {
     const char *name = name_of(index, item);
     if (json_object_get(index->positions, name) == NULL)
-        spec_json_put(index->positions, name, json_integer((json_int_t)position));
+        model_json_put(index->positions, name, json_integer((json_int_t)position));
 }
 
 bool list_index_same(struct list_index *index, const json_t *a, const json_t *b)

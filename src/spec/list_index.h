@@ -8,9 +8,9 @@
 #include "spec/schema.h"
 
 struct list_index {
-    const struct spec_schema_object *schema; /* Item schema, for the default values of keys. */
-    const char *keys[2];                     /* If unset, whole items are compared. */
-    json_t *positions;                       /* Maps an item's key string to its first position. */
+    const struct model_schema_object *schema; /* Item schema, for the default values of keys. */
+    const char *keys[2];                      /* If unset, whole items are compared. */
+    json_t *positions;                        /* Maps an item's key string to its first position. */
     struct buf name;
     size_t work_bytes; /* A measure of the time spent. */
 };
@@ -23,7 +23,7 @@ enum list_keys {
 /* Indexes `list`, which may be any value or NULL. Without `field`, or if it has no merge key, items
  * are compared as a whole. The index keeps no reference to the list. */
 void list_index_init(struct list_index *index, const json_t *list,
-                     const struct spec_schema_field *field, enum list_keys keys);
+                     const struct model_schema_field *field, enum list_keys keys);
 void list_index_fini(struct list_index *index);
 
 /* Returns the position of the first item with the same keys as `item`, or SIZE_MAX. */

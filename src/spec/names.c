@@ -44,7 +44,7 @@ static bool is_label(const char *text, size_t count)
 /* Kubernetes limits only the total length, not that of each label. */
 static bool is_subdomain(const char *text, size_t count)
 {
-    if (count == 0 || count > SPEC_NAME_CHARS_MAX)
+    if (count == 0 || count > MODEL_NAME_CHARS_MAX)
         return false;
     for (size_t i = 0; i < count; i++) {
         char c = text[i];
@@ -75,9 +75,9 @@ static bool is_qualified(const char *text, bool any_case)
     const char *slash = strchr(text, '/');
     const char *name = text;
     if (slash != NULL) {
-        char domain[SPEC_NAME_CHARS_MAX + 1];
+        char domain[MODEL_NAME_CHARS_MAX + 1];
         size_t count = (size_t)(slash - text);
-        if (count > SPEC_NAME_CHARS_MAX)
+        if (count > MODEL_NAME_CHARS_MAX)
             return false;
         for (size_t i = 0; i < count; i++)
             domain[i] = (char)(any_case && text[i] >= 'A' && text[i] <= 'Z' ? text[i] - 'A' + 'a'
@@ -115,7 +115,7 @@ static bool is_mount_path(const char *text)
     return podrules_is_mount_path(text) && strchr(text, ':') == NULL;
 }
 
-char *spec_path_clean(const char *path)
+char *model_path_clean(const char *path)
 {
     char *clean = mem_strdup(path);
     char *end = clean;
@@ -206,16 +206,16 @@ static bool is_capability(const char *text)
     return false;
 }
 
-const char *spec_capability_suggest(const char *typed)
+const char *model_capability_suggest(const char *typed)
 {
-    struct spec_nearest nearest;
-    spec_nearest_init(&nearest, typed);
+    struct model_nearest nearest;
+    model_nearest_init(&nearest, typed);
     for (size_t i = 0; i < CAPABILITIES_COUNT; i++)
-        spec_nearest_offer(&nearest, capability_names[i]);
+        model_nearest_offer(&nearest, capability_names[i]);
     return nearest.best;
 }
 
-enum spec_resource_kind spec_resource_kind(const char *name)
+enum model_resource_kind model_resource_kind(const char *name)
 {
     static const char *const prefixes[] = {"requests.", "limits."}; /* Used in quotas. */
     const char *slash = strrchr(name, '/');
@@ -224,11 +224,11 @@ enum spec_resource_kind spec_resource_kind(const char *name)
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
             name += strlen(prefixes[i]);
     if (strcmp(name, "cpu") == 0 && slash == NULL)
-        return SPEC_RESOURCE_CPU;
+        return MODEL_RESOURCE_CPU;
     if (strcmp(name, "storage") == 0 ||
         (slash == NULL && (strcmp(name, "memory") == 0 || strcmp(name, "ephemeral-storage") == 0)))
-        return SPEC_RESOURCE_BYTES;
-    return SPEC_RESOURCE_COUNT;
+        return MODEL_RESOURCE_BYTES;
+    return MODEL_RESOURCE_COUNT;
 }
 
 /* Returns true for cpu, memory, ephemeral-storage or a device in a vendor domain other than
@@ -271,7 +271,7 @@ static bool is_path_segment(const char *text)
     for (size_t i = 0; i < length; i++)
         if ((unsigned char)text[i] < ' ' || text[i] == 0x7f)
             return false; /* The API rejects control characters in URLs. */
-    return length > 0 && length <= SPEC_NAME_CHARS_MAX && strcmp(text, ".") != 0 &&
+    return length > 0 && length <= MODEL_NAME_CHARS_MAX && strcmp(text, ".") != 0 &&
            strcmp(text, "..") != 0 && strpbrk(text, "/%") == NULL;
 }
 
@@ -281,135 +281,137 @@ static bool is_dns_name(const char *text)
     return is_subdomain(text, length > 0 && text[length - 1] == '.' ? length - 1 : length);
 }
 
-bool spec_format_fits(enum spec_format format, const char *text)
+bool model_format_fits(enum model_format format, const char *text)
 {
     switch (format) {
-    case SPEC_FORMAT_ANY:
-    case SPEC_FORMATS_COUNT:
+    case MODEL_FORMAT_ANY:
+    case MODEL_FORMATS_COUNT:
         return true;
-    case SPEC_FORMAT_LABEL_NAME:
+    case MODEL_FORMAT_LABEL_NAME:
         return podrules_is_label(text);
-    case SPEC_FORMAT_SUBDOMAIN:
+    case MODEL_FORMAT_SUBDOMAIN:
         return is_subdomain(text, strlen(text));
-    case SPEC_FORMAT_DNS_NAME:
+    case MODEL_FORMAT_DNS_NAME:
         return is_dns_name(text);
-    case SPEC_FORMAT_QUALIFIED:
+    case MODEL_FORMAT_QUALIFIED:
         return is_qualified(text, false);
-    case SPEC_FORMAT_ANNOTATION:
+    case MODEL_FORMAT_ANNOTATION:
         return is_qualified(text, true);
-    case SPEC_FORMAT_LABEL_VALUE:
+    case MODEL_FORMAT_LABEL_VALUE:
         return is_label_value(text);
-    case SPEC_FORMAT_PORT_NAME:
-    case SPEC_FORMAT_PORT:
+    case MODEL_FORMAT_PORT_NAME:
+    case MODEL_FORMAT_PORT:
         return is_port_name(text);
-    case SPEC_FORMAT_ENV_NAME:
+    case MODEL_FORMAT_ENV_NAME:
         return is_env_name(text);
-    case SPEC_FORMAT_IMAGE:
-        return strlen(text) <= IMAGE_CHARS_MAX && spec_image_problem(text) == NULL;
-    case SPEC_FORMAT_PATH:
+    case MODEL_FORMAT_IMAGE:
+        return strlen(text) <= IMAGE_CHARS_MAX && model_image_problem(text) == NULL;
+    case MODEL_FORMAT_PATH:
         return podrules_is_path(text);
-    case SPEC_FORMAT_MOUNT_PATH:
+    case MODEL_FORMAT_MOUNT_PATH:
         return is_mount_path(text);
-    case SPEC_FORMAT_IP:
+    case MODEL_FORMAT_IP:
         return is_ip(text);
-    case SPEC_FORMAT_HEADER_NAME:
+    case MODEL_FORMAT_HEADER_NAME:
         return podrules_is_header_name(text);
-    case SPEC_FORMAT_HEADER_VALUE:
+    case MODEL_FORMAT_HEADER_VALUE:
         return podrules_is_header_value(text);
-    case SPEC_FORMAT_CAPABILITY:
+    case MODEL_FORMAT_CAPABILITY:
         return is_capability(text);
-    case SPEC_FORMAT_RESOURCE:
+    case MODEL_FORMAT_RESOURCE:
         return is_resource(text);
-    case SPEC_FORMAT_AMOUNT:
+    case MODEL_FORMAT_AMOUNT:
         return is_resource(text) || strcmp(text, "storage") == 0;
-    case SPEC_FORMAT_PERCENT:
+    case MODEL_FORMAT_PERCENT:
         return is_percent(text);
-    case SPEC_FORMAT_CONFIG_KEY:
+    case MODEL_FORMAT_CONFIG_KEY:
         return is_config_key(text);
-    case SPEC_FORMAT_BASE64:
+    case MODEL_FORMAT_BASE64:
         return base64_is_valid(text);
-    case SPEC_FORMAT_FILE_PATH:
+    case MODEL_FORMAT_FILE_PATH:
         return is_file_path(text);
-    case SPEC_FORMAT_PATH_SEGMENT:
+    case MODEL_FORMAT_PATH_SEGMENT:
         return is_path_segment(text);
     }
     return false;
 }
 
-const char *spec_format_expected(enum spec_format format)
+const char *model_format_expected(enum model_format format)
 {
-    static const char *const expected[SPEC_FORMATS_COUNT] = {
-        [SPEC_FORMAT_ANY] = "a string",
-        [SPEC_FORMAT_LABEL_NAME] =
+    static const char *const expected[MODEL_FORMATS_COUNT] = {
+        [MODEL_FORMAT_ANY] = "a string",
+        [MODEL_FORMAT_LABEL_NAME] =
             "at most 63 lowercase letters, digits or interior '-', such as web-1",
-        [SPEC_FORMAT_SUBDOMAIN] =
+        [MODEL_FORMAT_SUBDOMAIN] =
             "at most 253 lowercase letters, digits or interior '-' or '.', such as web-1",
-        [SPEC_FORMAT_DNS_NAME] = "at most 253 lowercase letters, digits or interior '-' or '.', "
-                                 "with an optional final '.', such as db.example.org",
-        [SPEC_FORMAT_QUALIFIED] = "at most 63 letters, digits or interior '-', '_' or '.', with an "
-                                  "optional domain prefix, such as app or example.com/app",
-        [SPEC_FORMAT_ANNOTATION] = "at most 63 letters, digits or interior '-', '_' or '.', with "
-                                   "an optional domain prefix, such as note or example.com/note",
-        [SPEC_FORMAT_LABEL_VALUE] =
+        [MODEL_FORMAT_DNS_NAME] = "at most 253 lowercase letters, digits or interior '-' or '.', "
+                                  "with an optional final '.', such as db.example.org",
+        [MODEL_FORMAT_QUALIFIED] =
+            "at most 63 letters, digits or interior '-', '_' or '.', with an "
+            "optional domain prefix, such as app or example.com/app",
+        [MODEL_FORMAT_ANNOTATION] = "at most 63 letters, digits or interior '-', '_' or '.', with "
+                                    "an optional domain prefix, such as note or example.com/note",
+        [MODEL_FORMAT_LABEL_VALUE] =
             "at most 63 letters, digits or interior '-', '_' or '.', such as v1.2",
-        [SPEC_FORMAT_PORT_NAME] = "at most 15 lowercase letters, digits or single interior '-', "
-                                  "with at least one letter, such as http",
-        [SPEC_FORMAT_ENV_NAME] = "printable ASCII without '=', such as LOG_LEVEL",
-        [SPEC_FORMAT_IMAGE] = "an image reference, such as registry.example/web:1",
-        [SPEC_FORMAT_PATH] =
+        [MODEL_FORMAT_PORT_NAME] = "at most 15 lowercase letters, digits or single interior '-', "
+                                   "with at least one letter, such as http",
+        [MODEL_FORMAT_ENV_NAME] = "printable ASCII without '=', such as LOG_LEVEL",
+        [MODEL_FORMAT_IMAGE] = "an image reference, such as registry.example/web:1",
+        [MODEL_FORMAT_PATH] =
             "an absolute path without '..' or components over 255 bytes, such as /var/lib/web",
-        [SPEC_FORMAT_MOUNT_PATH] = "an absolute path other than /, outside /proc, without '..', "
-                                   "':' or components over 255 bytes, such as /data",
-        [SPEC_FORMAT_IP] = "an IP address, such as 192.0.2.1",
-        [SPEC_FORMAT_HEADER_NAME] = "an HTTP header name, such as X-Probe",
-        [SPEC_FORMAT_HEADER_VALUE] = "one line without control characters",
-        [SPEC_FORMAT_CAPABILITY] = "a Linux capability, such as NET_ADMIN",
-        [SPEC_FORMAT_RESOURCE] = "cpu, memory, ephemeral-storage, or a device with its domain such "
-                                 "as nvidia.com/gpu",
-        [SPEC_FORMAT_AMOUNT] =
+        [MODEL_FORMAT_MOUNT_PATH] = "an absolute path other than /, outside /proc, without '..', "
+                                    "':' or components over 255 bytes, such as /data",
+        [MODEL_FORMAT_IP] = "an IP address, such as 192.0.2.1",
+        [MODEL_FORMAT_HEADER_NAME] = "an HTTP header name, such as X-Probe",
+        [MODEL_FORMAT_HEADER_VALUE] = "one line without control characters",
+        [MODEL_FORMAT_CAPABILITY] = "a Linux capability, such as NET_ADMIN",
+        [MODEL_FORMAT_RESOURCE] =
+            "cpu, memory, ephemeral-storage, or a device with its domain such "
+            "as nvidia.com/gpu",
+        [MODEL_FORMAT_AMOUNT] =
             "cpu, memory, ephemeral-storage, storage, or a device with its domain "
             "such as nvidia.com/gpu",
-        [SPEC_FORMAT_PERCENT] = "a count or a percentage, such as 1 or 25%",
-        [SPEC_FORMAT_CONFIG_KEY] = "at most 253 letters, digits, '-', '_' or '.', not starting "
-                                   "with '..', such as app.conf",
-        [SPEC_FORMAT_BASE64] = "padded base64, such as aGVsbG8=",
-        [SPEC_FORMAT_FILE_PATH] = "a relative path without '..', such as conf.d/app.conf",
-        [SPEC_FORMAT_PATH_SEGMENT] =
+        [MODEL_FORMAT_PERCENT] = "a count or a percentage, such as 1 or 25%",
+        [MODEL_FORMAT_CONFIG_KEY] = "at most 253 letters, digits, '-', '_' or '.', not starting "
+                                    "with '..', such as app.conf",
+        [MODEL_FORMAT_BASE64] = "padded base64, such as aGVsbG8=",
+        [MODEL_FORMAT_FILE_PATH] = "a relative path without '..', such as conf.d/app.conf",
+        [MODEL_FORMAT_PATH_SEGMENT] =
             "at most 253 characters without '/' or '%', such as system:reader",
-        [SPEC_FORMAT_PORT] = "a port number or the name of a container port, such as 8080 or http",
+        [MODEL_FORMAT_PORT] = "a port number or the name of a container port, such as 8080 or http",
     };
-    ASSERT((unsigned)format < SPEC_FORMATS_COUNT);
+    ASSERT((unsigned)format < MODEL_FORMATS_COUNT);
     return expected[format];
 }
 
-const char *spec_format_name(enum spec_format format)
+const char *model_format_name(enum model_format format)
 {
-    static const char *const names[SPEC_FORMATS_COUNT] = {
-        [SPEC_FORMAT_ANY] = "any",
-        [SPEC_FORMAT_LABEL_NAME] = "label-name",
-        [SPEC_FORMAT_SUBDOMAIN] = "subdomain",
-        [SPEC_FORMAT_DNS_NAME] = "dns-name",
-        [SPEC_FORMAT_QUALIFIED] = "qualified",
-        [SPEC_FORMAT_ANNOTATION] = "annotation",
-        [SPEC_FORMAT_LABEL_VALUE] = "label-value",
-        [SPEC_FORMAT_PORT_NAME] = "port-name",
-        [SPEC_FORMAT_ENV_NAME] = "env-name",
-        [SPEC_FORMAT_IMAGE] = "image",
-        [SPEC_FORMAT_PATH] = "path",
-        [SPEC_FORMAT_MOUNT_PATH] = "mount-path",
-        [SPEC_FORMAT_IP] = "ip",
-        [SPEC_FORMAT_HEADER_NAME] = "header-name",
-        [SPEC_FORMAT_HEADER_VALUE] = "header-value",
-        [SPEC_FORMAT_CAPABILITY] = "capability",
-        [SPEC_FORMAT_RESOURCE] = "resource",
-        [SPEC_FORMAT_AMOUNT] = "amount",
-        [SPEC_FORMAT_PERCENT] = "percent",
-        [SPEC_FORMAT_PORT] = "port",
-        [SPEC_FORMAT_CONFIG_KEY] = "config-key",
-        [SPEC_FORMAT_BASE64] = "base64",
-        [SPEC_FORMAT_FILE_PATH] = "file-path",
-        [SPEC_FORMAT_PATH_SEGMENT] = "path-segment",
+    static const char *const names[MODEL_FORMATS_COUNT] = {
+        [MODEL_FORMAT_ANY] = "any",
+        [MODEL_FORMAT_LABEL_NAME] = "label-name",
+        [MODEL_FORMAT_SUBDOMAIN] = "subdomain",
+        [MODEL_FORMAT_DNS_NAME] = "dns-name",
+        [MODEL_FORMAT_QUALIFIED] = "qualified",
+        [MODEL_FORMAT_ANNOTATION] = "annotation",
+        [MODEL_FORMAT_LABEL_VALUE] = "label-value",
+        [MODEL_FORMAT_PORT_NAME] = "port-name",
+        [MODEL_FORMAT_ENV_NAME] = "env-name",
+        [MODEL_FORMAT_IMAGE] = "image",
+        [MODEL_FORMAT_PATH] = "path",
+        [MODEL_FORMAT_MOUNT_PATH] = "mount-path",
+        [MODEL_FORMAT_IP] = "ip",
+        [MODEL_FORMAT_HEADER_NAME] = "header-name",
+        [MODEL_FORMAT_HEADER_VALUE] = "header-value",
+        [MODEL_FORMAT_CAPABILITY] = "capability",
+        [MODEL_FORMAT_RESOURCE] = "resource",
+        [MODEL_FORMAT_AMOUNT] = "amount",
+        [MODEL_FORMAT_PERCENT] = "percent",
+        [MODEL_FORMAT_PORT] = "port",
+        [MODEL_FORMAT_CONFIG_KEY] = "config-key",
+        [MODEL_FORMAT_BASE64] = "base64",
+        [MODEL_FORMAT_FILE_PATH] = "file-path",
+        [MODEL_FORMAT_PATH_SEGMENT] = "path-segment",
     };
-    ASSERT((unsigned)format < SPEC_FORMATS_COUNT);
+    ASSERT((unsigned)format < MODEL_FORMATS_COUNT);
     return names[format];
 }

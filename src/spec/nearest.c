@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#define ROW (SPEC_WORD_CHARS_MAX + 2)
+#define ROW (MODEL_WORD_CHARS_MAX + 2)
 
 static char lower(char c)
 {
@@ -16,10 +16,10 @@ static size_t least(size_t a, size_t b)
 }
 
 /* Computes the optimal string alignment distance, which needs only three rows of the matrix. */
-size_t spec_edit_distance(const char *a, const char *b)
+size_t model_edit_distance(const char *a, const char *b)
 {
     size_t a_count = strlen(a), b_count = strlen(b);
-    if (a_count > SPEC_WORD_CHARS_MAX || b_count > SPEC_WORD_CHARS_MAX)
+    if (a_count > MODEL_WORD_CHARS_MAX || b_count > MODEL_WORD_CHARS_MAX)
         return SIZE_MAX;
     size_t rows[3][ROW] = {{0}};
     for (size_t j = 0; j <= b_count; j++)
@@ -38,17 +38,17 @@ size_t spec_edit_distance(const char *a, const char *b)
     return rows[a_count % 3][b_count];
 }
 
-void spec_nearest_init(struct spec_nearest *nearest, const char *typed)
+void model_nearest_init(struct model_nearest *nearest, const char *typed)
 {
     /* Allow one typo per three letters, and at least one. */
-    size_t slips_max = strlen(typed) / 3;
-    *nearest =
-        (struct spec_nearest){.typed = typed, .best_distance = (slips_max > 1 ? slips_max : 1) + 1};
+    size_t typos_max = strlen(typed) / 3;
+    *nearest = (struct model_nearest){.typed = typed,
+                                      .best_distance = (typos_max > 1 ? typos_max : 1) + 1};
 }
 
-void spec_nearest_offer(struct spec_nearest *nearest, const char *candidate)
+void model_nearest_offer(struct model_nearest *nearest, const char *candidate)
 {
-    size_t distance = spec_edit_distance(nearest->typed, candidate);
+    size_t distance = model_edit_distance(nearest->typed, candidate);
     if (distance < nearest->best_distance && distance < strlen(candidate)) {
         nearest->best = candidate;
         nearest->best_distance = distance;

@@ -25,7 +25,7 @@ static bool parse(const char *text, struct address *ret_address, unsigned long *
     return address_parse(address, 0, ret_address, &ignored) == 0 && ret_address->port == 0;
 }
 
-bool spec_subnet_parse(const char *text, struct spec_subnet *ret_subnet)
+bool model_subnet_parse(const char *text, struct model_subnet *ret_subnet)
 {
     struct address address;
     unsigned long bits;
@@ -35,11 +35,11 @@ bool spec_subnet_parse(const char *text, struct spec_subnet *ret_subnet)
     for (size_t i = 12; i < 16; i++)
         ip = ip << 8 | address.ip[i];
     uint32_t mask = bits == 0 ? 0 : UINT32_MAX << (32 - bits);
-    *ret_subnet = (struct spec_subnet){ip & mask, (uint8_t)bits};
+    *ret_subnet = (struct model_subnet){ip & mask, (uint8_t)bits};
     return true;
 }
 
-bool spec_subnet_is_ipv6(const char *text)
+bool model_subnet_is_ipv6(const char *text)
 {
     struct address address;
     unsigned long bits;
@@ -49,124 +49,124 @@ bool spec_subnet_is_ipv6(const char *text)
 /* ---- decoding */
 
 /* Returns false for an IPv6 block, which matches no pod. */
-static bool decode_block(struct spec_decoder *decoder, const json_t *block,
-                         struct spec_policy_peer *peer)
+static bool decode_block(struct model_decoder *decoder, const json_t *block,
+                         struct model_policy_peer *peer)
 {
-    const char *cidr = spec_decode_text(decoder, block, "cidr");
+    const char *cidr = model_decode_text(decoder, block, "cidr");
     size_t except_count;
-    const char *const *except = spec_decode_texts(decoder, block, "except", &except_count);
-    if (!spec_subnet_parse(cidr, &peer->block)) {
-        if (!spec_subnet_is_ipv6(cidr))
-            spec_decode_fail(decoder, "cidr");
+    const char *const *except = model_decode_strings(decoder, block, "except", &except_count);
+    if (!model_subnet_parse(cidr, &peer->block)) {
+        if (!model_subnet_is_ipv6(cidr))
+            model_decode_fail(decoder, "cidr");
         return false;
     }
-    struct spec_subnet *parts =
-        SPEC_ARENA_ARRAY(&decoder->arena, struct spec_subnet, except_count + 1);
+    struct model_subnet *parts =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_subnet, except_count + 1);
     for (size_t i = 0; i < except_count; i++)
-        if (!spec_subnet_parse(except[i], &parts[i]))
-            spec_decode_fail(decoder, "except");
+        if (!model_subnet_parse(except[i], &parts[i]))
+            model_decode_fail(decoder, "except");
     peer->is_block = true;
     peer->except = parts;
     peer->except_count = except_count;
     return true;
 }
 
-static bool decode_peer(struct spec_decoder *decoder, const json_t *item,
-                        struct spec_policy_peer *peer)
+static bool decode_peer(struct model_decoder *decoder, const json_t *item,
+                        struct model_policy_peer *peer)
 {
-    const json_t *block = spec_decode_object(decoder, item, "ipBlock");
-    *peer = (struct spec_policy_peer){.is_block = false};
+    const json_t *block = model_decode_object(decoder, item, "ipBlock");
+    *peer = (struct model_policy_peer){.is_block = false};
     if (block != NULL)
         return decode_block(decoder, block, peer);
-    peer->pods = spec_decode_selector(decoder, item, "podSelector");
+    peer->pods = model_decode_selector(decoder, item, "podSelector");
     peer->selects_namespaces = json_object_get(item, "namespaceSelector") != NULL;
-    peer->namespaces = spec_decode_selector(decoder, item, "namespaceSelector");
+    peer->namespaces = model_decode_selector(decoder, item, "namespaceSelector");
     return true;
 }
 
-static struct spec_policy_port decode_port(struct spec_decoder *decoder, const json_t *item)
+static struct model_policy_port decode_port(struct model_decoder *decoder, const json_t *item)
 {
-    struct spec_policy_port port = {
-        .protocol = (enum spec_protocol)spec_decode_choice(decoder, item, "protocol",
-                                                           spec_protocol_names, SPEC_PROTOCOL_TCP),
+    struct model_policy_port port = {
+        .protocol = (enum model_protocol)model_decode_choice(
+            decoder, item, "protocol", model_protocol_names, MODEL_PROTOCOL_TCP),
         .name = "",
         .last = UINT16_MAX};
     const json_t *number = json_object_get(item, "port");
     if (json_is_string(number)) {
-        port.name = spec_decode_text(decoder, item, "port");
+        port.name = model_decode_text(decoder, item, "port");
     } else if (number != NULL) {
-        port.first = (uint16_t)spec_decode_integer(decoder, item, "port", 0, 1, UINT16_MAX);
-        port.last = (uint16_t)spec_decode_integer(decoder, item, "endPort", port.first, port.first,
-                                                  UINT16_MAX);
+        port.first = (uint16_t)model_decode_integer(decoder, item, "port", 0, 1, UINT16_MAX);
+        port.last = (uint16_t)model_decode_integer(decoder, item, "endPort", port.first, port.first,
+                                                   UINT16_MAX);
     }
     return port;
 }
 
-static void decode_rule(struct spec_decoder *decoder, const json_t *item, const char *peers_key,
-                        struct spec_policy_rule *rule)
+static void decode_rule(struct model_decoder *decoder, const json_t *item, const char *peers_key,
+                        struct model_policy_rule *rule)
 {
-    const json_t *peers = spec_decode_list(decoder, item, peers_key);
-    const json_t *ports = spec_decode_list(decoder, item, "ports");
+    const json_t *peers = model_decode_list(decoder, item, peers_key);
+    const json_t *ports = model_decode_list(decoder, item, "ports");
     size_t peers_count = json_array_size(peers), ports_count = json_array_size(ports);
-    struct spec_policy_peer *peer_items =
-        SPEC_ARENA_ARRAY(&decoder->arena, struct spec_policy_peer, peers_count + 1);
-    struct spec_policy_port *port_items =
-        SPEC_ARENA_ARRAY(&decoder->arena, struct spec_policy_port, ports_count + 1);
-    *rule = (struct spec_policy_rule){.everybody = peers_count == 0,
-                                      .peers = peer_items,
-                                      .ports = port_items,
-                                      .ports_count = ports_count};
+    struct model_policy_peer *peer_items =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_policy_peer, peers_count + 1);
+    struct model_policy_port *port_items =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_policy_port, ports_count + 1);
+    *rule = (struct model_policy_rule){.all_peers = peers_count == 0,
+                                       .peers = peer_items,
+                                       .ports = port_items,
+                                       .ports_count = ports_count};
     for (size_t i = 0; i < peers_count; i++)
-        rule->peers_count += decode_peer(decoder, spec_decode_item(decoder, peers, i),
+        rule->peers_count += decode_peer(decoder, model_decode_item(decoder, peers, i),
                                          &peer_items[rule->peers_count]);
     for (size_t i = 0; i < ports_count; i++)
-        port_items[i] = decode_port(decoder, spec_decode_item(decoder, ports, i));
+        port_items[i] = decode_port(decoder, model_decode_item(decoder, ports, i));
 }
 
-static void decode_side(struct spec_decoder *decoder, const json_t *spec, const char *key,
-                        const char *peers_key, struct spec_policy_side *side)
+static void decode_side(struct model_decoder *decoder, const json_t *spec, const char *key,
+                        const char *peers_key, struct model_policy_side *side)
 {
-    const json_t *rules = spec_decode_list(decoder, spec, key);
+    const json_t *rules = model_decode_list(decoder, spec, key);
     size_t count = json_array_size(rules);
-    struct spec_policy_rule *items =
-        SPEC_ARENA_ARRAY(&decoder->arena, struct spec_policy_rule, count + 1);
+    struct model_policy_rule *items =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_policy_rule, count + 1);
     for (size_t i = 0; i < count; i++)
-        decode_rule(decoder, spec_decode_item(decoder, rules, i), peers_key, &items[i]);
+        decode_rule(decoder, model_decode_item(decoder, rules, i), peers_key, &items[i]);
     side->rules = items;
     side->rules_count = count;
 }
 
-int spec_network_policy_decode(struct bytes canonical, struct spec_network_policy *ret_policy,
-                               struct error *error)
+int model_network_policy_decode(struct bytes canonical, struct model_network_policy *ret_policy,
+                                struct error *error)
 {
-    struct spec_decoder decoder = {.wrong = ""};
-    spec_json_prepare();
-    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
-    const json_t *spec = spec_decode_object(&decoder, root, "spec");
-    const json_t *meta = spec_decode_object(&decoder, root, "metadata");
+    struct model_decoder decoder = {.invalid_field = ""};
+    model_json_prepare();
+    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    const json_t *spec = model_decode_object(&decoder, root, "spec");
+    const json_t *meta = model_decode_object(&decoder, root, "metadata");
     size_t types_count;
-    const char *const *types = spec_decode_texts(&decoder, spec, "policyTypes", &types_count);
-    struct spec_network_policy policy = {
-        .namespace_name = spec_decode_text(&decoder, meta, "namespace"),
-        .name = spec_decode_text(&decoder, meta, "name"),
-        .pods = spec_decode_selector(&decoder, spec, "podSelector"),
+    const char *const *types = model_decode_strings(&decoder, spec, "policyTypes", &types_count);
+    struct model_network_policy policy = {
+        .namespace_name = model_decode_text(&decoder, meta, "namespace"),
+        .name = model_decode_text(&decoder, meta, "name"),
+        .pods = model_decode_selector(&decoder, spec, "podSelector"),
     };
-    decode_side(&decoder, spec, "ingress", "from", &policy.sides[SPEC_POLICY_INGRESS]);
-    decode_side(&decoder, spec, "egress", "to", &policy.sides[SPEC_POLICY_EGRESS]);
+    decode_side(&decoder, spec, "ingress", "from", &policy.sides[MODEL_POLICY_INGRESS]);
+    decode_side(&decoder, spec, "egress", "to", &policy.sides[MODEL_POLICY_EGRESS]);
     for (size_t i = 0; i < types_count; i++)
-        policy.sides[strcmp(types[i], "Egress") == 0].concerned = true;
+        policy.sides[strcmp(types[i], "Egress") == 0].enabled = true;
     if (spec == NULL || meta == NULL)
-        spec_decode_fail(&decoder, "spec");
+        model_decode_fail(&decoder, "spec");
     json_decref(root);
-    if (spec_decode_end(&decoder, error) != 0)
+    if (model_decode_end(&decoder, error) != 0)
         return -1;
     policy.memory = decoder.arena.chunks;
     *ret_policy = policy;
     return 0;
 }
 
-void spec_network_policy_fini(struct spec_network_policy *policy)
+void model_network_policy_fini(struct model_network_policy *policy)
 {
-    spec_arena_free(policy->memory);
-    *policy = (struct spec_network_policy){.memory = NULL};
+    model_arena_free(policy->memory);
+    *policy = (struct model_network_policy){.memory = NULL};
 }

@@ -24,8 +24,9 @@ static void update_selector(json_t *object)
     json_t *labels = field_at(spec, "template.metadata.labels");
     (void)json_object_del(spec, "templateGeneration"); /* A server-managed counter. */
     if (json_is_object(spec) && json_object_get(spec, "selector") == NULL && labels != NULL)
-        spec_json_put(spec, "selector",
-                      spec_json_made(json_pack("{s:o}", "matchLabels", json_deep_copy(labels))));
+        model_json_put(
+            spec, "selector",
+            model_json_require(json_pack("{s:o}", "matchLabels", json_deep_copy(labels))));
 }
 
 /* ---- Ingress: { serviceName, servicePort } became { service: { name, port } } */
@@ -37,16 +38,16 @@ static void update_backend(json_t *backend)
     json_t *port = json_object_get(backend, "servicePort");
     if (name == NULL && port == NULL)
         return;
-    json_t *service = spec_json_made(json_object());
+    json_t *service = model_json_require(json_object());
     if (name != NULL)
-        spec_json_put(service, "name", json_incref(name));
+        model_json_put(service, "name", json_incref(name));
     if (port != NULL)
-        spec_json_put(
-            service, "port",
-            spec_json_made(json_pack("{s:O}", json_is_integer(port) ? "number" : "name", port)));
+        model_json_put(service, "port",
+                       model_json_require(
+                           json_pack("{s:O}", json_is_integer(port) ? "number" : "name", port)));
     (void)json_object_del(backend, "serviceName");
     (void)json_object_del(backend, "servicePort");
-    spec_json_put(backend, "service", service);
+    model_json_put(backend, "service", service);
 }
 
 static void update_ingress(json_t *object)
@@ -61,7 +62,7 @@ static void update_ingress(json_t *object)
             json_t *path = json_array_get(paths, j);
             update_backend(json_object_get(path, "backend"));
             if (json_is_object(path) && json_object_get(path, "pathType") == NULL)
-                spec_json_put(path, "pathType", json_string("ImplementationSpecific"));
+                model_json_put(path, "pathType", json_string("ImplementationSpecific"));
         }
     }
 }
@@ -81,9 +82,9 @@ static void update_metrics(json_t *object)
             json_t *value = json_object_get(resource, targets[j][0]);
             if (value == NULL)
                 continue;
-            spec_json_put(resource, "target",
-                          spec_json_made(json_pack("{s:s, s:O}", "type", targets[j][2],
-                                                   targets[j][1], value)));
+            model_json_put(resource, "target",
+                           model_json_require(json_pack("{s:s, s:O}", "type", targets[j][2],
+                                                        targets[j][1], value)));
             (void)json_object_del(resource, targets[j][0]);
         }
     }
@@ -131,19 +132,19 @@ static size_t find(const char *api_version, const char *kind)
     return i;
 }
 
-const struct spec_kind_info *spec_outdated_find(const char *api_version, const char *kind)
+const struct model_kind_info *model_removed_version_find(const char *api_version, const char *kind)
 {
-    return find(api_version, kind) < VERSIONS_COUNT ? spec_kind_find(kind) : NULL;
+    return find(api_version, kind) < VERSIONS_COUNT ? model_kind_find(kind) : NULL;
 }
 
-bool spec_outdated_update(json_t *object, const struct spec_kind_info *info)
+bool model_removed_version_convert(json_t *object, const struct model_kind_info *info)
 {
-    const char *api_version = spec_json_text(object, "apiVersion");
+    const char *api_version = model_json_text(object, "apiVersion");
     size_t i = api_version != NULL ? find(api_version, info->name) : VERSIONS_COUNT;
     if (i == VERSIONS_COUNT)
         return false;
     if (versions[i].update != NULL)
         versions[i].update(object);
-    spec_json_put(object, "apiVersion", json_string(info->api_version));
+    model_json_put(object, "apiVersion", json_string(info->api_version));
     return true;
 }

@@ -9,8 +9,8 @@
 
 /* Converts a document from a removed API version to the current one. Returns false and changes
  * nothing for other versions. Invalid fields are left for validation to report. */
-bool spec_outdated_update(json_t *object, const struct spec_kind_info *info);
+bool model_removed_version_convert(json_t *object, const struct model_kind_info *info);
 /* Returns the kind that had this removed API version, or NULL. */
-const struct spec_kind_info *spec_outdated_find(const char *api_version, const char *kind);
+const struct model_kind_info *model_removed_version_find(const char *api_version, const char *kind);
 
 #endif

@@ -9,7 +9,7 @@
 #include "spec/patch.h"
 
 /* Values that one patch may add, copy or move. Each is visited to limit the depth of the result. */
-#define VALUES_MAX (2 * SPEC_REQUEST_VALUES_MAX)
+#define VALUES_MAX (2 * MODEL_REQUEST_VALUES_MAX)
 /* Shifting this many list items costs about as much as visiting one value. */
 #define SHIFTS_PER_VALUE 256
 
@@ -101,7 +101,7 @@ static int measure(struct patching *patching, const char *pointer, const json_t 
     size_t depth = 0;
     for (; *pointer != '\0'; pointer++)
         depth += *pointer == '/';
-    return spec_measure(value, depth, VALUES_MAX, &patching->values_count, patching->error);
+    return model_measure(value, depth, VALUES_MAX, &patching->values_count, patching->error);
 }
 
 /* Takes ownership of `value`. */
@@ -124,7 +124,7 @@ static int put(struct patching *patching, const char *pointer, json_t *value, bo
     json_t *parent = find_parent(patching, pointer, &part);
     int result = -1;
     if (json_is_object(parent)) {
-        spec_json_put(parent, buf_text(&part), json_incref(value));
+        model_json_put(parent, buf_text(&part), json_incref(value));
         result = 0;
     } else if (parent != NULL) {
         size_t index = index_of(parent, buf_text(&part), !replace);
@@ -142,7 +142,7 @@ static int put(struct patching *patching, const char *pointer, json_t *value, bo
     return result;
 }
 
-static int take_away(struct patching *patching, const char *pointer)
+static int remove_value(struct patching *patching, const char *pointer)
 {
     struct buf part = BUF_INIT;
     if (pointer[0] == '\0')
@@ -164,15 +164,15 @@ static json_t *copy_from(struct patching *patching, const char *from)
     if (source == NULL)
         return NULL;
     patching->copied_bytes += json_dumpb(source, NULL, 0, JSON_ENCODE_ANY | JSON_COMPACT);
-    if (patching->copied_bytes > SPEC_PATCH_COPIED_BYTES_MAX) {
+    if (patching->copied_bytes > MODEL_PATCH_COPIED_BYTES_MAX) {
         (void)error_set(patching->error, ERROR_LIMIT, "the patch copies more than %zu bytes",
-                        SPEC_PATCH_COPIED_BYTES_MAX);
+                        MODEL_PATCH_COPIED_BYTES_MAX);
         return NULL;
     }
-    return spec_json_made(json_deep_copy(source));
+    return model_json_require(json_deep_copy(source));
 }
 
-static bool lies_in(const char *pointer, const char *parent)
+static bool is_descendant(const char *pointer, const char *parent)
 {
     size_t length = strlen(parent);
     return strncmp(pointer, parent, length) == 0 && pointer[length] == '/';
@@ -182,13 +182,13 @@ static int move(struct patching *patching, const char *from, const char *path)
 {
     if (strcmp(from, path) == 0)
         return find(patching, from) != NULL ? 0 : -1;
-    if (lies_in(path, from))
+    if (is_descendant(path, from))
         return error_set(patching->error, ERROR_INVALID, "cannot move %.200s into itself", from);
     json_t *value = find(patching, from);
     if (value == NULL)
         return -1;
     (void)json_incref(value);
-    if (take_away(patching, from) == 0)
+    if (remove_value(patching, from) == 0)
         return put(patching, path, value, false);
     json_decref(value);
     return -1;
@@ -216,33 +216,33 @@ static int apply(struct patching *patching, const json_t *operation)
     if ((adds || replaces || tests) && value == NULL)
         return error_set(patching->error, ERROR_INVALID, "\"%s\" requires \"value\"", op);
     if (adds || replaces)
-        return put(patching, path, spec_json_made(json_deep_copy(value)), replaces);
+        return put(patching, path, model_json_require(json_deep_copy(value)), replaces);
     if (tests)
         return test(patching, path, value);
     if (strcmp(op, "remove") == 0)
-        return take_away(patching, path);
-    bool moves = strcmp(op, "move") == 0;
-    if (!moves && strcmp(op, "copy") != 0)
+        return remove_value(patching, path);
+    bool is_mutable = strcmp(op, "move") == 0;
+    if (!is_mutable && strcmp(op, "copy") != 0)
         return error_set(
             patching->error, ERROR_INVALID,
             "unknown operation \"%.40s\": must be add, remove, replace, move, copy or test", op);
     if (from == NULL)
         return error_set(patching->error, ERROR_INVALID, "\"%s\" requires \"from\"", op);
-    if (moves)
+    if (is_mutable)
         return move(patching, from, path);
     json_t *copy = copy_from(patching, from);
     return copy != NULL ? put(patching, path, copy, false) : -1;
 }
 
-int spec_patch_json(json_t **document, const json_t *patch, struct error *error)
+int model_patch_json(json_t **document, const json_t *patch, struct error *error)
 {
     struct patching patching = {.document = document, .error = error};
-    spec_json_prepare();
+    model_json_prepare();
     if (!json_is_array(patch))
         return error_set(error, ERROR_INVALID, "a JSON patch must be a list of operations");
-    if (json_array_size(patch) > SPEC_PATCH_OPERATIONS_MAX)
+    if (json_array_size(patch) > MODEL_PATCH_OPERATIONS_MAX)
         return error_set(error, ERROR_LIMIT, "a JSON patch may have at most %d operations",
-                         SPEC_PATCH_OPERATIONS_MAX);
+                         MODEL_PATCH_OPERATIONS_MAX);
     for (size_t i = 0; i < json_array_size(patch); i++)
         if (apply(&patching, json_array_get(patch, i)) < 0)
             return error_prefix(error, "operation %zu", i);

@@ -26,7 +26,7 @@ struct merging {
 };
 
 static int merge_object(struct merging *merging, json_t *object, json_t *patch,
-                        const struct spec_schema_object *schema);
+                        const struct model_schema_object *schema);
 
 static bool has_prefix(const char *text, const char *prefix)
 {
@@ -52,20 +52,20 @@ static bool has_directive(const json_t *item, const char *directive)
 }
 
 static int merge_item(struct merging *merging, json_t *list, struct list_index *index, json_t *item,
-                      const struct spec_schema_field *field)
+                      const struct model_schema_field *field)
 {
     size_t at = list_index_find(index, item);
     if (at == SIZE_MAX) {
         at = json_array_size(list);
         list_index_add(index, item, at);
-        spec_json_push(list, spec_json_made(json_object()));
+        model_json_push(list, model_json_require(json_object()));
     }
     return merge_object(merging, json_array_get(list, at), item, field->object);
 }
 
 /* Applies deletions first, as Kubernetes does. An item {$patch: replace} clears the list. */
 static int delete_named(struct merging *merging, json_t *list, const json_t *patch,
-                        const struct spec_schema_field *field)
+                        const struct model_schema_field *field)
 {
     struct list_index deleted;
     int result = 0;
@@ -87,13 +87,13 @@ static int delete_named(struct merging *merging, json_t *list, const json_t *pat
 }
 
 static int merge_list(struct merging *merging, json_t *list, json_t *patch,
-                      const struct spec_schema_field *field)
+                      const struct model_schema_field *field)
 {
     struct list_index index;
     /* A patch may delete every item and add as many. */
-    if (json_array_size(patch) > 2 * (size_t)spec_schema_items_max(field) + 1)
+    if (json_array_size(patch) > 2 * (size_t)model_schema_items_max(field) + 1)
         return error_set(merging->error, ERROR_LIMIT, "%s may have at most %u items, not %zu",
-                         field->name, spec_schema_items_max(field), json_array_size(patch));
+                         field->name, model_schema_items_max(field), json_array_size(patch));
     if (field->object != NULL && delete_named(merging, list, patch, field) < 0)
         return -1;
     int result = 0;
@@ -102,7 +102,7 @@ static int merge_list(struct merging *merging, json_t *list, json_t *patch,
         json_t *item = json_array_get(patch, i);
         if (field->object == NULL && list_index_find(&index, item) == SIZE_MAX) {
             list_index_add(&index, item, json_array_size(list));
-            spec_json_push(list, json_incref(item));
+            model_json_push(list, json_incref(item));
         } else if (field->object != NULL && json_object_get(item, field->merge_key) != NULL &&
                    !has_directive(item, "delete")) {
             result = merge_item(merging, list, &index, item, field);
@@ -127,7 +127,7 @@ static int compare_ranks(const void *a, const void *b)
 
 /* Sorts the items listed in `order`. Other items stay after the item that they followed. */
 static int sort_list(struct merging *merging, json_t *list, const json_t *order,
-                     const struct spec_schema_field *field)
+                     const struct model_schema_field *field)
 {
     struct list_index index;
     size_t count = json_array_size(list), next = 0;
@@ -153,7 +153,7 @@ static int sort_list(struct merging *merging, json_t *list, const json_t *order,
 
 static void retain_keys(json_t *object, const json_t *keys)
 {
-    json_t *kept = spec_json_made(json_object());
+    json_t *kept = model_json_require(json_object());
     for (size_t i = 0; i < json_array_size(keys); i++) {
         const char *key = json_text(json_array_get(keys, i));
         (void)json_object_set(kept, key, json_object_get(object, key));
@@ -171,15 +171,15 @@ static int delete_items(struct merging *merging, json_t *list, const json_t *ite
     return charge(merging, &deleted);
 }
 
-static const struct spec_schema_field *field_of(const struct spec_schema_object *schema,
-                                                const char *name)
+static const struct model_schema_field *field_of(const struct model_schema_object *schema,
+                                                 const char *name)
 {
-    return schema != NULL ? spec_schema_find(schema, name) : NULL;
+    return schema != NULL ? model_schema_find(schema, name) : NULL;
 }
 
 /* Applies $setElementOrder, which must run after all other changes. */
 static int apply_orders(struct merging *merging, json_t *object, json_t *patch,
-                        const struct spec_schema_object *schema)
+                        const struct model_schema_object *schema)
 {
     const char *key = NULL;
     json_t *value = NULL;
@@ -188,7 +188,7 @@ static int apply_orders(struct merging *merging, json_t *object, json_t *patch,
         if (!has_prefix(key, ORDER_PREFIX))
             continue;
         const char *name = key + strlen(ORDER_PREFIX);
-        const struct spec_schema_field *field = field_of(schema, name);
+        const struct model_schema_field *field = field_of(schema, name);
         json_t *list = json_object_get(object, name);
         if (json_is_array(list) && sort_list(merging, list, value, field) < 0)
             return -1;
@@ -199,7 +199,7 @@ static int apply_orders(struct merging *merging, json_t *object, json_t *patch,
 /* ---- maps */
 
 static int merge_value(struct merging *merging, json_t *object, const char *key, json_t *value,
-                       const struct spec_schema_field *field)
+                       const struct model_schema_field *field)
 {
     json_t *current = json_object_get(object, key);
     bool merges = merging->strategic && field != NULL && field->merge_key != NULL;
@@ -209,24 +209,24 @@ static int merge_value(struct merging *merging, json_t *object, const char *key,
     }
     if (json_is_object(value)) {
         if (!json_is_object(current)) {
-            current = spec_json_made(json_object());
-            spec_json_put(object, key, current);
+            current = model_json_require(json_object());
+            model_json_put(object, key, current);
         }
         return merge_object(merging, current, value, field != NULL ? field->object : NULL);
     }
     if (json_is_array(value) && merges) {
         if (!json_is_array(current)) {
-            current = spec_json_made(json_array());
-            spec_json_put(object, key, current);
+            current = model_json_require(json_array());
+            model_json_put(object, key, current);
         }
         return merge_list(merging, current, value, field);
     }
-    spec_json_put(object, key, spec_json_made(json_deep_copy(value)));
+    model_json_put(object, key, model_json_require(json_deep_copy(value)));
     return 0;
 }
 
 static int merge_object(struct merging *merging, json_t *object, json_t *patch,
-                        const struct spec_schema_object *schema)
+                        const struct model_schema_object *schema)
 {
     const char *key = NULL;
     json_t *value = NULL;
@@ -254,23 +254,23 @@ static int merge_object(struct merging *merging, json_t *object, json_t *patch,
     return merging->strategic ? apply_orders(merging, object, patch, schema) : 0;
 }
 
-static int merge(json_t *document, json_t *patch, const struct spec_schema_object *schema,
+static int merge(json_t *document, json_t *patch, const struct model_schema_object *schema,
                  bool strategic, struct error *error)
 {
     struct merging merging = {.strategic = strategic, .error = error};
-    spec_json_prepare();
+    model_json_prepare();
     if (!json_is_object(patch))
         return error_set(error, ERROR_INVALID, "a merge patch must be a JSON object");
     return merge_object(&merging, document, patch, schema);
 }
 
-int spec_patch_merge(json_t *document, json_t *patch, struct error *error)
+int model_patch_merge(json_t *document, json_t *patch, struct error *error)
 {
     return merge(document, patch, NULL, false, error);
 }
 
-int spec_patch_strategic(json_t *document, json_t *patch, const struct spec_schema_object *schema,
-                         struct error *error)
+int model_patch_strategic(json_t *document, json_t *patch, const struct model_schema_object *schema,
+                          struct error *error)
 {
     return merge(document, patch, schema, true, error);
 }

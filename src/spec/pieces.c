@@ -4,10 +4,10 @@
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
-void spec_position_advance(struct spec_position *position, uint8_t byte)
+void model_position_advance(struct model_position *position, uint8_t byte)
 {
     if (byte == '\n')
-        *position = (struct spec_position){.line = position->line + 1, .column = 1};
+        *position = (struct model_position){.line = position->line + 1, .column = 1};
     else if ((byte & 0xc0) != 0x80) /* Not a continuation byte. */
         position->column++;
 }
@@ -32,7 +32,7 @@ static size_t line_end(struct bytes text, size_t at)
 }
 
 /* Skips whitespace, comments and byte order marks. */
-static size_t skip_nothing(struct bytes text, size_t at)
+static size_t skip_whitespace(struct bytes text, size_t at)
 {
     while (at < text.size_bytes) {
         if (begins_with(text, at, BYTE_ORDER_MARK))
@@ -97,30 +97,30 @@ static size_t yaml_end(struct bytes text, size_t begin)
             return at;
         if (!is_marker(text, at))
             continue;
-        size_t document = skip_nothing(text, at + 3);
+        size_t document = skip_whitespace(text, at + 3);
         if (object_end(text, document) > 0)
             return document;
     }
     return text.size_bytes;
 }
 
-void spec_pieces_init(struct spec_pieces *pieces, struct bytes text)
+void model_segments_init(struct model_segments *segments, struct bytes text)
 {
-    *pieces = (struct spec_pieces){.rest = text, .at = {.line = 1, .column = 1}};
+    *segments = (struct model_segments){.rest = text, .at = {.line = 1, .column = 1}};
 }
 
-static void advance(struct spec_pieces *pieces, size_t count)
+static void advance(struct model_segments *segments, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        spec_position_advance(&pieces->at, pieces->rest.data[i]);
-    pieces->rest.data += count;
-    pieces->rest.size_bytes -= count;
+        model_position_advance(&segments->at, segments->rest.data[i]);
+    segments->rest.data += count;
+    segments->rest.size_bytes -= count;
 }
 
-bool spec_pieces_next(struct spec_pieces *pieces, struct spec_piece *ret_piece)
+bool model_segments_next(struct model_segments *segments, struct model_segment *ret_segment)
 {
-    struct bytes text = pieces->rest;
-    size_t begin = skip_nothing(text, 0);
+    struct bytes text = segments->rest;
+    size_t begin = skip_whitespace(text, 0);
     if (begin == text.size_bytes)
         return false;
     size_t end = object_end(text, begin);
@@ -129,10 +129,11 @@ bool spec_pieces_next(struct spec_pieces *pieces, struct spec_piece *ret_piece)
         begin--; /* Keep the indentation of the first YAML line. */
     if (!json)
         end = yaml_end(text, begin);
-    advance(pieces, begin);
-    *ret_piece = (struct spec_piece){.text = {.data = text.data + begin, .size_bytes = end - begin},
-                                     .at = pieces->at,
-                                     .json = json};
-    advance(pieces, end - begin);
+    advance(segments, begin);
+    *ret_segment =
+        (struct model_segment){.text = {.data = text.data + begin, .size_bytes = end - begin},
+                               .at = segments->at,
+                               .json = json};
+    advance(segments, end - begin);
     return true;
 }

@@ -9,22 +9,22 @@
 #include "base/buf.h"
 #include "spec/document.h"
 
-struct spec_pieces {
+struct model_segments {
     struct bytes rest;
-    struct spec_position at; /* Position of `rest`. */
+    struct model_position at; /* Position of `rest`. */
 };
 
-struct spec_piece {
+struct model_segment {
     struct bytes text; /* A YAML stream or one JSON object. */
-    struct spec_position at;
+    struct model_position at;
     bool json;
 };
 
-void spec_pieces_init(struct spec_pieces *pieces, struct bytes text);
+void model_segments_init(struct model_segments *segments, struct bytes text);
 /* Returns false at the end of the file. */
-bool spec_pieces_next(struct spec_pieces *pieces, struct spec_piece *ret_piece);
+bool model_segments_next(struct model_segments *segments, struct model_segment *ret_segment);
 
 /* Advances the position by one byte of UTF-8. */
-void spec_position_advance(struct spec_position *position, uint8_t byte);
+void model_position_advance(struct model_position *position, uint8_t byte);
 
 #endif

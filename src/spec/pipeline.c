@@ -19,13 +19,13 @@
 
 /* ---- building a run from its Pipeline */
 
-static int refuse_unknown(const json_t *pipeline, const char *name, struct error *error)
+static int reject_unknown(const json_t *pipeline, const char *name, struct error *error)
 {
     const json_t *known = field_at(pipeline, "spec.parameters");
-    struct spec_nearest nearest;
-    spec_nearest_init(&nearest, name);
+    struct model_nearest nearest;
+    model_nearest_init(&nearest, name);
     for (size_t i = 0; i < json_array_size(known); i++)
-        spec_nearest_offer(&nearest, field_text(json_array_get(known, i), "name"));
+        model_nearest_offer(&nearest, field_text(json_array_get(known, i), "name"));
     return error_set(error, ERROR_INVALID, "pipeline %s has no parameter '%.100s'%s%s%s",
                      field_text(pipeline, "metadata.name"), name,
                      nearest.best != NULL ? "; did you mean '" : "",
@@ -36,14 +36,14 @@ static int fill_parameters(const json_t *pipeline, json_t *spec, struct error *e
 {
     const json_t *known = field_at(pipeline, "spec.parameters");
     json_t *given = json_object_get(spec, "parameters");
-    if (json_array_size(given) > SPEC_PARAMETERS_MAX)
+    if (json_array_size(given) > MODEL_PARAMETERS_MAX)
         return 0; /* Validation rejects the list later. */
     json_t *all = json_array();
     int result = 0;
     for (size_t i = 0; i < json_array_size(given) && result == 0; i++) {
         const char *name = field_text(json_array_get(given, i), "name");
         if (field_find(known, "name", name) == NULL)
-            result = refuse_unknown(pipeline, name, error);
+            result = reject_unknown(pipeline, name, error);
         (void)json_array_append(all, json_array_get(given, i));
     }
     for (size_t i = 0; i < json_array_size(known) && result == 0; i++) {
@@ -62,7 +62,7 @@ static int fill_parameters(const json_t *pipeline, json_t *spec, struct error *e
     return result;
 }
 
-int spec_pipeline_fill(const json_t *pipeline, json_t *run, struct error *error)
+int model_pipeline_fill(const json_t *pipeline, json_t *run, struct error *error)
 {
     json_t *spec = json_object_get(run, "spec");
     if (fill_parameters(pipeline, spec, error) < 0)
@@ -79,21 +79,21 @@ int spec_pipeline_fill(const json_t *pipeline, json_t *run, struct error *error)
 
 /* ---- outputs */
 
-json_t *spec_pipeline_outputs(const char *text)
+json_t *model_pipeline_outputs(const char *text)
 {
-    json_t *outputs = spec_json_made(json_object());
+    json_t *outputs = model_json_require(json_object());
     /* Truncation may drop a partial UTF-8 character. */
-    bool is_cut = strlen(text) + 4 > SPEC_OUTPUTS_BYTES_MAX;
+    bool is_truncated = strlen(text) + 4 > MODEL_OUTPUTS_BYTES_MAX;
     while (*text != '\0') {
         size_t size = strcspn(text, "\n"), name_size = strcspn(text, "=\n");
-        bool whole = text[size] == '\n' || !is_cut;
+        bool whole = text[size] == '\n' || !is_truncated;
         if (name_size > 0 && name_size < size && whole) {
             char *name = mem_strndup(text, name_size);
             json_t *value = json_stringn(text + name_size + 1, size - name_size - 1);
             /* The node writes the digest first, and the step cannot override it. */
-            bool is_said = strcmp(name, SPEC_FILES_OUTPUT) == 0 &&
-                           json_object_get(outputs, SPEC_FILES_OUTPUT) != NULL;
-            if (is_said)
+            bool is_duplicate = strcmp(name, MODEL_FILES_OUTPUT) == 0 &&
+                                json_object_get(outputs, MODEL_FILES_OUTPUT) != NULL;
+            if (is_duplicate)
                 json_decref(value);
             else if (value != NULL)
                 (void)json_object_set_new(outputs, name, value);
@@ -117,20 +117,20 @@ static const char *value_of(void *context, const struct reference *reference)
     const struct values *values = context;
     const char *value = NULL;
     if (reference->step == NULL && field_find(values->grid, "name", reference->name) != NULL)
-        return reference_stays;
+        return reference_unexpanded;
     if (reference->step == NULL) {
         const json_t *parameter =
             field_find(field_at(values->run, "spec.parameters"), "name", reference->name);
-        value = spec_json_text(parameter, "value");
+        value = model_json_text(parameter, "value");
         if (value == NULL)
             (void)error_set(values->error, ERROR_INVALID, "unknown parameter '%.100s'",
                             reference->name);
         return value;
     }
-    value = spec_json_text(json_object_get(values->outputs, reference->step), reference->name);
+    value = model_json_text(json_object_get(values->outputs, reference->step), reference->name);
     if (value == NULL)
         (void)error_set(values->error, ERROR_INVALID,
-                        "step %.100s did not write '%.100s=...' to $" SPEC_OUTPUTS_VARIABLE,
+                        "step %.100s did not write '%.100s=...' to $" MODEL_OUTPUTS_VARIABLE,
                         reference->step, reference->name);
     return value;
 }
@@ -142,10 +142,10 @@ static int fail_growth(struct error *error)
                      REFERENCE_GROWTH_BYTES_MAX);
 }
 
-int spec_pipeline_wants(const json_t *run, const json_t *step, const json_t *outputs,
-                        bool *ret_wanted, struct error *error)
+int model_pipeline_should_run(const json_t *run, const json_t *step, const json_t *outputs,
+                              bool *ret_wanted, struct error *error)
 {
-    const char *when = spec_json_text(step, "when");
+    const char *when = model_json_text(step, "when");
     struct values values = {.run = run, .outputs = outputs, .error = error};
     struct condition condition;
     struct buf left, right;
@@ -160,8 +160,8 @@ int spec_pipeline_wants(const json_t *run, const json_t *step, const json_t *out
          !reference_expand(buf_text(&condition.right), false, value_of, &values, &right)))
         result = left.overflowed || right.overflowed ? fail_growth(error) : -1;
     if (result == 0)
-        result =
-            condition_holds(condition.sign, buf_text(&left), buf_text(&right), ret_wanted, error);
+        result = condition_evaluate(condition.sign, buf_text(&left), buf_text(&right), ret_wanted,
+                                    error);
     condition_fini(&condition);
     buf_fini(&left);
     buf_fini(&right);
@@ -175,32 +175,32 @@ static void add_variable(json_t *container, const char *name, const char *value)
 {
     json_t *env = json_object_get(container, "env");
     if (env == NULL) {
-        env = spec_json_made(json_array());
-        spec_json_put(container, "env", env);
+        env = model_json_require(json_array());
+        model_json_put(container, "env", env);
     }
     if (field_find(env, "name", name) == NULL)
-        spec_json_push(env, json_pack("{s:s, s:s}", "name", name, "value", value));
+        model_json_push(env, json_pack("{s:s, s:s}", "name", name, "value", value));
 }
 
 static json_t *template_of(const char *run, const json_t *step)
 {
-    json_t *template = spec_json_made(json_deep_copy(json_object_get(step, "template")));
+    json_t *template = model_json_require(json_deep_copy(json_object_get(step, "template")));
     json_t *containers = field_at(template, "spec.containers");
     json_t *metadata = json_object_get(template, "metadata");
     json_t *labels =
-        json_pack("{s:s, s:s}", SPEC_LABEL_RUN, run, SPEC_LABEL_STEP, field_text(step, "name"));
+        json_pack("{s:s, s:s}", MODEL_LABEL_RUN, run, MODEL_LABEL_STEP, field_text(step, "name"));
     for (size_t i = 0; i < json_array_size(containers); i++) {
         json_t *container = json_array_get(containers, i);
-        const char *path = spec_json_text(container, "terminationMessagePath");
+        const char *path = model_json_text(container, "terminationMessagePath");
         /* The termination message becomes the step's outputs. */
-        add_variable(container, SPEC_OUTPUTS_VARIABLE, path != NULL ? path : MESSAGE_PATH);
+        add_variable(container, MODEL_OUTPUTS_VARIABLE, path != NULL ? path : MESSAGE_PATH);
     }
     if (metadata == NULL) {
-        metadata = spec_json_made(json_object());
-        spec_json_put(template, "metadata", metadata);
+        metadata = model_json_require(json_object());
+        model_json_put(template, "metadata", metadata);
     }
     (void)json_object_update_missing(labels, json_object_get(metadata, "labels"));
-    spec_json_put(metadata, "labels", labels);
+    model_json_put(metadata, "labels", labels);
     return template;
 }
 
@@ -209,26 +209,26 @@ static void annotate(json_t *template, const char *key, const json_t *value)
     json_t *metadata = json_object_get(template, "metadata");
     json_t *annotations = json_object_get(metadata, "annotations");
     size_t size_bytes = 0;
-    char *text = spec_json_dump(value, &size_bytes);
+    char *text = model_json_dump(value, &size_bytes);
     if (annotations == NULL) {
-        annotations = spec_json_made(json_object());
-        spec_json_put(metadata, "annotations", annotations);
+        annotations = model_json_require(json_object());
+        model_json_put(metadata, "annotations", annotations);
     }
-    spec_json_put(annotations, key, json_string(text));
+    model_json_put(annotations, key, json_string(text));
     mem_free(text);
 }
 
 /* ---- files */
 
-void spec_files_image(const char *namespace_name, const char *digest,
-                      char ret_name[static SPEC_FILES_IMAGE_BYTES_MAX])
+void model_files_image(const char *namespace_name, const char *digest,
+                       char ret_name[static MODEL_FILES_IMAGE_BYTES_MAX])
 {
     const char *colon = strchr(digest, ':');
-    (void)snprintf(ret_name, SPEC_FILES_IMAGE_BYTES_MAX, SPEC_FILES_IMAGE "%s:%.64s",
+    (void)snprintf(ret_name, MODEL_FILES_IMAGE_BYTES_MAX, MODEL_FILES_IMAGE "%s:%.64s",
                    namespace_name, colon != NULL ? colon + 1 : digest);
 }
 
-static bool names_files_of(const json_t *step, const char *name)
+static bool uses_files_of(const json_t *step, const char *name)
 {
     const json_t *files = json_object_get(step, "files");
     for (size_t i = 0; i < json_array_size(files); i++)
@@ -238,11 +238,11 @@ static bool names_files_of(const json_t *step, const char *name)
 }
 
 /* Returns true if another step uses the files of step `name`. */
-static bool hands_on_files(const json_t *run, const char *name)
+static bool exports_files(const json_t *run, const char *name)
 {
     const json_t *steps = field_at(run, "spec.steps");
     for (size_t i = 0; i < json_array_size(steps); i++)
-        if (names_files_of(json_array_get(steps, i), name))
+        if (uses_files_of(json_array_get(steps, i), name))
             return true;
     return false;
 }
@@ -252,27 +252,28 @@ static void put_files(const struct values *values, const json_t *step, json_t *t
     const json_t *files = json_object_get(step, "files");
     const json_t *containers = field_at(template, "spec.containers");
     const char *name = field_text(step, "name");
-    json_t *annotation = spec_json_made(json_object()), *from = spec_json_made(json_object());
+    json_t *annotation = model_json_require(json_object()),
+           *from = model_json_require(json_object());
     for (size_t i = 0; i < json_array_size(files) && values->outputs != NULL; i++) {
         const char *other = json_text(json_array_get(files, i));
         const char *digest =
-            spec_json_text(json_object_get(values->outputs, other), SPEC_FILES_OUTPUT);
+            model_json_text(json_object_get(values->outputs, other), MODEL_FILES_OUTPUT);
         if (digest != NULL)
-            spec_json_put(from, other, json_string(digest));
+            model_json_put(from, other, json_string(digest));
         else
             (void)error_set(values->error, ERROR_INVALID, "step %.100s produced no files", other);
     }
     if (json_object_size(from) > 0)
-        spec_json_put(annotation, "from", json_incref(from));
-    if (hands_on_files(values->run, name)) {
-        char path[sizeof(SPEC_FILES_PATH) + 1 + SPEC_NAMESPACE_CHARS_MAX];
-        (void)snprintf(path, sizeof(path), SPEC_FILES_PATH "/%s", name);
+        model_json_put(annotation, "from", json_incref(from));
+    if (exports_files(values->run, name)) {
+        char path[sizeof(MODEL_FILES_PATH) + 1 + MODEL_NAMESPACE_CHARS_MAX];
+        (void)snprintf(path, sizeof(path), MODEL_FILES_PATH "/%s", name);
         for (size_t i = 0; i < json_array_size(containers); i++)
-            add_variable(json_array_get(containers, i), SPEC_FILES_VARIABLE, path);
-        spec_json_put(annotation, "to", json_string(name));
+            add_variable(json_array_get(containers, i), MODEL_FILES_VARIABLE, path);
+        model_json_put(annotation, "to", json_string(name));
     }
     if (json_object_size(annotation) > 0)
-        annotate(template, SPEC_ANNOTATION_FILES, annotation);
+        annotate(template, MODEL_ANNOTATION_FILES, annotation);
     json_decref(annotation);
     json_decref(from);
 }
@@ -280,16 +281,16 @@ static void put_files(const struct values *values, const json_t *step, json_t *t
 /* Turns the Job into an Indexed Job with one index per combination. */
 static void put_grid(const json_t *step, const json_t *grid, json_t *spec)
 {
-    json_int_t size = spec_grid_size(grid);
-    annotate(json_object_get(spec, "template"), SPEC_ANNOTATION_GRID, grid);
-    spec_json_put(spec, "completionMode", json_string("Indexed"));
-    spec_json_put(spec, "completions", json_integer(size));
-    spec_json_put(spec, "parallelism", json_integer(field_number(step, "parallelism", size)));
-    spec_json_put(spec, "backoffLimitPerIndex", json_integer(field_number(step, "retries", 0)));
+    json_int_t size = model_grid_size(grid);
+    annotate(json_object_get(spec, "template"), MODEL_ANNOTATION_GRID, grid);
+    model_json_put(spec, "completionMode", json_string("Indexed"));
+    model_json_put(spec, "completions", json_integer(size));
+    model_json_put(spec, "parallelism", json_integer(field_number(step, "parallelism", size)));
+    model_json_put(spec, "backoffLimitPerIndex", json_integer(field_number(step, "retries", 0)));
 }
 
-json_t *spec_pipeline_job(const json_t *run, const json_t *step, const json_t *outputs,
-                          struct error *error)
+json_t *model_pipeline_job(const json_t *run, const json_t *step, const json_t *outputs,
+                           struct error *error)
 {
     const char *run_name = field_text(run, "metadata.name"), *name = field_text(step, "name");
     struct error missing = ERROR_INIT;
@@ -308,23 +309,23 @@ json_t *spec_pipeline_job(const json_t *run, const json_t *step, const json_t *o
     if (grid != NULL)
         put_grid(step, grid, spec);
     else
-        spec_json_put(spec, "backoffLimit", json_integer(field_number(step, "retries", 0)));
-    return spec_json_made(json_pack("{s:s, s:s, s:{s:o, s:s, s:{s:s, s:s}}, s:o}", "apiVersion",
-                                    "batch/v1", "kind", "Job", "metadata", "name",
-                                    json_sprintf("%s-%s", run_name, name), "namespace",
-                                    field_text(run, "metadata.namespace"), "labels", SPEC_LABEL_RUN,
-                                    run_name, SPEC_LABEL_STEP, name, "spec", spec));
+        model_json_put(spec, "backoffLimit", json_integer(field_number(step, "retries", 0)));
+    return model_json_require(
+        json_pack("{s:s, s:s, s:{s:o, s:s, s:{s:s, s:s}}, s:o}", "apiVersion", "batch/v1", "kind",
+                  "Job", "metadata", "name", json_sprintf("%s-%s", run_name, name), "namespace",
+                  field_text(run, "metadata.namespace"), "labels", MODEL_LABEL_RUN, run_name,
+                  MODEL_LABEL_STEP, name, "spec", spec));
 }
 
-void spec_pipeline_digest(const json_t *job, const char *pipeline,
-                          char ret_digest[static SPEC_STEP_DIGEST_CHARS + 1])
+void model_pipeline_digest(const json_t *job, const char *pipeline,
+                           char ret_digest[static MODEL_STEP_DIGEST_CHARS + 1])
 {
-    json_t *spec = spec_json_made(json_deep_copy(json_object_get(job, "spec")));
+    json_t *spec = model_json_require(json_deep_copy(json_object_get(job, "spec")));
     json_t *labels = field_at(spec, "template.metadata.labels");
     size_t size_bytes = 0;
-    (void)json_object_set_new(labels, SPEC_LABEL_RUN, json_string(pipeline));
-    char *text = spec_json_dump(spec, &size_bytes);
-    (void)snprintf(ret_digest, SPEC_STEP_DIGEST_CHARS + 1, "%016llx%016llx",
+    (void)json_object_set_new(labels, MODEL_LABEL_RUN, json_string(pipeline));
+    char *text = model_json_dump(spec, &size_bytes);
+    (void)snprintf(ret_digest, MODEL_STEP_DIGEST_CHARS + 1, "%016llx%016llx",
                    (unsigned long long)hash64(text, size_bytes, 1),
                    (unsigned long long)hash64(text, size_bytes, 2));
     mem_free(text);

@@ -36,10 +36,10 @@ static void count_restarts(struct pod_state *state, const json_t *status, wall_m
 {
     wall_ms_t finished_wall_ms = 0;
     state->restarts += field_number(status, "restartCount", 0);
-    if (when_parse(field_text(status, "lastState.terminated.finishedAt"), &finished_wall_ms) &&
+    if (timestamp_parse(field_text(status, "lastState.terminated.finishedAt"), &finished_wall_ms) &&
         finished_wall_ms > *last_wall_ms && now_wall_ms >= finished_wall_ms) {
         *last_wall_ms = finished_wall_ms;
-        (void)when_format_duration(now_wall_ms - finished_wall_ms, state->restarted);
+        (void)duration_format(now_wall_ms - finished_wall_ms, state->restarted);
     }
 }
 
@@ -67,9 +67,9 @@ static bool take_init(struct pod_state *state, const json_t *pod, wall_ms_t now_
         const json_t *terminated = field_at(status, "state.terminated");
         const char *waiting = field_text(status, "state.waiting.reason");
         count_restarts(state, status, now_wall_ms, last_wall_ms);
-        bool runs_beside =
+        bool sidecar_started =
             take_sidecar(state, json_array_get(field_at(pod, "spec.initContainers"), i), status);
-        if (runs_beside || (terminated != NULL && field_number(terminated, "exitCode", 0) == 0))
+        if (sidecar_started || (terminated != NULL && field_number(terminated, "exitCode", 0) == 0))
             continue;
         if (terminated != NULL)
             set_terminated(state, "Init:", terminated);
@@ -109,16 +109,16 @@ static void take_containers(struct pod_state *state, const json_t *pod, wall_ms_
                    strcmp(field_condition(pod, "Ready"), "True") == 0 ? "Running" : "NotReady");
 }
 
-static void judge(struct pod_state *state, const char *phase, bool deleting)
+static void classify(struct pod_state *state, const char *phase, bool deleting)
 {
     static const char *const starting[] = {"Pending", "ContainerCreating", "PodInitializing"};
     bool all_ready = state->ready_count == state->containers_count;
-    state->well =
+    state->healthy =
         (strcmp(state->status, "Running") == 0 && all_ready) || strcmp(phase, "Succeeded") == 0;
     state->tone = TONE_BAD;
     if (deleting || strcmp(phase, "Succeeded") == 0)
         state->tone = TONE_DIM;
-    else if (state->well)
+    else if (state->healthy)
         state->tone = TONE_GOOD;
     else if (strcmp(state->status, "Running") == 0 || strncmp(state->status, "Init:", 5) == 0)
         state->tone = TONE_WARN;
@@ -145,7 +145,7 @@ void pod_state_of(const json_t *pod, wall_ms_t now_wall_ms, struct pod_state *re
         take_containers(ret_state, pod, now_wall_ms, &last_wall_ms);
     if (deleting && !ret_state->done)
         set_status(ret_state, "%s", strcmp(reason, "NodeLost") == 0 ? "Unknown" : "Terminating");
-    judge(ret_state, phase, deleting);
+    classify(ret_state, phase, deleting);
 }
 
 const char *pod_state_message(const json_t *pod)

@@ -36,53 +36,53 @@ enum rule {
 };
 
 static const struct {
-    enum spec_pod_security_level level; /* The lowest level that enforces it. */
-    uint32_t since;                     /* The minor version that introduced it. */
+    enum model_pod_security_level level; /* The lowest level that enforces it. */
+    uint32_t since;                      /* The minor version that introduced it. */
     const char *name;
-    const char *right;     /* How to fix a violation. */
+    const char *fix;       /* How to fix a violation. */
     const char *privilege; /* Its name for --forbid; NULL if nodes cannot forbid it. */
 } rules[RULES_COUNT] = {
-    [RULE_HOST_NETWORK] = {SPEC_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostNetwork",
+    [RULE_HOST_NETWORK] = {MODEL_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostNetwork",
                            "hostNetwork"},
-    [RULE_HOST_PID] = {SPEC_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostPID",
+    [RULE_HOST_PID] = {MODEL_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostPID",
                        "hostPID"},
-    [RULE_HOST_IPC] = {SPEC_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostIPC",
+    [RULE_HOST_IPC] = {MODEL_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostIPC",
                        "hostIPC"},
-    [RULE_PRIVILEGED] = {SPEC_POD_SECURITY_BASELINE, 0, "privileged", "remove the field",
+    [RULE_PRIVILEGED] = {MODEL_POD_SECURITY_BASELINE, 0, "privileged", "remove the field",
                          "privileged"},
-    [RULE_CAPABILITIES] = {SPEC_POD_SECURITY_BASELINE, 0, "non-default capabilities",
+    [RULE_CAPABILITIES] = {MODEL_POD_SECURITY_BASELINE, 0, "non-default capabilities",
                            "add only default capabilities", "capabilities"},
-    [RULE_HOST_PATH] = {SPEC_POD_SECURITY_BASELINE, 0, "hostPath volumes",
+    [RULE_HOST_PATH] = {MODEL_POD_SECURITY_BASELINE, 0, "hostPath volumes",
                         "use another volume type", "hostPath"},
-    [RULE_HOST_PORT] = {SPEC_POD_SECURITY_BASELINE, 0, "hostPort", "remove the field", "hostPort"},
-    [RULE_PROBE_HOST] = {SPEC_POD_SECURITY_BASELINE, 34, "probe or lifecycle host",
+    [RULE_HOST_PORT] = {MODEL_POD_SECURITY_BASELINE, 0, "hostPort", "remove the field", "hostPort"},
+    [RULE_PROBE_HOST] = {MODEL_POD_SECURITY_BASELINE, 34, "probe or lifecycle host",
                          "remove the field to use the pod's address", NULL},
-    [RULE_APP_ARMOR] = {SPEC_POD_SECURITY_BASELINE, 0, "forbidden AppArmor profile",
+    [RULE_APP_ARMOR] = {MODEL_POD_SECURITY_BASELINE, 0, "forbidden AppArmor profile",
                         "use RuntimeDefault or Localhost", NULL},
-    [RULE_SE_LINUX] = {SPEC_POD_SECURITY_BASELINE, 0, "seLinuxOptions",
+    [RULE_SE_LINUX] = {MODEL_POD_SECURITY_BASELINE, 0, "seLinuxOptions",
                        "remove user and role; type may be container_t, container_init_t, "
                        "container_kvm_t or container_engine_t",
                        NULL},
-    [RULE_PROC_MOUNT] = {SPEC_POD_SECURITY_BASELINE, 0, "procMount", "use Default", NULL},
-    [RULE_SECCOMP] = {SPEC_POD_SECURITY_BASELINE, 0, "seccompProfile",
+    [RULE_PROC_MOUNT] = {MODEL_POD_SECURITY_BASELINE, 0, "procMount", "use Default", NULL},
+    [RULE_SECCOMP] = {MODEL_POD_SECURITY_BASELINE, 0, "seccompProfile",
                       "use RuntimeDefault or Localhost", "seccomp"},
-    [RULE_SYSCTLS] = {SPEC_POD_SECURITY_BASELINE, 0, "forbidden sysctls", "use only safe sysctls",
+    [RULE_SYSCTLS] = {MODEL_POD_SECURITY_BASELINE, 0, "forbidden sysctls", "use only safe sysctls",
                       NULL},
-    [RULE_HOST_PROCESS] = {SPEC_POD_SECURITY_BASELINE, 0, "hostProcess", "remove the field", NULL},
-    [RULE_VOLUME_TYPES] = {SPEC_POD_SECURITY_RESTRICTED, 0, "restricted volume types",
+    [RULE_HOST_PROCESS] = {MODEL_POD_SECURITY_BASELINE, 0, "hostProcess", "remove the field", NULL},
+    [RULE_VOLUME_TYPES] = {MODEL_POD_SECURITY_RESTRICTED, 0, "restricted volume types",
                            "use configMap, csi, downwardAPI, emptyDir, ephemeral, "
                            "persistentVolumeClaim, projected or secret",
                            NULL},
-    [RULE_ESCALATION] = {SPEC_POD_SECURITY_RESTRICTED, 8, "allowPrivilegeEscalation != false",
+    [RULE_ESCALATION] = {MODEL_POD_SECURITY_RESTRICTED, 8, "allowPrivilegeEscalation != false",
                          "set it to false", NULL},
-    [RULE_DROP_ALL] = {SPEC_POD_SECURITY_RESTRICTED, 22, "unrestricted capabilities",
+    [RULE_DROP_ALL] = {MODEL_POD_SECURITY_RESTRICTED, 22, "unrestricted capabilities",
                        "drop ALL, and add at most NET_BIND_SERVICE", NULL},
-    [RULE_NON_ROOT] = {SPEC_POD_SECURITY_RESTRICTED, 0, "runAsNonRoot != true",
+    [RULE_NON_ROOT] = {MODEL_POD_SECURITY_RESTRICTED, 0, "runAsNonRoot != true",
                        "set it to true for the container or the pod", NULL},
-    [RULE_USER_ROOT] = {SPEC_POD_SECURITY_RESTRICTED, 23, "runAsUser=0", "use a non-root user",
+    [RULE_USER_ROOT] = {MODEL_POD_SECURITY_RESTRICTED, 23, "runAsUser=0", "use a non-root user",
                         NULL},
     [RULE_SECCOMP_REQUIRED] =
-        {SPEC_POD_SECURITY_RESTRICTED, 19, "seccompProfile",
+        {MODEL_POD_SECURITY_RESTRICTED, 19, "seccompProfile",
          "set its type to RuntimeDefault or Localhost for the container or the pod", NULL},
 };
 
@@ -90,95 +90,96 @@ static const struct {
 
 struct walk {
     /* NULL if only `privileges` is needed. */
-    struct spec_checker *checker;
-    const struct spec_pod_security *security;
+    struct model_checker *checker;
+    const struct model_pod_security *security;
     bool warning;
     size_t count;
-    spec_privileges_t privileges;
+    model_privileges_t privileges;
 };
 
-static void violate(struct walk *walk, enum rule rule, const struct spec_path *path)
+static void violate(struct walk *walk, enum rule rule, const struct model_path *path)
 {
     if (rules[rule].privilege != NULL)
-        walk->privileges |= (spec_privileges_t)1 << rule;
+        walk->privileges |= (model_privileges_t)1 << rule;
     if (walk->checker == NULL || walk->security->level < rules[rule].level ||
         walk->security->minor < rules[rule].since)
         return;
     struct buf level = BUF_INIT;
-    spec_pod_security_format(walk->security, &level);
+    model_pod_security_format(walk->security, &level);
     walk->count++;
     if (walk->warning)
-        spec_check_warn(walk->checker, path, "would violate PodSecurity \"%s\": %s; %s",
-                        buf_text(&level), rules[rule].name, rules[rule].right);
+        model_check_warn(walk->checker, path, "would violate PodSecurity \"%s\": %s; %s",
+                         buf_text(&level), rules[rule].name, rules[rule].fix);
     else
-        spec_check_report(walk->checker, path, SPEC_REASON_FORBIDDEN,
-                          "violates PodSecurity \"%s\": %s; %s", buf_text(&level), rules[rule].name,
-                          rules[rule].right);
+        model_check_report(walk->checker, path, MODEL_REASON_FORBIDDEN,
+                           "violates PodSecurity \"%s\": %s; %s", buf_text(&level),
+                           rules[rule].name, rules[rule].fix);
     buf_fini(&level);
 }
 
-bool spec_is_one_of(const char *text, const char *const *texts)
+bool model_is_one_of(const char *text, const char *const *strings)
 {
-    for (; *texts != NULL; texts++)
-        if (strcmp(*texts, text) == 0)
+    for (; *strings != NULL; strings++)
+        if (strcmp(*strings, text) == 0)
             return true;
     return false;
 }
 
 static void forbid_true(struct walk *walk, enum rule rule, const json_t *object, const char *key,
-                        const struct spec_path *path)
+                        const struct model_path *path)
 {
     if (json_is_true(json_object_get(object, key)))
-        violate(walk, rule, SPEC_PATH_KEY(path, key));
+        violate(walk, rule, MODEL_PATH_KEY(path, key));
 }
 
 /* ---- pod and container securityContext */
 
-static void check_se_linux(struct walk *walk, const json_t *security, const struct spec_path *path)
+static void check_se_linux(struct walk *walk, const json_t *security, const struct model_path *path)
 {
     static const char *const types[] = {
         "", "container_t", "container_init_t", "container_kvm_t", "container_engine_t", NULL};
     const json_t *options = json_object_get(security, "seLinuxOptions");
-    const char *type = spec_json_text(options, "type");
-    const char *user = spec_json_text(options, "user");
-    const char *role = spec_json_text(options, "role");
-    if ((type != NULL && !spec_is_one_of(type, types)) || (user != NULL && user[0] != '\0') ||
+    const char *type = model_json_text(options, "type");
+    const char *user = model_json_text(options, "user");
+    const char *role = model_json_text(options, "role");
+    if ((type != NULL && !model_is_one_of(type, types)) || (user != NULL && user[0] != '\0') ||
         (role != NULL && role[0] != '\0'))
-        violate(walk, RULE_SE_LINUX, SPEC_PATH_KEY(path, "seLinuxOptions"));
+        violate(walk, RULE_SE_LINUX, MODEL_PATH_KEY(path, "seLinuxOptions"));
 }
 
-static void check_security(struct walk *walk, const json_t *security, const struct spec_path *path)
+static void check_security(struct walk *walk, const json_t *security, const struct model_path *path)
 {
     static const char *const profiles[] = {"RuntimeDefault", "Localhost", NULL};
     static const struct {
         const char *key;
         enum rule rule;
     } kinds[] = {{"seccompProfile", RULE_SECCOMP}, {"appArmorProfile", RULE_APP_ARMOR}};
-    for (size_t i = 0; i < SPEC_COUNT(kinds); i++) {
-        const char *type = spec_json_text(json_object_get(security, kinds[i].key), "type");
-        if (type != NULL && !spec_is_one_of(type, profiles))
-            violate(walk, kinds[i].rule, SPEC_PATH_KEY(SPEC_PATH_KEY(path, kinds[i].key), "type"));
+    for (size_t i = 0; i < MODEL_COUNT(kinds); i++) {
+        const char *type = model_json_text(json_object_get(security, kinds[i].key), "type");
+        if (type != NULL && !model_is_one_of(type, profiles))
+            violate(walk, kinds[i].rule,
+                    MODEL_PATH_KEY(MODEL_PATH_KEY(path, kinds[i].key), "type"));
     }
     check_se_linux(walk, security, path);
     forbid_true(walk, RULE_HOST_PROCESS, json_object_get(security, "windowsOptions"), "hostProcess",
-                SPEC_PATH_KEY(path, "windowsOptions"));
+                MODEL_PATH_KEY(path, "windowsOptions"));
 }
 
 /* ---- containers */
 
 static void check_added(struct walk *walk, enum rule rule, const json_t *capabilities,
-                        const char *const *allowed, const struct spec_path *path)
+                        const char *const *allowed, const struct model_path *path)
 {
     const json_t *added = json_object_get(capabilities, "add");
     for (size_t i = 0; i < json_array_size(added); i++) {
         const char *name = json_string_value(json_array_get(added, i));
-        if (name != NULL && !spec_is_one_of(name, allowed))
-            violate(walk, rule, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "add"), i));
+        if (name != NULL && !model_is_one_of(name, allowed))
+            violate(walk, rule, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "add"), i));
     }
 }
 
 static void check_capabilities(struct walk *walk, const json_t *security,
-                               const struct spec_path *path)
+                               const struct model_path *path)
 {
     static const char *const usual[] = {
         "AUDIT_WRITE",      "CHOWN",   "DAC_OVERRIDE", "FOWNER",  "FSETID", "KILL",       "MKNOD",
@@ -186,7 +187,7 @@ static void check_capabilities(struct walk *walk, const json_t *security,
     static const char *const harmless[] = {"NET_BIND_SERVICE", NULL};
     const json_t *capabilities = json_object_get(security, "capabilities");
     const json_t *dropped = json_object_get(capabilities, "drop");
-    const struct spec_path *at = SPEC_PATH_KEY(path, "capabilities");
+    const struct model_path *at = MODEL_PATH_KEY(path, "capabilities");
     bool drops_all = false;
     check_added(walk, RULE_CAPABILITIES, capabilities, usual, at);
     check_added(walk, RULE_DROP_ALL, capabilities, harmless, at);
@@ -195,73 +196,73 @@ static void check_capabilities(struct walk *walk, const json_t *security,
         drops_all = drops_all || (name != NULL && strcmp(name, "ALL") == 0);
     }
     if (!drops_all)
-        violate(walk, RULE_DROP_ALL, SPEC_PATH_KEY(at, "drop"));
+        violate(walk, RULE_DROP_ALL, MODEL_PATH_KEY(at, "drop"));
 }
 
-static void check_ports(struct walk *walk, const json_t *container, const struct spec_path *path)
+static void check_ports(struct walk *walk, const json_t *container, const struct model_path *path)
 {
     const json_t *ports = json_object_get(container, "ports");
     for (size_t i = 0; i < json_array_size(ports); i++)
         if (json_integer_value(json_object_get(json_array_get(ports, i), "hostPort")) != 0)
             violate(walk, RULE_HOST_PORT,
-                    SPEC_PATH_KEY(SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "ports"), i), "hostPort"));
+                    MODEL_PATH_KEY(MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "ports"), i), "hostPort"));
 }
 
 static void check_hosts(struct walk *walk, const json_t *handlers, const char *handler,
-                        const struct spec_path *path)
+                        const struct model_path *path)
 {
     static const char *const actions[] = {"httpGet", "tcpSocket"};
-    const struct spec_path *at = SPEC_PATH_KEY(path, handler);
-    for (size_t i = 0; i < SPEC_COUNT(actions); i++) {
+    const struct model_path *at = MODEL_PATH_KEY(path, handler);
+    for (size_t i = 0; i < MODEL_COUNT(actions); i++) {
         const json_t *action = json_object_get(json_object_get(handlers, handler), actions[i]);
-        const char *host = spec_json_text(action, "host");
+        const char *host = model_json_text(action, "host");
         if (host != NULL && host[0] != '\0')
-            violate(walk, RULE_PROBE_HOST, SPEC_PATH_KEY(SPEC_PATH_KEY(at, actions[i]), "host"));
+            violate(walk, RULE_PROBE_HOST, MODEL_PATH_KEY(MODEL_PATH_KEY(at, actions[i]), "host"));
     }
 }
 
 /* Checks the settings that the restricted level requires on the container or the pod. */
 static void check_required(struct walk *walk, const json_t *pod_security, const json_t *security,
-                           const struct spec_path *path)
+                           const struct model_path *path)
 {
     const json_t *non_root = json_object_get(security, "runAsNonRoot");
     if (non_root == NULL)
         non_root = json_object_get(pod_security, "runAsNonRoot");
     if (!json_is_true(non_root))
-        violate(walk, RULE_NON_ROOT, SPEC_PATH_KEY(path, "runAsNonRoot"));
+        violate(walk, RULE_NON_ROOT, MODEL_PATH_KEY(path, "runAsNonRoot"));
     if (json_object_get(security, "seccompProfile") == NULL &&
         json_object_get(pod_security, "seccompProfile") == NULL)
-        violate(walk, RULE_SECCOMP_REQUIRED, SPEC_PATH_KEY(path, "seccompProfile"));
+        violate(walk, RULE_SECCOMP_REQUIRED, MODEL_PATH_KEY(path, "seccompProfile"));
     if (!json_is_false(json_object_get(security, "allowPrivilegeEscalation")))
-        violate(walk, RULE_ESCALATION, SPEC_PATH_KEY(path, "allowPrivilegeEscalation"));
+        violate(walk, RULE_ESCALATION, MODEL_PATH_KEY(path, "allowPrivilegeEscalation"));
 }
 
 /* Only an explicit runAsUser of 0 is a violation. */
-static void check_user(struct walk *walk, const json_t *security, const struct spec_path *path)
+static void check_user(struct walk *walk, const json_t *security, const struct model_path *path)
 {
     const json_t *user = json_object_get(security, "runAsUser");
     if (json_is_integer(user) && json_integer_value(user) == 0)
-        violate(walk, RULE_USER_ROOT, SPEC_PATH_KEY(path, "runAsUser"));
+        violate(walk, RULE_USER_ROOT, MODEL_PATH_KEY(path, "runAsUser"));
 }
 
 static void check_container(struct walk *walk, const json_t *pod_security, const json_t *container,
-                            const struct spec_path *path)
+                            const struct model_path *path)
 {
     static const char *const probes[] = {"livenessProbe", "readinessProbe", "startupProbe"};
     static const char *const hooks[] = {"postStart", "preStop"};
     const json_t *security = json_object_get(container, "securityContext");
-    const struct spec_path *at = SPEC_PATH_KEY(path, "securityContext");
-    const char *proc = spec_json_text(security, "procMount");
+    const struct model_path *at = MODEL_PATH_KEY(path, "securityContext");
+    const char *proc = model_json_text(security, "procMount");
     forbid_true(walk, RULE_PRIVILEGED, security, "privileged", at);
     check_capabilities(walk, security, at);
     check_ports(walk, container, path);
-    for (size_t i = 0; i < SPEC_COUNT(probes); i++)
+    for (size_t i = 0; i < MODEL_COUNT(probes); i++)
         check_hosts(walk, container, probes[i], path);
-    for (size_t i = 0; i < SPEC_COUNT(hooks); i++)
+    for (size_t i = 0; i < MODEL_COUNT(hooks); i++)
         check_hosts(walk, json_object_get(container, "lifecycle"), hooks[i],
-                    SPEC_PATH_KEY(path, "lifecycle"));
+                    MODEL_PATH_KEY(path, "lifecycle"));
     if (proc != NULL && strcmp(proc, "Default") != 0)
-        violate(walk, RULE_PROC_MOUNT, SPEC_PATH_KEY(at, "procMount"));
+        violate(walk, RULE_PROC_MOUNT, MODEL_PATH_KEY(at, "procMount"));
     check_security(walk, security, at);
     check_required(walk, pod_security, security, at);
     check_user(walk, security, at);
@@ -269,7 +270,7 @@ static void check_container(struct walk *walk, const json_t *pod_security, const
 
 /* ---- pods */
 
-static void check_volumes(struct walk *walk, const json_t *spec, const struct spec_path *path)
+static void check_volumes(struct walk *walk, const json_t *spec, const struct model_path *path)
 {
     static const char *const kinds[] = {"name",        "configMap", "csi",
                                         "downwardAPI", "emptyDir",  "ephemeral",
@@ -277,20 +278,20 @@ static void check_volumes(struct walk *walk, const json_t *spec, const struct sp
                                         "image",       NULL};
     json_t *volumes = json_object_get(spec, "volumes");
     for (size_t i = 0; i < json_array_size(volumes); i++) {
-        const struct spec_path *at = SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "volumes"), i);
+        const struct model_path *at = MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "volumes"), i);
         const char *kind;
         json_t *source;
         json_object_foreach(json_array_get(volumes, i), kind, source)
         {
             if (strcmp(kind, "hostPath") == 0)
-                violate(walk, RULE_HOST_PATH, SPEC_PATH_KEY(at, kind));
-            if (!spec_is_one_of(kind, kinds))
-                violate(walk, RULE_VOLUME_TYPES, SPEC_PATH_KEY(at, kind));
+                violate(walk, RULE_HOST_PATH, MODEL_PATH_KEY(at, kind));
+            if (!model_is_one_of(kind, kinds))
+                violate(walk, RULE_VOLUME_TYPES, MODEL_PATH_KEY(at, kind));
         }
     }
 }
 
-static void check_sysctls(struct walk *walk, const json_t *security, const struct spec_path *path)
+static void check_sysctls(struct walk *walk, const json_t *security, const struct model_path *path)
 {
     /* The safe sysctls of Kubernetes 1.0, 1.27, 1.29 and 1.32. */
     static const char *const safe[] = {"kernel.shm_rmid_forced",
@@ -308,17 +309,17 @@ static void check_sysctls(struct walk *walk, const json_t *security, const struc
                                        NULL};
     const json_t *sysctls = json_object_get(security, "sysctls");
     for (size_t i = 0; i < json_array_size(sysctls); i++) {
-        const char *name = spec_json_text(json_array_get(sysctls, i), "name");
-        if (name == NULL || !spec_is_one_of(name, safe))
-            violate(walk, RULE_SYSCTLS, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "sysctls"), i));
+        const char *name = model_json_text(json_array_get(sysctls, i), "name");
+        if (name == NULL || !model_is_one_of(name, safe))
+            violate(walk, RULE_SYSCTLS, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "sysctls"), i));
     }
 }
 
 /* Older manifests select an AppArmor profile by annotation. */
-static void check_annotations(struct walk *walk, const json_t *pod, const struct spec_path *path)
+static void check_annotations(struct walk *walk, const json_t *pod, const struct model_path *path)
 {
     static const char prefix[] = "container.apparmor.security.beta.kubernetes.io/";
-    const struct spec_path *at = SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "annotations");
+    const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations");
     json_t *annotations = json_object_get(json_object_get(pod, "metadata"), "annotations");
     const char *key;
     json_t *value;
@@ -328,16 +329,16 @@ static void check_annotations(struct walk *walk, const json_t *pod, const struct
         if (strncmp(key, prefix, sizeof(prefix) - 1) == 0 && profile != NULL &&
             profile[0] != '\0' && strcmp(profile, "runtime/default") != 0 &&
             strncmp(profile, "localhost/", 10) != 0)
-            violate(walk, RULE_APP_ARMOR, SPEC_PATH_MAP_KEY(at, key));
+            violate(walk, RULE_APP_ARMOR, MODEL_PATH_MAP_KEY(at, key));
     }
 }
 
-static void check_pod(struct walk *walk, const json_t *pod, const struct spec_path *spec_path)
+static void check_pod(struct walk *walk, const json_t *pod, const struct model_path *spec_path)
 {
     static const char *const lists[] = {"initContainers", "containers", "ephemeralContainers"};
     const json_t *spec = json_object_get(pod, "spec");
     const json_t *security = json_object_get(spec, "securityContext");
-    const struct spec_path *at = SPEC_PATH_KEY(spec_path, "securityContext");
+    const struct model_path *at = MODEL_PATH_KEY(spec_path, "securityContext");
     forbid_true(walk, RULE_HOST_NETWORK, spec, "hostNetwork", spec_path);
     forbid_true(walk, RULE_HOST_PID, spec, "hostPID", spec_path);
     forbid_true(walk, RULE_HOST_IPC, spec, "hostIPC", spec_path);
@@ -346,31 +347,31 @@ static void check_pod(struct walk *walk, const json_t *pod, const struct spec_pa
     check_user(walk, security, at);
     check_annotations(walk, pod, spec_path->parent);
     check_volumes(walk, spec, spec_path);
-    for (size_t l = 0; l < SPEC_COUNT(lists); l++) {
+    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
         const json_t *list = json_object_get(spec, lists[l]);
         for (size_t i = 0; i < json_array_size(list); i++)
             check_container(walk, security, json_array_get(list, i),
-                            SPEC_PATH_INDEX(SPEC_PATH_KEY(spec_path, lists[l]), i));
+                            MODEL_PATH_INDEX(MODEL_PATH_KEY(spec_path, lists[l]), i));
     }
 }
 
-size_t spec_pod_security_check(struct bytes canonical, const struct spec_pod_security *security,
-                               bool warning, struct spec_issues *issues)
+size_t model_pod_security_check(struct bytes canonical, const struct model_pod_security *security,
+                                bool warning, struct model_issues *issues)
 {
-    if (security->level == SPEC_POD_SECURITY_PRIVILEGED)
+    if (security->level == MODEL_POD_SECURITY_PRIVILEGED)
         return 0;
-    spec_json_prepare();
-    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
-    const char *api_version = spec_json_text(root, "apiVersion");
-    const char *kind = spec_json_text(root, "kind");
-    const struct spec_kind_info *info =
-        api_version != NULL && kind != NULL ? spec_kind_find_api(api_version, kind) : NULL;
-    struct spec_checker checker;
+    model_json_prepare();
+    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    const char *api_version = model_json_text(root, "apiVersion");
+    const char *kind = model_json_text(root, "kind");
+    const struct model_kind_info *info =
+        api_version != NULL && kind != NULL ? model_kind_find_api(api_version, kind) : NULL;
+    struct model_checker checker;
     struct walk walk = {.checker = &checker, .security = security, .warning = warning};
-    spec_checker_init(&checker, NULL, NULL, 0, issues);
+    model_checker_init(&checker, NULL, NULL, 0, issues);
     if (info != NULL && info->pod_keys != NULL) {
-        struct spec_path parts[SPEC_POD_KEYS_MAX + 2];
-        check_pod(&walk, spec_pod_template(info, root), spec_check_pod_path(info, parts));
+        struct model_path parts[MODEL_POD_KEYS_MAX + 2];
+        check_pod(&walk, model_pod_template(info, root), model_check_pod_path(info, parts));
     }
     json_decref(root);
     return walk.count;
@@ -378,37 +379,37 @@ size_t spec_pod_security_check(struct bytes canonical, const struct spec_pod_sec
 
 /* ---- privileges */
 
-spec_privileges_t spec_pod_privileges(const json_t *pod)
+model_privileges_t model_pod_privileges(const json_t *pod)
 {
     /* Privileges that imply others. */
     static const struct {
-        enum rule asked, implied;
+        enum rule requested, implied;
     } implications[] = {{RULE_HOST_NETWORK, RULE_HOST_PORT},
                         {RULE_PRIVILEGED, RULE_CAPABILITIES},
                         {RULE_PRIVILEGED, RULE_SECCOMP}};
     struct walk walk = {.checker = NULL};
-    check_pod(&walk, pod, SPEC_PATH_KEY(SPEC_PATH_ROOT, "spec"));
-    for (size_t i = 0; i < SPEC_COUNT(implications); i++)
-        if ((walk.privileges >> implications[i].asked & 1) != 0)
-            walk.privileges |= (spec_privileges_t)1 << implications[i].implied;
+    check_pod(&walk, pod, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
+    for (size_t i = 0; i < MODEL_COUNT(implications); i++)
+        if ((walk.privileges >> implications[i].requested & 1) != 0)
+            walk.privileges |= (model_privileges_t)1 << implications[i].implied;
     return walk.privileges;
 }
 
 /* Returns the pod or pod template of an object of any kind, or NULL. */
 static const json_t *pod_of(json_t *root)
 {
-    const char *api_version = spec_json_text(root, "apiVersion");
-    const char *kind = spec_json_text(root, "kind");
-    const struct spec_kind_info *info =
-        api_version != NULL && kind != NULL ? spec_kind_find_api(api_version, kind) : NULL;
-    return info != NULL && info->pod_keys != NULL ? spec_pod_template(info, root) : NULL;
+    const char *api_version = model_json_text(root, "apiVersion");
+    const char *kind = model_json_text(root, "kind");
+    const struct model_kind_info *info =
+        api_version != NULL && kind != NULL ? model_kind_find_api(api_version, kind) : NULL;
+    return info != NULL && info->pod_keys != NULL ? model_pod_template(info, root) : NULL;
 }
 
-spec_privileges_t spec_privileges_of(struct bytes canonical)
+model_privileges_t model_privileges_of(struct bytes canonical)
 {
-    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
     const json_t *pod = pod_of(root);
-    spec_privileges_t privileges = pod != NULL ? spec_pod_privileges(pod) : 0;
+    model_privileges_t privileges = pod != NULL ? model_pod_privileges(pod) : 0;
     json_decref(root);
     return privileges;
 }
@@ -422,22 +423,22 @@ static bool has_nfs_volume(const json_t *spec)
     return false;
 }
 
-bool spec_needs_administrator(struct bytes canonical, struct buf *reason)
+bool model_needs_administrator(struct bytes canonical, struct buf *reason)
 {
-    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
     const json_t *pod = pod_of(root), *spec = json_object_get(pod, "spec");
-    const char *priority = spec_json_text(spec, "priorityClassName");
-    spec_privileges_t privileges =
-        pod != NULL ? spec_pod_privileges(pod) & ~((spec_privileges_t)1 << RULE_HOST_PORT) : 0;
+    const char *priority = model_json_text(spec, "priorityClassName");
+    model_privileges_t privileges =
+        pod != NULL ? model_pod_privileges(pod) & ~((model_privileges_t)1 << RULE_HOST_PORT) : 0;
     bool needs = true;
     if (privileges != 0)
         buf_printf(reason, "its pods use %s, which gives root access to the node",
-                   spec_privilege_name(privileges));
+                   model_privilege_name(privileges));
     else if (has_nfs_volume(spec))
         buf_append_text(reason, "its pods have an nfs volume, which the node mounts as root (claim "
                                 "a PersistentVolume that an administrator created instead)");
     else if (priority != NULL &&
-             spec_priority_builtin_find(priority) < SPEC_PRIORITY_BUILTINS_COUNT)
+             model_priority_builtin_find(priority) < MODEL_PRIORITY_BUILTINS_COUNT)
         buf_printf(reason, "the PriorityClass %s is reserved for the system (use another class)",
                    priority);
     else
@@ -446,20 +447,20 @@ bool spec_needs_administrator(struct bytes canonical, struct buf *reason)
     return needs;
 }
 
-spec_privileges_t spec_privilege_find(const char *name)
+model_privileges_t model_privilege_find(const char *name)
 {
-    spec_privileges_t all = 0;
+    model_privileges_t all = 0;
     for (int i = 0; i < RULES_COUNT; i++) {
         if (rules[i].privilege == NULL)
             continue;
-        all |= (spec_privileges_t)1 << i;
+        all |= (model_privileges_t)1 << i;
         if (strcmp(rules[i].privilege, name) == 0)
-            return (spec_privileges_t)1 << i;
+            return (model_privileges_t)1 << i;
     }
     return strcmp(name, "all") == 0 ? all : 0;
 }
 
-const char *spec_privilege_name(spec_privileges_t privileges)
+const char *model_privilege_name(model_privileges_t privileges)
 {
     for (int i = 0; i < RULES_COUNT; i++)
         if ((privileges >> i & 1) != 0 && rules[i].privilege != NULL)
@@ -467,7 +468,7 @@ const char *spec_privilege_name(spec_privileges_t privileges)
     return "";
 }
 
-void spec_privileges_list(struct buf *text)
+void model_privileges_list(struct buf *text)
 {
     for (int i = 0; i < RULES_COUNT; i++)
         if (rules[i].privilege != NULL)

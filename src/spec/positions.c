@@ -4,30 +4,30 @@
 
 #include "base/memory.h"
 
-struct spec_positions *spec_positions_new(void)
+struct model_positions *model_positions_new(void)
 {
-    return MEM_NEW(struct spec_positions);
+    return MEM_NEW(struct model_positions);
 }
 
-void spec_positions_free(struct spec_positions *positions)
+void model_positions_free(struct model_positions *positions)
 {
     if (positions == NULL)
         return;
     mem_free(positions->nodes);
     mem_free(positions->children);
-    spec_arena_free(positions->keys.chunks);
+    model_arena_free(positions->keys.chunks);
     mem_free(positions);
 }
 
-uint32_t spec_positions_add(struct spec_positions *positions, struct spec_position at)
+uint32_t model_positions_add(struct model_positions *positions, struct model_position at)
 {
     MEM_GROW(positions->nodes, positions->nodes_count, positions->nodes_capacity);
-    positions->nodes[positions->nodes_count] = (struct spec_position_node){.at = at};
+    positions->nodes[positions->nodes_count] = (struct model_position_node){.at = at};
     return (uint32_t)positions->nodes_count++;
 }
 
-void spec_positions_set_children(struct spec_positions *positions, uint32_t node,
-                                 const struct spec_position_child *children, size_t count)
+void model_positions_set_children(struct model_positions *positions, uint32_t node,
+                                  const struct model_position_child *children, size_t count)
 {
     positions->nodes[node].children_first = (uint32_t)positions->children_count;
     positions->nodes[node].children_count = (uint32_t)count;
@@ -37,13 +37,14 @@ void spec_positions_set_children(struct spec_positions *positions, uint32_t node
     }
 }
 
-const struct spec_position_child *spec_positions_child(const struct spec_positions *positions,
-                                                       uint32_t node, const char *key, size_t index)
+const struct model_position_child *model_positions_child(const struct model_positions *positions,
+                                                         uint32_t node, const char *key,
+                                                         size_t index)
 {
-    const struct spec_position_node *parent = &positions->nodes[node];
+    const struct model_position_node *parent = &positions->nodes[node];
     if (parent->children_count == 0)
         return NULL;
-    const struct spec_position_child *children = positions->children + parent->children_first;
+    const struct model_position_child *children = positions->children + parent->children_first;
     if (key == NULL)
         return index < parent->children_count ? &children[index] : NULL;
     for (size_t i = 0; i < parent->children_count; i++)
@@ -54,8 +55,8 @@ const struct spec_position_child *spec_positions_child(const struct spec_positio
 
 /* Follows `path` from the root. Returns false if a component is missing, leaving `at` at the
  * nearest ancestor. */
-static bool follow(const struct spec_positions *positions, uint32_t root,
-                   const struct spec_path *path, uint32_t *node, struct spec_position *at)
+static bool follow(const struct model_positions *positions, uint32_t root,
+                   const struct model_path *path, uint32_t *node, struct model_position *at)
 {
     if (path->parent == NULL) {
         *node = root;
@@ -64,8 +65,8 @@ static bool follow(const struct spec_positions *positions, uint32_t root,
     }
     if (!follow(positions, root, path->parent, node, at))
         return false;
-    const struct spec_position_child *child =
-        spec_positions_child(positions, *node, path->key, path->index);
+    const struct model_position_child *child =
+        model_positions_child(positions, *node, path->key, path->index);
     if (child == NULL)
         return false;
     *node = child->node;
@@ -73,33 +74,33 @@ static bool follow(const struct spec_positions *positions, uint32_t root,
     return true;
 }
 
-struct spec_position spec_documents_locate(const struct spec_documents *documents,
-                                           const struct spec_document *document,
-                                           const struct spec_path *path)
+struct model_position model_documents_locate(const struct model_documents *documents,
+                                             const struct model_document *document,
+                                             const struct model_path *path)
 {
-    struct spec_position at = {0, 0};
+    struct model_position at = {0, 0};
     uint32_t node = 0;
     if (documents->positions != NULL)
         (void)follow(documents->positions, document->root, path, &node, &at);
     return at;
 }
 
-const char *spec_documents_source(const struct spec_documents *documents,
-                                  const struct spec_document *document,
-                                  const struct spec_path *path)
+const char *model_documents_source(const struct model_documents *documents,
+                                   const struct model_document *document,
+                                   const struct model_path *path)
 {
-    struct spec_position at = {0, 0};
+    struct model_position at = {0, 0};
     uint32_t node = 0;
     bool found = documents->positions != NULL &&
                  follow(documents->positions, document->root, path, &node, &at);
     return found ? documents->positions->nodes[node].source : NULL;
 }
 
-void spec_path_format(const struct spec_path *path, struct buf *text)
+void model_path_format(const struct model_path *path, struct buf *text)
 {
     if (path->parent == NULL)
         return;
-    spec_path_format(path->parent, text);
+    model_path_format(path->parent, text);
     if (path->key == NULL)
         buf_printf(text, "[%zu]", path->index);
     else if (path->map_key)

@@ -5,8 +5,8 @@
 #include "arena.h"
 #include "spec/document.h"
 
-struct spec_position_node {
-    struct spec_position at;
+struct model_position_node {
+    struct model_position at;
     const char *source; /* The original spelling of a number or boolean, or NULL. */
     uint32_t children_first;
     uint32_t children_count;
@@ -16,30 +16,30 @@ struct spec_position_node {
     size_t text_bytes;
 };
 
-struct spec_position_child {
-    const char *key;         /* NULL in lists. */
-    struct spec_position at; /* Position of the key or list item. */
+struct model_position_child {
+    const char *key;          /* NULL in lists. */
+    struct model_position at; /* Position of the key or list item. */
     uint32_t node;
 };
 
 /* Invariant: child ranges lie within `children`, and every node index is below `nodes_count`. */
-struct spec_positions {
-    struct spec_position_node *nodes;
+struct model_positions {
+    struct model_position_node *nodes;
     size_t nodes_count, nodes_capacity;
-    struct spec_position_child *children;
+    struct model_position_child *children;
     size_t children_count, children_capacity;
-    struct spec_arena keys;
+    struct model_arena keys;
 };
 
-struct spec_positions *spec_positions_new(void);
-void spec_positions_free(struct spec_positions *positions);
-uint32_t spec_positions_add(struct spec_positions *positions, struct spec_position at);
+struct model_positions *model_positions_new(void);
+void model_positions_free(struct model_positions *positions);
+uint32_t model_positions_add(struct model_positions *positions, struct model_position at);
 /* Copies `children` as the children of `node`. */
-void spec_positions_set_children(struct spec_positions *positions, uint32_t node,
-                                 const struct spec_position_child *children, size_t count);
+void model_positions_set_children(struct model_positions *positions, uint32_t node,
+                                  const struct model_position_child *children, size_t count);
 /* Returns the child under `key`, or at `index` if `key` is NULL. Returns NULL if there is none. */
-const struct spec_position_child *spec_positions_child(const struct spec_positions *positions,
-                                                       uint32_t node, const char *key,
-                                                       size_t index);
+const struct model_position_child *model_positions_child(const struct model_positions *positions,
+                                                         uint32_t node, const char *key,
+                                                         size_t index);
 
 #endif

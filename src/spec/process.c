@@ -31,14 +31,14 @@ static int compare_variables(const struct variable *a, const struct variable *b)
 TREE_GENERATE(variables, variable, link, compare_variables)
 
 struct builder {
-    const struct spec_pod *pod;
-    const struct spec_pod_facts *facts;
+    const struct model_pod *pod;
+    const struct model_pod_facts *facts;
     struct arena *arena;
     struct variables by_name;
-    struct spec_pair *env;
+    struct model_pair *env;
     size_t env_count;
     size_t size_bytes;
-    struct spec_process_fault *fault;
+    struct model_process_fault *fault;
     struct error *error;
 };
 
@@ -47,7 +47,7 @@ struct builder {
 /* Counts a string as execve(2) does, including its NUL and its pointer. */
 static int charge(struct builder *builder, const char *field, size_t index, size_t text_bytes)
 {
-    *builder->fault = (struct spec_process_fault){.field = field, .index = index};
+    *builder->fault = (struct model_process_fault){.field = field, .index = index};
     if (text_bytes + 1 > POD_ARGUMENT_BYTES_MAX)
         return error_set(builder->error, ERROR_LIMIT,
                          "is %zu bytes after $(NAME) expansion; the Linux limit is %zu", text_bytes,
@@ -86,7 +86,7 @@ static const char *expand(struct builder *builder, const char *field, size_t ind
         return charge(builder, field, index, strlen(text) + extra_bytes) == 0 ? text : NULL;
     struct buf expanded;
     buf_init(&expanded, POD_ARGUMENT_BYTES_MAX);
-    spec_expand(text, lookup, builder, &expanded);
+    model_expand(text, lookup, builder, &expanded);
     size_t size_bytes = expanded.overflowed ? POD_ARGUMENT_BYTES_MAX : expanded.size_bytes;
     const char *kept = charge(builder, field, index, size_bytes + extra_bytes) == 0
                            ? keep(builder, buf_text(&expanded), size_bytes)
@@ -110,28 +110,28 @@ static void set(struct builder *builder, const char *name, const char *value, bo
 }
 
 /* Returns the number of keys that envFrom supplies. */
-static size_t count_env_from(const struct builder *builder, const struct spec_container *container)
+static size_t count_env_from(const struct builder *builder, const struct model_container *container)
 {
     size_t count = 0;
     for (size_t i = 0; i < container->env_from_count; i++)
         count += json_object_size(
-            spec_config_texts(builder->facts->configs, container->env_from[i].object));
+            model_config_strings(builder->facts->configs, container->env_from[i].object));
     return count;
 }
 
 /* Skips keys that are not valid variable names, as Kubernetes does. */
-static int build_env_from(struct builder *builder, const struct spec_container *container)
+static int build_env_from(struct builder *builder, const struct model_container *container)
 {
     for (size_t i = 0; i < container->env_from_count; i++) {
-        const struct spec_env_from *from = &container->env_from[i];
+        const struct model_env_from *from = &container->env_from[i];
         const char *key = NULL;
         json_t *value = NULL;
-        json_object_foreach(spec_config_texts(builder->facts->configs, from->object), key, value)
+        json_object_foreach(model_config_strings(builder->facts->configs, from->object), key, value)
         {
             struct buf name = BUF_INIT;
             int result = 0;
             buf_printf(&name, "%s%s", from->prefix, key);
-            if (spec_format_fits(SPEC_FORMAT_ENV_NAME, buf_text(&name))) {
+            if (model_format_fits(MODEL_FORMAT_ENV_NAME, buf_text(&name))) {
                 result = charge(builder, "envFrom", i, name.size_bytes + json_string_length(value));
                 if (result == 0)
                     set(builder, keep(builder, buf_text(&name), name.size_bytes), json_text(value),
@@ -146,32 +146,32 @@ static int build_env_from(struct builder *builder, const struct spec_container *
 }
 
 /* Leaves `ret_value` unset if an optional key is missing. */
-static int build_value(struct builder *builder, const struct spec_container *container,
+static int build_value(struct builder *builder, const struct model_container *container,
                        size_t index, const char **ret_value)
 {
-    const struct spec_env *env = &container->env[index];
+    const struct model_env *env = &container->env[index];
     size_t name_bytes = strlen(env->name) + 1;
     struct buf text = BUF_INIT;
-    if (env->value.source == SPEC_VALUE_TEXT) {
+    if (env->value.source == MODEL_VALUE_TEXT) {
         *ret_value = expand(builder, "env", index, env->value.text, name_bytes);
         return *ret_value != NULL ? 0 : -1;
     }
-    bool there = spec_value_append(&env->value, builder->pod, container, builder->facts, &text);
-    int result = there || !env->value.optional
+    bool found = model_value_append(&env->value, builder->pod, container, builder->facts, &text);
+    int result = found || !env->value.optional
                      ? charge(builder, "env", index, text.size_bytes + name_bytes)
                      : 0;
-    if (result == 0 && (there || !env->value.optional))
+    if (result == 0 && (found || !env->value.optional))
         *ret_value = keep(builder, buf_text(&text), text.size_bytes);
     buf_fini(&text);
     return result;
 }
 
-static int build_env(struct builder *builder, const struct spec_container *container,
-                     const struct spec_texts *image_env)
+static int build_env(struct builder *builder, const struct model_container *container,
+                     const struct model_strings *image_env)
 {
     size_t keys_count = count_env_from(builder, container);
     if (keys_count > ENV_FROM_KEYS_MAX) {
-        *builder->fault = (struct spec_process_fault){.field = "envFrom", .index = SIZE_MAX};
+        *builder->fault = (struct model_process_fault){.field = "envFrom", .index = SIZE_MAX};
         return error_set(builder->error, ERROR_LIMIT, "the sources have %zu keys; the limit is %d",
                          keys_count, ENV_FROM_KEYS_MAX);
     }
@@ -187,7 +187,7 @@ static int build_env(struct builder *builder, const struct spec_container *conta
     if (build_env_from(builder, container) < 0)
         return -1;
     for (size_t i = 0; i < container->env_count; i++) {
-        const struct spec_env *env = &container->env[i];
+        const struct model_env *env = &container->env[i];
         const char *value = NULL;
         if (build_value(builder, container, i, &value) < 0)
             return -1;
@@ -199,18 +199,18 @@ static int build_env(struct builder *builder, const struct spec_container *conta
 
 /* ---- the arguments */
 
-static int append(struct builder *builder, const char *field, const struct spec_texts *texts,
+static int append(struct builder *builder, const char *field, const struct model_strings *strings,
                   const char **argv, size_t *count)
 {
-    for (size_t i = 0; i < texts->count; i++)
-        if ((argv[(*count)++] = expand(builder, field, i, texts->items[i], 0)) == NULL)
+    for (size_t i = 0; i < strings->count; i++)
+        if ((argv[(*count)++] = expand(builder, field, i, strings->items[i], 0)) == NULL)
             return -1;
     return 0;
 }
 
 /* Combines command and args with the image's entrypoint and cmd, as Kubernetes does. */
-static int build_argv(struct builder *builder, const struct spec_container *container,
-                      const struct spec_process_image *image, struct spec_process *process)
+static int build_argv(struct builder *builder, const struct model_container *container,
+                      const struct model_process_image *image, struct model_process *process)
 {
     bool own_command = container->command.count > 0;
     bool own_args = container->args.count > 0;
@@ -232,7 +232,7 @@ static int build_argv(struct builder *builder, const struct spec_container *cont
 }
 
 static int build_action(struct builder *builder, const char *field,
-                        const struct spec_action *action, struct spec_texts *ret_command)
+                        const struct model_action *action, struct model_strings *ret_command)
 {
     const char **argv = arena_alloc(builder->arena, action->command.count + 1, sizeof(*argv));
     ret_command->items = argv;
@@ -240,17 +240,17 @@ static int build_action(struct builder *builder, const char *field,
         return -1;
     if (ret_command->count == 0 || argv[0][0] != '\0')
         return 0;
-    *builder->fault = (struct spec_process_fault){.field = field, .index = SIZE_MAX};
+    *builder->fault = (struct model_process_fault){.field = field, .index = SIZE_MAX};
     return error_set(builder->error, ERROR_INVALID, "the command is empty");
 }
 
-static int build_actions(struct builder *builder, const struct spec_container *container,
-                         struct spec_process *process)
+static int build_actions(struct builder *builder, const struct model_container *container,
+                         struct model_process *process)
 {
     const struct {
         const char *field;
-        const struct spec_action *action;
-        struct spec_texts *ret_command;
+        const struct model_action *action;
+        struct model_strings *ret_command;
     } actions[] = {
         {"startupProbe", &container->startup.action, &process->startup},
         {"readinessProbe", &container->readiness.action, &process->readiness},
@@ -271,7 +271,7 @@ struct sub_path {
     const char *unknown; /* The first undefined variable, or NULL. */
 };
 
-static const char *look_up_for_path(const char *name, void *context)
+static const char *lookup_sub_path_variable(const char *name, void *context)
 {
     struct sub_path *sub_path = context;
     const char *value = lookup(name, sub_path->builder);
@@ -281,8 +281,8 @@ static const char *look_up_for_path(const char *name, void *context)
 }
 
 /* Returns true if ConfigMaps and Secrets are not loaded yet and could still define the variable. */
-static bool may_come(const struct builder *builder, const struct spec_container *container,
-                     const char *name)
+static bool may_be_defined_later(const struct builder *builder,
+                                 const struct model_container *container, const char *name)
 {
     if (builder->facts->configs != NULL)
         return false;
@@ -294,19 +294,20 @@ static bool may_come(const struct builder *builder, const struct spec_container 
 
 /* Expands subPathExpr. As in Kubernetes, an undefined variable is an error here, because pods meant
  * to have separate directories would share one. */
-static const char *expand_sub_path(struct builder *builder, const struct spec_container *container,
+static const char *expand_sub_path(struct builder *builder, const struct model_container *container,
                                    size_t index)
 {
     struct sub_path sub_path = {.builder = builder};
     struct buf text;
     const char *kept = NULL;
     buf_init(&text, SUB_PATH_BYTES_MAX);
-    spec_expand(container->mounts[index].sub_path, look_up_for_path, &sub_path, &text);
-    *builder->fault = (struct spec_process_fault){.field = "volumeMounts", .index = index};
+    model_expand(container->mounts[index].sub_path, lookup_sub_path_variable, &sub_path, &text);
+    *builder->fault = (struct model_process_fault){.field = "volumeMounts", .index = index};
     if (text.overflowed)
         (void)error_set(builder->error, ERROR_LIMIT, "subPathExpr expands to more than %d bytes",
                         SUB_PATH_BYTES_MAX);
-    else if (sub_path.unknown != NULL && !may_come(builder, container, sub_path.unknown))
+    else if (sub_path.unknown != NULL &&
+             !may_be_defined_later(builder, container, sub_path.unknown))
         (void)error_set(builder->error, ERROR_INVALID,
                         "subPathExpr uses the undefined variable %.100s", sub_path.unknown);
     else
@@ -315,12 +316,12 @@ static const char *expand_sub_path(struct builder *builder, const struct spec_co
     return kept;
 }
 
-static int build_sub_paths(struct builder *builder, const struct spec_container *container,
-                           struct spec_process *process)
+static int build_sub_paths(struct builder *builder, const struct model_container *container,
+                           struct model_process *process)
 {
     const char **paths = arena_alloc(builder->arena, container->mounts_count + 1, sizeof(*paths));
     for (size_t i = 0; i < container->mounts_count; i++) {
-        const struct spec_mount *mount = &container->mounts[i];
+        const struct model_mount *mount = &container->mounts[i];
         paths[i] =
             mount->sub_path_expands ? expand_sub_path(builder, container, i) : mount->sub_path;
         if (paths[i] == NULL)
@@ -330,14 +331,15 @@ static int build_sub_paths(struct builder *builder, const struct spec_container 
     return 0;
 }
 
-int spec_process_build(const struct spec_pod *pod, const struct spec_container *container,
-                       const struct spec_process_image *image, const struct spec_pod_facts *facts,
-                       struct arena *arena, struct spec_process *ret_process,
-                       struct spec_process_fault *ret_fault, struct error *error)
+int model_process_build(const struct model_pod *pod, const struct model_container *container,
+                        const struct model_process_image *image,
+                        const struct model_pod_facts *facts, struct arena *arena,
+                        struct model_process *ret_process, struct model_process_fault *ret_fault,
+                        struct error *error)
 {
     struct builder builder = {
         .pod = pod, .facts = facts, .arena = arena, .fault = ret_fault, .error = error};
-    struct spec_process process = {.env = NULL};
+    struct model_process process = {.env = NULL};
     if (build_env(&builder, container, &image->env) < 0 ||
         build_argv(&builder, container, image, &process) < 0 ||
         build_actions(&builder, container, &process) < 0 ||

@@ -15,7 +15,7 @@
 #define CANNOT_READ "cannot decode the protobuf body: "
 #define SECONDS_MAX INT64_C(253402300799) /* 9999-12-31T23:59:59Z, the last RFC 3339 time. */
 /* Values on the wire. Go sends about one zero that JSON omits for each value that is set. */
-#define READ_VALUES_MAX ((size_t)2 * SPEC_REQUEST_VALUES_MAX)
+#define READ_VALUES_MAX ((size_t)2 * MODEL_REQUEST_VALUES_MAX)
 
 static const uint8_t magic[] = {'k', '8', 's', 0};
 
@@ -60,7 +60,7 @@ static json_t *bytes_value(struct bytes bytes)
 static json_t *quantity_value(struct bytes message)
 {
     struct protobuf_record string;
-    if (!spec_protobuf_split(message, "b", &string))
+    if (!model_protobuf_split(message, "b", &string))
         return NULL;
     return string.number != 0 ? string_value(string.bytes) : json_string("0");
 }
@@ -69,7 +69,7 @@ static json_t *quantity_value(struct bytes message)
 static json_t *int_or_string_value(struct bytes message)
 {
     struct protobuf_record parts[3];
-    if (!spec_protobuf_split(message, "vvb", parts) || parts[0].value > 1)
+    if (!model_protobuf_split(message, "vvb", parts) || parts[0].value > 1)
         return NULL;
     return parts[0].value == 1 ? string_value(parts[2].bytes)
                                : json_integer((int32_t)parts[1].value);
@@ -80,13 +80,13 @@ static json_t *int_or_string_value(struct bytes message)
 static json_t *time_value(struct bytes message, bool microseconds)
 {
     struct protobuf_record parts[2];
-    char text[WHEN_TEXT_BYTES_MAX];
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (message.size_bytes == 0)
         return json_null();
-    if (!spec_protobuf_split(message, "vv", parts) || parts[0].value > SECONDS_MAX ||
+    if (!model_protobuf_split(message, "vv", parts) || parts[0].value > SECONDS_MAX ||
         parts[1].value >= 1000000000)
         return NULL;
-    when_format(parts[0].value * 1000, text);
+    timestamp_format(parts[0].value * 1000, text);
     if (!microseconds)
         return json_string(text);
     return json_sprintf("%.*s.%06" PRIu64 "Z", (int)strlen(text) - 1, text, parts[1].value / 1000);
@@ -96,13 +96,13 @@ static json_t *time_value(struct bytes message, bool microseconds)
 static json_t *raw_json_value(struct reading *reading, struct bytes message)
 {
     struct protobuf_record raw;
-    if (!spec_protobuf_split(message, "b", &raw))
+    if (!model_protobuf_split(message, "b", &raw))
         return NULL;
     if (raw.bytes.size_bytes == 0)
         return json_null();
-    json_t *json = spec_parse_bounded(raw.bytes, SPEC_REQUEST_VALUES_MAX, &ERROR_INIT);
-    if (json == NULL || spec_measure(json, reading->depth, READ_VALUES_MAX, &reading->values_count,
-                                     &ERROR_INIT) == 0)
+    json_t *json = model_parse_bounded(raw.bytes, MODEL_REQUEST_VALUES_MAX, &ERROR_INIT);
+    if (json == NULL || model_measure(json, reading->depth, READ_VALUES_MAX, &reading->values_count,
+                                      &ERROR_INIT) == 0)
         return json;
     json_decref(json);
     return NULL;
@@ -111,10 +111,10 @@ static json_t *raw_json_value(struct reading *reading, struct bytes message)
 /* Field 1 is a repeated string. */
 static json_t *strings_value(struct reading *reading, struct bytes message)
 {
-    json_t *list = spec_json_made(json_array());
+    json_t *list = model_json_require(json_array());
     while (message.size_bytes > 0 && reading->values_count++ < READ_VALUES_MAX) {
         struct protobuf_record item;
-        if (!spec_protobuf_take_record(&message, &item) || item.number != 1 ||
+        if (!model_protobuf_take_record(&message, &item) || item.number != 1 ||
             item.type != PROTOBUF_WIRE_BYTES ||
             json_array_append_new(list, string_value(item.bytes)) != 0) {
             json_decref(list);
@@ -177,8 +177,8 @@ static json_t *read_value(struct reading *reading, const struct protobuf_field *
                           const struct protobuf_record *record)
 {
     bool is_message = field->type == PROTOBUF_MESSAGE;
-    json_t *value =
-        is_message ? spec_json_made(json_object()) : builtin_value(reading, field->type, record);
+    json_t *value = is_message ? model_json_require(json_object())
+                               : builtin_value(reading, field->type, record);
     int result = 0;
     if (is_message)
         result = read_message(reading, field->message_index, record->bytes, value);
@@ -196,8 +196,8 @@ static json_t *read_value(struct reading *reading, const struct protobuf_field *
 static json_t *container_of(json_t *object, const struct protobuf_field *field)
 {
     if (json_object_get(object, field->name) == NULL)
-        spec_json_put(object, field->name,
-                      field->form == PROTOBUF_LIST ? json_array() : json_object());
+        model_json_put(object, field->name,
+                       field->form == PROTOBUF_LIST ? json_array() : json_object());
     return json_object_get(object, field->name);
 }
 
@@ -206,16 +206,16 @@ static int read_map_entry(struct reading *reading, const struct protobuf_field *
                           struct bytes entry, json_t *map)
 {
     struct protobuf_record parts[2];
-    if (!spec_protobuf_split(entry, is_varint(field) ? "bv" : "bb", parts))
+    if (!model_protobuf_split(entry, is_varint(field) ? "bv" : "bb", parts))
         return fail_field(reading, field, "has a malformed entry");
     json_t *key = string_value(parts[0].bytes);
     if (key == NULL)
         return fail_field(reading, field, "has a key that is not UTF-8, or contains NUL");
     json_t *value = read_value(reading, field, &parts[1]);
     if (value != NULL)
-        spec_json_put(map, json_text(key), value);
+        model_json_put(map, json_text(key), value);
     json_decref(key);
-    if (json_object_size(map) > SPEC_LIMITS_DEFAULT.keys_max)
+    if (json_object_size(map) > MODEL_LIMITS_DEFAULT.keys_max)
         return fail_field(reading, field, "has too many keys");
     return value != NULL ? 0 : -1;
 }
@@ -226,7 +226,7 @@ static int read_list_item(struct reading *reading, const struct protobuf_field *
     json_t *value = read_value(reading, field, record);
     if (value == NULL)
         return -1;
-    spec_json_push(list, value);
+    model_json_push(list, value);
     return 0;
 }
 
@@ -236,7 +236,7 @@ static int read_packed(struct reading *reading, const struct protobuf_field *fie
 {
     while (input.size_bytes > 0) {
         struct protobuf_record item = {.type = PROTOBUF_WIRE_VARINT};
-        if (!spec_protobuf_take_varint(&input, &item.value))
+        if (!model_protobuf_take_varint(&input, &item.value))
             return fail_field(reading, field, "is truncated");
         if (read_list_item(reading, field, &item, container_of(object, field)) < 0)
             return -1;
@@ -261,7 +261,7 @@ static int read_scalar(struct reading *reading, const struct protobuf_field *fie
         (void)json_object_del(object, field->name);
         json_decref(value);
     } else {
-        spec_json_put(object, field->name, value);
+        model_json_put(object, field->name, value);
     }
     return 0;
 }
@@ -291,7 +291,7 @@ static int read_field(struct reading *reading, const struct protobuf_field *fiel
 static int read_record(struct reading *reading, const struct protobuf_message *message,
                        const struct protobuf_record *record, json_t *object)
 {
-    const struct protobuf_field *fields = &spec_protobuf_fields[message->first_field_index];
+    const struct protobuf_field *fields = &model_protobuf_fields[message->first_field_index];
     for (size_t i = 0; i < message->fields_count; i++)
         if (fields[i].number == record->number)
             return read_field(reading, &fields[i], record, object);
@@ -308,14 +308,15 @@ static int read_message(struct reading *reading, uint16_t message_index, struct 
                         json_t *object)
 {
     int result = 0;
-    if (reading->depth == SPEC_DEPTH_MAX)
+    if (reading->depth == MODEL_DEPTH_MAX)
         return fail(reading, "it is nested too deeply");
     reading->depth++;
     while (input.size_bytes > 0 && result == 0) {
         struct protobuf_record record;
-        result = spec_protobuf_take_record(&input, &record)
-                     ? read_record(reading, &spec_protobuf_messages[message_index], &record, object)
-                     : fail(reading, "it is truncated or malformed");
+        result =
+            model_protobuf_take_record(&input, &record)
+                ? read_record(reading, &model_protobuf_messages[message_index], &record, object)
+                : fail(reading, "it is truncated or malformed");
     }
     reading->depth--;
     return result;
@@ -325,7 +326,7 @@ static int read_message(struct reading *reading, uint16_t message_index, struct 
 
 enum { ENVELOPE_TYPE, ENVELOPE_RAW, ENVELOPE_ENCODING, ENVELOPE_CONTENT_TYPE, ENVELOPE_PARTS };
 
-bool spec_is_protobuf(struct bytes body)
+bool model_is_protobuf(struct bytes body)
 {
     return body.size_bytes >= sizeof(magic) && memcmp(body.data, magic, sizeof(magic)) == 0;
 }
@@ -333,10 +334,10 @@ bool spec_is_protobuf(struct bytes body)
 /* Reads `raw` into `document`, which has apiVersion and kind. */
 static int read_kind(struct reading *reading, struct bytes raw, json_t *document)
 {
-    const char *api_version = spec_json_text(document, "apiVersion");
-    const char *kind = spec_json_text(document, "kind");
-    for (uint16_t i = 0; i < spec_protobuf_messages_count; i++) {
-        const struct protobuf_message *message = &spec_protobuf_messages[i];
+    const char *api_version = model_json_text(document, "apiVersion");
+    const char *kind = model_json_text(document, "kind");
+    for (uint16_t i = 0; i < model_protobuf_messages_count; i++) {
+        const struct protobuf_message *message = &model_protobuf_messages[i];
         /* Clients send DeleteOptions with the API version of the object that they delete. */
         bool any_version = strcmp(message->api_version, "meta.k8s.io/v1") == 0;
         if (message->api_version[0] != '\0' && strcmp(message->name, kind) == 0 &&
@@ -348,20 +349,20 @@ static int read_kind(struct reading *reading, struct bytes raw, json_t *document
                      api_version);
 }
 
-int spec_protobuf_read(struct bytes body, json_t **ret_document, struct error *error)
+int model_protobuf_read(struct bytes body, json_t **ret_document, struct error *error)
 {
     struct reading reading = {.error = error};
     struct protobuf_record envelope[ENVELOPE_PARTS], type[2];
-    if (!spec_is_protobuf(body))
+    if (!model_is_protobuf(body))
         return fail(&reading, "it does not start with \"k8s\"");
     body = (struct bytes){body.data + sizeof(magic), body.size_bytes - sizeof(magic)};
-    if (!spec_protobuf_split(body, "bbbb", envelope) ||
-        !spec_protobuf_split(envelope[ENVELOPE_TYPE].bytes, "bb", type))
+    if (!model_protobuf_split(body, "bbbb", envelope) ||
+        !model_protobuf_split(envelope[ENVELOPE_TYPE].bytes, "bb", type))
         return fail(&reading, "it is truncated or malformed");
     if (envelope[ENVELOPE_ENCODING].bytes.size_bytes > 0)
         return fail(&reading, "contentEncoding is not supported");
-    spec_json_prepare();
-    json_t *document = spec_json_made(json_object());
+    model_json_prepare();
+    json_t *document = model_json_require(json_object());
     int result = 0;
     if (json_object_set_new(document, "apiVersion", string_value(type[0].bytes)) != 0 ||
         json_object_set_new(document, "kind", string_value(type[1].bytes)) != 0)
@@ -369,7 +370,7 @@ int spec_protobuf_read(struct bytes body, json_t **ret_document, struct error *e
     else
         result = read_kind(&reading, envelope[ENVELOPE_RAW].bytes, document);
     if (result == 0)
-        result = spec_measure(document, 0, SPEC_REQUEST_VALUES_MAX, &(size_t){0}, error);
+        result = model_measure(document, 0, MODEL_REQUEST_VALUES_MAX, &(size_t){0}, error);
     if (result == 0)
         *ret_document = json_incref(document);
     json_decref(document);

@@ -49,8 +49,8 @@ struct protobuf_message {
     uint16_t first_field_index, fields_count;
 };
 
-extern const struct protobuf_field spec_protobuf_fields[];
-extern const struct protobuf_message spec_protobuf_messages[];
-extern const size_t spec_protobuf_messages_count;
+extern const struct protobuf_field model_protobuf_fields[];
+extern const struct protobuf_message model_protobuf_messages[];
+extern const size_t model_protobuf_messages_count;
 
 #endif

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-bool spec_protobuf_take_varint(struct bytes *input, uint64_t *ret_value)
+bool model_protobuf_take_varint(struct bytes *input, uint64_t *ret_value)
 {
     *ret_value = 0;
     for (unsigned shift = 0; shift < 64 && input->size_bytes > 0; shift += 7) {
@@ -15,11 +15,11 @@ bool spec_protobuf_take_varint(struct bytes *input, uint64_t *ret_value)
     return false;
 }
 
-bool spec_protobuf_take_record(struct bytes *input, struct protobuf_record *ret_record)
+bool model_protobuf_take_record(struct bytes *input, struct protobuf_record *ret_record)
 {
     uint64_t key = 0, value = 0;
-    if (!spec_protobuf_take_varint(input, &key) || key >> 3 == 0 || key >> 3 > UINT32_MAX ||
-        !spec_protobuf_take_varint(input, &value))
+    if (!model_protobuf_take_varint(input, &key) || key >> 3 == 0 || key >> 3 > UINT32_MAX ||
+        !model_protobuf_take_varint(input, &value))
         return false;
     *ret_record = (struct protobuf_record){.number = (uint32_t)(key >> 3)};
     if ((key & 7) == PROTOBUF_WIRE_VARINT) {
@@ -35,8 +35,8 @@ bool spec_protobuf_take_record(struct bytes *input, struct protobuf_record *ret_
     return true;
 }
 
-bool spec_protobuf_split(struct bytes message, const char *layout,
-                         struct protobuf_record *ret_records)
+bool model_protobuf_split(struct bytes message, const char *layout,
+                          struct protobuf_record *ret_records)
 {
     size_t count = strlen(layout);
     for (size_t i = 0; i < count; i++)
@@ -44,7 +44,7 @@ bool spec_protobuf_split(struct bytes message, const char *layout,
                                                                            : PROTOBUF_WIRE_BYTES};
     while (message.size_bytes > 0) {
         struct protobuf_record record;
-        if (!spec_protobuf_take_record(&message, &record) || record.number > count ||
+        if (!model_protobuf_take_record(&message, &record) || record.number > count ||
             record.type != ret_records[record.number - 1].type)
             return false;
         ret_records[record.number - 1] = record;

@@ -19,13 +19,13 @@ struct protobuf_record {
 };
 
 /* Both remove what they read from the front of `input`. They return false if it is malformed. */
-bool spec_protobuf_take_varint(struct bytes *input, uint64_t *ret_value);
-bool spec_protobuf_take_record(struct bytes *input, struct protobuf_record *ret_record);
+bool model_protobuf_take_varint(struct bytes *input, uint64_t *ret_value);
+bool model_protobuf_take_record(struct bytes *input, struct protobuf_record *ret_record);
 
 /* Reads a message whose fields are numbered from 1 and are not repeated. `layout` has one letter
  * for each field: 'v' for a varint, 'b' for bytes. Field N is stored in ret_records[N - 1], which
  * is zero if the field is absent. Returns false if the message does not match the layout. */
-bool spec_protobuf_split(struct bytes message, const char *layout,
-                         struct protobuf_record *ret_records);
+bool model_protobuf_split(struct bytes message, const char *layout,
+                          struct protobuf_record *ret_records);
 
 #endif

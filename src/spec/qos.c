@@ -4,43 +4,43 @@
 #define SCORE_GUARANTEED  (-997)
 #define SCORE_BEST_EFFORT 1000
 
-static bool asks_for_nothing(const struct spec_container_resources *resources)
+static bool is_best_effort(const struct model_container_resources *resources)
 {
     return resources->cpu_request_milli == 0 && resources->cpu_limit_milli == 0 &&
            resources->memory_request_bytes == 0 && resources->memory_limit_bytes == 0;
 }
 
-static bool has_what_it_asks_for(const struct spec_container_resources *resources)
+static bool is_guaranteed(const struct model_container_resources *resources)
 {
     return resources->cpu_limit_milli != 0 && resources->memory_limit_bytes != 0 &&
            resources->cpu_request_milli == resources->cpu_limit_milli &&
            resources->memory_request_bytes == resources->memory_limit_bytes;
 }
 
-enum spec_qos spec_pod_qos(const struct spec_pod *pod)
+enum model_qos model_pod_qos(const struct model_pod *pod)
 {
     bool best_effort = true;
     bool guaranteed = true;
     size_t count = pod->init_containers_count + pod->containers_count;
     for (size_t i = 0; i < count; i++) {
-        const struct spec_container *container =
+        const struct model_container *container =
             i < pod->init_containers_count ? &pod->init_containers[i]
                                            : &pod->containers[i - pod->init_containers_count];
-        best_effort = best_effort && asks_for_nothing(&container->resources);
-        guaranteed = guaranteed && has_what_it_asks_for(&container->resources);
+        best_effort = best_effort && is_best_effort(&container->resources);
+        guaranteed = guaranteed && is_guaranteed(&container->resources);
     }
     if (best_effort)
-        return SPEC_QOS_BEST_EFFORT;
-    return guaranteed ? SPEC_QOS_GUARANTEED : SPEC_QOS_BURSTABLE;
+        return MODEL_QOS_BEST_EFFORT;
+    return guaranteed ? MODEL_QOS_GUARANTEED : MODEL_QOS_BURSTABLE;
 }
 
-int32_t spec_oom_score_adj(const struct spec_pod *pod, const struct spec_container *container,
-                           uint64_t memory_bytes)
+int32_t model_oom_score_adj(const struct model_pod *pod, const struct model_container *container,
+                            uint64_t memory_bytes)
 {
-    enum spec_qos qos = spec_pod_qos(pod);
-    if (qos == SPEC_QOS_GUARANTEED)
+    enum model_qos qos = model_pod_qos(pod);
+    if (qos == MODEL_QOS_GUARANTEED)
         return SCORE_GUARANTEED;
-    if (qos == SPEC_QOS_BEST_EFFORT)
+    if (qos == MODEL_QOS_BEST_EFFORT)
         return SCORE_BEST_EFFORT;
     /* The score falls as the memory request grows, but stays between those of the other two
      * classes. */

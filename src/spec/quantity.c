@@ -138,89 +138,89 @@ static bool to_integer(const struct number *number, uint64_t *ret_value, bool *r
 }
 
 /* Parses `text` and multiplies it by 10^`shift`. */
-static enum spec_quantity_verdict parse(const char *text, int shift, struct number *number,
+static enum model_quantity_result parse(const char *text, int shift, struct number *number,
                                         uint64_t *ret_value, bool *ret_exact)
 {
     if (!parse_number(text, number))
-        return SPEC_QUANTITY_SYNTAX;
+        return MODEL_QUANTITY_SYNTAX;
     *ret_value = 0;
     *ret_exact = true;
     if (is_zero(number))
-        return SPEC_QUANTITY_OK;
+        return MODEL_QUANTITY_OK;
     if (number->negative)
-        return SPEC_QUANTITY_NEGATIVE;
+        return MODEL_QUANTITY_NEGATIVE;
     number->point += shift;
-    return to_integer(number, ret_value, ret_exact) ? SPEC_QUANTITY_OK : SPEC_QUANTITY_TOO_LARGE;
+    return to_integer(number, ret_value, ret_exact) ? MODEL_QUANTITY_OK : MODEL_QUANTITY_TOO_LARGE;
 }
 
-enum spec_quantity_verdict spec_quantity_parse_milli(const char *text, uint64_t *ret_milli)
+enum model_quantity_result model_quantity_parse_milli(const char *text, uint64_t *ret_milli)
 {
     struct number number;
     uint64_t value;
     bool exact;
-    enum spec_quantity_verdict verdict = parse(text, 3, &number, &value, &exact);
-    if (verdict == SPEC_QUANTITY_OK)
+    enum model_quantity_result result = parse(text, 3, &number, &value, &exact);
+    if (result == MODEL_QUANTITY_OK)
         *ret_milli = value;
-    return verdict;
+    return result;
 }
 
-enum spec_quantity_verdict spec_quantity_parse_whole(const char *text, uint64_t *ret_whole)
+enum model_quantity_result model_quantity_parse_whole(const char *text, uint64_t *ret_whole)
 {
     struct number number;
     uint64_t value;
     bool exact;
-    enum spec_quantity_verdict verdict = parse(text, 0, &number, &value, &exact);
-    if (verdict != SPEC_QUANTITY_OK)
-        return verdict;
+    enum model_quantity_result result = parse(text, 0, &number, &value, &exact);
+    if (result != MODEL_QUANTITY_OK)
+        return result;
     if (!exact && (number.milli_suffix || value == 1))
-        return SPEC_QUANTITY_FRACTION;
+        return MODEL_QUANTITY_FRACTION;
     *ret_whole = value;
-    return SPEC_QUANTITY_OK;
+    return MODEL_QUANTITY_OK;
 }
 
-enum spec_quantity_verdict spec_quantity_parse_count(const char *text, uint64_t *ret_count)
+enum model_quantity_result model_quantity_parse_count(const char *text, uint64_t *ret_count)
 {
     struct number number;
     uint64_t value;
     bool exact;
-    enum spec_quantity_verdict verdict = parse(text, 0, &number, &value, &exact);
-    if (verdict != SPEC_QUANTITY_OK)
-        return verdict;
+    enum model_quantity_result result = parse(text, 0, &number, &value, &exact);
+    if (result != MODEL_QUANTITY_OK)
+        return result;
     if (!exact)
-        return SPEC_QUANTITY_FRACTION;
+        return MODEL_QUANTITY_FRACTION;
     *ret_count = value;
-    return SPEC_QUANTITY_OK;
+    return MODEL_QUANTITY_OK;
 }
 
 /* Formats `value` with the largest suffix that divides it exactly. */
 static void format_with(uint64_t value, uint64_t base, const char *const suffixes[static 7],
-                        char text[static SPEC_QUANTITY_TEXT_BYTES_MAX])
+                        char text[static MODEL_QUANTITY_TEXT_BYTES_MAX])
 {
     size_t i = 0;
     while (value > 0 && i < 6 && value % base == 0) {
         value /= base;
         i++;
     }
-    snprintf(text, SPEC_QUANTITY_TEXT_BYTES_MAX, "%" PRIu64 "%s", value, suffixes[i]);
+    snprintf(text, MODEL_QUANTITY_TEXT_BYTES_MAX, "%" PRIu64 "%s", value, suffixes[i]);
 }
 
 static const char *const decimal_suffixes[7] = {"", "k", "M", "G", "T", "P", "E"};
 static const char *const binary_suffixes[7] = {"", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"};
 
-const char *spec_quantity_format_milli(uint64_t milli,
-                                       char text[static SPEC_QUANTITY_TEXT_BYTES_MAX])
+const char *model_quantity_format_milli(uint64_t milli,
+                                        char text[static MODEL_QUANTITY_TEXT_BYTES_MAX])
 {
     if (milli % 1000 != 0)
-        snprintf(text, SPEC_QUANTITY_TEXT_BYTES_MAX, "%" PRIu64 "m", milli);
+        snprintf(text, MODEL_QUANTITY_TEXT_BYTES_MAX, "%" PRIu64 "m", milli);
     else
         format_with(milli / 1000, 1000, decimal_suffixes, text);
     return text;
 }
 
-const char *spec_quantity_format_whole(uint64_t whole,
-                                       char text[static SPEC_QUANTITY_TEXT_BYTES_MAX])
+const char *model_quantity_format_whole(uint64_t whole,
+                                        char text[static MODEL_QUANTITY_TEXT_BYTES_MAX])
 {
-    char decimal[SPEC_QUANTITY_TEXT_BYTES_MAX];
+    char decimal[MODEL_QUANTITY_TEXT_BYTES_MAX];
     format_with(whole, 1000, decimal_suffixes, decimal);
     format_with(whole, 1024, binary_suffixes, text);
     if (strlen(decimal) < strlen(text))

@@ -23,7 +23,7 @@ static const char *take_word(const char *text, char **ret_word)
     return skip(text + length);
 }
 
-static void add_value(struct spec_query_term *term, char *value)
+static void add_value(struct model_query_term *term, char *value)
 {
     size_t capacity = term->values_count;
     MEM_GROW(term->values, term->values_count, capacity);
@@ -31,7 +31,7 @@ static void add_value(struct spec_query_term *term, char *value)
 }
 
 /* Parses a set such as "(a, b)". Returns NULL on error. */
-static const char *take_set(const char *text, struct spec_query_term *term)
+static const char *take_set(const char *text, struct model_query_term *term)
 {
     if (*text != '(')
         return NULL;
@@ -39,12 +39,12 @@ static const char *take_set(const char *text, struct spec_query_term *term)
         char *value = NULL;
         text = take_word(skip(text + 1), &value);
         add_value(term, value);
-    } while (*text == ',' && term->values_count < SPEC_QUERY_TERMS_MAX);
+    } while (*text == ',' && term->values_count < MODEL_QUERY_TERMS_MAX);
     return *text == ')' ? skip(text + 1) : NULL;
 }
 
 /* Parses "=b", "==b", "!=b", "in (...)", "notin (...)" or nothing. Returns NULL on error. */
-static const char *take_condition(const char *text, struct spec_query_term *term)
+static const char *take_condition(const char *text, struct model_query_term *term)
 {
     char *word = NULL;
     if (*text == '\0' || *text == ',') {
@@ -64,7 +64,7 @@ static const char *take_condition(const char *text, struct spec_query_term *term
     return known ? take_set(text, term) : NULL;
 }
 
-static const char *take_term(const char *text, struct spec_query_term *term)
+static const char *take_term(const char *text, struct model_query_term *term)
 {
     text = skip(text);
     bool absent = *text == '!';
@@ -76,15 +76,15 @@ static const char *take_term(const char *text, struct spec_query_term *term)
     return term->key[0] != '\0' ? take_condition(text, term) : NULL;
 }
 
-static int take_terms(const char *text, struct spec_query_term *terms, size_t *ret_count,
+static int take_terms(const char *text, struct model_query_term *terms, size_t *ret_count,
                       struct error *error)
 {
     const char *at = text;
     *ret_count = 0;
     while (*skip(at) != '\0') {
-        if (*ret_count == SPEC_QUERY_TERMS_MAX)
+        if (*ret_count == MODEL_QUERY_TERMS_MAX)
             return error_set(error, ERROR_INVALID, "a selector may have at most %d terms",
-                             SPEC_QUERY_TERMS_MAX);
+                             MODEL_QUERY_TERMS_MAX);
         at = take_term(at, &terms[(*ret_count)++]);
         if (at == NULL || (*at != '\0' && *at != ','))
             return error_set(
@@ -99,27 +99,27 @@ static int take_terms(const char *text, struct spec_query_term *terms, size_t *r
 
 /* ---- validation */
 
-static int check_labels(const struct spec_query *query, struct error *error)
+static int check_labels(const struct model_query *query, struct error *error)
 {
     for (size_t i = 0; i < query->labels_count; i++) {
-        const struct spec_query_term *term = &query->labels[i];
-        if (!spec_format_fits(SPEC_FORMAT_QUALIFIED, term->key))
+        const struct model_query_term *term = &query->labels[i];
+        if (!model_format_fits(MODEL_FORMAT_QUALIFIED, term->key))
             return error_set(error, ERROR_INVALID, "invalid label key '%.100s': must be %s",
-                             term->key, spec_format_expected(SPEC_FORMAT_QUALIFIED));
+                             term->key, model_format_expected(MODEL_FORMAT_QUALIFIED));
         for (size_t k = 0; k < term->values_count; k++)
-            if (!spec_format_fits(SPEC_FORMAT_LABEL_VALUE, term->values[k]))
+            if (!model_format_fits(MODEL_FORMAT_LABEL_VALUE, term->values[k]))
                 return error_set(error, ERROR_INVALID, "invalid label value '%.100s': must be %s",
-                                 term->values[k], spec_format_expected(SPEC_FORMAT_LABEL_VALUE));
+                                 term->values[k], model_format_expected(MODEL_FORMAT_LABEL_VALUE));
     }
     return 0;
 }
 
-static int check_fields(const struct spec_kind_info *kind, const struct spec_query *query,
+static int check_fields(const struct model_kind_info *kind, const struct model_query *query,
                         struct error *error)
 {
     static const char *const common[] = {"metadata.name", "metadata.namespace", NULL};
     for (size_t i = 0; i < query->fields_count; i++) {
-        const struct spec_query_term *term = &query->fields[i];
+        const struct model_query_term *term = &query->fields[i];
         bool known = false;
         for (const char *const *name = common; *name != NULL; name++)
             known = known || strcmp(*name, term->key) == 0;
@@ -134,21 +134,22 @@ static int check_fields(const struct spec_kind_info *kind, const struct spec_que
     return 0;
 }
 
-int spec_query_parse(const struct spec_kind_info *kind, const char *label_selector,
-                     const char *field_selector, struct spec_query *ret_query, struct error *error)
+int model_query_parse(const struct model_kind_info *kind, const char *label_selector,
+                      const char *field_selector, struct model_query *ret_query,
+                      struct error *error)
 {
-    *ret_query = (struct spec_query){.labels_count = 0};
+    *ret_query = (struct model_query){.labels_count = 0};
     if (take_terms(label_selector != NULL ? label_selector : "", ret_query->labels,
                    &ret_query->labels_count, error) == 0 &&
         take_terms(field_selector != NULL ? field_selector : "", ret_query->fields,
                    &ret_query->fields_count, error) == 0 &&
         check_labels(ret_query, error) == 0 && check_fields(kind, ret_query, error) == 0)
         return 0;
-    spec_query_fini(ret_query);
+    model_query_fini(ret_query);
     return -1;
 }
 
-static void free_terms(struct spec_query_term *terms, size_t count)
+static void free_terms(struct model_query_term *terms, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < terms[i].values_count; k++)
@@ -158,17 +159,17 @@ static void free_terms(struct spec_query_term *terms, size_t count)
     }
 }
 
-void spec_query_fini(struct spec_query *query)
+void model_query_fini(struct model_query *query)
 {
     free_terms(query->labels, query->labels_count);
     free_terms(query->fields, query->fields_count);
-    *query = (struct spec_query){.labels_count = 0};
+    *query = (struct model_query){.labels_count = 0};
 }
 
 /* ---- matching */
 
 /* As in Kubernetes, a missing label differs from every value. */
-static bool holds(const struct spec_query_term *term, const char *value)
+static bool holds(const struct model_query_term *term, const char *value)
 {
     bool among = term->exists && value != NULL;
     for (size_t i = 0; i < term->values_count && value != NULL; i++)
@@ -176,11 +177,11 @@ static bool holds(const struct spec_query_term *term, const char *value)
     return among != term->negated;
 }
 
-bool spec_query_matches(const struct spec_query *query, const json_t *object)
+bool model_query_matches(const struct model_query *query, const json_t *object)
 {
     const json_t *labels = field_at(object, "metadata.labels");
     for (size_t i = 0; i < query->labels_count; i++)
-        if (!holds(&query->labels[i], spec_json_text(labels, query->labels[i].key)))
+        if (!holds(&query->labels[i], model_json_text(labels, query->labels[i].key)))
             return false;
     for (size_t i = 0; i < query->fields_count; i++)
         if (!holds(&query->fields[i], field_text(object, query->fields[i].key)))

@@ -16,14 +16,14 @@
 
 /* Splits "requests.cpu" into the list "requests" and the result "cpu". A bare "cpu" is a request.
  * Returns NULL if it is not a container resource. */
-static const char *of_containers(const char *resource, const char **ret_list)
+static const char *container_resource(const char *resource, const char **ret_list)
 {
     static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
     bool limit = strncmp(resource, "limits.", 7) == 0;
     bool request = strncmp(resource, "requests.", 9) == 0;
     const char *name = resource + (limit ? 7 : request ? 9 : 0);
     *ret_list = limit ? "limits" : "requests";
-    for (size_t i = 0; i < SPEC_COUNT(plain); i++)
+    for (size_t i = 0; i < MODEL_COUNT(plain); i++)
         if (strcmp(name, plain[i]) == 0)
             return name;
     return request && strchr(name, '/') != NULL && strstr(name, CLASS_INFIX) == NULL ? name : NULL;
@@ -34,19 +34,19 @@ static const char *const counted[] = {
     "secrets",        "configmaps",      "persistentvolumeclaims", "replicationcontrollers",
     "resourcequotas", "requests.storage"};
 
-bool spec_quota_counts(const char *resource)
+bool model_quota_counts(const char *resource)
 {
     const char *list = NULL;
-    for (size_t i = 0; i < SPEC_COUNT(counted); i++)
+    for (size_t i = 0; i < MODEL_COUNT(counted); i++)
         if (strcmp(resource, counted[i]) == 0)
             return true;
     if (strncmp(resource, "count/", 6) == 0)
-        return spec_kind_find(resource + 6) != NULL;
+        return model_kind_find(resource + 6) != NULL;
     const char *class = strstr(resource, CLASS_INFIX);
     if (class != NULL)
         return strcmp(class + strlen(CLASS_INFIX), "requests.storage") == 0 ||
                strcmp(class + strlen(CLASS_INFIX), "persistentvolumeclaims") == 0;
-    return of_containers(resource, &list) != NULL;
+    return container_resource(resource, &list) != NULL;
 }
 
 /* ---- scopes */
@@ -56,9 +56,9 @@ static bool is_best_effort(const json_t *pod_spec)
 {
     static const char *const lists[] = {"requests", "limits"}, *const resources[] = {"cpu",
                                                                                      "memory"};
-    const char *silent = NULL;
+    const char *unset = NULL;
     for (size_t i = 0; i < 4; i++)
-        if (spec_pod_amount(pod_spec, lists[i / 2], resources[i % 2], &silent) > 0)
+        if (model_pod_amount(pod_spec, lists[i / 2], resources[i % 2], &unset) > 0)
             return false;
     return true;
 }
@@ -109,14 +109,14 @@ static bool in_scope(const json_t *quota, const json_t *pod_spec)
 
 /* ---- usage */
 
-bool spec_quota_reads(const struct spec_kind_info *info)
+bool model_quota_reads(const struct model_kind_info *info)
 {
     return info->pod_keys != NULL || strcmp(info->plural, "services") == 0 ||
            strcmp(info->plural, "persistentvolumeclaims") == 0;
 }
 
-uint32_t spec_quota_pods(const struct spec_kind_info *info, const json_t *object,
-                         uint32_t nodes_count)
+uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
+                          uint32_t nodes_count)
 {
     const json_t *owner = object; /* The object that holds the template. */
     if (info->pod_keys == NULL)
@@ -135,7 +135,7 @@ uint32_t spec_quota_pods(const struct spec_kind_info *info, const json_t *object
     return nodes_count;
 }
 
-static uint64_t of_service(const json_t *service, const char *resource)
+static uint64_t service_usage(const json_t *service, const char *resource)
 {
     const char *type = field_text(service, "spec.type");
     bool balanced = strcmp(type, "LoadBalancer") == 0;
@@ -146,7 +146,7 @@ static uint64_t of_service(const json_t *service, const char *resource)
                : 0;
 }
 
-static uint64_t of_claim(const json_t *claim, const char *resource)
+static uint64_t pvc_usage(const json_t *claim, const char *resource)
 {
     const char *class = strstr(resource, CLASS_INFIX);
     const char *name = field_text(claim, "spec.storageClassName");
@@ -155,16 +155,16 @@ static uint64_t of_claim(const json_t *claim, const char *resource)
         return 0;
     const char *what = class != NULL ? class + strlen(CLASS_INFIX) : resource;
     return strcmp(what, "requests.storage") == 0
-               ? spec_amount_milli(field_at(claim, "spec.resources.requests.storage"))
+               ? model_amount_milli(field_at(claim, "spec.resources.requests.storage"))
                : 1000;
 }
 
 /* Returns true if `resource` counts objects of this kind, as "count/jobs.batch" or its plural
  * does. */
-static bool names_kind(const char *resource, const struct spec_kind_info *info)
+static bool names_kind(const char *resource, const struct model_kind_info *info)
 {
     if (strncmp(resource, "count/", 6) == 0)
-        return spec_kind_find(resource + 6) == info;
+        return model_kind_find(resource + 6) == info;
     return strcmp(resource, info->plural) == 0;
 }
 
@@ -173,51 +173,53 @@ static uint64_t times(uint64_t milli, uint32_t count)
     return count > 0 && milli > UINT64_MAX / count ? UINT64_MAX : milli * count;
 }
 
-uint64_t spec_quota_amount(const json_t *quota, const char *resource,
-                           const struct spec_quota_object *object)
+uint64_t model_quota_amount(const json_t *quota, const char *resource,
+                            const struct model_quota_object *object)
 {
-    const char *list = NULL, *silent = NULL;
-    const char *amount = of_containers(resource, &list);
+    const char *list = NULL, *unset = NULL;
+    const char *amount = container_resource(resource, &list);
     bool pods = strcmp(resource, "pods") == 0 || strcmp(resource, "count/pods") == 0;
     if (amount == NULL && !pods) {
         if (strncmp(resource, "services.", 9) == 0)
             return strcmp(object->info->plural, "services") == 0
-                       ? of_service(object->json, resource)
+                       ? service_usage(object->json, resource)
                        : 0;
         if (strstr(resource, CLASS_INFIX) != NULL || strcmp(resource, "requests.storage") == 0)
             return strcmp(object->info->plural, "persistentvolumeclaims") == 0
-                       ? of_claim(object->json, resource)
+                       ? pvc_usage(object->json, resource)
                        : 0;
         return names_kind(resource, object->info) ? 1000 : 0;
     }
-    const json_t *pod_spec = json_object_get(spec_pod_template(object->info, object->json), "spec");
+    const json_t *pod_spec =
+        json_object_get(model_pod_template(object->info, object->json), "spec");
     if (object->pods_count == 0 || !in_scope(quota, pod_spec))
         return 0;
-    return times(pods ? 1000 : spec_pod_amount(pod_spec, list, amount, &silent),
+    return times(pods ? 1000 : model_pod_amount(pod_spec, list, amount, &unset),
                  object->pods_count);
 }
 
-const char *spec_quota_silent(const json_t *quota, const char *resource,
-                              const struct spec_quota_object *object)
+const char *model_quota_unset_container(const json_t *quota, const char *resource,
+                                        const struct model_quota_object *object)
 {
-    const char *list = NULL, *silent = NULL;
-    const char *amount = of_containers(resource, &list);
-    const json_t *pod_spec = json_object_get(spec_pod_template(object->info, object->json), "spec");
+    const char *list = NULL, *unset = NULL;
+    const char *amount = container_resource(resource, &list);
+    const json_t *pod_spec =
+        json_object_get(model_pod_template(object->info, object->json), "spec");
     /* As in Kubernetes, devices may be omitted, which means zero. */
     if (amount == NULL || strchr(amount, '/') != NULL || object->pods_count == 0 ||
         !in_scope(quota, pod_spec))
         return NULL;
-    (void)spec_pod_amount(pod_spec, list, amount, &silent);
-    return silent;
+    (void)model_pod_amount(pod_spec, list, amount, &unset);
+    return unset;
 }
 
-uint64_t spec_quota_milli(const json_t *quantity)
+uint64_t model_quota_milli(const json_t *quantity)
 {
-    return spec_amount_milli(quantity);
+    return model_amount_milli(quantity);
 }
 
-const char *spec_quota_format(const char *resource, uint64_t milli,
-                              char text[static SPEC_QUANTITY_TEXT_BYTES_MAX])
+const char *model_quota_format(const char *resource, uint64_t milli,
+                               char text[static MODEL_QUANTITY_TEXT_BYTES_MAX])
 {
-    return spec_amount_format(resource, milli, text);
+    return model_amount_format(resource, milli, text);
 }

@@ -10,7 +10,7 @@
 #define STEP      "steps."
 #define OUTPUT    ".outputs."
 
-const char reference_stays[] = "";
+const char reference_unexpanded[] = "";
 
 static bool begins(const char *text, const char *with)
 {
@@ -62,7 +62,7 @@ static bool expand_one(const char *text, const char *end, bool in_pod, reference
     const char *value = NULL;
     if (parse(text + 2, end, &reference))
         value = lookup(context, &reference);
-    if (value != NULL && value != reference_stays)
+    if (value != NULL && value != reference_unexpanded)
         append_value(value, in_pod, expanded);
     else
         buf_append(expanded, text, (size_t)(end - text) + 1);
@@ -93,46 +93,46 @@ bool reference_expand(const char *text, bool in_pod, reference_lookup *lookup, v
     return complete && !expanded->overflowed;
 }
 
-bool reference_is_in(const char *text)
+bool reference_occurs_in(const char *text)
 {
     return strstr(text, "$(" PARAMETER) != NULL || strstr(text, "$(" STEP) != NULL;
 }
 
 /* ---- fields that may contain references */
 
-static void visit_texts(json_t *list, const struct spec_path *path, reference_visit *visit,
-                        void *context)
+static void visit_strings(json_t *list, const struct model_path *path, reference_visit *visit,
+                          void *context)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
         if (json_is_string(json_array_get(list, i)))
-            visit(context, json_array_get(list, i), SPEC_PATH_INDEX(path, i));
+            visit(context, json_array_get(list, i), MODEL_PATH_INDEX(path, i));
 }
 
-static void visit_container(const json_t *container, const struct spec_path *path,
+static void visit_container(const json_t *container, const struct model_path *path,
                             reference_visit *visit, void *context)
 {
     const json_t *env = json_object_get(container, "env");
-    const struct spec_path *at = SPEC_PATH_KEY(path, "env");
-    visit_texts(json_object_get(container, "command"), SPEC_PATH_KEY(path, "command"), visit,
-                context);
-    visit_texts(json_object_get(container, "args"), SPEC_PATH_KEY(path, "args"), visit, context);
+    const struct model_path *at = MODEL_PATH_KEY(path, "env");
+    visit_strings(json_object_get(container, "command"), MODEL_PATH_KEY(path, "command"), visit,
+                  context);
+    visit_strings(json_object_get(container, "args"), MODEL_PATH_KEY(path, "args"), visit, context);
     for (size_t i = 0; i < json_array_size(env); i++) {
         json_t *value = json_object_get(json_array_get(env, i), "value");
         if (json_is_string(value))
-            visit(context, value, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "value"));
+            visit(context, value, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "value"));
     }
 }
 
-void reference_each_text(const json_t *template, const struct spec_path *path,
+void reference_each_text(const json_t *template, const struct model_path *path,
                          reference_visit *visit, void *context)
 {
     static const char *const lists[] = {"initContainers", "containers"};
     const json_t *spec = json_object_get(template, "spec");
-    for (size_t l = 0; l < SPEC_COUNT(lists); l++) {
+    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
         const json_t *list = json_object_get(spec, lists[l]);
-        const struct spec_path *at = SPEC_PATH_KEY(SPEC_PATH_KEY(path, "spec"), lists[l]);
+        const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), lists[l]);
         for (size_t i = 0; i < json_array_size(list); i++)
-            visit_container(json_array_get(list, i), SPEC_PATH_INDEX(at, i), visit, context);
+            visit_container(json_array_get(list, i), MODEL_PATH_INDEX(at, i), visit, context);
     }
 }
 
@@ -143,13 +143,13 @@ struct substitution {
     bool overflowed;
 };
 
-static void substitute(void *context, json_t *text, const struct spec_path *path)
+static void substitute(void *context, json_t *text, const struct model_path *path)
 {
     struct substitution *substitution = context;
     size_t size_bytes = json_string_length(text);
     struct buf expanded;
     (void)path;
-    if (substitution->overflowed || !reference_is_in(json_text(text)))
+    if (substitution->overflowed || !reference_occurs_in(json_text(text)))
         return;
     buf_init(&expanded, size_bytes + REFERENCE_GROWTH_BYTES_MAX - substitution->growth_bytes);
     (void)reference_expand(json_text(text), true, substitution->lookup, substitution->context,
@@ -165,6 +165,6 @@ static void substitute(void *context, json_t *text, const struct spec_path *path
 bool reference_substitute(json_t *template, reference_lookup *lookup, void *context)
 {
     struct substitution substitution = {.lookup = lookup, .context = context};
-    reference_each_text(template, SPEC_PATH_ROOT, substitute, &substitution);
+    reference_each_text(template, MODEL_PATH_ROOT, substitute, &substitution);
     return !substitution.overflowed;
 }

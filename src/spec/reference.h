@@ -15,7 +15,7 @@ struct reference {
 };
 
 /* A lookup returns this to leave a reference unexpanded, because its value differs per pod. */
-extern const char reference_stays[];
+extern const char reference_unexpanded[];
 /* Returns the value, or NULL if there is none. */
 typedef const char *reference_lookup(void *context, const struct reference *reference);
 
@@ -27,8 +27,8 @@ bool reference_expand(const char *text, bool in_pod, reference_lookup *lookup, v
 
 /* Called for each string of a pod template that may contain references. The visitor may modify
  * `text`. `reference_each_text` takes the template's `path`. */
-typedef void reference_visit(void *context, json_t *text, const struct spec_path *path);
-void reference_each_text(const json_t *template, const struct spec_path *path,
+typedef void reference_visit(void *context, json_t *text, const struct model_path *path);
+void reference_each_text(const json_t *template, const struct model_path *path,
                          reference_visit *visit, void *context);
 
 /* How much substitution may enlarge one pod template. Larger data belongs in a step's files. */
@@ -38,6 +38,6 @@ void reference_each_text(const json_t *template, const struct spec_path *path,
 bool reference_substitute(json_t *template, reference_lookup *lookup, void *context);
 
 /* Returns true if `text` contains a reference. */
-bool reference_is_in(const char *text);
+bool reference_occurs_in(const char *text);
 
 #endif

@@ -17,27 +17,28 @@
 
 /* ---- names */
 
-const char *spec_revision_label(const struct spec_kind_info *workload)
+const char *model_revision_label(const struct model_kind_info *workload)
 {
-    return workload->revisions == &spec_kind_controllerrevision ? LABEL_REVISION : LABEL_REPLICASET;
+    return workload->revisions == &model_kind_controllerrevision ? LABEL_REVISION
+                                                                 : LABEL_REPLICASET;
 }
 
-const char *spec_revision_hash(const struct spec_kind_info *workload, uint64_t template_hash,
-                               char text[static SPEC_REVISION_HASH_BYTES])
+const char *model_revision_hash(const struct model_kind_info *workload, uint64_t template_hash,
+                                char text[static MODEL_REVISION_HASH_BYTES])
 {
     /* The Kubernetes alphabet, which has no vowels so that hashes cannot spell words. */
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
     /* Mix in the kind, because a DaemonSet and a StatefulSet may have the same name and
      * template. */
-    if (workload->revisions == &spec_kind_controllerrevision)
+    if (workload->revisions == &model_kind_controllerrevision)
         template_hash = hash64(workload->name, strlen(workload->name), template_hash);
-    for (int i = 0; i < SPEC_REVISION_HASH_BYTES - 1; i++, template_hash /= sizeof(alphabet) - 1)
+    for (int i = 0; i < MODEL_REVISION_HASH_BYTES - 1; i++, template_hash /= sizeof(alphabet) - 1)
         text[i] = alphabet[template_hash % (sizeof(alphabet) - 1)];
-    text[SPEC_REVISION_HASH_BYTES - 1] = '\0';
+    text[MODEL_REVISION_HASH_BYTES - 1] = '\0';
     return text;
 }
 
-size_t spec_revision_prefix(const char *workload_name, size_t more_chars)
+size_t model_revision_prefix(const char *workload_name, size_t more_chars)
 {
     size_t chars = strlen(workload_name);
     if (chars > HOST_NAME_CHARS_MAX - more_chars)
@@ -47,41 +48,41 @@ size_t spec_revision_prefix(const char *workload_name, size_t more_chars)
     return chars;
 }
 
-void spec_revision_name(const struct spec_kind_info *workload, const char *workload_name,
-                        uint64_t template_hash, struct buf *name)
+void model_revision_name(const struct model_kind_info *workload, const char *workload_name,
+                         uint64_t template_hash, struct buf *name)
 {
-    char text[SPEC_REVISION_HASH_BYTES];
+    char text[MODEL_REVISION_HASH_BYTES];
     buf_append(
         name, workload_name,
-        spec_revision_prefix(workload_name, SPEC_REVISION_HASH_BYTES + SPEC_REVISION_POD_CHARS));
+        model_revision_prefix(workload_name, MODEL_REVISION_HASH_BYTES + MODEL_REVISION_POD_CHARS));
     buf_append_byte(name, '-');
-    buf_append_text(name, spec_revision_hash(workload, template_hash, text));
+    buf_append_text(name, model_revision_hash(workload, template_hash, text));
 }
 
-bool spec_revision_key(const struct spec_key *workload, uint64_t template_hash,
-                       struct spec_key *ret_key)
+bool model_revision_key(const struct model_key *workload, uint64_t template_hash,
+                        struct model_key *ret_key)
 {
-    const struct spec_kind_info *kind = spec_kind_info(workload->kind);
+    const struct model_kind_info *kind = model_kind_info(workload->kind);
     struct buf name = BUF_INIT;
     if (kind->revisions == NULL)
         return false;
-    spec_revision_name(kind, workload->name, template_hash, &name);
+    model_revision_name(kind, workload->name, template_hash, &name);
     bool valid =
-        spec_key_set(ret_key, kind->revisions->kind, workload->namespace_name, buf_text(&name));
+        model_key_set(ret_key, kind->revisions->kind, workload->namespace_name, buf_text(&name));
     buf_fini(&name);
     return valid;
 }
 
 /* ---- reading revisions */
 
-bool spec_is_revision(const char *key, struct bytes canonical)
+bool model_is_revision(const char *key, struct bytes canonical)
 {
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    if (spec_owners_of(canonical, owners) == 0)
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (model_owners_of(canonical, owners) == 0)
         return false;
-    const struct spec_kind_info *workload = spec_key_kind(owners[0].key);
+    const struct model_kind_info *workload = model_key_kind(owners[0].key);
     return workload != NULL && workload->revisions != NULL &&
-           workload->revisions == spec_key_kind(key);
+           workload->revisions == model_key_kind(key);
 }
 
 /* Users can write any number. The next revision is one more, which must not overflow. */
@@ -90,29 +91,29 @@ static long clamp_revision(long number)
     return number < 0 ? 0 : number > INT32_MAX ? INT32_MAX : number;
 }
 
-long spec_revision_of(const json_t *object)
+long model_revision_of(const json_t *object)
 {
     const json_t *metadata = json_object_get(object, "metadata");
     const char *text =
-        spec_json_text(json_object_get(metadata, "annotations"), SPEC_ANNOTATION_REVISION);
+        model_json_text(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_REVISION);
     if (json_is_integer(json_object_get(object, "revision")))
         return clamp_revision((long)json_integer_value(json_object_get(object, "revision")));
     return text != NULL ? clamp_revision(strtol(text, NULL, 10)) : 0;
 }
 
-long spec_revision_of_body(struct bytes canonical)
+long model_revision_of_body(struct bytes canonical)
 {
     char text[24];
     json_t *field = slice_parse(slice_member(canonical, "revision"));
     long number = (long)json_integer_value(field);
     if (field == NULL &&
-        slice_text(slice_annotation(canonical, SPEC_ANNOTATION_REVISION), text, sizeof(text)))
+        slice_text(slice_annotation(canonical, MODEL_ANNOTATION_REVISION), text, sizeof(text)))
         number = strtol(text, NULL, 10);
     json_decref(field);
     return clamp_revision(number);
 }
 
-json_t *spec_revision_template(const json_t *object)
+json_t *model_revision_template(const json_t *object)
 {
     bool is_patch = json_object_get(object, "data") != NULL;
     json_t *template =
@@ -124,11 +125,11 @@ json_t *spec_revision_template(const json_t *object)
     return template;
 }
 
-struct bytes spec_revision_image(const json_t *object, const char *container)
+struct bytes model_revision_image(const json_t *object, const char *container)
 {
     const json_t *metadata = json_object_get(object, "metadata");
     const char *at =
-        spec_json_text(json_object_get(metadata, "annotations"), SPEC_ANNOTATION_IMAGES);
+        model_json_text(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_IMAGES);
     size_t name_bytes = strlen(container);
     while (at != NULL && *at != '\0') {
         size_t length = strcspn(at, " ");

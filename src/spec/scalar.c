@@ -99,19 +99,19 @@ static json_t *resolve_number(const char *text)
     plain[count] = '\0';
     int64_t integer;
     if (parse_integer(plain, &integer))
-        return spec_json_made(json_integer(integer));
+        return model_json_require(json_integer(integer));
     if (!looks_like_float(plain))
-        return spec_json_made(json_string(text));
+        return model_json_require(json_string(text));
     double number = strtod(plain, NULL);
     if (!isfinite(number))
-        return spec_json_made(json_string(text));
+        return model_json_require(json_string(text));
     if (number >= -EXACT_DOUBLE_MAX && number <= EXACT_DOUBLE_MAX &&
         (double)(int64_t)number == number)
-        return spec_json_made(json_integer((json_int_t)number));
-    return spec_json_made(json_real(number));
+        return model_json_require(json_integer((json_int_t)number));
+    return model_json_require(json_real(number));
 }
 
-json_t *spec_scalar_resolve(const char *text, size_t size_bytes)
+json_t *model_scalar_resolve(const char *text, size_t size_bytes)
 {
     if (size_bytes <= NUMBER_CHARS_MAX && strlen(text) == size_bytes) {
         if (one_of(text, words_null))
@@ -128,11 +128,11 @@ json_t *spec_scalar_resolve(const char *text, size_t size_bytes)
     return json_stringn(text, size_bytes);
 }
 
-bool spec_scalar_needs_quotes(const char *text, size_t size_bytes)
+bool model_scalar_needs_quotes(const char *text, size_t size_bytes)
 {
     if (strcmp(text, "<<") == 0 || strcmp(text, "=") == 0)
         return true;
-    json_t *value = spec_scalar_resolve(text, size_bytes);
+    json_t *value = model_scalar_resolve(text, size_bytes);
     bool other = !json_is_string(value);
     json_decref(value);
     /* Other parsers would also misread base-60 numbers and dates. */

@@ -114,7 +114,7 @@ static int parse_field(const struct field *field, const char **text, uint64_t *r
 }
 
 /* Returns false if the schedule has only impossible dates, such as February 30. */
-static bool day_exists(const struct spec_schedule *schedule)
+static bool day_exists(const struct model_schedule *schedule)
 {
     static const uint32_t days[] = {31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
     for (uint32_t month = 1; month <= 12; month++)
@@ -125,7 +125,7 @@ static bool day_exists(const struct spec_schedule *schedule)
     return schedule->either_day;
 }
 
-int spec_schedule_parse(const char *text, struct spec_schedule *ret_schedule, struct error *error)
+int model_schedule_parse(const char *text, struct model_schedule *ret_schedule, struct error *error)
 {
     uint64_t sets[FIELDS_COUNT];
     bool every[FIELDS_COUNT];
@@ -145,13 +145,13 @@ int spec_schedule_parse(const char *text, struct spec_schedule *ret_schedule, st
             return -1;
     if (text[strspn(text, " \t")] != '\0')
         return error_set(error, ERROR_INVALID, "has more than five fields");
-    const struct spec_schedule schedule = {.minutes = sets[MINUTE],
-                                           .hours = (uint32_t)sets[HOUR],
-                                           .days = (uint32_t)sets[DAY],
-                                           .months = (uint32_t)sets[MONTH],
-                                           .weekdays = (uint32_t)sets[WEEKDAY],
-                                           .either_day = !every[DAY] && !every[WEEKDAY],
-                                           .zone = zone_find("UTC")};
+    const struct model_schedule schedule = {.minutes = sets[MINUTE],
+                                            .hours = (uint32_t)sets[HOUR],
+                                            .days = (uint32_t)sets[DAY],
+                                            .months = (uint32_t)sets[MONTH],
+                                            .weekdays = (uint32_t)sets[WEEKDAY],
+                                            .either_day = !every[DAY] && !every[WEEKDAY],
+                                            .zone = zone_find("UTC")};
     if (!day_exists(&schedule))
         return error_set(error, ERROR_INVALID,
                          "never runs: that day does not exist in the given months");
@@ -159,7 +159,7 @@ int spec_schedule_parse(const char *text, struct spec_schedule *ret_schedule, st
     return 0;
 }
 
-int spec_schedule_set_zone(struct spec_schedule *schedule, const char *name, struct error *error)
+int model_schedule_set_zone(struct model_schedule *schedule, const char *name, struct error *error)
 {
     const struct zone *zone = zone_find(name[0] != '\0' ? name : "UTC");
     if (zone == NULL)
@@ -173,7 +173,7 @@ int spec_schedule_set_zone(struct spec_schedule *schedule, const char *name, str
 
 /* ---- searching */
 
-static bool is_day(const struct spec_schedule *schedule, const struct when_date *date)
+static bool is_day(const struct model_schedule *schedule, const struct timestamp_date *date)
 {
     bool day = (schedule->days >> date->day & 1) != 0;
     bool weekday = (schedule->weekdays >> date->weekday & 1) != 0;
@@ -184,7 +184,7 @@ static bool is_day(const struct spec_schedule *schedule, const struct when_date 
 /* Returns how many minutes can be skipped from one that does not match, forward or `back`. A skip
  * longer than a quarter hour may cross a daylight saving change, so it stops well before the month
  * or day boundary. */
-static uint64_t step_from(const struct spec_schedule *schedule, const struct when_date *date,
+static uint64_t step_from(const struct model_schedule *schedule, const struct timestamp_date *date,
                           bool back)
 {
     uint32_t days = back ? date->day : 28 - (date->day < 28 ? date->day : 28);
@@ -200,14 +200,14 @@ static uint64_t step_from(const struct spec_schedule *schedule, const struct whe
     return back ? minutes + 1 : QUARTER_MINUTES - minutes;
 }
 
-static uint64_t search(const struct spec_schedule *schedule, uint64_t after, uint64_t until,
+static uint64_t search(const struct model_schedule *schedule, uint64_t after, uint64_t until,
                        bool back)
 {
     uint64_t count = until > after ? until - after : 0;
     for (uint64_t passed = 0; passed < count;) {
         uint64_t minute = back ? until - passed : after + 1 + passed;
         int64_t local = (int64_t)minute + zone_offset(schedule->zone, minute);
-        const struct when_date date = when_split((uint64_t)(local > 0 ? local : 0) * 60);
+        const struct timestamp_date date = timestamp_split((uint64_t)(local > 0 ? local : 0) * 60);
         if (is_day(schedule, &date) && (schedule->hours >> date.hour & 1) != 0 &&
             (schedule->minutes >> date.minute & 1) != 0)
             return minute;
@@ -216,12 +216,12 @@ static uint64_t search(const struct spec_schedule *schedule, uint64_t after, uin
     return 0;
 }
 
-uint64_t spec_schedule_first(const struct spec_schedule *schedule, uint64_t after, uint64_t until)
+uint64_t model_schedule_first(const struct model_schedule *schedule, uint64_t after, uint64_t until)
 {
     return search(schedule, after, until, false);
 }
 
-uint64_t spec_schedule_last(const struct spec_schedule *schedule, uint64_t after, uint64_t until)
+uint64_t model_schedule_last(const struct model_schedule *schedule, uint64_t after, uint64_t until)
 {
     return search(schedule, after, until, true);
 }

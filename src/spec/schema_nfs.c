@@ -9,29 +9,29 @@
 #define SERVER_CHARS     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:"
 
 /* Requires a hostname or IP address, so that the value cannot inject a path or mount option. */
-static void check_nfs(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+static void check_nfs(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
-    const char *server = spec_json_text(object, "server");
+    const char *server = model_json_text(object, "server");
     size_t length = server != NULL ? strlen(server) : 1;
     bool valid = length > 0 && length <= SERVER_CHARS_MAX &&
                  (server == NULL || strspn(server, SERVER_CHARS) == length);
     const char *colon = server != NULL ? strchr(server, ':') : NULL;
     if (colon != NULL && strchr(colon + 1, ':') == NULL)
-        spec_check_report(
-            checker, SPEC_PATH_KEY(path, "server"), SPEC_REASON_INVALID,
+        model_check_report(
+            checker, MODEL_PATH_KEY(path, "server"), MODEL_REASON_INVALID,
             "must not include a port; set the port in a PersistentVolume's mountOptions");
     else if (!valid)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "server"), SPEC_REASON_INVALID,
-                          "must be a hostname or IP address, such as files.example.com");
+        model_check_report(checker, MODEL_PATH_KEY(path, "server"), MODEL_REASON_INVALID,
+                           "must be a hostname or IP address, such as files.example.com");
 }
 
-static const struct spec_schema_field nfs[] = {
-    {.name = "server", .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "path", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_PATH, .required = true},
-    {.name = "readOnly", .type = SPEC_TYPE_BOOL},
+static const struct model_schema_field nfs[] = {
+    {.name = "server", .type = MODEL_TYPE_STRING, .required = true},
+    {.name = "path", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_PATH, .required = true},
+    {.name = "readOnly", .type = MODEL_TYPE_BOOL},
 };
-const struct spec_schema_object spec_schema_nfs = {"NFSVolumeSource", nfs, SPEC_COUNT(nfs),
-                                                   check_nfs};
+const struct model_schema_object model_schema_nfs = {"NFSVolumeSource", nfs, MODEL_COUNT(nfs),
+                                                     check_nfs};
 
 /* ---- the nfs(5) options that the kernel handles without mount.nfs */
 
@@ -68,25 +68,25 @@ static const char *problem_of(enum option_value wanted, const char *value)
                        value[strspn(value, "0123456789")] == '\0'
                    ? NULL
                    : "requires a number";
-    for (size_t i = 0; value != NULL && i < SPEC_COUNT(versions); i++)
+    for (size_t i = 0; value != NULL && i < MODEL_COUNT(versions); i++)
         if (strcmp(value, versions[i]) == 0)
             return NULL;
     return "must be 4, 4.0, 4.1 or 4.2: older versions need helper programs on the nodes";
 }
 
-void spec_check_nfs_options(struct spec_checker *checker, const json_t *list,
-                            const struct spec_path *path)
+void model_check_nfs_options(struct model_checker *checker, const json_t *list,
+                             const struct model_path *path)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *text = json_string_value(json_array_get(list, i));
         const char *problem = KNOWN_OPTIONS;
         size_t length = text != NULL ? strcspn(text, "=") : 0;
-        for (size_t j = 0; text != NULL && j < SPEC_COUNT(options); j++)
+        for (size_t j = 0; text != NULL && j < MODEL_COUNT(options); j++)
             if (strlen(options[j].name) == length && strncmp(options[j].name, text, length) == 0)
                 problem =
                     problem_of(options[j].value, text[length] == '=' ? text + length + 1 : NULL);
         if (text != NULL && problem != NULL)
-            spec_check_report(checker, SPEC_PATH_INDEX(path, i), SPEC_REASON_NOT_SUPPORTED,
-                              "'%.*s' %s", SPEC_SHOWN_CHARS_MAX, text, problem);
+            model_check_report(checker, MODEL_PATH_INDEX(path, i), MODEL_REASON_NOT_SUPPORTED,
+                               "'%.*s' %s", MODEL_SHOWN_CHARS_MAX, text, problem);
     }
 }

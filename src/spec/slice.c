@@ -99,7 +99,7 @@ json_t *slice_parse(struct bytes value)
 {
     if (value.size_bytes == 0)
         return NULL;
-    spec_json_prepare();
+    model_json_prepare();
     return json_loadb((const char *)value.data, value.size_bytes, JSON_DECODE_ANY, NULL);
 }
 

@@ -20,18 +20,18 @@ struct parser {
 
 static bool take(struct parser *parser, char c)
 {
-    bool is_there = parser->at < parser->end && *parser->at == c;
-    parser->at += is_there;
-    return is_there;
+    bool found = parser->at < parser->end && *parser->at == c;
+    parser->at += found;
+    return found;
 }
 
 static bool take_word(struct parser *parser, const char *word)
 {
     size_t length = strlen(word);
-    bool is_there =
+    bool found =
         (size_t)(parser->end - parser->at) >= length && memcmp(parser->at, word, length) == 0;
-    parser->at += is_there ? length : 0;
-    return is_there;
+    parser->at += found ? length : 0;
+    return found;
 }
 
 /* Consumes characters up to the next quote, backslash or control character. */
@@ -131,7 +131,7 @@ static bool take_member(struct parser *parser, json_t *object, int depth)
 /* Parses the items after an opening bracket. Takes ownership of `collection`. */
 static json_t *take_items(struct parser *parser, json_t *collection, char closing, int depth)
 {
-    bool taken = depth <= SPEC_DEPTH_MAX;
+    bool taken = depth <= MODEL_DEPTH_MAX;
     if (taken && take(parser, closing))
         return collection;
     do
@@ -160,11 +160,11 @@ static json_t *take_value(struct parser *parser, int depth)
     return take_word(parser, "null") ? json_null() : take_integer(parser);
 }
 
-json_t *spec_stored_parse(const void *text, size_t size_bytes)
+json_t *model_stored_parse(const void *text, size_t size_bytes)
 {
     if (size_bytes == 0)
         return NULL;
-    spec_json_prepare();
+    model_json_prepare();
     struct parser parser = {
         .at = text, .end = (const char *)text + size_bytes, .unescaped = BUF_INIT};
     json_t *json = *parser.at == '{' ? take_value(&parser, 0) : NULL;

@@ -30,7 +30,7 @@ static void append_quoted(struct buf *text, const char *value)
     buf_append_byte(text, '"');
 }
 
-static void append_pairs(struct buf *text, const struct spec_pairs *pairs)
+static void append_pairs(struct buf *text, const struct model_pairs *pairs)
 {
     for (size_t i = 0; i < pairs->count; i++) {
         buf_printf(text, "%s%s=", i > 0 ? "\n" : "", pairs->items[i].key);
@@ -40,7 +40,7 @@ static void append_pairs(struct buf *text, const struct spec_pairs *pairs)
 
 /* ---- resources */
 
-static const struct spec_container *find_container(const struct spec_pod *pod, const char *name)
+static const struct model_container *find_container(const struct model_pod *pod, const char *name)
 {
     for (size_t i = 0; i < pod->containers_count; i++)
         if (strcmp(pod->containers[i].name, name) == 0)
@@ -51,27 +51,27 @@ static const struct spec_container *find_container(const struct spec_pod *pod, c
     return NULL;
 }
 
-static uint64_t amount_of(enum spec_amount_name name,
-                          const struct spec_container_resources *resources,
-                          const struct spec_pod_facts *facts)
+static uint64_t amount_of(enum model_amount_name name,
+                          const struct model_container_resources *resources,
+                          const struct model_pod_facts *facts)
 {
     const struct {
         uint64_t own, node; /* A missing limit defaults to the node's allocatable amount. */
     } amounts[] = {
-        [SPEC_AMOUNT_CPU_LIMIT] = {resources->cpu_limit_milli, facts->cpu_milli},
-        [SPEC_AMOUNT_CPU_REQUEST] = {resources->cpu_request_milli, 0},
-        [SPEC_AMOUNT_MEMORY_LIMIT] = {resources->memory_limit_bytes, facts->memory_bytes},
-        [SPEC_AMOUNT_MEMORY_REQUEST] = {resources->memory_request_bytes, 0},
-        [SPEC_AMOUNT_EPHEMERAL_LIMIT] = {resources->ephemeral_limit_bytes, facts->ephemeral_bytes},
-        [SPEC_AMOUNT_EPHEMERAL_REQUEST] = {resources->ephemeral_request_bytes, 0},
+        [MODEL_AMOUNT_CPU_LIMIT] = {resources->cpu_limit_milli, facts->cpu_milli},
+        [MODEL_AMOUNT_CPU_REQUEST] = {resources->cpu_request_milli, 0},
+        [MODEL_AMOUNT_MEMORY_LIMIT] = {resources->memory_limit_bytes, facts->memory_bytes},
+        [MODEL_AMOUNT_MEMORY_REQUEST] = {resources->memory_request_bytes, 0},
+        [MODEL_AMOUNT_EPHEMERAL_LIMIT] = {resources->ephemeral_limit_bytes, facts->ephemeral_bytes},
+        [MODEL_AMOUNT_EPHEMERAL_REQUEST] = {resources->ephemeral_request_bytes, 0},
     };
     return amounts[name].own != 0 ? amounts[name].own : amounts[name].node;
 }
 
 /* Appends the amount divided by the divisor, rounded up as in Kubernetes. */
-static void append_amount(struct buf *text, const struct spec_value *value,
-                          const struct spec_container *container,
-                          const struct spec_pod_facts *facts)
+static void append_amount(struct buf *text, const struct model_value *value,
+                          const struct model_container *container,
+                          const struct model_pod_facts *facts)
 {
     if (container == NULL)
         return; /* Validation rejects unknown containers. */
@@ -82,57 +82,57 @@ static void append_amount(struct buf *text, const struct spec_value *value,
 
 /* ---- one value */
 
-static const char *fact(const struct spec_value *value, const struct spec_pod *pod,
-                        const struct spec_pod_facts *facts)
+static const char *fact(const struct model_value *value, const struct model_pod *pod,
+                        const struct model_pod_facts *facts)
 {
     switch (value->source) {
-    case SPEC_VALUE_TEXT:
+    case MODEL_VALUE_TEXT:
         return value->text;
-    case SPEC_VALUE_POD_NAME:
+    case MODEL_VALUE_POD_NAME:
         return facts->pod_name;
-    case SPEC_VALUE_POD_NAMESPACE:
+    case MODEL_VALUE_POD_NAMESPACE:
         return pod->namespace_name;
-    case SPEC_VALUE_POD_UID:
+    case MODEL_VALUE_POD_UID:
         return facts->pod_uid;
-    case SPEC_VALUE_POD_LABEL:
-        return or_empty(spec_pairs_get(&pod->labels, value->text));
-    case SPEC_VALUE_POD_ANNOTATION:
-        return or_empty(spec_pairs_get(&pod->annotations, value->text));
-    case SPEC_VALUE_NODE_NAME:
+    case MODEL_VALUE_POD_LABEL:
+        return or_empty(model_pairs_get(&pod->labels, value->text));
+    case MODEL_VALUE_POD_ANNOTATION:
+        return or_empty(model_pairs_get(&pod->annotations, value->text));
+    case MODEL_VALUE_NODE_NAME:
         return facts->node_name;
-    case SPEC_VALUE_SERVICE_ACCOUNT:
+    case MODEL_VALUE_SERVICE_ACCOUNT:
         return pod->service_account;
-    case SPEC_VALUE_POD_IP:
+    case MODEL_VALUE_POD_IP:
         return pod->host_network ? facts->host_ip : facts->pod_ip;
-    case SPEC_VALUE_HOST_IP:
+    case MODEL_VALUE_HOST_IP:
         return facts->host_ip;
-    case SPEC_VALUE_POD_LABELS:
-    case SPEC_VALUE_POD_ANNOTATIONS:
-    case SPEC_VALUE_KEY:
-    case SPEC_VALUE_AMOUNT:
+    case MODEL_VALUE_POD_LABELS:
+    case MODEL_VALUE_POD_ANNOTATIONS:
+    case MODEL_VALUE_KEY:
+    case MODEL_VALUE_AMOUNT:
         break;
     }
     return "";
 }
 
-bool spec_value_append(const struct spec_value *value, const struct spec_pod *pod,
-                       const struct spec_container *own, const struct spec_pod_facts *facts,
-                       struct buf *text)
+bool model_value_append(const struct model_value *value, const struct model_pod *pod,
+                        const struct model_container *own, const struct model_pod_facts *facts,
+                        struct buf *text)
 {
     struct bytes bytes;
     switch (value->source) {
-    case SPEC_VALUE_KEY:
-        if (!spec_config_key(facts->configs, value->object, value->text, own == NULL, &bytes))
+    case MODEL_VALUE_KEY:
+        if (!model_config_key(facts->configs, value->object, value->text, own == NULL, &bytes))
             return false;
         buf_append(text, bytes.data, bytes.size_bytes);
         return true;
-    case SPEC_VALUE_POD_LABELS:
+    case MODEL_VALUE_POD_LABELS:
         append_pairs(text, &pod->labels);
         return true;
-    case SPEC_VALUE_POD_ANNOTATIONS:
+    case MODEL_VALUE_POD_ANNOTATIONS:
         append_pairs(text, &pod->annotations);
         return true;
-    case SPEC_VALUE_AMOUNT:
+    case MODEL_VALUE_AMOUNT:
         append_amount(text, value, value->text[0] != '\0' ? find_container(pod, value->text) : own,
                       facts);
         return true;

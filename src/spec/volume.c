@@ -9,49 +9,50 @@
 #include "spec/owner.h"
 #include "spec/stored.h"
 
-bool spec_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
-                      char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
+bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
+                       char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    struct spec_key key;
-    if (!spec_key_parse(claim_key, &key) ||
-        strlen(key.name) + SPEC_UID_TEXT_BYTES > SPEC_NAME_CHARS_MAX)
+    struct model_key key;
+    if (!model_key_parse(claim_key, &key) ||
+        strlen(key.name) + MODEL_UID_TEXT_BYTES > MODEL_NAME_CHARS_MAX)
         return false;
-    spec_progress_key(&key, SPEC_KIND_VOLUMEBINDING, claim_uid);
-    (void)spec_key_format(&key, ret_key);
+    model_progress_key(&key, MODEL_KIND_VOLUMEBINDING, claim_uid);
+    (void)model_key_format(&key, ret_key);
     return true;
 }
 
-void spec_binding_volume_name(const uint8_t claim_uid[static 16],
-                              char ret_name[static SPEC_NAME_CHARS_MAX + 1])
+void model_binding_volume_name(const uint8_t claim_uid[static 16],
+                               char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
-    char uid[SPEC_UID_TEXT_BYTES];
-    (void)snprintf(ret_name, SPEC_NAME_CHARS_MAX + 1, "pvc-%s", spec_uid_format(claim_uid, uid));
+    char uid[MODEL_UID_TEXT_BYTES];
+    (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "pvc-%s", model_uid_format(claim_uid, uid));
 }
 
-bool spec_binding_volume_key(const char *binding_key, char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
+bool model_binding_volume_key(const char *binding_key,
+                              char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    struct spec_key binding, volume;
+    struct model_key binding, volume;
     uint8_t uid[16];
-    char name[SPEC_NAME_CHARS_MAX + 1];
-    if (spec_key_kind(binding_key) != &spec_kind_volumebinding ||
-        !spec_key_parse(binding_key, &binding))
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    if (model_key_kind(binding_key) != &model_kind_volumebinding ||
+        !model_key_parse(binding_key, &binding))
         return false;
     const char *dot = strrchr(binding.name, '.');
-    if (dot == NULL || !spec_uid_parse(dot + 1, uid))
+    if (dot == NULL || !model_uid_parse(dot + 1, uid))
         return false;
-    spec_binding_volume_name(uid, name);
-    if (!spec_key_set(&volume, SPEC_KIND_PERSISTENTVOLUME, "", name))
+    model_binding_volume_name(uid, name);
+    if (!model_key_set(&volume, MODEL_KIND_PERSISTENTVOLUME, "", name))
         return false;
-    (void)spec_key_format(&volume, ret_key);
+    (void)model_key_format(&volume, ret_key);
     return true;
 }
 
-json_t *spec_binding_encode(const struct spec_binding *binding)
+json_t *model_binding_encode(const struct model_binding *binding)
 {
-    char uid[SPEC_UID_TEXT_BYTES], node[17];
+    char uid[MODEL_UID_TEXT_BYTES], node[17];
     (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->node);
     json_t *json =
-        json_pack("{s:s, s:I, s:s, s:s, s:s}", "claim", spec_uid_format(binding->claim_uid, uid),
+        json_pack("{s:s, s:I, s:s, s:s, s:s}", "claim", model_uid_format(binding->claim_uid, uid),
                   "claimCreated", (json_int_t)binding->claim_created_wall_ms, "node", node,
                   "nodeName", binding->node_name, "volume", binding->volume);
     if (binding->moving_to != 0) {
@@ -69,7 +70,7 @@ json_t *spec_binding_encode(const struct spec_binding *binding)
     }
     if (binding->anywhere)
         (void)json_object_set_new(json, "anywhere", json_true());
-    return spec_json_made(json);
+    return model_json_require(json);
 }
 
 static bool parse_node(const char *text, uint64_t *ret_node)
@@ -84,11 +85,11 @@ static bool parse_node(const char *text, uint64_t *ret_node)
     return *ret_node != 0;
 }
 
-bool spec_binding_decode(const json_t *spec, struct spec_binding *ret_binding)
+bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding)
 {
-    *ret_binding = (struct spec_binding){.claim_created_wall_ms =
-                                             (wall_ms_t)field_number(spec, "claimCreated", 0),
-                                         .anywhere = field_true(spec, "anywhere")};
+    *ret_binding = (struct model_binding){.claim_created_wall_ms =
+                                              (wall_ms_t)field_number(spec, "claimCreated", 0),
+                                          .anywhere = field_true(spec, "anywhere")};
     (void)snprintf(ret_binding->node_name, sizeof(ret_binding->node_name), "%s",
                    field_text(spec, "nodeName"));
     (void)snprintf(ret_binding->volume, sizeof(ret_binding->volume), "%s",
@@ -104,18 +105,18 @@ bool spec_binding_decode(const json_t *spec, struct spec_binding *ret_binding)
         return false;
     return ret_binding->volume[0] != '\0' &&
            parse_node(field_text(spec, "node"), &ret_binding->node) &&
-           spec_uid_parse(field_text(spec, "claim"), ret_binding->claim_uid);
+           model_uid_parse(field_text(spec, "claim"), ret_binding->claim_uid);
 }
 
-bool spec_binding_read(struct bytes canonical, struct spec_binding *ret_binding)
+bool model_binding_read(struct bytes canonical, struct model_binding *ret_binding)
 {
-    json_t *json = spec_stored_parse(canonical.data, canonical.size_bytes);
-    bool valid = spec_binding_decode(json_object_get(json, "spec"), ret_binding);
+    json_t *json = model_stored_parse(canonical.data, canonical.size_bytes);
+    bool valid = model_binding_decode(json_object_get(json, "spec"), ret_binding);
     json_decref(json);
     return valid;
 }
 
-bool spec_binding_is_current(const struct spec_binding *stored, const struct spec_binding *known)
+bool model_binding_is_current(const struct model_binding *stored, const struct model_binding *known)
 {
     if (memcmp(stored->claim_uid, known->claim_uid, sizeof(known->claim_uid)) != 0)
         return false;
@@ -125,8 +126,8 @@ bool spec_binding_is_current(const struct spec_binding *stored, const struct spe
     return stored->node == known->node || stored->node == known->moving_to;
 }
 
-bool spec_binding_confirms_move(const struct spec_binding *binding, uint64_t node,
-                                uint32_t revision, uint64_t digest)
+bool model_binding_confirms_move(const struct model_binding *binding, uint64_t node,
+                                 uint32_t revision, uint64_t digest)
 {
     if (binding->node == node || binding->moving_to == node || binding->moved_from == 0)
         return false;
@@ -137,7 +138,7 @@ bool spec_binding_confirms_move(const struct spec_binding *binding, uint64_t nod
     return binding->revision >= (uint64_t)revision + 3;
 }
 
-void spec_cell_access_modes(const json_t *modes, struct spec_cell *cell)
+void model_cell_access_modes(const json_t *modes, struct model_cell *cell)
 {
     static const char *const names[][2] = {{"ReadWriteOnce", "RWO"},
                                            {"ReadOnlyMany", "ROX"},

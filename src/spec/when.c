@@ -39,14 +39,14 @@ static bool take_fields(const char *text, uint64_t ret_fields[static 6])
     return true;
 }
 
-uint64_t when_join(const struct when_date *date)
+uint64_t timestamp_join(const struct timestamp_date *date)
 {
     return days_before(date->year, date->month, date->day) * DAY_S + date->hour * HOUR_S +
            date->minute * MINUTE_S + date->second;
 }
 
 /* Uses Hinnant's civil_from_days. */
-struct when_date when_split(uint64_t seconds)
+struct timestamp_date timestamp_split(uint64_t seconds)
 {
     uint64_t days = seconds / DAY_S + 719468, second = seconds % DAY_S;
     uint64_t era = days / 146097, day_of_era = days % 146097;
@@ -55,7 +55,7 @@ struct when_date when_split(uint64_t seconds)
     uint64_t day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     uint64_t month_from_march = (5 * day_of_year + 2) / 153;
     uint64_t month = month_from_march < 10 ? month_from_march + 3 : month_from_march - 9;
-    return (struct when_date){
+    return (struct timestamp_date){
         .year = (uint32_t)(year_of_era + era * 400 + (month <= 2)),
         .month = (uint32_t)month,
         .day = (uint32_t)(day_of_year - (153 * month_from_march + 2) / 5 + 1),
@@ -66,15 +66,15 @@ struct when_date when_split(uint64_t seconds)
     };
 }
 
-const char *when_format(wall_ms_t wall_ms, char text[static WHEN_TEXT_BYTES_MAX])
+const char *timestamp_format(wall_ms_t wall_ms, char text[static TIMESTAMP_TEXT_BYTES_MAX])
 {
-    const struct when_date date = when_split(wall_ms / SECOND_MS);
-    (void)snprintf(text, WHEN_TEXT_BYTES_MAX, "%04u-%02u-%02uT%02u:%02u:%02uZ", date.year % 10000,
-                   date.month, date.day, date.hour, date.minute, date.second);
+    const struct timestamp_date date = timestamp_split(wall_ms / SECOND_MS);
+    (void)snprintf(text, TIMESTAMP_TEXT_BYTES_MAX, "%04u-%02u-%02uT%02u:%02u:%02uZ",
+                   date.year % 10000, date.month, date.day, date.hour, date.minute, date.second);
     return text;
 }
 
-bool when_parse(const char *text, wall_ms_t *ret_wall_ms)
+bool timestamp_parse(const char *text, wall_ms_t *ret_wall_ms)
 {
     static const uint64_t least[] = {1970, 1, 1, 0, 0, 0}, most[] = {9999, 12, 31, 23, 59, 60};
     uint64_t fields[6];
@@ -94,7 +94,7 @@ bool when_parse(const char *text, wall_ms_t *ret_wall_ms)
     return true;
 }
 
-const char *when_format_duration(uint64_t duration_ms, char text[static WHEN_TEXT_BYTES_MAX])
+const char *duration_format(uint64_t duration_ms, char text[static TIMESTAMP_TEXT_BYTES_MAX])
 {
     /* Each row applies below `until_s`. The smaller unit is omitted if it is 0 (HumanDuration in
      * apimachinery). */
@@ -115,25 +115,24 @@ const char *when_format_duration(uint64_t duration_ms, char text[static WHEN_TEX
     while (seconds >= table[i].until_s)
         i++;
     uint64_t rest = table[i].rest_s > 0 ? seconds % table[i].unit_s / table[i].rest_s : 0;
-    int length = snprintf(text, WHEN_TEXT_BYTES_MAX, "%" PRIu64 "%c", seconds / table[i].unit_s,
-                          table[i].unit);
+    int length = snprintf(text, TIMESTAMP_TEXT_BYTES_MAX, "%" PRIu64 "%c",
+                          seconds / table[i].unit_s, table[i].unit);
     if (rest > 0)
-        (void)snprintf(text + length, WHEN_TEXT_BYTES_MAX - (size_t)length, "%" PRIu64 "%c", rest,
-                       table[i].rest);
+        (void)snprintf(text + length, TIMESTAMP_TEXT_BYTES_MAX - (size_t)length, "%" PRIu64 "%c",
+                       rest, table[i].rest);
     return text;
 }
 
-const char *when_format_age(const char *since, wall_ms_t now_wall_ms,
-                            char text[static WHEN_TEXT_BYTES_MAX])
+const char *timestamp_format_age(const char *since, wall_ms_t now_wall_ms,
+                                 char text[static TIMESTAMP_TEXT_BYTES_MAX])
 {
     wall_ms_t since_wall_ms = 0;
-    if (!when_parse(since, &since_wall_ms)) {
-        (void)snprintf(text, WHEN_TEXT_BYTES_MAX, "<unknown>");
+    if (!timestamp_parse(since, &since_wall_ms)) {
+        (void)snprintf(text, TIMESTAMP_TEXT_BYTES_MAX, "<unknown>");
         return text;
     }
     /* Clock skew between nodes can put the timestamp in the future. */
-    return when_format_duration(now_wall_ms > since_wall_ms ? now_wall_ms - since_wall_ms : 0,
-                                text);
+    return duration_format(now_wall_ms > since_wall_ms ? now_wall_ms - since_wall_ms : 0, text);
 }
 
 static uint64_t unit_ms(const char *text, size_t *ret_length)
@@ -156,7 +155,7 @@ static uint64_t unit_ms(const char *text, size_t *ret_length)
     return 0;
 }
 
-int when_parse_duration(const char *text, uint64_t *ret_duration_ms, struct error *error)
+int duration_parse(const char *text, uint64_t *ret_duration_ms, struct error *error)
 {
     uint64_t duration_ms = 0;
     const char *at = text;

@@ -24,9 +24,9 @@ static int write_text(void *context, unsigned char *data, size_t size_bytes)
     return !text->overflowed;
 }
 
-static bool emit(struct writer *writer, yaml_event_t *event, int made)
+static bool emit(struct writer *writer, yaml_event_t *event, int initialized)
 {
-    ASSERT(made);
+    ASSERT(initialized);
     return yaml_emitter_emit(&writer->emitter, event);
 }
 
@@ -51,8 +51,8 @@ static yaml_scalar_style_t text_style(const char *text, size_t size_bytes)
     if (lines)
         return text[0] == ' ' || text[0] == '\n' ? YAML_DOUBLE_QUOTED_SCALAR_STYLE
                                                  : YAML_LITERAL_SCALAR_STYLE;
-    return spec_scalar_needs_quotes(text, size_bytes) ? YAML_DOUBLE_QUOTED_SCALAR_STYLE
-                                                      : YAML_ANY_SCALAR_STYLE;
+    return model_scalar_needs_quotes(text, size_bytes) ? YAML_DOUBLE_QUOTED_SCALAR_STYLE
+                                                       : YAML_ANY_SCALAR_STYLE;
 }
 
 static bool write_string(struct writer *writer, const char *text, size_t size_bytes)
@@ -108,7 +108,7 @@ static bool write_value(struct writer *writer, json_t *json, int depth)
     if (json_is_string(json))
         return write_string(writer, json_text(json), json_string_length(json));
     size_t size_bytes;
-    char *text = spec_json_dump(json, &size_bytes);
+    char *text = model_json_dump(json, &size_bytes);
     bool written = emit_scalar(writer, text, size_bytes, YAML_PLAIN_SCALAR_STYLE);
     mem_free(text);
     return written;
@@ -125,11 +125,11 @@ static bool write_document(struct writer *writer, json_t *json, bool first)
            emit(writer, &event, yaml_stream_end_event_initialize(&event));
 }
 
-int spec_yaml_write(json_t *json, struct buf *text, struct error *error)
+int model_yaml_write(json_t *json, struct buf *text, struct error *error)
 {
     struct writer writer = {.text = text};
-    int made = yaml_emitter_initialize(&writer.emitter);
-    ASSERT(made);
+    int initialized = yaml_emitter_initialize(&writer.emitter);
+    ASSERT(initialized);
     yaml_emitter_set_output(&writer.emitter, write_text, text);
     yaml_emitter_set_unicode(&writer.emitter, 1);
     yaml_emitter_set_width(&writer.emitter, -1); /* Never wrap lines. */

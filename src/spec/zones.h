@@ -13,8 +13,8 @@ struct zone_change {
 };
 
 struct zone {
-    int16_t standard_minutes, summer_minutes; /* Offsets from UTC. */
-    struct zone_change summer_begins, summer_ends;
+    int16_t standard_minutes, dst_minutes; /* Offsets from UTC. */
+    struct zone_change dst_begins, dst_ends;
     const char *names; /* Each name has a space before and after it. */
 };
 

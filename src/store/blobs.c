@@ -24,13 +24,13 @@ void blobs_fini(struct blobs *blobs)
 /* Allocates from the last block, or abandons its remainder and starts a new one. */
 static uint8_t *carve(struct blobs *blobs, size_t size_bytes)
 {
-    if (blobs->room_bytes < size_bytes) {
+    if (blobs->free_bytes < size_bytes) {
         MEM_GROW(blobs->blocks, blobs->blocks_count, blobs->blocks_capacity); /* NOLINT: pointers */
         blobs->blocks[blobs->blocks_count++] = mem_alloc(1, BLOCK_BYTES);
-        blobs->room_bytes = BLOCK_BYTES;
+        blobs->free_bytes = BLOCK_BYTES;
     }
-    uint8_t *run = blobs->blocks[blobs->blocks_count - 1] + BLOCK_BYTES - blobs->room_bytes;
-    blobs->room_bytes -= size_bytes;
+    uint8_t *run = blobs->blocks[blobs->blocks_count - 1] + BLOCK_BYTES - blobs->free_bytes;
+    blobs->free_bytes -= size_bytes;
     return run;
 }
 

@@ -19,7 +19,7 @@ struct blobs {
     struct blob_unused *unused[BLOBS_CLASSES]; /* Free lists, stored in the freed blobs. */
     uint8_t **blocks;
     size_t blocks_count, blocks_capacity;
-    size_t room_bytes; /* Free space at the end of the last block. */
+    size_t free_bytes; /* Free space at the end of the last block. */
 };
 
 /* All blobs above `BLOBS_SHARE_BYTES_MAX` must have been removed. */

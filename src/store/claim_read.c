@@ -6,33 +6,33 @@
 #include "wire/peek.h"
 
 /* A finished pod keeps its slot even if its node is lost (proto/placement.md 4). */
-static bool has_void_node(const struct store *store, const struct record *record)
+static bool has_stale_node(const struct store *store, const struct record *record)
 {
-    if (record->kind == RECORD_CLAIM && record->complete)
+    if (record->kind == RECORD_ASSIGNMENT && record->complete)
         return false;
-    return record->generation <= node_void_generation(record_node_at(store, record->node));
+    return record->generation <= node_stale_generation(record_node_at(store, record->node));
 }
 
 static bool is_awaited(const struct store *store, const struct record *record)
 {
-    return record->kind == RECORD_CLAIM && record->awaited && has_void_node(store, record);
+    return record->kind == RECORD_ASSIGNMENT && record->awaited && has_stale_node(store, record);
 }
 
-static bool is_void(const struct store *store, const struct record *record)
+static bool is_stale(const struct store *store, const struct record *record)
 {
-    return has_void_node(store, record) && !is_awaited(store, record);
+    return has_stale_node(store, record) && !is_awaited(store, record);
 }
 
 /* Returns the assignment as readers see it. */
-static const struct wire_claim *shown(const struct store *store, uint32_t id,
-                                      struct wire_claim *space)
+static const struct wire_assignment *shown(const struct store *store, uint32_t id,
+                                           struct wire_assignment *space)
 {
     static const char reason[] = STORE_REASON_NODE_LOST, message[] = "its node is unreachable";
-    const struct wire_claim *claim = record_reader_claim_passing(store, id, space);
+    const struct wire_assignment *assignment = record_reader_assignment_transient(store, id, space);
     if (!is_awaited(store, record_at(store, id)))
-        return claim;
-    if (claim != space)
-        *space = *claim;
+        return assignment;
+    if (assignment != space)
+        *space = *assignment;
     space->ready = false;
     space->ready_wall_ms = 0;
     space->reason = (struct bytes){(const uint8_t *)reason, sizeof(reason) - 1};
@@ -41,38 +41,38 @@ static const struct wire_claim *shown(const struct store *store, uint32_t id,
 }
 
 /* Returns NULL if the assignment is unknown or released. */
-static struct record *find_claim(const struct store *store, uint64_t node,
-                                 const uint8_t pod_uid[static 16])
+static struct record *find_assignment(const struct store *store, uint64_t node,
+                                      const uint8_t pod_uid[static 16])
 {
-    struct record_probe probe = {.kind = RECORD_CLAIM, .node = node, .pod_uid = pod_uid};
+    struct record_probe probe = {.kind = RECORD_ASSIGNMENT, .node = node, .pod_uid = pod_uid};
     uint32_t id = record_find(store, &probe);
-    return id != INDEX_NONE && !record_at(store, id)->ghost ? record_at(store, id) : NULL;
+    return id != INDEX_NONE && !record_at(store, id)->tombstone ? record_at(store, id) : NULL;
 }
 
-bool store_await_claim(struct store *store, uint64_t node, const uint8_t pod_uid[static 16],
-                       bool awaited)
+bool store_await_assignment(struct store *store, uint64_t node, const uint8_t pod_uid[static 16],
+                            bool awaited)
 {
-    struct record *record = find_claim(store, node, pod_uid);
+    struct record *record = find_assignment(store, node, pod_uid);
     if (record == NULL || record->awaited == awaited)
         return false;
     record->awaited = awaited;
-    return has_void_node(store, record);
+    return has_stale_node(store, record);
 }
 
-bool store_claim_is_awaited(const struct store *store, uint64_t node,
-                            const uint8_t pod_uid[static 16])
+bool store_assignment_is_awaited(const struct store *store, uint64_t node,
+                                 const uint8_t pod_uid[static 16])
 {
-    const struct record *record = find_claim(store, node, pod_uid);
+    const struct record *record = find_assignment(store, node, pod_uid);
     return record != NULL && is_awaited(store, record);
 }
 
-bool store_claim_is_void(const struct store *store, uint64_t node, uint64_t generation)
+bool store_assignment_is_stale(const struct store *store, uint64_t node, uint64_t generation)
 {
     uint32_t number = record_node_find(store, node);
     if (number == INDEX_NONE)
         return false;
     const struct node *known = record_node_at(store, number);
-    return generation <= node_void_generation(known) || generation < node_floor(store, known);
+    return generation <= node_stale_generation(known) || generation < node_floor(store, known);
 }
 
 void store_each_node(const struct store *store, store_node_visit visit, void *context)
@@ -87,34 +87,36 @@ void store_each_node(const struct store *store, store_node_visit visit, void *co
     }
 }
 
-void store_each_claim(const struct store *store, store_claim_visit visit, void *context)
+void store_each_assignment(const struct store *store, store_assignment_visit visit, void *context)
 {
-    store_each_claim_after(store, &(struct store_claim_place){.node = 0}, visit, context);
+    store_each_assignment_after(store, &(struct store_assignment_cursor){.node = 0}, visit,
+                                context);
 }
 
-void store_each_claim_after(const struct store *store, const struct store_claim_place *place,
-                            store_claim_visit visit, void *context)
+void store_each_assignment_after(const struct store *store,
+                                 const struct store_assignment_cursor *place,
+                                 store_assignment_visit visit, void *context)
 {
-    struct wire_claim space;
-    struct record_probe probe = {.kind = RECORD_CLAIM,
+    struct wire_assignment space;
+    struct record_probe probe = {.kind = RECORD_ASSIGNMENT,
                                  .workload_uid = place->workload_uid,
                                  .ordinal = place->ordinal,
                                  .node = place->node,
                                  .pod_uid = place->pod_uid};
-    struct index_at at = index_lower(&store->claims_by_slot, &probe);
-    if (index_find(&store->claims_by_slot, &probe) != INDEX_NONE)
-        at = index_next(&store->claims_by_slot, at);
-    for (uint32_t id; (id = index_get(&store->claims_by_slot, at)) != INDEX_NONE;
-         at = index_next(&store->claims_by_slot, at))
-        if (!is_void(store, record_at(store, id)) && !visit(context, shown(store, id, &space)))
+    struct index_at at = index_lower(&store->assignments_by_slot, &probe);
+    if (index_find(&store->assignments_by_slot, &probe) != INDEX_NONE)
+        at = index_next(&store->assignments_by_slot, at);
+    for (uint32_t id; (id = index_get(&store->assignments_by_slot, at)) != INDEX_NONE;
+         at = index_next(&store->assignments_by_slot, at))
+        if (!is_stale(store, record_at(store, id)) && !visit(context, shown(store, id, &space)))
             return;
 }
 
 /* Iterates in order over the assignments of a workload or of one slot. */
 struct slot_walk {
     const uint8_t *workload_uid;
-    uint32_t last; /* The last ordinal. */
-    bool voids;    /* Visit stale assignments instead of valid ones. */
+    uint32_t last;   /* The last ordinal. */
+    bool stale_only; /* Visit stale assignments instead of valid ones. */
     struct index_at at;
 };
 
@@ -124,30 +126,31 @@ static struct slot_walk slot_walk_begin(const struct store *store, const uint8_t
     struct record_probe probe = {.workload_uid = workload_uid, .ordinal = first};
     return (struct slot_walk){.workload_uid = workload_uid,
                               .last = last,
-                              .at = index_lower(&store->claims_by_slot, &probe)};
+                              .at = index_lower(&store->assignments_by_slot, &probe)};
 }
 
 /* Returns the next assignment's ID, or `INDEX_NONE`. */
 static uint32_t slot_walk_next(const struct store *store, struct slot_walk *walk)
 {
     uint32_t id;
-    while ((id = index_get(&store->claims_by_slot, walk->at)) != INDEX_NONE) {
+    while ((id = index_get(&store->assignments_by_slot, walk->at)) != INDEX_NONE) {
         const struct record *record = record_at(store, id);
         if (memcmp(workload_at(store, record->workload)->uid, walk->workload_uid, 16) != 0 ||
             record->ordinal > walk->last)
             return INDEX_NONE;
-        walk->at = index_next(&store->claims_by_slot, walk->at);
-        if (is_void(store, record) == walk->voids)
+        walk->at = index_next(&store->assignments_by_slot, walk->at);
+        if (is_stale(store, record) == walk->stale_only)
             return id;
     }
     return INDEX_NONE;
 }
 
-static struct store_claim_brief brief_of(const struct store *store, const struct record *record)
+static struct store_assignment_brief brief_of(const struct store *store,
+                                              const struct record *record)
 {
-    struct store_claim_brief brief = {.pod_uid = record->pod_uid,
-                                      .node = node_id(record_node_at(store, record->node)),
-                                      .ordinal = record->ordinal};
+    struct store_assignment_brief brief = {.pod_uid = record->pod_uid,
+                                           .node = node_id(record_node_at(store, record->node)),
+                                           .ordinal = record->ordinal};
     struct wire_peek peek = wire_peek_map(record_tail(store, record));
     for (uint32_t key; (key = wire_peek_key(&peek)) != 0;) {
         switch (key) { /* Keys of message.assignment in proto/gossip.toml. */
@@ -158,7 +161,7 @@ static struct store_claim_brief brief_of(const struct store *store, const struct
             brief.template_hash = wire_peek_unsigned(&peek);
             break;
         case 8:
-            brief.state = (enum wire_claim_state)wire_peek_unsigned(&peek);
+            brief.state = (enum wire_assignment_state)wire_peek_unsigned(&peek);
             break;
         case 9:
             brief.ready = wire_peek_unsigned(&peek) != 0;
@@ -173,13 +176,13 @@ static struct store_claim_brief brief_of(const struct store *store, const struct
             brief.rank = (uint32_t)wire_peek_unsigned(&peek);
             break;
         case 21:
-            brief.instead = wire_peek_unsigned(&peek) != 0;
+            brief.replaces_stopped = wire_peek_unsigned(&peek) != 0;
             break;
         case 22:
-            brief.deaths = (uint32_t)wire_peek_unsigned(&peek);
+            brief.node_deaths = (uint32_t)wire_peek_unsigned(&peek);
             break;
         case 23:
-            brief.moves = wire_peek_unsigned(&peek) != 0;
+            brief.wants_move = wire_peek_unsigned(&peek) != 0;
             break;
         default:
             wire_peek_skip(&peek);
@@ -191,60 +194,62 @@ static struct store_claim_brief brief_of(const struct store *store, const struct
 }
 
 static void each_brief(const struct store *store, struct slot_walk walk,
-                       store_claim_brief_visit visit, void *context)
+                       store_assignment_brief_visit visit, void *context)
 {
     for (uint32_t id; (id = slot_walk_next(store, &walk)) != INDEX_NONE;) {
-        struct store_claim_brief brief = brief_of(store, record_at(store, id));
+        struct store_assignment_brief brief = brief_of(store, record_at(store, id));
         if (!visit(context, &brief))
             return;
     }
 }
 
-void store_each_claim_brief_of(const struct store *store, const uint8_t workload_uid[static 16],
-                               store_claim_brief_visit visit, void *context)
+void store_each_assignment_brief_of(const struct store *store,
+                                    const uint8_t workload_uid[static 16],
+                                    store_assignment_brief_visit visit, void *context)
 {
     each_brief(store, slot_walk_begin(store, workload_uid, 0, UINT32_MAX), visit, context);
 }
 
-void store_each_void_claim_brief_of(const struct store *store,
-                                    const uint8_t workload_uid[static 16],
-                                    store_claim_brief_visit visit, void *context)
+void store_each_stale_assignment_brief_of(const struct store *store,
+                                          const uint8_t workload_uid[static 16],
+                                          store_assignment_brief_visit visit, void *context)
 {
     struct slot_walk walk = slot_walk_begin(store, workload_uid, 0, UINT32_MAX);
-    walk.voids = true;
+    walk.stale_only = true;
     each_brief(store, walk, visit, context);
 }
 
-void store_each_claim_brief_of_slot(const struct store *store, const struct wire_slot *slot,
-                                    store_claim_brief_visit visit, void *context)
+void store_each_assignment_brief_of_slot(const struct store *store, const struct wire_slot *slot,
+                                         store_assignment_brief_visit visit, void *context)
 {
     each_brief(store, slot_walk_begin(store, slot->workload_uid, slot->ordinal, slot->ordinal),
                visit, context);
 }
 
 /* Returns false if the callback stopped the iteration. */
-static bool each_claim(const struct store *store, struct slot_walk walk, store_claim_visit visit,
-                       void *context)
+static bool each_assignment(const struct store *store, struct slot_walk walk,
+                            store_assignment_visit visit, void *context)
 {
-    struct wire_claim space;
+    struct wire_assignment space;
     for (uint32_t id; (id = slot_walk_next(store, &walk)) != INDEX_NONE;)
         if (!visit(context, shown(store, id, &space)))
             return false;
     return true;
 }
 
-void store_each_claim_of(const struct store *store, const uint8_t workload_uid[static 16],
-                         store_claim_visit visit, void *context)
+void store_each_assignment_of(const struct store *store, const uint8_t workload_uid[static 16],
+                              store_assignment_visit visit, void *context)
 {
-    (void)each_claim(store, slot_walk_begin(store, workload_uid, 0, UINT32_MAX), visit, context);
+    (void)each_assignment(store, slot_walk_begin(store, workload_uid, 0, UINT32_MAX), visit,
+                          context);
 }
 
-void store_each_claim_of_slot(const struct store *store, const struct wire_slot *slot,
-                              store_claim_visit visit, void *context)
+void store_each_assignment_of_slot(const struct store *store, const struct wire_slot *slot,
+                                   store_assignment_visit visit, void *context)
 {
-    (void)each_claim(store,
-                     slot_walk_begin(store, slot->workload_uid, slot->ordinal, slot->ordinal),
-                     visit, context);
+    (void)each_assignment(store,
+                          slot_walk_begin(store, slot->workload_uid, slot->ordinal, slot->ordinal),
+                          visit, context);
 }
 
 /* A pod's name starts with at least this much of its workload's name, even if that was
@@ -263,7 +268,7 @@ static struct bytes workload_key_of(const struct store *store, const struct reco
 }
 
 /* Returns true if a pod with this name could belong to the workload "plural/namespace/name". */
-static bool may_name(struct bytes workload_key, const char *namespace_name, const char *pod_name)
+static bool may_own_pod(struct bytes workload_key, const char *namespace_name, const char *pod_name)
 {
     size_t namespace_bytes = strlen(namespace_name);
     const uint8_t *end = workload_key.data + workload_key.size_bytes;
@@ -279,8 +284,9 @@ static bool may_name(struct bytes workload_key, const char *namespace_name, cons
     return strncmp((const char *)at, pod_name, size_bytes) == 0;
 }
 
-void store_each_claim_like(const struct store *store, const char *namespace_name,
-                           const char *pod_name, store_claim_visit visit, void *context)
+void store_each_assignment_by_name(const struct store *store, const char *namespace_name,
+                                   const char *pod_name, store_assignment_visit visit,
+                                   void *context)
 {
     struct index_at at = index_first();
     for (uint32_t number; (number = index_get(&store->workloads_by_uid, at)) != INDEX_NONE;
@@ -289,8 +295,9 @@ void store_each_claim_like(const struct store *store, const char *namespace_name
         struct slot_walk walk = slot_walk_begin(store, uid, 0, UINT32_MAX);
         uint32_t first = slot_walk_next(store, &walk);
         if (first != INDEX_NONE &&
-            may_name(workload_key_of(store, record_at(store, first)), namespace_name, pod_name) &&
-            !each_claim(store, slot_walk_begin(store, uid, 0, UINT32_MAX), visit, context))
+            may_own_pod(workload_key_of(store, record_at(store, first)), namespace_name,
+                        pod_name) &&
+            !each_assignment(store, slot_walk_begin(store, uid, 0, UINT32_MAX), visit, context))
             return;
     }
 }
@@ -301,37 +308,38 @@ static uint32_t node_walk_next(const struct store *store, uint64_t node, struct 
     uint32_t id;
     while ((id = index_get(&store->records_by_node, *at)) != INDEX_NONE) {
         const struct record *record = record_at(store, id);
-        if (record->kind != RECORD_CLAIM || node_id(record_node_at(store, record->node)) != node)
+        if (record->kind != RECORD_ASSIGNMENT ||
+            node_id(record_node_at(store, record->node)) != node)
             return INDEX_NONE;
         *at = index_next(&store->records_by_node, *at);
-        if (!record->ghost)
+        if (!record->tombstone)
             return id;
     }
     return INDEX_NONE;
 }
 
-void store_each_claim_of_node(const struct store *store, uint64_t node, store_claim_visit visit,
-                              void *context)
+void store_each_assignment_of_node(const struct store *store, uint64_t node,
+                                   store_assignment_visit visit, void *context)
 {
-    struct wire_claim space;
-    struct record_probe probe = {.node = node, .kind = RECORD_CLAIM};
+    struct wire_assignment space;
+    struct record_probe probe = {.node = node, .kind = RECORD_ASSIGNMENT};
     struct index_at at = index_lower(&store->records_by_node, &probe);
     for (uint32_t id; (id = node_walk_next(store, node, &at)) != INDEX_NONE;)
-        if (!visit(context, record_reader_claim_passing(store, id, &space)))
+        if (!visit(context, record_reader_assignment_transient(store, id, &space)))
             return;
 }
 
 void store_each_workload_of_node(const struct store *store, uint64_t node,
                                  store_workload_visit visit, void *context)
 {
-    struct record_probe probe = {.node = node, .kind = RECORD_CLAIM};
+    struct record_probe probe = {.node = node, .kind = RECORD_ASSIGNMENT};
     struct index_at at = index_lower(&store->records_by_node, &probe);
     for (uint32_t id; (id = node_walk_next(store, node, &at)) != INDEX_NONE;)
         visit(context, workload_at(store, record_at(store, id)->workload)->uid);
 }
 
-const struct wire_claim *store_claim_of_pod(const struct store *store,
-                                            const uint8_t pod_uid[static 16])
+const struct wire_assignment *store_assignment_of_pod(const struct store *store,
+                                                      const uint8_t pod_uid[static 16])
 {
     uint64_t found_node = 0;
     uint32_t found = INDEX_NONE;
@@ -342,22 +350,25 @@ const struct wire_claim *store_claim_of_pod(const struct store *store,
         if (node->more == NULL || node->more->id < found_node)
             continue;
         struct record_probe probe = {
-            .kind = RECORD_CLAIM, .node = node->more->id, .pod_uid = pod_uid};
+            .kind = RECORD_ASSIGNMENT, .node = node->more->id, .pod_uid = pod_uid};
         uint32_t id = record_find(store, &probe);
-        if (id == INDEX_NONE || record_at(store, id)->ghost || is_void(store, record_at(store, id)))
+        if (id == INDEX_NONE || record_at(store, id)->tombstone ||
+            is_stale(store, record_at(store, id)))
             continue;
         found = id;
         found_node = node->more->id;
     }
-    return found != INDEX_NONE ? record_reader_claim(store, found) : NULL;
+    return found != INDEX_NONE ? record_reader_assignment(store, found) : NULL;
 }
 
-const struct wire_claim *store_claim(const struct store *store, uint64_t node,
-                                     const uint8_t pod_uid[static 16])
+const struct wire_assignment *store_assignment(const struct store *store, uint64_t node,
+                                               const uint8_t pod_uid[static 16])
 {
-    struct record_probe probe = {.kind = RECORD_CLAIM, .node = node, .pod_uid = pod_uid};
+    struct record_probe probe = {.kind = RECORD_ASSIGNMENT, .node = node, .pod_uid = pod_uid};
     uint32_t id = record_find(store, &probe);
-    return id != INDEX_NONE && !record_at(store, id)->ghost ? record_reader_claim(store, id) : NULL;
+    return id != INDEX_NONE && !record_at(store, id)->tombstone
+               ? record_reader_assignment(store, id)
+               : NULL;
 }
 
 void store_each_decline_of_slot(const struct store *store, struct instant now,
@@ -373,8 +384,8 @@ void store_each_decline_of_slot(const struct store *store, struct instant now,
             record->ordinal != slot->ordinal)
             return;
         const struct timer *timer = slab_at(&store->timers, record->timer);
-        bool stands = timer->due_boot_ms > now.boot_ms && !is_void(store, record);
-        if (stands && !visit(context, record_reader_decline(store, id), timer->due_boot_ms))
+        bool active = timer->due_boot_ms > now.boot_ms && !is_stale(store, record);
+        if (active && !visit(context, record_reader_decline(store, id), timer->due_boot_ms))
             return;
     }
 }
@@ -402,9 +413,9 @@ const struct wire_node_status *store_node_status(const struct store *store, uint
     return number == SLAB_NONE ? NULL : record_reader_status(store, number);
 }
 
-const struct wire_node_status *store_node_status_passing(const struct store *store, uint64_t node,
-                                                         struct wire_node_status *space)
+const struct wire_node_status *store_node_status_transient(const struct store *store, uint64_t node,
+                                                           struct wire_node_status *space)
 {
     uint32_t number = node_with_status(store, node);
-    return number == SLAB_NONE ? NULL : record_reader_status_passing(store, number, space);
+    return number == SLAB_NONE ? NULL : record_reader_status_transient(store, number, space);
 }

@@ -17,13 +17,14 @@ static uint64_t next_seq(struct store *store, struct instant now)
     return store->seq;
 }
 
-enum store_verdict store_write_claim(struct store *store, struct instant now,
-                                     struct wire_claim *claim, struct store_change *ret_change)
+enum store_verdict store_write_assignment(struct store *store, struct instant now,
+                                          struct wire_assignment *assignment,
+                                          struct store_change *ret_change)
 {
-    claim->node = store->config.node;
-    claim->node_generation = store->config.generation;
-    claim->seq = next_seq(store, now);
-    return store_put_claim(store, now, claim, STORE_LOCAL, ret_change);
+    assignment->node = store->config.node;
+    assignment->node_generation = store->config.generation;
+    assignment->seq = next_seq(store, now);
+    return store_put_assignment(store, now, assignment, STORE_LOCAL, ret_change);
 }
 
 enum store_verdict store_write_decline(struct store *store, struct instant now,
@@ -47,14 +48,14 @@ enum store_verdict store_write_node_status(struct store *store, struct instant n
 }
 
 enum store_verdict store_release_foreign(struct store *store, struct instant now,
-                                         const struct wire_claim *claim,
-                                         struct wire_claim *ret_released,
+                                         const struct wire_assignment *assignment,
+                                         struct wire_assignment *ret_released,
                                          struct store_change *ret_change)
 {
-    ASSERT(claim->node == store->config.node);
-    *ret_released = *claim;
-    ret_released->state = WIRE_CLAIM_STATE_RELEASED;
+    ASSERT(assignment->node == store->config.node);
+    *ret_released = *assignment;
+    ret_released->state = WIRE_ASSIGNMENT_STATE_RELEASED;
     ret_released->ready = false;
     ret_released->containers_count = 0;
-    return store_write_claim(store, now, ret_released, ret_change);
+    return store_write_assignment(store, now, ret_released, ret_change);
 }

@@ -6,7 +6,7 @@
 #include "exchange.h"
 
 struct comparison {
-    struct answer answer;
+    struct response response;
     struct items wanted;
 };
 
@@ -87,7 +87,7 @@ static void compare_lists(struct comparison *comparison, struct items *ours,
     if (to_send.count > 0)
         qsort(to_send.items, to_send.count, sizeof(*to_send.items), item_by_age);
     for (i = 0; i < to_send.count; i++)
-        answer_put(&comparison->answer, &to_send.items[i]);
+        response_put(&comparison->response, &to_send.items[i]);
     mem_free(to_send.items);
 }
 
@@ -114,8 +114,8 @@ static void put_wanted(struct comparison *comparison)
     message.key_hashes_count = wanted->count;
     for (size_t i = 0; i < wanted->count; i++)
         message.key_hashes[i] = wanted->items[i].key_hash;
-    wire_put_want(comparison->answer.stream, &message);
-    comparison->answer.store->stats.records_wanted += wanted->count;
+    wire_put_want(comparison->response.stream, &message);
+    comparison->response.store->stats.records_wanted += wanted->count;
     mem_free(message.key_hashes);
 }
 
@@ -130,13 +130,13 @@ struct listed {
 static void compare_range(struct comparison *comparison, struct listed *listed, uint64_t first,
                           uint64_t last, bool whole)
 {
-    struct store *store = comparison->answer.store;
+    struct store *store = comparison->response.store;
     struct items ours = {.items = NULL};
     size_t at = listed->at, end = at;
     while (end < listed->count && listed->items[end].key_hash <= last)
         end++;
     listed->at = end;
-    if (comparison->answer.cut_short)
+    if (comparison->response.truncated)
         return;
     if (whole)
         items_collect(store, first, last, &ours);
@@ -150,7 +150,7 @@ static void compare_range(struct comparison *comparison, struct listed *listed, 
 static void comparison_end(struct comparison *comparison, struct item *theirs)
 {
     put_wanted(comparison);
-    answer_end(&comparison->answer);
+    response_end(&comparison->response);
     mem_free(comparison->wanted.items);
     mem_free(theirs);
 }
@@ -158,7 +158,7 @@ static void comparison_end(struct comparison *comparison, struct item *theirs)
 void compare_summaries(struct store *store, const struct wire_summaries *summaries,
                        struct buf *stream)
 {
-    struct comparison comparison = {.answer = answer_begin(store, stream)};
+    struct comparison comparison = {.response = response_begin(store, stream)};
     struct item *theirs = sorted_summaries(summaries->items, summaries->items_count);
     struct listed listed = {.items = theirs, .count = summaries->items_count};
     for (uint32_t bucket = 0; bucket < STORE_BUCKETS_COUNT; bucket++)
@@ -170,7 +170,7 @@ void compare_summaries(struct store *store, const struct wire_summaries *summari
 void compare_leaf_summaries(struct store *store, const struct wire_leaf_summaries *summaries,
                             struct buf *stream)
 {
-    struct comparison comparison = {.answer = answer_begin(store, stream)};
+    struct comparison comparison = {.response = response_begin(store, stream)};
     struct item *theirs = sorted_summaries(summaries->items, summaries->items_count);
     struct listed listed = {.items = theirs, .count = summaries->items_count};
     uint64_t next = 0; /* The first key hash not yet compared. */

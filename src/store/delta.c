@@ -14,7 +14,7 @@
 #define SLOTS_COUNT     512
 /* Assignments mostly differ in fields of equal length, so the encoder searches elsewhere only after
  * this many unmatched bytes. */
-#define OUT_OF_STEP_MIN 12
+#define UNALIGNED_MIN 12
 
 struct encoder {
     struct bytes reference, target;
@@ -86,13 +86,13 @@ static void index_reference(struct encoder *encoder)
 /* Returns the length of the best match for the target at `at`, or 0 if none is worthwhile. */
 static size_t find(struct encoder *encoder, size_t at, size_t *ret_place)
 {
-    size_t in_step = encoder->place + (at - encoder->literal_first);
-    size_t length = match_length(encoder, in_step, at);
+    size_t aligned = encoder->place + (at - encoder->literal_first);
+    size_t length = match_length(encoder, aligned, at);
     if (length >= MATCH_MIN) {
-        *ret_place = in_step;
+        *ret_place = aligned;
         return length;
     }
-    if (at - encoder->literal_first < OUT_OF_STEP_MIN ||
+    if (at - encoder->literal_first < UNALIGNED_MIN ||
         encoder->target.size_bytes - at < MATCH_MOVED_MIN)
         return 0;
     if (!encoder->indexed)

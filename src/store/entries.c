@@ -222,12 +222,12 @@ void object_version_encode(const struct version *version, struct buf *out)
     wire_object_encode(&object, out);
 }
 
-void object_version_bury(struct store *store, struct version *version)
+void object_version_retire(struct store *store, struct version *version)
 {
-    ASSERT(!version->buried);
-    version->buried = true;
-    version->next = store->graveyard;
-    store->graveyard = version;
+    ASSERT(!version->retired);
+    version->retired = true;
+    version->next = store->retired_versions;
+    store->retired_versions = version;
 }
 
 uint64_t object_key_hash(const char *key, const uint8_t uid[static 16])
@@ -341,7 +341,7 @@ void entry_detach(struct store *store, uint32_t id)
 
 void entry_drop(struct store *store, uint32_t id)
 {
-    entry_cut(store, id, entry_at(store, id)->head);
+    entry_truncate(store, id, entry_at(store, id)->head);
     slab_remove(&store->entries, id);
 }
 
@@ -359,22 +359,22 @@ void entry_link(struct store *store, uint32_t id, struct version *version)
     budgets_count(store, version->view.key, SHARE_BYTES, version->encoded_bytes);
 }
 
-void entry_cut(struct store *store, uint32_t id, struct version *first_gone)
+void entry_truncate(struct store *store, uint32_t id, struct version *first_dropped)
 {
     struct entry *entry = entry_at(store, id);
     struct version **link = &entry->head;
-    while (*link != NULL && *link != first_gone)
+    while (*link != NULL && *link != first_dropped)
         link = &(*link)->next;
     *link = NULL;
-    while (first_gone != NULL) {
-        struct version *next = first_gone->next;
+    while (first_dropped != NULL) {
+        struct version *next = first_dropped->next;
         entry->versions_count--;
         store->versions_count--;
-        store->versions_bytes -= first_gone->encoded_bytes;
-        budgets_count(store, first_gone->view.key, SHARE_BYTES,
-                      -(int64_t)first_gone->encoded_bytes);
-        persist_let_go(store, first_gone);
-        first_gone = next;
+        store->versions_bytes -= first_dropped->encoded_bytes;
+        budgets_count(store, first_dropped->view.key, SHARE_BYTES,
+                      -(int64_t)first_dropped->encoded_bytes);
+        persist_discard(store, first_dropped);
+        first_dropped = next;
     }
 }
 

@@ -36,7 +36,7 @@ struct version *object_version_new(const struct wire_object *object);
 /* Appends the record exactly as it was received. */
 void object_version_encode(const struct version *version, struct buf *out);
 /* Schedules the version to be freed by the next call that changes the store. */
-void object_version_bury(struct store *store, struct version *version);
+void object_version_retire(struct store *store, struct version *version);
 
 /* Returns the hash of (key, UID) used in digests and summaries (proto/state.md 6.1). */
 uint64_t object_key_hash(const char *key, const uint8_t uid[static 16]);
@@ -61,7 +61,7 @@ void entry_drop(struct store *store, uint32_t id);
 void entry_link(struct store *store, uint32_t id, struct version *version);
 /* Discards `first_dropped`, which may be NULL, and all older versions. Detach the entry first if
  * that is its head. */
-void entry_cut(struct store *store, uint32_t id, struct version *first_gone);
+void entry_truncate(struct store *store, uint32_t id, struct version *first_dropped);
 
 /* Appends the entry's newest version as a message. */
 void entry_put(const struct store *store, uint32_t id, struct buf *out);
@@ -108,9 +108,9 @@ void persist_meta(struct store *store, const char *prefix, uint64_t high, uint64
 void persist_put_u64(uint8_t out[static 8], uint64_t value);
 /* Returns the key's version in the OBJECT table: the current version, the newest tombstone, or
  * NULL. */
-struct version *persist_face(const struct store *store, const char *key);
+struct version *persist_primary(const struct store *store, const char *key);
 /* Retires a version, and deletes it from disk if it is in the HISTORY table. */
-void persist_let_go(struct store *store, struct version *version);
+void persist_discard(struct store *store, struct version *version);
 /* Queues the disk writes for a change of `key`, whose primary version was `before`. `added` is the
  * new version, even if it was retired, or NULL. */
 void persist_end(struct store *store, const char *key, struct version *before,

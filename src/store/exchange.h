@@ -6,17 +6,17 @@
 
 /* ---- sync.c: writes records to a stream, up to the size limit of a response */
 
-struct answer {
+struct response {
     struct store *store;
     struct buf *stream;
     size_t end_bytes; /* The stream size at which the response is full. */
-    bool cut_short;
+    bool truncated;
 };
 
-struct answer answer_begin(struct store *store, struct buf *stream);
-void answer_put(struct answer *answer, const struct item *item);
+struct response response_begin(struct store *store, struct buf *stream);
+void response_put(struct response *response, const struct item *item);
 /* Appends a digest with `more` set if the response was truncated. */
-void answer_end(const struct answer *answer);
+void response_end(const struct response *response);
 
 /* ---- compare.c: sends and requests missing records */
 

@@ -21,23 +21,23 @@ static void expire_decline(struct store *store, uint32_t id, boot_ms_t now_boot_
     struct record *record = record_at(store, id);
     record_detach(store, id);
     record_free_blob(store, record);
-    record->ghost = true;
+    record->tombstone = true;
     record_attach(store, id);
-    record_timer_set(store, &record->timer, id, SLAB_NONE, now_boot_ms + STORE_GHOST_KEEP_MS);
+    record_timer_set(store, &record->timer, id, SLAB_NONE, now_boot_ms + STORE_TOMBSTONE_KEEP_MS);
 }
 
 static void expire(struct store *store, const struct timer *due, boot_ms_t now_boot_ms)
 {
     struct timer timer = *due;
     if (timer.record == SLAB_NONE) {
-        struct node_more *more = record_node_at(store, timer.node)->more;
-        more->refused_generation = 0;
+        struct node_extra *more = record_node_at(store, timer.node)->more;
+        more->rejected_generation = 0;
         record_timer_clear(store, &more->timer);
         record_node_release(store, timer.node);
         return;
     }
     struct record *record = record_at(store, timer.record);
-    if (record->kind == RECORD_DECLINE && !record->ghost) {
+    if (record->kind == RECORD_DECLINE && !record->tombstone) {
         expire_decline(store, timer.record, now_boot_ms);
         return;
     }
@@ -58,14 +58,14 @@ void store_tick(struct store *store, struct instant now)
     }
 }
 
-void store_set_node_void(struct store *store, uint64_t node, uint64_t generation)
+void store_set_node_stale(struct store *store, uint64_t node, uint64_t generation)
 {
     store_begin(store);
     uint32_t number =
         generation > 0 ? record_node_get(store, node, false) : record_node_find(store, node);
     if (number == INDEX_NONE)
         return;
-    node_more(record_node_at(store, number))->void_generation = generation;
+    node_extra(record_node_at(store, number))->stale_generation = generation;
     record_node_release(store, number);
 }
 
@@ -77,8 +77,8 @@ void store_forget_node(struct store *store, struct instant now, uint64_t node)
     if (number == INDEX_NONE)
         return;
     struct node *known = record_node_at(store, number);
-    struct node_more *more = node_more(known);
-    uint64_t newest = more->refused_generation;
+    struct node_extra *more = node_extra(known);
+    uint64_t newest = more->rejected_generation;
     if (known->status != NULL && known->status->generation > newest)
         newest = known->status->generation;
     uint32_t *ids = NULL;
@@ -92,9 +92,10 @@ void store_forget_node(struct store *store, struct instant now, uint64_t node)
     mem_free(ids);
     record_node_set_status(store, number, NULL, (struct bytes){NULL, 0});
     more->complete = SLAB_NONE;
-    more->void_generation = 0;
-    more->refused_generation = newest;
+    more->stale_generation = 0;
+    more->rejected_generation = newest;
     if (newest > 0)
-        record_timer_set(store, &more->timer, SLAB_NONE, number, now.boot_ms + STORE_GHOST_KEEP_MS);
+        record_timer_set(store, &more->timer, SLAB_NONE, number,
+                         now.boot_ms + STORE_TOMBSTONE_KEEP_MS);
     record_node_release(store, number);
 }

@@ -8,13 +8,13 @@
 
 /* A record is requested from at most two peers per interval, in case one response is lost. Hints
  * for a record keep arriving for about 100 ms. */
-#define ASKED_MS    20
-#define ASKED_TIMES 2
+#define REQUESTED_MS    20
+#define REQUESTED_TIMES 2
 /* A hash collision overwrites the entry, which only causes a harmless extra request. */
-#define PLACES_COUNT 256u
-#define RECENT_COUNT 4096u
+#define REQUEST_SLOTS_COUNT 256u
+#define RECENT_COUNT        4096u
 
-struct asked {
+struct requested {
     uint64_t item; /* Digest item: the hash of key and version. */
     boot_ms_t since_boot_ms;
     uint32_t times;
@@ -22,21 +22,21 @@ struct asked {
 
 void hints_free(struct store *store)
 {
-    mem_free(store->asked);
+    mem_free(store->requested);
     mem_free(store->recent);
 }
 
 /* Counts a request for this version, and returns true if it exceeds the rate limit. */
-static bool was_asked(struct store *store, const struct wire_summary *summary,
-                      boot_ms_t now_boot_ms)
+static bool was_requested(struct store *store, const struct wire_summary *summary,
+                          boot_ms_t now_boot_ms)
 {
     uint64_t item = store_digest_item(summary->key_hash, summary->high, summary->low);
-    if (store->asked == NULL)
-        store->asked = MEM_NEW_ARRAY(struct asked, PLACES_COUNT);
-    struct asked *place = &store->asked[item % PLACES_COUNT];
-    if (place->item != item || now_boot_ms >= place->since_boot_ms + ASKED_MS)
-        *place = (struct asked){.item = item, .since_boot_ms = now_boot_ms};
-    return ++place->times > ASKED_TIMES;
+    if (store->requested == NULL)
+        store->requested = MEM_NEW_ARRAY(struct requested, REQUEST_SLOTS_COUNT);
+    struct requested *place = &store->requested[item % REQUEST_SLOTS_COUNT];
+    if (place->item != item || now_boot_ms >= place->since_boot_ms + REQUESTED_MS)
+        *place = (struct requested){.item = item, .since_boot_ms = now_boot_ms};
+    return ++place->times > REQUESTED_TIMES;
 }
 
 /* Finds the newest record with this key hash. Returns false if there is none. */
@@ -87,15 +87,16 @@ static bool is_held(struct store *store, const struct wire_summary *summary, str
 void hints_take(struct store *store, struct instant now, const struct wire_summaries *summaries,
                 struct buf *datagram)
 {
-    uint64_t key_hashes[STORE_ASKED_MAX];
+    uint64_t key_hashes[STORE_REQUESTED_MAX];
     struct wire_want want;
     struct items space = {.items = NULL};
     wire_want_init(&want);
     want.key_hashes = key_hashes;
     want.hinted = true;
-    for (size_t i = 0; i < summaries->items_count && want.key_hashes_count < STORE_ASKED_MAX; i++) {
+    for (size_t i = 0; i < summaries->items_count && want.key_hashes_count < STORE_REQUESTED_MAX;
+         i++) {
         const struct wire_summary *theirs = &summaries->items[i];
-        if (is_held(store, theirs, &space) || was_asked(store, theirs, now.boot_ms))
+        if (is_held(store, theirs, &space) || was_requested(store, theirs, now.boot_ms))
             continue;
         key_hashes[want.key_hashes_count++] = theirs->key_hash;
     }

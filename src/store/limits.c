@@ -33,7 +33,8 @@ void store_measure_limits(const struct store *store, struct limits *limits)
     limits->of[LIMIT_STATE_BYTES] = bytes;
     limits->of[LIMIT_NAMESPACE_BYTES] =
         limit_share(largest_share(store, SHARE_BYTES), bytes.used, bytes.max);
-    limits->of[LIMIT_ASSIGNMENTS] = (struct limit_usage){store->claims_count, config->claims_max};
+    limits->of[LIMIT_ASSIGNMENTS] =
+        (struct limit_usage){store->assignments_count, config->assignments_max};
     limits->of[LIMIT_DELETION_RANGES] =
         (struct limit_usage){store_serial_ranges_count(store), config->serial_ranges_max};
     limits->of[LIMIT_SET_ASIDE] = set_aside_usage(&store->set_aside);

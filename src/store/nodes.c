@@ -19,15 +19,15 @@ void node_newest(const struct node *node, uint64_t *ret_generation, uint64_t *re
     *ret_seq = node->more != NULL ? node->more->newest_seq : node->status->seq;
 }
 
-static struct node_more *more_new(const struct node_probe *probe)
+static struct node_extra *more_new(const struct node_probe *probe)
 {
-    struct node_more *more = MEM_NEW(struct node_more);
-    *more = (struct node_more){
+    struct node_extra *more = MEM_NEW(struct node_extra);
+    *more = (struct node_extra){
         .id = probe->id, .key_hash = probe->key_hash, .complete = SLAB_NONE, .timer = SLAB_NONE};
     return more;
 }
 
-struct node_more *node_more(struct node *node)
+struct node_extra *node_extra(struct node *node)
 {
     if (node->more != NULL)
         return node->more;
@@ -40,7 +40,7 @@ struct node_more *node_more(struct node *node)
 
 void node_note_newest(struct node *node, uint64_t generation, uint64_t seq)
 {
-    struct node_more *more = node_more(node);
+    struct node_extra *more = node_extra(node);
     if (generation > more->newest_generation) {
         more->newest_generation = generation;
         more->newest_seq = 0;
@@ -78,8 +78,8 @@ uint32_t record_node_get(struct store *store, uint64_t id, bool limited)
 
 bool node_is_plain(const struct node *node)
 {
-    const struct node_more *more = node->more;
-    return node->status != NULL && more->records_count == 0 && more->void_generation == 0 &&
+    const struct node_extra *more = node->more;
+    return node->status != NULL && more->records_count == 0 && more->stale_generation == 0 &&
            more->timer == SLAB_NONE && more->newest_generation == node->status->generation &&
            more->newest_seq == node->status->seq;
 }
@@ -87,7 +87,7 @@ bool node_is_plain(const struct node *node)
 void record_node_release(struct store *store, uint32_t id)
 {
     struct node *node = record_node_at(store, id);
-    struct node_more *more = node->more;
+    struct node_extra *more = node->more;
     if (more == NULL)
         return;
     if (node_is_plain(node)) {
@@ -95,7 +95,7 @@ void record_node_release(struct store *store, uint32_t id)
         node->more = NULL;
         return;
     }
-    if (node_has_records(node) || more->void_generation > 0 || more->timer != SLAB_NONE)
+    if (node_has_records(node) || more->stale_generation > 0 || more->timer != SLAB_NONE)
         return;
     ASSERT(more->complete == SLAB_NONE);
     struct node_probe probe = {.key_hash = more->key_hash, .id = more->id};
@@ -104,7 +104,7 @@ void record_node_release(struct store *store, uint32_t id)
     slab_remove(&store->nodes, id);
 }
 
-static const struct status *status_new(const struct store *store, const struct node_more *more,
+static const struct status *status_new(const struct store *store, const struct node_extra *more,
                                        const struct status *value, struct bytes encoded)
 {
     bool is_new = false;
@@ -146,7 +146,7 @@ void record_node_set_status(struct store *store, uint32_t id, const struct statu
                             struct bytes encoded)
 {
     struct node *node = record_node_at(store, id);
-    struct node_more *more = node_more(node);
+    struct node_extra *more = node_extra(node);
     if (node->status != NULL)
         drop_status(store, id);
     if (status != NULL)
@@ -159,7 +159,7 @@ const struct status *store_own_status(const struct store *store)
     return number != INDEX_NONE ? record_node_at(store, number)->status : NULL;
 }
 
-void store_introduce(struct store *store, const struct status *status)
+void store_import_status(struct store *store, const struct status *status)
 {
     store_begin(store);
     uint32_t before = store->nodes.used_count;

@@ -73,7 +73,7 @@ static int check_preconditions(const struct store_request *request, const struct
     uint64_t hlc = current->view.version.hlc;
     if (request->verb == STORE_CREATE)
         return error_set(error, ERROR_EXISTS, "%s already exists", request->key);
-    if (request->precondition_hlc != 0 && !revision_names(request->precondition_hlc, hlc))
+    if (request->precondition_hlc != 0 && !revision_matches(request->precondition_hlc, hlc))
         return error_set(error, ERROR_CONFLICT,
                          "%s has been modified: its resourceVersion is %llu, not %llu; get the "
                          "latest version and try again",
@@ -99,10 +99,9 @@ static bool same_body(const struct store_request *request, const struct version 
  * and deletions. */
 static wall_ms_t creation_wall_ms(const char *key, uint64_t hlc, struct instant now)
 {
-    static const char claims[] = "persistentvolumeclaims/";
-    bool is_claim = strncmp(key, claims, strlen(claims)) == 0;
-    return !is_claim && hlc_is_future(hlc_wall_ms(hlc), now.wall_ms) ? now.wall_ms
-                                                                     : hlc_wall_ms(hlc);
+    static const char pvc_prefix[] = "persistentvolumeclaims/";
+    bool is_pvc = strncmp(key, pvc_prefix, strlen(pvc_prefix)) == 0;
+    return !is_pvc && hlc_is_future(hlc_wall_ms(hlc), now.wall_ms) ? now.wall_ms : hlc_wall_ms(hlc);
 }
 
 /* Builds the successor of `before`, which is the current version, the last tombstone, or NULL. */
@@ -155,7 +154,7 @@ static void unchanged(struct store *store, const struct version *current,
 int store_write(struct store *store, struct instant now, const struct store_request *request,
                 struct store_change *ret_change, struct error *error)
 {
-    struct version *before = persist_face(store, request->key);
+    struct version *before = persist_primary(store, request->key);
     struct version *current = before != NULL && !before->deleted ? before : NULL;
     if (check_request(request, error) != 0 || check_clock(store, now, request, error) != 0 ||
         check_preconditions(request, current, error) != 0)
@@ -186,7 +185,7 @@ int store_write(struct store *store, struct instant now, const struct store_requ
         return error_set(error, ERROR_LIMIT,
                          "%s: the cluster has reached its limit of %zu objects or %zu bytes",
                          request->key, store->config.objects_max, store->config.total_bytes_max);
-    case STORE_NONSENSE:
+    case STORE_INVALID:
         return error_set(error, ERROR_INVALID, "%s: not a valid object", request->key);
     default:
         UNREACHABLE(); /* The version is newer than all others. */

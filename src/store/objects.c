@@ -18,7 +18,7 @@ struct merge {
     bool kept;
 };
 
-static bool is_sane(const struct wire_object *object)
+static bool is_well_formed(const struct wire_object *object)
 {
     if (wire_object_validate(object) != WIRE_OK || object->key.size_bytes == 0)
         return false;
@@ -60,7 +60,7 @@ static void report(struct merge *merge, const struct version *winner, const stru
 static enum store_verdict refer_to(struct merge *merge, uint32_t id, enum store_verdict verdict)
 {
     merge->change->record = RECORD_IS_ENTRY | id;
-    merge->change->answer = true;
+    merge->change->response = true;
     return verdict;
 }
 
@@ -83,7 +83,7 @@ static void prune(struct merge *merge, const struct version *tombstone)
         while (gone != NULL && object_version_compare(gone, tombstone) > 0)
             gone = gone->next;
         if (!head_gone) {
-            entry_cut(store, ids[i], gone);
+            entry_truncate(store, ids[i], gone);
             continue;
         }
         report(merge, tombstone, gone);
@@ -108,7 +108,7 @@ static enum store_verdict merge_into_tombstone(struct merge *merge, uint32_t id)
         return refer_to(merge, id, STORE_STALE);
     entry_detach(store, id);
     entry_link(store, id, merge->version);
-    entry_cut(store, id, tombstone);
+    entry_truncate(store, id, tombstone);
     entry_attach(store, id);
     prune(merge, merge->version);
     return take(merge, id, STORE_REPLACED);
@@ -128,7 +128,7 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
         struct version *head = entry_at(store, id)->head;
         report(merge, merge->version, head);
         entry_detach(store, id);
-        entry_cut(store, id, head);
+        entry_truncate(store, id, head);
         entry_link(store, id, merge->version);
         entry_attach(store, id);
     }
@@ -145,7 +145,7 @@ static void trim(struct store *store, uint32_t id)
          version = version->next) {
         bytes += version->encoded_bytes;
         if (++count > store->config.history_max || bytes > HISTORY_BYTES_MAX) {
-            entry_cut(store, id, version);
+            entry_truncate(store, id, version);
             return;
         }
     }
@@ -232,7 +232,7 @@ static enum store_verdict merge_live(struct merge *merge, uint32_t id)
     uint32_t range = merge->origin == STORE_REMOTE ? serials_find(store, version) : INDEX_NONE;
     if (range != INDEX_NONE) {
         merge->change->record = RECORD_IS_SERIALS | range;
-        merge->change->answer = true;
+        merge->change->response = true;
         return STORE_DEAD;
     }
     if (id == INDEX_NONE)
@@ -281,31 +281,31 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
                                     struct store_change *ret_change)
 {
     /* Copy first, because `object` may point into the store. */
-    struct version *version = is_sane(object) ? object_version_new(object) : NULL;
+    struct version *version = is_well_formed(object) ? object_version_new(object) : NULL;
     store_begin(store);
     *ret_change = store_change_of(WIRE_MESSAGE_OBJECT);
     if (version == NULL)
-        return store_count(store, ret_change, STORE_NONSENSE);
+        return store_count(store, ret_change, STORE_INVALID);
     if (!observe(store, now, version->view.version.hlc, origin, ret_change)) {
-        object_version_bury(store, version);
+        object_version_retire(store, version);
         return store_count(store, ret_change, STORE_AHEAD);
     }
     const char *key = version->view.key;
     struct merge merge = {
         .store = store, .version = version, .change = ret_change, .origin = origin};
     struct version *before = entry_current(store, key);
-    struct version *face = persist_face(store, key);
+    struct version *primary = persist_primary(store, key);
     enum store_verdict verdict = merge_version(&merge);
     if (!merge.kept)
-        object_version_bury(store, version);
+        object_version_retire(store, version);
     tombstones_settle(store);
-    if (merge.kept && version->deleted && version->buried)
+    if (merge.kept && version->deleted && version->retired)
         ret_change->record = 0; /* It was the oldest tombstone and exceeded the limit. */
-    else if (merge.kept && !ret_change->answer)
+    else if (merge.kept && !ret_change->response)
         ret_change->spread = !entry_at(store, (uint32_t)ret_change->record)->settled;
     if (origin == STORE_REMOTE)
         serials_observe(store, version);
-    persist_end(store, key, face, version);
+    persist_end(store, key, primary, version);
     struct version *after = entry_current(store, key);
     ret_change->key = key;
     ret_change->key_hash = object_key_hash(key, version->view.uid);
@@ -315,7 +315,7 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
     ret_change->persists = store->persists;
     ret_change->persists_count = store->persists_count;
     if (origin == STORE_REMOTE && ret_change->spread)
-        store->news_count++;
+        store->updates_count++;
     return store_count(store, ret_change, verdict);
 }
 

@@ -75,8 +75,8 @@ static size_t map_bytes(const uint8_t *encoded)
 
 /* Copies the assignment without its head to the reader's buffer. Returns false if it does not start
  * with the expected head. */
-static bool cut(const struct store *store, const struct record *record, struct bytes encoded,
-                struct bytes *ret_tail)
+static bool strip_head(const struct store *store, const struct record *record, struct bytes encoded,
+                       struct bytes *ret_tail)
 {
     struct buf *tail = &store->reader->tail;
     struct head head;
@@ -136,8 +136,8 @@ static struct reference *reference_new(struct store *store, struct bytes tail)
 }
 
 /* Writes the delta to the reader's buffer. Returns false if it saves too little. */
-static bool differ(const struct store *store, const struct record *record, struct bytes tail,
-                   uint8_t number, struct bytes *ret_blob)
+static bool encode_delta(const struct store *store, const struct record *record, struct bytes tail,
+                         uint8_t number, struct bytes *ret_blob)
 {
     struct buf *encoded = &store->reader->encoded;
     const struct reference *reference = workload_at(store, record->workload)->references[number];
@@ -150,7 +150,7 @@ static bool differ(const struct store *store, const struct record *record, struc
 static bool pack_with(struct store *store, struct record *record, struct bytes tail, uint8_t number)
 {
     struct bytes blob;
-    if (!differ(store, record, tail, number, &blob))
+    if (!encode_delta(store, record, tail, number, &blob))
         return false;
     keep(store, record, blob, number);
     return true;
@@ -159,7 +159,7 @@ static bool pack_with(struct store *store, struct record *record, struct bytes t
 /* While the store is small, packs only assignments of workloads that already have a reference. */
 static bool is_worth_packing(const struct store *store, const struct record *record)
 {
-    if (record->kind != RECORD_CLAIM)
+    if (record->kind != RECORD_ASSIGNMENT)
         return false;
     const struct workload *workload = workload_at(store, record->workload);
     for (uint8_t i = 0; i < REFERENCES_MAX; i++)
@@ -177,15 +177,16 @@ static bool may_pack(struct bytes encoded)
 static void pack_others(struct store *store, uint32_t workload, uint8_t number)
 {
     struct record_probe probe = {.workload_uid = workload_at(store, workload)->uid};
-    struct index_at at = index_lower(&store->claims_by_slot, &probe);
-    for (uint32_t id; (id = index_get(&store->claims_by_slot, at)) != INDEX_NONE;
-         at = index_next(&store->claims_by_slot, at)) {
+    struct index_at at = index_lower(&store->assignments_by_slot, &probe);
+    for (uint32_t id; (id = index_get(&store->assignments_by_slot, at)) != INDEX_NONE;
+         at = index_next(&store->assignments_by_slot, at)) {
         struct record *record = record_at(store, id);
         struct bytes tail, blob, encoded = {record->blob, record->blob_bytes};
         if (record->workload != workload)
             return;
         if (record->reference != REFERENCE_NONE || !may_pack(encoded) ||
-            !cut(store, record, encoded, &tail) || !differ(store, record, tail, number, &blob))
+            !strip_head(store, record, encoded, &tail) ||
+            !encode_delta(store, record, tail, number, &blob))
             continue;
         record_reader_forget(store->reader, id); /* The cached strings point into the old blob. */
         record_free_blob(store, record);
@@ -218,8 +219,8 @@ void record_pack(struct store *store, struct record *record, struct bytes encode
 {
     struct bytes tail;
     ASSERT(record->blob == NULL);
-    bool like_others =
-        is_worth_packing(store, record) && may_pack(encoded) && cut(store, record, encoded, &tail);
+    bool like_others = is_worth_packing(store, record) && may_pack(encoded) &&
+                       strip_head(store, record, encoded, &tail);
     if (!like_others || !pack(store, record, tail))
         keep(store, record, encoded, REFERENCE_NONE);
 }

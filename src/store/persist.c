@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-struct version *persist_face(const struct store *store, const char *key)
+struct version *persist_primary(const struct store *store, const char *key)
 {
     uint32_t id = entry_first(store, key);
     return id == INDEX_NONE ? NULL : entry_at(store, id)->head;
@@ -75,29 +75,29 @@ static void delete_history(struct store *store, const struct version *version)
     add(store, EFFECT_TABLE_HISTORY, history_key(store, version), (struct bytes){NULL, 0});
 }
 
-void persist_let_go(struct store *store, struct version *version)
+void persist_discard(struct store *store, struct version *version)
 {
     if (version->on_disk == ON_DISK_HISTORY)
         delete_history(store, version);
-    object_version_bury(store, version);
+    object_version_retire(store, version);
 }
 
 void persist_end(struct store *store, const char *key, struct version *before,
                  struct version *added)
 {
-    struct version *face = persist_face(store, key);
-    if (face != NULL && face->on_disk != ON_DISK_OBJECT) {
-        if (face->on_disk == ON_DISK_HISTORY)
-            delete_history(store, face);
-        add(store, EFFECT_TABLE_OBJECT, object_key(face), encoded(store, face));
-        face->on_disk = ON_DISK_OBJECT;
+    struct version *primary = persist_primary(store, key);
+    if (primary != NULL && primary->on_disk != ON_DISK_OBJECT) {
+        if (primary->on_disk == ON_DISK_HISTORY)
+            delete_history(store, primary);
+        add(store, EFFECT_TABLE_OBJECT, object_key(primary), encoded(store, primary));
+        primary->on_disk = ON_DISK_OBJECT;
     }
-    if (before != NULL && before != face) {
-        if (face == NULL)
+    if (before != NULL && before != primary) {
+        if (primary == NULL)
             add(store, EFFECT_TABLE_OBJECT, object_key(before), (struct bytes){NULL, 0});
-        if (!before->buried)
+        if (!before->retired)
             put_history(store, before);
     }
-    if (added != NULL && !added->buried && added->on_disk == ON_DISK_NOT)
+    if (added != NULL && !added->retired && added->on_disk == ON_DISK_NOT)
         put_history(store, added);
 }

@@ -8,7 +8,7 @@
 
 struct decoded {
     union {
-        struct wire_claim claim;
+        struct wire_assignment assignment;
         struct wire_decline decline;
         struct wire_node_status status;
     } as;
@@ -54,7 +54,7 @@ static void forget_all(struct reader *reader)
 {
     mem_free(reader->kept);
     reader->kept = NULL;
-    reader->kept_count = reader->kept_capacity = 0;
+    reader->cache_count = reader->cache_capacity = 0;
 }
 
 /* Releases a buffer that one large record has grown. */
@@ -91,42 +91,42 @@ static struct kept *find(struct kept *kept, size_t capacity, uint32_t record)
 
 void record_reader_forget(struct reader *reader, uint32_t record)
 {
-    if (reader->kept_count > 0)
-        find(reader->kept, reader->kept_capacity, record)->decoded = NULL;
+    if (reader->cache_count > 0)
+        find(reader->kept, reader->cache_capacity, record)->decoded = NULL;
 }
 
 /* Rebuilds the table without invalidated slots, at most a quarter full. */
-static void make_room(struct reader *reader)
+static void grow_cache(struct reader *reader)
 {
     size_t count = 0, capacity = KEPT_CAPACITY_MIN;
-    for (size_t i = 0; i < reader->kept_capacity; i++)
+    for (size_t i = 0; i < reader->cache_capacity; i++)
         count += reader->kept[i].decoded != NULL;
     while (capacity <= count * 4)
         capacity *= 2;
     struct kept *kept = MEM_NEW_ARRAY(struct kept, capacity);
-    for (size_t i = 0; i < reader->kept_capacity; i++)
+    for (size_t i = 0; i < reader->cache_capacity; i++)
         if (reader->kept[i].decoded != NULL)
             *find(kept, capacity, reader->kept[i].record) = reader->kept[i];
     mem_free(reader->kept);
     reader->kept = kept;
-    reader->kept_capacity = capacity;
-    reader->kept_count = count;
+    reader->cache_capacity = capacity;
+    reader->cache_count = count;
 }
 
-static struct decoded **place_of(struct reader *reader, uint32_t record)
+static struct decoded **cache_slot_of(struct reader *reader, uint32_t record)
 {
-    if (reader->kept_count >= reader->kept_capacity / 2)
-        make_room(reader);
-    struct kept *kept = find(reader->kept, reader->kept_capacity, record);
+    if (reader->cache_count >= reader->cache_capacity / 2)
+        grow_cache(reader);
+    struct kept *kept = find(reader->kept, reader->cache_capacity, record);
     if (!kept->used) {
         *kept = (struct kept){.used = true, .record = record};
-        reader->kept_count++;
+        reader->cache_count++;
     }
     return &kept->decoded;
 }
 
 /* Returns the bytes to decode: the record's blob, or an arena copy of the unpacked record. */
-static struct bytes lasting_bytes(const struct store *store, const struct record *record)
+static struct bytes stable_bytes(const struct store *store, const struct record *record)
 {
     struct bytes bytes = record_unpack(store, record);
     if (record->reference == REFERENCE_NONE)
@@ -144,7 +144,7 @@ static struct bytes status_bytes(const struct store *store, uint32_t node)
 static const struct decoded *decode(const struct store *store, uint32_t id)
 {
     struct reader *reader = store->reader;
-    struct decoded **place = place_of(reader, id);
+    struct decoded **place = cache_slot_of(reader, id);
     if (*place != NULL)
         return *place;
     struct decoded *decoded = wire_arena_alloc(&reader->arena, 1, sizeof(*decoded));
@@ -154,9 +154,9 @@ static const struct decoded *decode(const struct store *store, uint32_t id)
                                           &reader->arena, &decoded->as.status);
     } else {
         const struct record *record = record_at(store, id);
-        struct bytes bytes = lasting_bytes(store, record);
-        if (record->kind == RECORD_CLAIM)
-            verdict = wire_claim_decode(bytes, &reader->arena, &decoded->as.claim);
+        struct bytes bytes = stable_bytes(store, record);
+        if (record->kind == RECORD_ASSIGNMENT)
+            verdict = wire_assignment_decode(bytes, &reader->arena, &decoded->as.assignment);
         else
             verdict = wire_decline_decode(bytes, &reader->arena, &decoded->as.decline);
     }
@@ -165,9 +165,9 @@ static const struct decoded *decode(const struct store *store, uint32_t id)
     return decoded;
 }
 
-const struct wire_claim *record_reader_claim(const struct store *store, uint32_t record)
+const struct wire_assignment *record_reader_assignment(const struct store *store, uint32_t record)
 {
-    return &decode(store, record)->as.claim;
+    return &decode(store, record)->as.assignment;
 }
 
 const struct wire_decline *record_reader_decline(const struct store *store, uint32_t record)
@@ -180,22 +180,23 @@ const struct wire_node_status *record_reader_status(const struct store *store, u
     return &decode(store, NUMBER_OF_STATUS | node)->as.status;
 }
 
-const struct wire_claim *record_reader_claim_passing(const struct store *store, uint32_t record,
-                                                     struct wire_claim *space)
+const struct wire_assignment *record_reader_assignment_transient(const struct store *store,
+                                                                 uint32_t record,
+                                                                 struct wire_assignment *space)
 {
     struct reader *reader = store->reader;
     if (reader->arena.arena.used_bytes < READER_KEEP_BYTES)
-        return record_reader_claim(store, record);
+        return record_reader_assignment(store, record);
     struct bytes bytes = record_unpack(store, record_at(store, record));
     wire_arena_reset(&reader->scratch);
-    enum wire_verdict verdict = wire_claim_decode(bytes, &reader->scratch, space);
+    enum wire_verdict verdict = wire_assignment_decode(bytes, &reader->scratch, space);
     ASSERT(verdict == WIRE_OK);
     return space;
 }
 
-const struct wire_node_status *record_reader_status_passing(const struct store *store,
-                                                            uint32_t node,
-                                                            struct wire_node_status *space)
+const struct wire_node_status *record_reader_status_transient(const struct store *store,
+                                                              uint32_t node,
+                                                              struct wire_node_status *space)
 {
     struct wire_arena *arena = &store->reader->scratch;
     wire_arena_reset(arena);
@@ -208,7 +209,7 @@ void record_reader_put(const struct store *store, uint32_t record, struct buf *o
 {
     static const enum wire_message_type types[] = {
         [RECORD_COMPLETE] = WIRE_MESSAGE_NODE_STATUS,
-        [RECORD_CLAIM] = WIRE_MESSAGE_CLAIM,
+        [RECORD_ASSIGNMENT] = WIRE_MESSAGE_ASSIGNMENT,
         [RECORD_DECLINE] = WIRE_MESSAGE_DECLINE,
     };
     const struct record *kept = record_at(store, record);

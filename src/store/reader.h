@@ -18,7 +18,7 @@ struct reader {
     /* A hash table of decoded records, keyed by record ID, or by `NUMBER_OF_STATUS` and a node
      * index. */
     struct kept *kept;
-    size_t kept_count, kept_capacity;
+    size_t cache_count, cache_capacity;
     struct wire_arena arena; /* Holds the decoded records. */
     /* The previous arena, kept for one more call because callers write what they have just read. */
     struct wire_arena former;
@@ -34,16 +34,17 @@ void record_reader_forget(struct reader *reader, uint32_t record);
 
 /* The result is valid until the second `record_reader_trim` from now, as long as the record's blob
  * exists. */
-const struct wire_claim *record_reader_claim(const struct store *store, uint32_t record);
+const struct wire_assignment *record_reader_assignment(const struct store *store, uint32_t record);
 const struct wire_decline *record_reader_decline(const struct store *store, uint32_t record);
 const struct wire_node_status *record_reader_status(const struct store *store, uint32_t node);
 /* Variants for scans. If the cache is full, the result is valid only until the next call of a
  * reader function. */
-const struct wire_claim *record_reader_claim_passing(const struct store *store, uint32_t record,
-                                                     struct wire_claim *space);
-const struct wire_node_status *record_reader_status_passing(const struct store *store,
-                                                            uint32_t node,
-                                                            struct wire_node_status *space);
+const struct wire_assignment *record_reader_assignment_transient(const struct store *store,
+                                                                 uint32_t record,
+                                                                 struct wire_assignment *space);
+const struct wire_node_status *record_reader_status_transient(const struct store *store,
+                                                              uint32_t node,
+                                                              struct wire_node_status *space);
 /* Append a record or a node's status as a message. */
 void record_reader_put(const struct store *store, uint32_t record, struct buf *out);
 void record_reader_put_status(const struct store *store, uint32_t node, struct buf *out);

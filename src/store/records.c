@@ -37,9 +37,9 @@ uint64_t record_probe_hash(const struct record_probe *probe)
         return hash64(text, 8, WIRE_MESSAGE_NODE_STATUS);
     case RECORD_COMPLETE:
         return hash64(text, 8, WIRE_MESSAGE_NODE_STATUS + 256);
-    case RECORD_CLAIM:
+    case RECORD_ASSIGNMENT:
         memcpy(text + 8, probe->pod_uid, 16);
-        return hash64(text, 8 + 16, WIRE_MESSAGE_CLAIM);
+        return hash64(text, 8 + 16, WIRE_MESSAGE_ASSIGNMENT);
     case RECORD_DECLINE:
         memcpy(text + 8, probe->workload_uid, 16);
         for (int i = 0; i < 4; i++)
@@ -158,7 +158,7 @@ void records_init(struct store *store)
     slab_init(&store->timers, sizeof(struct timer));
     index_init(&store->records_by_node, by_node, store);
     index_init_hashed(&store->records_by_hash, by_hash, &record_hash, store);
-    index_init(&store->claims_by_slot, by_slot, store);
+    index_init(&store->assignments_by_slot, by_slot, store);
     index_init(&store->declines_by_slot, by_slot, store);
     index_init_hashed(&store->nodes_by_hash, by_node_hash, &node_hash, store);
     index_init(&store->workloads_by_uid, by_workload_uid, store);
@@ -181,9 +181,9 @@ void records_fini(struct store *store)
          at = index_next(&store->workloads_by_uid, at))
         for (size_t i = 0; i < REFERENCES_MAX; i++)
             mem_free(workload_at(store, id)->references[i]);
-    struct index *indexes[] = {&store->records_by_node, &store->records_by_hash,
-                               &store->claims_by_slot,  &store->declines_by_slot,
-                               &store->nodes_by_hash,   &store->workloads_by_uid,
+    struct index *indexes[] = {&store->records_by_node,     &store->records_by_hash,
+                               &store->assignments_by_slot, &store->declines_by_slot,
+                               &store->nodes_by_hash,       &store->workloads_by_uid,
                                &store->timers_by_due};
     for (size_t i = 0; i < sizeof(indexes) / sizeof(indexes[0]); i++)
         index_fini(indexes[i]);
@@ -196,7 +196,7 @@ void records_fini(struct store *store)
 
 bool record_in_digest(const struct record *record)
 {
-    return record->kind != RECORD_DECLINE && !record->ghost;
+    return record->kind != RECORD_DECLINE && !record->tombstone;
 }
 
 uint32_t record_find(const struct store *store, const struct record_probe *probe)
@@ -258,15 +258,15 @@ uint32_t record_add(struct store *store, const struct record_probe *probe, uint3
         memcpy(record->pod_uid, probe->pod_uid, 16);
     if (probe->workload_uid != NULL)
         record->workload = workload_get(store, probe->workload_uid);
-    node_more(record_node_at(store, node))->records_count++;
+    node_extra(record_node_at(store, node))->records_count++;
     return id;
 }
 
 static void count_record(struct store *store, const struct record *record, uint32_t step)
 {
-    if (record->kind == RECORD_CLAIM) {
-        store->claims_count += step;
-        store->claims_released_count += record->ghost ? step : 0;
+    if (record->kind == RECORD_ASSIGNMENT) {
+        store->assignments_count += step;
+        store->assignments_released_count += record->tombstone ? step : 0;
     } else if (record->kind == RECORD_DECLINE) {
         store->declines_count += step;
     }
@@ -280,12 +280,12 @@ void record_attach(struct store *store, uint32_t id)
     index_insert(&store->records_by_node, &probe, id);
     if (record->kind != RECORD_DECLINE)
         index_insert(&store->records_by_hash, &probe, id);
-    if (record->kind == RECORD_CLAIM &&
+    if (record->kind == RECORD_ASSIGNMENT &&
         record->seq > workload_at(store, record->workload)->newest_seq)
         workload_at(store, record->workload)->newest_seq = record->seq;
-    if (record->kind == RECORD_CLAIM && !record->ghost)
-        index_insert(&store->claims_by_slot, &probe, id);
-    else if (record->kind == RECORD_DECLINE && !record->ghost)
+    if (record->kind == RECORD_ASSIGNMENT && !record->tombstone)
+        index_insert(&store->assignments_by_slot, &probe, id);
+    else if (record->kind == RECORD_DECLINE && !record->tombstone)
         index_insert(&store->declines_by_slot, &probe, id);
     if (record_in_digest(record))
         store_digest_add(store, probe.key_hash, record->generation, record->seq);
@@ -299,9 +299,9 @@ void record_detach(struct store *store, uint32_t id)
     index_remove(&store->records_by_node, &probe, id);
     if (record->kind != RECORD_DECLINE)
         index_remove(&store->records_by_hash, &probe, id);
-    if (record->kind == RECORD_CLAIM && !record->ghost)
-        index_remove(&store->claims_by_slot, &probe, id);
-    else if (record->kind == RECORD_DECLINE && !record->ghost)
+    if (record->kind == RECORD_ASSIGNMENT && !record->tombstone)
+        index_remove(&store->assignments_by_slot, &probe, id);
+    else if (record->kind == RECORD_DECLINE && !record->tombstone)
         index_remove(&store->declines_by_slot, &probe, id);
     if (record_in_digest(record))
         store_digest_subtract(store, probe.key_hash, record->generation, record->seq);

@@ -65,13 +65,13 @@ static inline uint64_t node_key_hash(const struct node *node)
 }
 /* Returns the newest generation that is known to be complete, or 0. */
 uint64_t node_floor(const struct store *store, const struct node *node);
-static inline uint64_t node_void_generation(const struct node *node)
+static inline uint64_t node_stale_generation(const struct node *node)
 {
-    return node->more != NULL ? node->more->void_generation : 0;
+    return node->more != NULL ? node->more->stale_generation : 0;
 }
-static inline uint64_t node_refused_generation(const struct node *node)
+static inline uint64_t node_rejected_generation(const struct node *node)
 {
-    return node->more != NULL ? node->more->refused_generation : 0;
+    return node->more != NULL ? node->more->rejected_generation : 0;
 }
 void node_newest(const struct node *node, uint64_t *ret_generation, uint64_t *ret_seq);
 static inline bool node_has_records(const struct node *node)
@@ -81,7 +81,7 @@ static inline bool node_has_records(const struct node *node)
 /* Returns true if `more`, which must exist, adds nothing to the status. */
 bool node_is_plain(const struct node *node);
 /* Returns the node's `more`, creating it if needed. */
-struct node_more *node_more(struct node *node);
+struct node_extra *node_extra(struct node *node);
 /* Notes the version of an incoming record. */
 void node_note_newest(struct node *node, uint64_t generation, uint64_t seq);
 

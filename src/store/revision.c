@@ -33,7 +33,7 @@ uint64_t revision_raise(uint64_t revision, uint64_t above)
     return hlc_from_wall_ms(hlc_wall_ms(above) + 1) | low_bits_of(revision);
 }
 
-bool revision_names(uint64_t revision, uint64_t version_hlc)
+bool revision_matches(uint64_t revision, uint64_t version_hlc)
 {
     return revision == version_hlc ||
            (revision > version_hlc && (revision & LOW_MASK) == low_bits(version_hlc));

@@ -43,7 +43,7 @@ static void remove_at(struct store *store, size_t index)
     list->size_bytes -= copy->encoded_bytes;
     memmove(&list->objects[index], &list->objects[index + 1],
             (--list->count - index) * sizeof(struct version *));
-    object_version_bury(store, copy);
+    object_version_retire(store, copy);
 }
 
 /* If two objects have the same key, keeps the newer one. */
@@ -130,7 +130,7 @@ static void set_entry_aside(struct store *store, uint32_t id, struct store_chang
 {
     const struct version *head = entry_at(store, id)->head;
     const char *key = head->view.key;
-    struct version *before = entry_current(store, key), *face = persist_face(store, key);
+    struct version *before = entry_current(store, key), *primary = persist_primary(store, key);
     struct buf encoded = BUF_INIT;
     store_begin(store);
     object_version_encode(head, &encoded);
@@ -139,7 +139,7 @@ static void set_entry_aside(struct store *store, uint32_t id, struct store_chang
     buf_fini(&encoded);
     entry_detach(store, id);
     entry_drop(store, id);
-    persist_end(store, key, face, NULL);
+    persist_end(store, key, primary, NULL);
     tombstones_settle(store);
     struct version *after = entry_current(store, key);
     *ret_change = (struct store_change){.verdict = STORE_DEAD,

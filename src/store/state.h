@@ -41,7 +41,7 @@ struct version {
     struct serial serial;             /* The epoch is 0 if the record has no serial. */
     uint32_t encoded_bytes;           /* Size of the encoded record. */
     bool deleted;
-    bool buried;
+    bool retired;
     bool whole;      /* `data` starts with the encoded record, which `view` points into. */
     uint8_t on_disk; /* enum on_disk */
     uint8_t data[];
@@ -59,7 +59,7 @@ struct entry {
 /* ---- T2 records */
 
 /* A node's newest status is stored in `struct node`, not as a record. */
-enum record_kind { RECORD_STATUS, RECORD_COMPLETE, RECORD_CLAIM, RECORD_DECLINE };
+enum record_kind { RECORD_STATUS, RECORD_COMPLETE, RECORD_ASSIGNMENT, RECORD_DECLINE };
 
 #define REFERENCE_NONE UINT8_MAX
 
@@ -76,7 +76,7 @@ struct record {
     uint8_t kind;   /* enum record_kind */
     /* Always set for a status. For an assignment, the pod succeeded or failed. */
     bool complete : 1;
-    bool ghost : 1; /* Released or expired: hidden and not in the digest. */
+    bool tombstone : 1; /* Released or expired: hidden and not in the digest. */
     /* The assignment counts even if its node is stale (`store_await_assignment`). */
     bool awaited : 1;
     /* Index of the workload's reference, or `REFERENCE_NONE` if `blob` is verbatim. */
@@ -93,11 +93,11 @@ struct status {
 };
 
 /* Node state that few nodes need. Always present if the node has no status. */
-struct node_more {
+struct node_extra {
     uint64_t id, key_hash;
-    uint64_t void_generation; /* The generation in which the node died or left. */
+    uint64_t stale_generation; /* The generation in which the node died or left. */
     /* Records up to this generation are rejected until the timer expires. */
-    uint64_t refused_generation;
+    uint64_t rejected_generation;
     uint64_t newest_generation, newest_seq; /* The newest version among all its records. */
     uint32_t complete; /* Record ID of the newest complete status, if a newer status exists. */
     uint32_t records_count;
@@ -108,7 +108,7 @@ struct node_more {
  * older than `node_floor`, and a node without `more` has only a status. */
 struct node {
     const struct status *status;
-    struct node_more *more;
+    struct node_extra *more;
 };
 
 #define REFERENCES_MAX 4
@@ -191,12 +191,12 @@ struct store {
     struct index records_by_node; /* By node, kind, then slot (declines) or pod UID. */
     struct index records_by_hash; /* All but declines, by key hash, node, kind, pod UID. */
     /* Unreleased assignments by workload UID, ordinal, node, pod UID. */
-    struct index claims_by_slot;
+    struct index assignments_by_slot;
     struct index declines_by_slot;
     struct index nodes_by_hash; /* By the key hash of the node's status, then ID. */
     struct index workloads_by_uid, timers_by_due;
     uint32_t statuses_count;
-    uint32_t claims_count, claims_released_count,
+    uint32_t assignments_count, assignments_released_count,
         declines_count; /* `assignments_count` includes released ones. */
 
     size_t versions_bytes, records_bytes;
@@ -206,14 +206,14 @@ struct store {
 
     /* How many peer records have changed the digest, now and when a truncated exchange was last
      * continued. `summaries_bucket` is where the next list of summaries starts. */
-    uint64_t news_count, news_answered;
+    uint64_t updates_count, updates_at_last_response;
     uint32_t summaries_bucket;
-    struct asked *asked; /* Recent requests caused by hints; allocated on demand. */
-    uint64_t *recent;    /* Recent digest items; allocated at the first hint. */
+    struct requested *requested; /* Recent requests caused by hints; allocated on demand. */
+    uint64_t *recent;            /* Recent digest items; allocated at the first hint. */
     struct store_stats stats;
 
     /* Freed by the next change, because callers may write a record that they have just read. */
-    struct version *graveyard;
+    struct version *retired_versions;
     struct bytes *old_blobs;
     size_t old_blobs_count, old_blobs_capacity;
     const struct status **old_statuses;

@@ -4,10 +4,10 @@
 #include "arrival.h"
 
 /* Breaks ties deterministically, so that peers converge even if a faulty node reuses a version. */
-static int compare_to_newest(const struct arrival *arrival, const struct status *status)
+static int compare_to_newest(const struct incoming *incoming, const struct status *status)
 {
-    int order = arrival_compare(arrival, status->generation, status->seq);
-    return order != 0 ? order : (int)arrival->complete - (int)status->complete;
+    int order = incoming_compare(incoming, status->generation, status->seq);
+    return order != 0 ? order : (int)incoming->complete - (int)status->complete;
 }
 
 /* Keeps the newest complete status as a record before it is replaced. */
@@ -35,61 +35,61 @@ static void drop_complete(struct store *store, struct node *node)
     node->more->complete = SLAB_NONE;
 }
 
-static enum store_verdict keep_newest(struct arrival *arrival, struct bytes encoded)
+static enum store_verdict keep_newest(struct incoming *incoming, struct bytes encoded)
 {
-    struct store *store = arrival->store;
-    struct node *node = record_node_at(store, arrival->node);
+    struct store *store = incoming->store;
+    struct node *node = record_node_at(store, incoming->node);
     bool is_new = node->status == NULL;
     const struct status status = {
-        .generation = arrival->generation, .seq = arrival->seq, .complete = arrival->complete};
-    if (!is_new && node->status->complete && !arrival->complete)
-        keep_as_complete(store, arrival->node);
-    record_node_set_status(store, arrival->node, &status, encoded);
-    if (arrival->complete)
+        .generation = incoming->generation, .seq = incoming->seq, .complete = incoming->complete};
+    if (!is_new && node->status->complete && !incoming->complete)
+        keep_as_complete(store, incoming->node);
+    record_node_set_status(store, incoming->node, &status, encoded);
+    if (incoming->complete)
         drop_complete(store, node);
-    arrival->change->record = RECORD_IS_STATUS | arrival->node;
-    arrival->change->visible = true;
-    arrival->change->spread = true;
-    if (arrival->origin == STORE_REMOTE)
-        store->news_count++;
+    incoming->change->record = RECORD_IS_STATUS | incoming->node;
+    incoming->change->visible = true;
+    incoming->change->spread = true;
+    if (incoming->origin == STORE_REMOTE)
+        store->updates_count++;
     return is_new ? STORE_NEW : STORE_REPLACED;
 }
 
 /* Keeps an older status if it is the newest complete one, which sets the floor. */
-static enum store_verdict keep_older(struct arrival *arrival, struct bytes encoded)
+static enum store_verdict keep_older(struct incoming *incoming, struct bytes encoded)
 {
-    struct node *node = record_node_at(arrival->store, arrival->node);
+    struct node *node = record_node_at(incoming->store, incoming->node);
     uint32_t complete = node->more != NULL ? node->more->complete : SLAB_NONE;
-    int order = complete == SLAB_NONE ? 1 : arrival_compare_to(arrival, complete);
-    if (!arrival->complete || node->status->complete || order < 0)
-        return arrival_refer(arrival, RECORD_IS_STATUS | arrival->node, STORE_STALE);
+    int order = complete == SLAB_NONE ? 1 : incoming_compare_to(incoming, complete);
+    if (!incoming->complete || node->status->complete || order < 0)
+        return incoming_respond_with(incoming, RECORD_IS_STATUS | incoming->node, STORE_STALE);
     if (order == 0)
         return STORE_DUPLICATE;
-    arrival->key.kind = RECORD_COMPLETE;
-    enum store_verdict verdict = arrival_keep(arrival, complete, encoded);
-    node->more->complete = (uint32_t)arrival->change->record;
+    incoming->key.kind = RECORD_COMPLETE;
+    enum store_verdict verdict = incoming_keep(incoming, complete, encoded);
+    node->more->complete = (uint32_t)incoming->change->record;
     return verdict;
 }
 
-static enum store_verdict merge(struct arrival *arrival, struct bytes encoded)
+static enum store_verdict merge(struct incoming *incoming, struct bytes encoded)
 {
-    struct store *store = arrival->store;
-    const struct node *node = record_node_at(store, arrival->node);
+    struct store *store = incoming->store;
+    const struct node *node = record_node_at(store, incoming->node);
     uint64_t floor = node_floor(store, node);
-    if (arrival_is_forgotten(arrival))
+    if (incoming_is_forgotten(incoming))
         return STORE_DEAD;
-    int order = node->status == NULL ? 1 : compare_to_newest(arrival, node->status);
+    int order = node->status == NULL ? 1 : compare_to_newest(incoming, node->status);
     if (order == 0)
         return STORE_DUPLICATE;
     /* Accept this node's statuses from earlier runs, but not from this run. */
-    if (order > 0 && arrival->generation >= store->config.generation &&
-        arrival_is_own_from_others(arrival))
-        return arrival_foreign_own(arrival);
+    if (order > 0 && incoming->generation >= store->config.generation &&
+        incoming_is_own_from_others(incoming))
+        return incoming_foreign_own(incoming);
     enum store_verdict verdict =
-        order > 0 ? keep_newest(arrival, encoded) : keep_older(arrival, encoded);
+        order > 0 ? keep_newest(incoming, encoded) : keep_older(incoming, encoded);
     bool kept = verdict == STORE_NEW || verdict == STORE_REPLACED;
-    if (kept && arrival->complete && arrival->generation > floor)
-        arrival_drop_older(arrival);
+    if (kept && incoming->complete && incoming->generation > floor)
+        incoming_drop_older(incoming);
     return verdict;
 }
 
@@ -99,20 +99,20 @@ enum store_verdict store_put_node_status(struct store *store, struct instant now
 {
     (void)now; /* Statuses do not expire. */
     if (wire_node_status_validate(status) != WIRE_OK)
-        return arrival_nonsense(store, WIRE_MESSAGE_NODE_STATUS, ret_change);
-    struct arrival arrival = {.store = store,
-                              .origin = origin,
-                              .change = ret_change,
-                              .key = {.kind = RECORD_STATUS, .node = status->node},
-                              .generation = status->generation,
-                              .seq = status->seq,
-                              .complete = status->claims_complete,
-                              .due_boot_ms = BOOT_MS_NEVER};
+        return incoming_invalid(store, WIRE_MESSAGE_NODE_STATUS, ret_change);
+    struct incoming incoming = {.store = store,
+                                .origin = origin,
+                                .change = ret_change,
+                                .key = {.kind = RECORD_STATUS, .node = status->node},
+                                .generation = status->generation,
+                                .seq = status->seq,
+                                .complete = status->assignments_complete,
+                                .due_boot_ms = BOOT_MS_NEVER};
     struct buf encoded;
     buf_init(&encoded, 0);
     wire_node_status_encode(status, &encoded);
     *ret_change = (struct store_change){.node_status = status};
-    enum store_verdict verdict = arrival_put(&arrival, WIRE_MESSAGE_NODE_STATUS, &encoded, merge);
+    enum store_verdict verdict = incoming_put(&incoming, WIRE_MESSAGE_NODE_STATUS, &encoded, merge);
     buf_fini(&encoded);
     return verdict;
 }

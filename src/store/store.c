@@ -21,7 +21,7 @@ struct store *store_new(const struct store_config *config)
     store->config = *config;
     store->config.objects_max = or_default(config->objects_max, 100000);
     store->config.deletions_max = or_default(config->deletions_max, 100000);
-    store->config.claims_max = or_default(config->claims_max, 200000);
+    store->config.assignments_max = or_default(config->assignments_max, 200000);
     store->config.declines_max = or_default(config->declines_max, 65536);
     store->config.nodes_max = or_default(config->nodes_max, 20000);
     store->config.history_max = or_default(config->history_max, 10);
@@ -50,10 +50,10 @@ static void free_old(struct store *store)
     for (size_t i = 0; i < store->old_statuses_count; i++)
         intern_release(store->config.shared, store->old_statuses[i]);
     store->old_statuses_count = 0;
-    while (store->graveyard != NULL) {
-        struct version *next = store->graveyard->next;
-        mem_free(store->graveyard);
-        store->graveyard = next;
+    while (store->retired_versions != NULL) {
+        struct version *next = store->retired_versions->next;
+        mem_free(store->retired_versions);
+        store->retired_versions = next;
     }
 }
 
@@ -116,7 +116,7 @@ const char *store_verdict_name(enum store_verdict verdict)
         [STORE_DEAD] = "dead",
         [STORE_FOREIGN_OWN] = "foreign-own",
         [STORE_LIMIT] = "limit",
-        [STORE_NONSENSE] = "nonsense",
+        [STORE_INVALID] = "nonsense",
         [STORE_AHEAD] = "ahead",
     };
     return (unsigned)verdict < STORE_VERDICTS_COUNT ? names[verdict] : "?";
@@ -128,8 +128,8 @@ enum store_verdict store_apply(struct store *store, struct instant now, enum sto
     switch (message->type) {
     case WIRE_MESSAGE_OBJECT:
         return store_put_object(store, now, &message->as.object, origin, ret_change);
-    case WIRE_MESSAGE_CLAIM:
-        return store_put_claim(store, now, &message->as.claim, origin, ret_change);
+    case WIRE_MESSAGE_ASSIGNMENT:
+        return store_put_assignment(store, now, &message->as.assignment, origin, ret_change);
     case WIRE_MESSAGE_DECLINE:
         return store_put_decline(store, now, &message->as.decline, origin, ret_change);
     case WIRE_MESSAGE_NODE_STATUS:
@@ -137,7 +137,7 @@ enum store_verdict store_apply(struct store *store, struct instant now, enum sto
     default:
         store_begin(store);
         *ret_change = store_change_of(message->type);
-        return store_count(store, ret_change, STORE_NONSENSE);
+        return store_count(store, ret_change, STORE_INVALID);
     }
 }
 
@@ -185,8 +185,8 @@ void store_stats(const struct store *store, struct store_stats *ret_stats)
     ret_stats->tombstones_old = store->settled_count;
     ret_stats->tombstones_young = tombstones - store->settled_count;
     ret_stats->versions = store->versions_count;
-    ret_stats->claims = store->claims_count - store->claims_released_count;
-    ret_stats->claims_released = store->claims_released_count;
+    ret_stats->assignments = store->assignments_count - store->assignments_released_count;
+    ret_stats->assignments_released = store->assignments_released_count;
     ret_stats->declines = store->declines_by_slot.count;
     ret_stats->nodes = store->nodes.used_count;
     ret_stats->encoded_bytes = store->versions_bytes + store->records_bytes;

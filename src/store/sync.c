@@ -15,21 +15,22 @@
 
 /* ---- Sending records */
 
-struct answer answer_begin(struct store *store, struct buf *stream)
+struct response response_begin(struct store *store, struct buf *stream)
 {
-    return (struct answer){
-        .store = store, .stream = stream, .end_bytes = stream->size_bytes + STORE_ANSWER_BYTES_MAX};
+    return (struct response){.store = store,
+                             .stream = stream,
+                             .end_bytes = stream->size_bytes + STORE_RESPONSE_BYTES_MAX};
 }
 
-void answer_put(struct answer *answer, const struct item *item)
+void response_put(struct response *response, const struct item *item)
 {
-    if (answer->stream->size_bytes >= answer->end_bytes) {
-        answer->cut_short = true;
+    if (response->stream->size_bytes >= response->end_bytes) {
+        response->truncated = true;
         return;
     }
     struct store_change change = {.record = item->record};
-    store_put_record(answer->store, &change, answer->stream);
-    answer->store->stats.records_sent++;
+    store_put_record(response->store, &change, response->stream);
+    response->store->stats.records_sent++;
 }
 
 static void put_reply(const struct store *store, bool more, struct buf *out)
@@ -46,28 +47,28 @@ static void put_reply(const struct store *store, bool more, struct buf *out)
     wire_put_digest(out, &digest);
 }
 
-void answer_end(const struct answer *answer)
+void response_end(const struct response *response)
 {
-    if (answer->cut_short)
-        put_reply(answer->store, true, answer->stream);
+    if (response->truncated)
+        put_reply(response->store, true, response->stream);
 }
 
 /* ---- Handling digests */
 
-static void put_root(const struct store *store, bool reply, bool asks, struct buf *datagram)
+static void put_root(const struct store *store, bool reply, bool wants_reply, struct buf *datagram)
 {
     struct wire_digest digest;
     wire_digest_init(&digest);
     digest.root = store_digest(store, NULL);
     digest.reply = reply;
-    digest.asks = asks;
+    digest.wants_reply = wants_reply;
     digest.archive = store_archive_hash(store);
     wire_put_digest(datagram, &digest);
 }
 
-void store_put_digest(const struct store *store, bool asks, struct buf *datagram)
+void store_put_digest(const struct store *store, bool wants_reply, struct buf *datagram)
 {
-    put_root(store, false, asks, datagram);
+    put_root(store, false, wants_reply, datagram);
 }
 
 /* Appends the digest's items in a range of key hashes. Returns false if they do not fit, and then
@@ -201,7 +202,7 @@ static void take_digest(struct store *store, const struct wire_digest *digest, s
     store->stats.exchanges++;
     if (digest->root == store_digest(store, NULL)) {
         store->stats.exchanges_equal++;
-        if (digest->asks)
+        if (digest->wants_reply)
             put_root(store, true, false, datagram);
         return;
     }
@@ -213,9 +214,9 @@ static void take_digest(struct store *store, const struct wire_digest *digest, s
         return;
     if (digest->more) {
         /* Continue only after progress, so that a node that rejects records does not loop. */
-        if (store->news_count == store->news_answered)
+        if (store->updates_count == store->updates_at_last_response)
             return;
-        store->news_answered = store->news_count;
+        store->updates_at_last_response = store->updates_count;
     }
     uint64_t dirty = dirty_buckets(store, digest->buckets);
     if (held_count(store) > store->config.listed_whole_max) {
@@ -230,15 +231,15 @@ static void take_digest(struct store *store, const struct wire_digest *digest, s
 
 static void take_want(struct store *store, const struct wire_want *message, struct buf *stream)
 {
-    struct answer answer = answer_begin(store, stream);
+    struct response response = response_begin(store, stream);
     struct items found = {.items = NULL};
-    for (size_t i = 0; i < message->key_hashes_count && !answer.cut_short; i++) {
+    for (size_t i = 0; i < message->key_hashes_count && !response.truncated; i++) {
         found.count = 0;
         items_collect(store, message->key_hashes[i], message->key_hashes[i], &found);
         for (size_t k = 0; k < found.count; k++)
-            answer_put(&answer, &found.items[k]);
+            response_put(&response, &found.items[k]);
     }
-    answer_end(&answer);
+    response_end(&response);
     mem_free(found.items);
 }
 

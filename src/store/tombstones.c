@@ -90,11 +90,11 @@ static void drop_oldest(struct store *store)
 {
     uint32_t id = index_get(&store->tombstones, index_first());
     struct version *gone = entry_at(store, id)->head;
-    struct version *face = persist_face(store, gone->view.key);
+    struct version *primary = persist_primary(store, gone->view.key);
     serials_remember(store, gone);
     entry_detach(store, id);
     entry_drop(store, id);
-    persist_end(store, gone->view.key, face, NULL);
+    persist_end(store, gone->view.key, primary, NULL);
 }
 
 void tombstones_settle(struct store *store)

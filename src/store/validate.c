@@ -11,8 +11,8 @@ struct recount {
     uint64_t buckets[STORE_BUCKETS_COUNT], leaves[STORE_LEAVES_COUNT];
     uint64_t versions;
     size_t versions_bytes, records_bytes;
-    uint32_t settled, tombstones, claims, own_claims, released, declines, shown_claims,
-        shown_declines, hashed, timers, statuses;
+    uint32_t settled, tombstones, assignments, own_assignments, released, declines,
+        shown_assignments, shown_declines, hashed, timers, statuses;
     uint64_t newest_hlc;
 };
 
@@ -27,7 +27,7 @@ static void check_versions(const struct store *store, const struct entry *entry,
 {
     size_t count = 0, earlier_bytes = 0;
     for (const struct version *version = entry->head; version != NULL; version = version->next) {
-        ASSERT(!version->buried && version->on_disk != ON_DISK_NOT);
+        ASSERT(!version->retired && version->on_disk != ON_DISK_NOT);
         ASSERT(strcmp(version->view.key, entry->head->view.key) == 0);
         ASSERT(memcmp(version->view.uid, entry->head->view.uid, 16) == 0);
         ASSERT(version->view.version.hlc <= store->hlc.latest);
@@ -47,8 +47,8 @@ static void check_versions(const struct store *store, const struct entry *entry,
 static void check_disk(const struct entry *entry, bool first_of_key)
 {
     for (const struct version *version = entry->head; version != NULL; version = version->next) {
-        bool face = first_of_key && version == entry->head;
-        ASSERT(version->on_disk == (face ? ON_DISK_OBJECT : ON_DISK_HISTORY));
+        bool primary = first_of_key && version == entry->head;
+        ASSERT(version->on_disk == (primary ? ON_DISK_OBJECT : ON_DISK_HISTORY));
     }
 }
 
@@ -87,30 +87,31 @@ static void check_record(const struct store *store, uint32_t id, struct recount 
 {
     const struct record *record = record_at(store, id);
     const struct node *node = record_node_at(store, record->node);
-    bool has_slot = record->kind == RECORD_CLAIM || record->kind == RECORD_DECLINE;
+    bool has_slot = record->kind == RECORD_ASSIGNMENT || record->kind == RECORD_DECLINE;
     ASSERT(has_slot == (record->workload != SLAB_NONE));
     ASSERT(!has_slot || record->generation >= node_floor(store, node));
-    ASSERT((record->blob == NULL) == (record->kind == RECORD_DECLINE && record->ghost));
-    ASSERT((record->timer != SLAB_NONE) == (record->kind == RECORD_DECLINE || record->ghost));
+    ASSERT((record->blob == NULL) == (record->kind == RECORD_DECLINE && record->tombstone));
+    ASSERT((record->timer != SLAB_NONE) == (record->kind == RECORD_DECLINE || record->tombstone));
     ASSERT(record->kind != RECORD_STATUS);
     ASSERT(record->kind != RECORD_COMPLETE || (node->more->complete == id && record->complete));
     struct record_probe probe = record_probe_of(store, record);
     ASSERT(record_find(store, &probe) == id);
     if (record->kind != RECORD_DECLINE)
         ASSERT(index_find(&store->records_by_hash, &probe) == id);
-    if (record->kind == RECORD_CLAIM && !record->ghost)
-        ASSERT(index_find(&store->claims_by_slot, &probe) == id);
+    if (record->kind == RECORD_ASSIGNMENT && !record->tombstone)
+        ASSERT(index_find(&store->assignments_by_slot, &probe) == id);
     if (record_in_digest(record))
         count(recount, probe.key_hash, record->generation, record->seq);
     recount->records_bytes += record->blob_bytes;
     recount->timers += record->timer != SLAB_NONE;
     recount->hashed += record->kind != RECORD_DECLINE;
-    recount->claims += record->kind == RECORD_CLAIM;
-    recount->own_claims += record->kind == RECORD_CLAIM && node_id(node) == store->config.node;
-    recount->released += record->kind == RECORD_CLAIM && record->ghost;
-    recount->shown_claims += record->kind == RECORD_CLAIM && !record->ghost;
+    recount->assignments += record->kind == RECORD_ASSIGNMENT;
+    recount->own_assignments +=
+        record->kind == RECORD_ASSIGNMENT && node_id(node) == store->config.node;
+    recount->released += record->kind == RECORD_ASSIGNMENT && record->tombstone;
+    recount->shown_assignments += record->kind == RECORD_ASSIGNMENT && !record->tombstone;
     recount->declines += record->kind == RECORD_DECLINE;
-    recount->shown_declines += record->kind == RECORD_DECLINE && !record->ghost;
+    recount->shown_declines += record->kind == RECORD_DECLINE && !record->tombstone;
 }
 
 static void check_status(const struct store *store, uint32_t id, struct recount *recount)
@@ -119,9 +120,9 @@ static void check_status(const struct store *store, uint32_t id, struct recount 
     struct wire_node_status value;
     if (status == NULL)
         return;
-    record_reader_status_passing(store, id, &value);
+    record_reader_status_transient(store, id, &value);
     ASSERT(value.node == status->node && value.generation == status->generation);
-    ASSERT(value.seq == status->seq && value.claims_complete == status->complete);
+    ASSERT(value.seq == status->seq && value.assignments_complete == status->complete);
     count(recount, status->key_hash, status->generation, status->seq);
     recount->records_bytes += intern_key(status).size_bytes;
     recount->statuses++;
@@ -129,13 +130,13 @@ static void check_status(const struct store *store, uint32_t id, struct recount 
 
 static void check_more(const struct store *store, const struct node *node, struct recount *recount)
 {
-    const struct node_more *more = node->more;
+    const struct node_extra *more = node->more;
     if (more == NULL)
         return;
     recount->timers += more->timer != SLAB_NONE;
     ASSERT(!node_is_plain(node));
-    ASSERT(node_has_records(node) || more->void_generation > 0 || more->timer != SLAB_NONE);
-    ASSERT((more->refused_generation > 0) == (more->timer != SLAB_NONE));
+    ASSERT(node_has_records(node) || more->stale_generation > 0 || more->timer != SLAB_NONE);
+    ASSERT((more->rejected_generation > 0) == (more->timer != SLAB_NONE));
     ASSERT(more->id == node_id(node) && more->key_hash == node_key_hash(node));
     if (more->complete == SLAB_NONE)
         return;
@@ -177,7 +178,7 @@ static void check_workloads(const struct store *store, struct recount *recount)
             recount->records_bytes +=
                 workload->references[i] != NULL ? workload->references[i]->size_bytes : 0;
     }
-    ASSERT(users == recount->claims + recount->declines);
+    ASSERT(users == recount->assignments + recount->declines);
 }
 
 static const void *entry_item(const void *context, uint32_t id, union index_space *space)
@@ -206,7 +207,7 @@ static void check_indexes(const struct store *store, const struct recount *recou
                                      &store->entries_by_hash, &store->entries_by_version,
                                      &store->tombstones};
     const struct index *records[] = {&store->records_by_node, &store->records_by_hash,
-                                     &store->claims_by_slot, &store->declines_by_slot};
+                                     &store->assignments_by_slot, &store->declines_by_slot};
     for (size_t i = 0; i < sizeof(entries) / sizeof(entries[0]); i++)
         index_validate(entries[i], entry_item);
     for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++)
@@ -219,7 +220,7 @@ static void check_indexes(const struct store *store, const struct recount *recou
     ASSERT(store->tombstones.count == recount->tombstones);
     ASSERT(store->records_by_node.count == store->records.used_count);
     ASSERT(store->records_by_hash.count == recount->hashed);
-    ASSERT(store->claims_by_slot.count == recount->shown_claims);
+    ASSERT(store->assignments_by_slot.count == recount->shown_assignments);
     ASSERT(store->declines_by_slot.count == recount->shown_declines);
     ASSERT(store->timers_by_due.count == recount->timers &&
            store->timers.used_count == recount->timers);
@@ -244,10 +245,10 @@ void store_validate(const struct store *store)
     ASSERT(recount.records_bytes == store->records_bytes);
     ASSERT(recount.settled == store->settled_count &&
            recount.settled <= store->config.tombstones_max);
-    ASSERT(recount.claims == store->claims_count &&
-           recount.released == store->claims_released_count);
+    ASSERT(recount.assignments == store->assignments_count &&
+           recount.released == store->assignments_released_count);
     ASSERT(recount.declines == store->declines_count);
-    ASSERT(store->claims_count <= store->config.claims_max + recount.own_claims &&
+    ASSERT(store->assignments_count <= store->config.assignments_max + recount.own_assignments &&
            store->declines_count <= store->config.declines_max);
     ASSERT(recount.newest_hlc <= store->hlc.latest);
     tombstones_validate(store);

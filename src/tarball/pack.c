@@ -29,10 +29,10 @@ static void note(struct packer *packer, const char *why)
 {
     char text[TAR_PATH_BYTES_MAX + 128];
     (void)snprintf(text, sizeof(text), "skipped %s: %s", packer->entry.path, why);
-    packer->notes->say(packer->notes->user, text);
+    packer->notes->warn(packer->notes->user, text);
 }
 
-static int miss(struct packer *packer, int errnum)
+static int skip_with_error(struct packer *packer, int errnum)
 {
     packer->missed_count++;
     note(packer, strerror(errnum));
@@ -107,7 +107,7 @@ static int pack_file(struct packer *packer, int fd, const struct stat *stat)
             continue;
         if (count <= 0) {
             if (!is_short)
-                (void)miss(packer, count < 0 ? errno : ENODATA);
+                (void)skip_with_error(packer, count < 0 ? errno : ENODATA);
             is_short = true;
             memset(packer->bytes, 0, wanted);
             count = (ssize_t)wanted;
@@ -125,7 +125,7 @@ static int pack_directory(struct packer *packer, int fd, const struct stat *stat
     DIR *dir = packer->depth < TARBALL_DEPTH_MAX ? fdopendir(fd) : NULL;
     if (dir == NULL) {
         close(fd);
-        return miss(packer, ELOOP);
+        return skip_with_error(packer, ELOOP);
     }
     packer->open[packer->depth++] = dir;
     describe(packer, TAR_DIRECTORY, stat);
@@ -136,7 +136,7 @@ static int pack_link(struct packer *packer, int dir_fd, const char *name, const 
 {
     ssize_t length = readlinkat(dir_fd, name, packer->entry.link, sizeof(packer->entry.link) - 1);
     if (length < 0)
-        return miss(packer, errno);
+        return skip_with_error(packer, errno);
     packer->entry.link[length] = '\0';
     describe(packer, TAR_LINK, stat);
     return put_header(packer);
@@ -148,10 +148,11 @@ static int pack_opened(struct packer *packer, int dir_fd, const char *name, int 
     struct stat stat;
     int fd = openat(dir_fd, name, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | flags);
     if (fd < 0)
-        return miss(packer, errno);
+        return skip_with_error(packer, errno);
     if (fstat(fd, &stat) == 0 && S_ISDIR(stat.st_mode))
         return pack_directory(packer, fd, &stat);
-    int result = S_ISREG(stat.st_mode) ? pack_file(packer, fd, &stat) : miss(packer, EINVAL);
+    int result =
+        S_ISREG(stat.st_mode) ? pack_file(packer, fd, &stat) : skip_with_error(packer, EINVAL);
     close(fd);
     return result;
 }
@@ -160,7 +161,7 @@ static int pack_entry(struct packer *packer, int dir_fd, const char *name)
 {
     struct stat stat;
     if (fstatat(dir_fd, name, &stat, AT_SYMLINK_NOFOLLOW) < 0)
-        return miss(packer, errno);
+        return skip_with_error(packer, errno);
     if (S_ISLNK(stat.st_mode))
         return pack_link(packer, dir_fd, name, &stat);
     if (S_ISREG(stat.st_mode) || S_ISDIR(stat.st_mode))
@@ -188,7 +189,7 @@ static int walk(struct packer *packer, size_t path_length)
             continue;
         int chars = snprintf(path + length, TAR_PATH_BYTES_MAX - length, "/%s", found->d_name);
         if ((size_t)chars >= TAR_PATH_BYTES_MAX - length)
-            (void)miss(packer, ENAMETOOLONG);
+            (void)skip_with_error(packer, ENAMETOOLONG);
         else if (pack_entry(packer, dirfd(dir), found->d_name) < 0)
             return -1;
         if (packer->depth > depth)

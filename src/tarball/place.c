@@ -104,26 +104,26 @@ int place_link(const struct place *place, const char *path, const char *to)
     return result;
 }
 
-void place_finish_file(int fd, const struct place_look *look)
+void place_finish_file(int fd, const struct place_metadata *metadata)
 {
-    const struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, {.tv_sec = look->mtime_s}};
-    (void)fchmod(fd, look->mode & 0777);
+    const struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, {.tv_sec = metadata->mtime_s}};
+    (void)fchmod(fd, metadata->mode & 0777);
     (void)futimens(fd, times);
 }
 
 void place_finish_directory(const struct place *place, const char *path,
-                            const struct place_look *look)
+                            const struct place_metadata *metadata)
 {
     int fd = open_below(place->root_fd, path, O_RDONLY | O_DIRECTORY);
     if (fd < 0)
         return;
-    place_finish_file(fd, look);
+    place_finish_file(fd, metadata);
     close_quietly(fd);
 }
 
 /* ---- the target */
 
-static int make_parents(const char *path, struct error *error)
+static int create_parents(const char *path, struct error *error)
 {
     char part[TAR_PATH_BYTES_MAX];
     for (const char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
@@ -140,13 +140,13 @@ static int goes_below(const struct tarball_target *target, bool is_tree, bool *r
 {
     struct stat found;
     size_t length = strlen(target->path);
-    bool is_there = stat(target->path, &found) == 0;
-    bool is_folder = is_there ? S_ISDIR(found.st_mode)
-                              : !is_tree && length > 0 && target->path[length - 1] == '/';
-    if (is_there && !is_folder && is_tree)
+    bool exists = stat(target->path, &found) == 0;
+    bool is_directory =
+        exists ? S_ISDIR(found.st_mode) : !is_tree && length > 0 && target->path[length - 1] == '/';
+    if (exists && !is_directory && is_tree)
         return error_set(error, ERROR_INVALID, "cannot overwrite file %s with a directory",
                          target->path);
-    *ret_below = is_folder && (target->into || !is_tree);
+    *ret_below = is_directory && (target->into || !is_tree);
     return 0;
 }
 
@@ -175,7 +175,7 @@ int place_open(struct place *place, const struct tarball_target *target,
     if (strlen(target->path) >= PATH_MAX || strlen(name) >= sizeof(place->name))
         return error_set(error, ERROR_INVALID, "the path is too long");
     if (goes_below(target, root->type == TAR_DIRECTORY, &below, error) < 0 ||
-        make_parents(target->path, error) < 0)
+        create_parents(target->path, error) < 0)
         return -1;
     const char *path = realpath(target->path, real) != NULL ? real : target->path;
     if (below && strcmp(name, ".") != 0) {

@@ -27,14 +27,14 @@ int place_file(const struct place *place, const char *path);
 int place_link(const struct place *place, const char *path, const char *to);
 
 /* The metadata of an entry. */
-struct place_look {
+struct place_metadata {
     uint32_t mode;
     int64_t mtime_s;
 };
 /* Applies the metadata. The unpacking user stays the owner, so set-ID bits are dropped. */
-void place_finish_file(int fd, const struct place_look *look);
+void place_finish_file(int fd, const struct place_metadata *metadata);
 /* Call it last, because the directory's mode may deny its owner access. */
 void place_finish_directory(const struct place *place, const char *path,
-                            const struct place_look *look);
+                            const struct place_metadata *metadata);
 
 #endif

@@ -14,7 +14,7 @@
 /* A directory that may get more entries. Its mode and time are set last. */
 struct unfinished {
     size_t length; /* Length of its path, which is a prefix of `inside`. */
-    struct place_look look;
+    struct place_metadata metadata;
 };
 
 struct unpacker {
@@ -39,10 +39,10 @@ static void note(struct unpacker *unpacker, const char *why)
 {
     char text[TAR_PATH_BYTES_MAX + 128];
     (void)snprintf(text, sizeof(text), "skipped %s: %s", unpacker->entry.path, why);
-    unpacker->notes->say(unpacker->notes->user, text);
+    unpacker->notes->warn(unpacker->notes->user, text);
 }
 
-static void miss(struct unpacker *unpacker, const char *why)
+static void skip_with_error(struct unpacker *unpacker, const char *why)
 {
     unpacker->missed_count++;
     note(unpacker, why);
@@ -50,7 +50,7 @@ static void miss(struct unpacker *unpacker, const char *why)
 
 /* ---- the stream */
 
-static int cut_short(struct unpacker *unpacker)
+static int fail_truncated(struct unpacker *unpacker)
 {
     return error_set(unpacker->error, ERROR_CORRUPT, "the archive is truncated");
 }
@@ -61,7 +61,7 @@ static int get(struct unpacker *unpacker, void *data, size_t size_bytes)
     while (size_bytes > 0) {
         ssize_t count = read(unpacker->in_fd, at, size_bytes);
         if (count == 0)
-            return cut_short(unpacker);
+            return fail_truncated(unpacker);
         if (count < 0 && errno != EINTR)
             return error_set_errno(unpacker->error, errno, "cannot read the archive");
         if (count > 0) {
@@ -104,10 +104,10 @@ static int copy(struct unpacker *unpacker, int fd)
 
 /* ---- creating entries */
 
-static struct place_look look_of(const struct unpacker *unpacker)
+static struct place_metadata metadata_of(const struct unpacker *unpacker)
 {
     const struct tar_entry *entry = &unpacker->entry;
-    return (struct place_look){.mode = entry->mode, .mtime_s = entry->mtime_s};
+    return (struct place_metadata){.mode = entry->mode, .mtime_s = entry->mtime_s};
 }
 
 /* Sets the metadata of the directories that do not contain `path`, or of all if it is NULL. */
@@ -119,44 +119,45 @@ static void leave_directories(struct unpacker *unpacker, const char *path)
             (last->length == 0 || path[last->length] == '/'))
             return;
         unpacker->inside[last->length] = '\0';
-        place_finish_directory(&unpacker->place, unpacker->inside, &last->look);
+        place_finish_directory(&unpacker->place, unpacker->inside, &last->metadata);
         unpacker->depth--;
     }
 }
 
-static int refuse(struct unpacker *unpacker)
+static int handle_failure(struct unpacker *unpacker)
 {
     if (errno == ENOSPC || errno == EDQUOT || errno == EIO || errno == EROFS)
         return error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
-    miss(unpacker, errno == ELOOP || errno == EXDEV
-                       ? "the path escapes the destination or crosses a link"
-                       : strerror(errno));
+    skip_with_error(unpacker, errno == ELOOP || errno == EXDEV
+                                  ? "the path escapes the destination or crosses a link"
+                                  : strerror(errno));
     return 0;
 }
 
 static int unpack_directory(struct unpacker *unpacker, const char *path)
 {
     if (unpacker->depth == TARBALL_DEPTH_MAX) {
-        miss(unpacker, "nested too deeply");
+        skip_with_error(unpacker, "nested too deeply");
         return 0;
     }
     if (place_directory(&unpacker->place, path) < 0)
-        return refuse(unpacker);
-    unpacker->unfinished[unpacker->depth++] = (struct unfinished){strlen(path), look_of(unpacker)};
+        return handle_failure(unpacker);
+    unpacker->unfinished[unpacker->depth++] =
+        (struct unfinished){strlen(path), metadata_of(unpacker)};
     memcpy(unpacker->inside, path, strlen(path) + 1);
     return 0;
 }
 
 static int unpack_file(struct unpacker *unpacker, const char *path)
 {
-    const struct place_look look = look_of(unpacker);
+    const struct place_metadata metadata = metadata_of(unpacker);
     int fd = place_file(&unpacker->place, path);
-    if (fd < 0 && refuse(unpacker) < 0)
+    if (fd < 0 && handle_failure(unpacker) < 0)
         return -1;
     int result = copy(unpacker, fd);
     if (fd < 0)
         return result;
-    place_finish_file(fd, &look);
+    place_finish_file(fd, &metadata);
     if (close(fd) < 0 && result == 0)
         result = error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
     return result;
@@ -190,7 +191,7 @@ static int unpack_link(struct unpacker *unpacker, const char *path)
         note(unpacker, "the link points outside the copied tree");
         return 0;
     }
-    return place_link(&unpacker->place, path, to) < 0 ? refuse(unpacker) : 0;
+    return place_link(&unpacker->place, path, to) < 0 ? handle_failure(unpacker) : 0;
 }
 
 /* ---- entries */
@@ -228,7 +229,7 @@ static int unpack_entry(struct unpacker *unpacker)
     if (!is_first)
         path = below_root(unpacker);
     if (path == NULL) {
-        miss(unpacker, "outside the copied tree");
+        skip_with_error(unpacker, "outside the copied tree");
         return copy(unpacker, -1);
     }
     leave_directories(unpacker, is_first ? NULL : path);
@@ -241,7 +242,7 @@ static int unpack_entry(struct unpacker *unpacker)
     if (is_first && unpacker->is_tree && unpacker->place.root_fd < 0)
         return error_set(unpacker->error, ERROR_IO, "cannot create the directory");
     if (unpacker->entry.type != TAR_LINK && unpacker->entry.type != TAR_DIRECTORY)
-        miss(unpacker, "not a regular file, directory or symbolic link");
+        skip_with_error(unpacker, "not a regular file, directory or symbolic link");
     return copy(unpacker, -1);
 }
 

@@ -54,7 +54,7 @@ static BIGNUM *derive_scalar(const uint8_t seed[static TLS_SEED_BYTES], const BI
     return scalar;
 }
 
-static EVP_PKEY *make_key(const BIGNUM *scalar, const uint8_t *point, size_t point_bytes)
+static EVP_PKEY *build_key(const BIGNUM *scalar, const uint8_t *point, size_t point_bytes)
 {
     EVP_PKEY *key = NULL;
     OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
@@ -81,7 +81,7 @@ static EVP_PKEY *derive_key(const uint8_t seed[static TLS_SEED_BYTES])
     ASSERT(EC_POINT_mul(group, public, scalar, NULL, NULL, NULL) == 1);
     ASSERT(EC_POINT_point2oct(group, public, POINT_CONVERSION_UNCOMPRESSED, point, sizeof(point),
                               NULL) == sizeof(point));
-    EVP_PKEY *key = make_key(scalar, point, sizeof(point));
+    EVP_PKEY *key = build_key(scalar, point, sizeof(point));
     BN_clear_free(scalar);
     EC_POINT_free(public);
     EC_GROUP_free(group);
@@ -127,7 +127,7 @@ static void set_serial(X509 *certificate, uint8_t serial[static SERIAL_BYTES])
 
 /* Builds the CA certificate. It is identical on all nodes except for the randomized signature, so
  * clients can trust the copy from any node. */
-static X509 *make_authority(EVP_PKEY *key, uint64_t created_wall_s)
+static X509 *build_authority(EVP_PKEY *key, uint64_t created_wall_s)
 {
     unsigned char *encoded = NULL;
     uint8_t hash[EVP_MAX_MD_SIZE];
@@ -165,7 +165,7 @@ struct tls_authority *tls_authority_new(const uint8_t seed[static TLS_SEED_BYTES
     ASSERT(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
     authority->created_wall_s = created_wall_s > EARLY_S ? created_wall_s : EARLY_S;
     authority->key = derive_key(seed);
-    authority->certificate = make_authority(authority->key, authority->created_wall_s);
+    authority->certificate = build_authority(authority->key, authority->created_wall_s);
     return authority;
 }
 
@@ -179,7 +179,7 @@ void tls_authority_free(struct tls_authority *authority)
 }
 
 /* Appends the contents of `memory` and frees it. */
-static void take_text(BIO *memory, struct buf *text)
+static void append_bio(BIO *memory, struct buf *text)
 {
     char *data = NULL;
     long size_bytes = BIO_get_mem_data(memory, &data);
@@ -191,7 +191,7 @@ static void put_certificate(X509 *certificate, struct buf *pem)
 {
     BIO *memory = BIO_new(BIO_s_mem());
     ASSERT(PEM_write_bio_X509(memory, certificate) == 1);
-    take_text(memory, pem);
+    append_bio(memory, pem);
 }
 
 void tls_authority_pem(const struct tls_authority *authority, struct buf *pem)
@@ -265,7 +265,7 @@ void tls_authority_issue(const struct tls_authority *authority, const struct tls
     X509 *certificate = issue(authority, key, names, now_wall_s);
     BIO *memory = BIO_new(BIO_s_mem());
     ASSERT(PEM_write_bio_PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL) == 1);
-    take_text(memory, key_pem);
+    append_bio(memory, key_pem);
     put_certificate(certificate, certificate_pem);
     X509_free(certificate);
     EVP_PKEY_free(key);

@@ -12,17 +12,17 @@
 
 struct tls_session {
     SSL *ssl;
-    BIO *arrived, *leaving; /* Owned by `ssl`. */
+    BIO *input, *output; /* Owned by `ssl`. */
 };
 
 static struct tls_session *session_new(SSL_CTX *context)
 {
     struct tls_session *session = MEM_NEW(struct tls_session);
     session->ssl = SSL_new(context);
-    session->arrived = BIO_new(BIO_s_mem());
-    session->leaving = BIO_new(BIO_s_mem());
-    ASSERT(session->ssl != NULL && session->arrived != NULL && session->leaving != NULL);
-    SSL_set_bio(session->ssl, session->arrived, session->leaving);
+    session->input = BIO_new(BIO_s_mem());
+    session->output = BIO_new(BIO_s_mem());
+    ASSERT(session->ssl != NULL && session->input != NULL && session->output != NULL);
+    SSL_set_bio(session->ssl, session->input, session->output);
     return session;
 }
 
@@ -49,7 +49,7 @@ void tls_session_put(struct tls_session *session, struct bytes sealed)
 {
     ASSERT(sealed.size_bytes <= INT_MAX);
     if (sealed.size_bytes > 0)
-        ASSERT(BIO_write(session->arrived, sealed.data, (int)sealed.size_bytes) ==
+        ASSERT(BIO_write(session->input, sealed.data, (int)sealed.size_bytes) ==
                (int)sealed.size_bytes);
 }
 
@@ -63,7 +63,7 @@ static enum tls_state state_after(const struct tls_session *session, int result)
                                             : TLS_FAILED;
 }
 
-enum tls_state tls_session_shake(struct tls_session *session)
+enum tls_state tls_session_handshake(struct tls_session *session)
 {
     ERR_clear_error();
     int result = SSL_do_handshake(session->ssl);
@@ -95,8 +95,8 @@ bool tls_session_write(struct tls_session *session, struct bytes plain)
 void tls_session_take(struct tls_session *session, struct buf *sealed)
 {
     char *data = NULL;
-    long size_bytes = BIO_get_mem_data(session->leaving, &data);
+    long size_bytes = BIO_get_mem_data(session->output, &data);
     if (size_bytes > 0)
         buf_append(sealed, data, (size_t)size_bytes);
-    (void)BIO_reset(session->leaving);
+    (void)BIO_reset(session->output);
 }

@@ -8,7 +8,7 @@
 #include "dirtree/dirtree.h"
 #include "volume/volume.h"
 
-static int make_folder(const char *path)
+static int create_directory(const char *path)
 {
     return mkdir(path, 0700) < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
@@ -26,10 +26,10 @@ static int copy(const char *from, const char *to, const char *name, const atomic
 {
     struct buf links = BUF_INIT;
     buf_printf(&links, "%s-links", to);
-    struct dirtree_copying copying = {.from_fd =
+    struct dirtree_copy_options copying = {.from_fd =
                                                open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
-                                           .to_fd = make_folder(to),
-                                           .links_fd = make_folder(buf_text(&links)),
+                                           .to_fd = create_directory(to),
+                                           .links_fd = create_directory(buf_text(&links)),
                                            .free_percent_min = VOLUME_FREE_PERCENT_MIN,
                                            .cancelled = cancelled};
     bool copied = copying.from_fd >= 0 && copying.to_fd >= 0 && copying.links_fd >= 0 &&

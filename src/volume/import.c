@@ -9,7 +9,7 @@
 #include "dirtree/stream.h"
 #include "volume/receipt.h"
 
-static int make_directory(const char *path, struct error *error)
+static int create_directory(const char *path, struct error *error)
 {
     int fd = mkdir(path, 0700) < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return fd >= 0 ? fd : error_set_errno(error, errno, "%s", path);
@@ -20,11 +20,11 @@ static int receive(const struct volume_arrival *arrival, const char *path, int t
 {
     struct buf links = BUF_INIT;
     buf_printf(&links, "%s-links", path);
-    const struct dirtree_receiving receiving = {.read = arrival->read,
+    const struct dirtree_receive_options receiving = {.read = arrival->read,
                                                       .context = arrival->context,
                                                       .to_fd = to_fd,
                                                       .links_fd =
-                                                          make_directory(buf_text(&links), error),
+                                                          create_directory(buf_text(&links), error),
                                                       .free_percent_min = VOLUME_FREE_PERCENT_MIN};
     buf_fini(&links);
     if (receiving.links_fd < 0)
@@ -57,7 +57,7 @@ int volume_import(const char *data_dir, const char *name, const struct volume_ar
     struct buf path = BUF_INIT;
     int fd = volume_receive(data_dir, name, &path, error) < 0
                  ? -1
-                 : make_directory(buf_text(&path), error);
+                 : create_directory(buf_text(&path), error);
     bool imported = fd >= 0 && receive(arrival, buf_text(&path), fd, ret_digest, error) == 0 &&
                     verify(arrival, fd, *ret_digest, error) == 0 &&
                     volume_receipt_revoke(data_dir, name, error) == 0 &&

@@ -39,7 +39,7 @@ void volume_manifest_decode(struct bytes text, struct volume_manifest *ret_manif
         .inode = decode_id(json_object_get(json, "inode")),
         .moved_digest = decode_id(json_object_get(json, "movedDigest")),
         .stale = json_is_true(json_object_get(json, "stale"))};
-    decode_text(json_object_get(json, "claim"), manifest.claim, sizeof(manifest.claim));
+    decode_text(json_object_get(json, "claim"), manifest.pvc, sizeof(manifest.pvc));
     decode_text(json_object_get(json, "uid"), manifest.uid, sizeof(manifest.uid));
     decode_text(json_object_get(json, "size"), manifest.size, sizeof(manifest.size));
     for (size_t i = 0; i < json_array_size(nodes); i++)
@@ -53,8 +53,8 @@ static json_t *encode(const struct volume_manifest *manifest)
     json_t *nodes = json_array();
     for (size_t i = 0; i < VOLUME_NODES_MAX && manifest->nodes[i] != 0; i++)
         (void)json_array_append_new(nodes, encode_id(manifest->nodes[i]));
-    return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:b}", "claim", manifest->claim,
-                     "uid", manifest->uid, "size", manifest->size, "retain", (int)manifest->retain,
+    return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:b}", "claim", manifest->pvc, "uid",
+                     manifest->uid, "size", manifest->size, "retain", (int)manifest->retain,
                      "policyVersion", encode_id(manifest->policy_version), "nodes", nodes, "inode",
                      encode_id(manifest->inode), "movedDigest", encode_id(manifest->moved_digest),
                      "stale", (int)manifest->stale);

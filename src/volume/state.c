@@ -7,8 +7,8 @@ bool volume_is_deleted(const struct volume_manifest *manifest, const struct volu
     /* If the deleted version is not the last one seen, a change to Retain may have been missed. */
     bool policy_is_delete = !manifest->retain && manifest->policy_version != 0 &&
                             manifest->policy_version == facts->pv.deleted_version;
-    return facts->claim.deleted && !facts->claim.exists && facts->pv.version == 0 &&
-           policy_is_delete && !manifest->stale && !facts->in_use;
+    return facts->pvc.deleted && !facts->pvc.exists && facts->pv.version == 0 && policy_is_delete &&
+           !manifest->stale && !facts->in_use;
 }
 
 bool volume_is_moved(const struct volume_manifest *manifest, const struct volume_facts *facts)
@@ -16,7 +16,7 @@ bool volume_is_moved(const struct volume_manifest *manifest, const struct volume
     /* A PVC that is bound to a former node ID of this disk has its data here. */
     bool is_elsewhere = facts->binding.node != 0 && facts->binding.node != facts->self &&
                         !volume_manifest_has_node(manifest, facts->binding.node);
-    return facts->claim.exists && facts->binding.names_volume && facts->binding.confirms_receipt &&
+    return facts->pvc.exists && facts->binding.names_volume && facts->binding.confirms_receipt &&
            is_elsewhere && !manifest->stale && !facts->in_use;
 }
 
@@ -91,7 +91,7 @@ static struct volume_verdict assess_deleted(const struct volume_manifest *manife
         return orphaned("it is an earlier copy of a PVC that no longer exists");
     if (facts->pv.version != 0 || facts->in_use)
         return in_state(VOLUME_RELEASED);
-    if (!facts->claim.deleted)
+    if (!facts->pvc.deleted)
         return orphaned("its PVC is not known in this cluster");
     return orphaned(manifest->retain ? "its PVC was deleted, and its reclaim policy is Retain"
                                      : "its PVC was deleted, and its reclaim policy is not known");
@@ -101,12 +101,12 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
                                     const struct volume_facts *facts)
 {
     note_policy(manifest, facts);
-    if (!facts->claim.exists)
-        return manifest->claim[0] != '\0' ? assess_deleted(manifest, facts)
-                                          : orphaned("it has no manifest");
+    if (!facts->pvc.exists)
+        return manifest->pvc[0] != '\0' ? assess_deleted(manifest, facts)
+                                        : orphaned("it has no manifest");
     if (facts->binding.node == 0)
-        return facts->claim.is_copy ? in_state(VOLUME_INCOMING)
-                                    : orphaned("its PVC is not bound to it");
+        return facts->pvc.is_copy ? in_state(VOLUME_INCOMING)
+                                  : orphaned("its PVC is not bound to it");
     if (facts->binding.node != facts->self || !facts->binding.names_volume) {
         struct volume_verdict verdict = assess_elsewhere(manifest, facts);
         verdict.is_displaced = true;

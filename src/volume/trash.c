@@ -21,15 +21,15 @@
 
 struct volume_proof {
     char name[VOLUME_NAME_BYTES_MAX];
-    bool claim_is_gone;
+    bool pvc_is_gone;
 };
 
-static struct volume_proof *proof_new(const char *name, bool claim_is_gone)
+static struct volume_proof *proof_new(const char *name, bool pvc_is_gone)
 {
     if (!volume_is_name(name))
         return NULL;
     struct volume_proof *proof = MEM_NEW(struct volume_proof);
-    proof->claim_is_gone = claim_is_gone;
+    proof->pvc_is_gone = pvc_is_gone;
     (void)snprintf(proof->name, sizeof(proof->name), "%s", name);
     return proof;
 }
@@ -69,10 +69,10 @@ static int write_proof(int trash_fd, const char *entry, const char *text)
 
 /* Removes the creation record, because a PVC with the same name and UID may be created later and
  * must start empty. */
-static void forget_made(const char *data_dir, const char *name)
+static void forget_created(const char *data_dir, const char *name)
 {
     struct error missing = ERROR_INIT;
-    int fd = volume_open_below(data_dir, MADE, false, &missing);
+    int fd = volume_open_below(data_dir, CREATED_DIR, false, &missing);
     if (fd < 0)
         return;
     (void)unlinkat(fd, name, 0);
@@ -93,10 +93,10 @@ int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now
     int result = trash_fd < 0 ? -1 : 0;
     if (result == 0 &&
         (renameat(fd, proof->name, trash_fd, entry) < 0 || fsync(fd) < 0 ||
-         write_proof(trash_fd, entry, proof->claim_is_gone ? "0-deleted" : "0-moved") < 0))
+         write_proof(trash_fd, entry, proof->pvc_is_gone ? "0-deleted" : "0-moved") < 0))
         result = error_set_errno(error, errno, "cannot delete volume %s", proof->name);
-    if (result == 0 && proof->claim_is_gone)
-        forget_made(data_dir, proof->name);
+    if (result == 0 && proof->pvc_is_gone)
+        forget_created(data_dir, proof->name);
     if (trash_fd >= 0)
         (void)close(trash_fd);
     if (fd >= 0)

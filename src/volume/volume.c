@@ -22,17 +22,17 @@ static void close_fd(int fd)
         (void)close(fd);
 }
 
-static int open_folder(int dir_fd, const char *name, bool make)
+static int open_directory(int dir_fd, const char *name, bool create)
 {
-    if (make && mkdirat(dir_fd, name, 0700) < 0 && errno != EEXIST)
+    if (create && mkdirat(dir_fd, name, 0700) < 0 && errno != EEXIST)
         return -1;
     return openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 }
 
-int volume_open_below(const char *data_dir, const char *name, bool make, struct error *error)
+int volume_open_below(const char *data_dir, const char *name, bool create, struct error *error)
 {
     int data_fd = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int fd = data_fd < 0 ? -1 : open_folder(data_fd, name, make);
+    int fd = data_fd < 0 ? -1 : open_directory(data_fd, name, create);
     int errnum = errno;
     close_fd(data_fd);
     return fd >= 0 ? fd : error_set_errno(error, errnum, "%s/%s", data_dir, name);
@@ -66,7 +66,7 @@ int volume_set_about(const char *data_dir, const char *name, struct bytes about,
     int volumes_fd = volume_open_below(data_dir, VOLUMES, false, error);
     if (volumes_fd < 0)
         return -1;
-    int fd = open_folder(volumes_fd, name, false);
+    int fd = open_directory(volumes_fd, name, false);
     int result = fd < 0 || write_about(fd, about) < 0
                      ? error_set_errno(error, errno, "cannot write the manifest of volume %s", name)
                      : 0;
@@ -78,7 +78,7 @@ int volume_set_about(const char *data_dir, const char *name, struct bytes about,
 bool volume_records_exist(const char *data_dir, bool create)
 {
     struct error ignored = ERROR_INIT;
-    int fd = volume_open_below(data_dir, MADE, create, &ignored);
+    int fd = volume_open_below(data_dir, CREATED_DIR, create, &ignored);
     if (fd >= 0 && create)
         (void)unlinkat(fd, INCOMPLETE, 0);
     bool exist = fd >= 0 && faccessat(fd, INCOMPLETE, F_OK, 0) < 0;
@@ -88,63 +88,63 @@ bool volume_records_exist(const char *data_dir, bool create)
 
 int volume_distrust_records(const char *data_dir, struct error *error)
 {
-    return volume_records_exist(data_dir, false) ? volume_note_made(data_dir, INCOMPLETE, error)
+    return volume_records_exist(data_dir, false) ? volume_note_created(data_dir, INCOMPLETE, error)
                                                  : 0;
 }
 
-bool volume_was_made(const char *data_dir, const char *name)
+bool volume_was_created(const char *data_dir, const char *name)
 {
     struct error ignored = ERROR_INIT;
     struct stat status;
-    int fd = volume_open_below(data_dir, MADE, false, &ignored);
-    bool made = fd >= 0 && fstatat(fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+    int fd = volume_open_below(data_dir, CREATED_DIR, false, &ignored);
+    bool created = fd >= 0 && fstatat(fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
     close_fd(fd);
-    return made;
+    return created;
 }
 
-int volume_note_made(const char *data_dir, const char *name, struct error *error)
+int volume_note_created(const char *data_dir, const char *name, struct error *error)
 {
-    int made_fd = volume_open_below(data_dir, MADE, true, error);
-    if (made_fd < 0)
+    int created_fd = volume_open_below(data_dir, CREATED_DIR, true, error);
+    if (created_fd < 0)
         return -1;
-    int fd = openat(made_fd, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    int result = fd >= 0 && fsync(made_fd) == 0 ? 0 : error_set_errno(error, errno, MADE);
+    int fd = openat(created_fd, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int result = fd >= 0 && fsync(created_fd) == 0 ? 0 : error_set_errno(error, errno, CREATED_DIR);
     close_fd(fd);
-    close_fd(made_fd);
+    close_fd(created_fd);
     return result;
 }
 
-static int make_data(int volume_fd)
+static int create_data(int volume_fd)
 {
     /* Set the mode explicitly to bypass the umask. */
     return mkdirat(volume_fd, DATA, 0777) == 0 && fchmodat(volume_fd, DATA, 0777, 0) == 0 ? 0 : -1;
 }
 
-static int make(int volumes_fd, const char *name, struct bytes about, bool made,
-                struct error *error)
+static int create(int volumes_fd, const char *name, struct bytes about, bool created,
+                  struct error *error)
 {
     struct stat status;
-    int fd = open_folder(volumes_fd, name, !made);
-    bool there = fd >= 0 && fstatat(fd, DATA, &status, AT_SYMLINK_NOFOLLOW) == 0;
+    int fd = open_directory(volumes_fd, name, !created);
+    bool exists = fd >= 0 && fstatat(fd, DATA, &status, AT_SYMLINK_NOFOLLOW) == 0;
     int result = 0;
-    if (!there && made)
+    if (!exists && created)
         result = error_set(error, ERROR_NOT_FOUND, VOLUME_MISSING, name);
-    else if (fd < 0 || (!there && make_data(fd) < 0) || write_about(fd, about) < 0 ||
+    else if (fd < 0 || (!exists && create_data(fd) < 0) || write_about(fd, about) < 0 ||
              fsync(fd) < 0 || fsync(volumes_fd) < 0)
         result = error_set_errno(error, errno, "volume %s", name);
     close_fd(fd);
     return result;
 }
 
-int volume_make(const char *data_dir, const char *name, struct bytes about, struct error *error)
+int volume_create(const char *data_dir, const char *name, struct bytes about, struct error *error)
 {
     if (!volume_is_name(name))
         return error_set(error, ERROR_INVALID, "invalid volume name: %s", name);
     int fd = volume_open_below(data_dir, VOLUMES, true, error);
-    bool made = volume_was_made(data_dir, name);
-    int result = fd < 0 ? -1 : make(fd, name, about, made, error);
+    bool created = volume_was_created(data_dir, name);
+    int result = fd < 0 ? -1 : create(fd, name, about, created, error);
     close_fd(fd);
-    return result < 0 || made ? result : volume_note_made(data_dir, name, error);
+    return result < 0 || created ? result : volume_note_created(data_dir, name, error);
 }
 
 bool volume_find(const char *data_dir, const char *name, struct buf *path)
@@ -152,12 +152,12 @@ bool volume_find(const char *data_dir, const char *name, struct buf *path)
     struct stat status;
     struct buf text = BUF_INIT;
     buf_printf(&text, "%s/" VOLUMES "/%s/" DATA, data_dir, name);
-    bool there =
+    bool exists =
         volume_is_name(name) && stat(buf_text(&text), &status) == 0 && S_ISDIR(status.st_mode);
-    if (there)
+    if (exists)
         buf_append(path, text.data, text.size_bytes);
     buf_fini(&text);
-    return there;
+    return exists;
 }
 
 /* ---- Listing */
@@ -166,7 +166,7 @@ static struct bytes read_about(int volumes_fd, const char *name,
                                uint8_t data[static VOLUME_ABOUT_BYTES_MAX])
 {
     struct bytes about = {.data = data};
-    int volume_fd = open_folder(volumes_fd, name, false);
+    int volume_fd = open_directory(volumes_fd, name, false);
     int fd = volume_fd < 0 ? -1 : openat(volume_fd, ABOUT, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     ssize_t size_bytes = fd < 0 ? 0 : read(fd, data, VOLUME_ABOUT_BYTES_MAX);
     if (size_bytes > 0)
@@ -207,12 +207,12 @@ int volume_each(const char *data_dir, volume_visit visit, void *context, struct 
     if (dir == NULL)
         return -1;
     const struct dirent *entry = NULL;
-    bool goes_on = true;
-    while (goes_on && (entry = readdir(dir)) != NULL) {
+    bool more = true;
+    while (more && (entry = readdir(dir)) != NULL) {
         uint8_t data[VOLUME_ABOUT_BYTES_MAX];
         if (!volume_is_name(entry->d_name) || !volume_has_data(dirfd(dir), entry->d_name))
             continue;
-        goes_on = visit(context, entry->d_name, read_about(dirfd(dir), entry->d_name, data));
+        more = visit(context, entry->d_name, read_about(dirfd(dir), entry->d_name, data));
     }
     (void)closedir(dir);
     return 0;
@@ -225,16 +225,16 @@ int volume_receive(const char *data_dir, const char *name, struct buf *path, str
     if (!volume_is_name(name))
         return error_set(error, ERROR_INVALID, "invalid volume name: %s", name);
     int fd = volume_open_below(data_dir, VOLUMES, true, error);
-    int incoming_fd = fd < 0 ? -1 : open_folder(fd, INCOMING, true);
-    int place_fd = incoming_fd < 0 || dirtree_remove(incoming_fd, name) < 0
-                       ? -1
-                       : open_folder(incoming_fd, name, true);
-    if (fd >= 0 && place_fd < 0)
+    int incoming_fd = fd < 0 ? -1 : open_directory(fd, INCOMING, true);
+    int staging_fd = incoming_fd < 0 || dirtree_remove(incoming_fd, name) < 0
+                         ? -1
+                         : open_directory(incoming_fd, name, true);
+    if (fd >= 0 && staging_fd < 0)
         (void)error_set_errno(error, errno, "volume %s", name);
-    if (place_fd >= 0)
+    if (staging_fd >= 0)
         buf_printf(path, "%s/" VOLUMES "/" INCOMING "/%s/" DATA, data_dir, name);
-    int result = place_fd < 0 ? -1 : 0;
-    close_fd(place_fd);
+    int result = staging_fd < 0 ? -1 : 0;
+    close_fd(staging_fd);
     close_fd(incoming_fd);
     close_fd(fd);
     return result;
@@ -247,7 +247,7 @@ static int accept(int volumes_fd, const char *name, struct bytes about)
     (void)snprintf(from, sizeof(from), INCOMING "/%s/" DATA, name);
     if (syncfs(volumes_fd) < 0 || volume_vacate(volumes_fd, name) < 0)
         return -1;
-    int volume_fd = open_folder(volumes_fd, name, true);
+    int volume_fd = open_directory(volumes_fd, name, true);
     int result = volume_fd >= 0 && write_about(volume_fd, about) == 0 &&
                          renameat(volumes_fd, from, volume_fd, DATA) == 0 &&
                          fsync(volume_fd) == 0 && fsync(volumes_fd) == 0
@@ -268,7 +268,7 @@ int volume_accept(const char *data_dir, const char *name, struct bytes about, st
     if (fd >= 0 && result < 0)
         (void)error_set_errno(error, errno, "volume %s", name);
     close_fd(fd);
-    return result < 0 ? -1 : volume_note_made(data_dir, name, error);
+    return result < 0 ? -1 : volume_note_created(data_dir, name, error);
 }
 
 void volume_forget_received(const char *data_dir)
@@ -314,12 +314,12 @@ struct dirtree_size volume_measure(const char *data_dir, const char *name, uint6
 {
     struct dirtree_size size = {.bytes = 0};
     struct error missing = ERROR_INIT;
-    char place[VOLUME_NAME_BYTES_MAX + 64];
-    (void)snprintf(place, sizeof(place), VOLUMES "/%s", name);
+    char path[VOLUME_NAME_BYTES_MAX + 64];
+    (void)snprintf(path, sizeof(path), VOLUMES "/%s", name);
     if (since_seconds > 0)
-        (void)snprintf(place, sizeof(place), VOLUMES "/" TRASH "/%" PRIu64 "-%s", since_seconds,
+        (void)snprintf(path, sizeof(path), VOLUMES "/" TRASH "/%" PRIu64 "-%s", since_seconds,
                        name);
-    int fd = volume_is_name(name) ? volume_open_below(data_dir, place, false, &missing) : -1;
+    int fd = volume_is_name(name) ? volume_open_below(data_dir, path, false, &missing) : -1;
     if (fd >= 0)
         dirtree_measure(fd, DATA, time_ms_max, &size);
     close_fd(fd);

@@ -5,16 +5,16 @@
 #include "volume/state.h"
 #include "volume/volume.h"
 
-#define VOLUMES  "volumes"
-#define MADE     "volumes-made"
-#define TRASH    ".trash"
-#define INCOMING ".incoming"
-#define ABOUT    "about"
-#define DATA     "data"
+#define VOLUMES     "volumes"
+#define CREATED_DIR "volumes-made"
+#define TRASH       ".trash"
+#define INCOMING    ".incoming"
+#define ABOUT       "about"
+#define DATA        "data"
 
 /* ---- volume.c */
 /* Opens the subdirectory `name` of the data directory, and creates it first if `create` is set. */
-int volume_open_below(const char *data_dir, const char *name, bool make, struct error *error);
+int volume_open_below(const char *data_dir, const char *name, bool create, struct error *error);
 int volume_set_about(const char *data_dir, const char *name, struct bytes about,
                      struct error *error);
 /* Returns the volume name from a trash entry "TIME-NAME", or NULL for any other string. */

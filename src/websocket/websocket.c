@@ -73,8 +73,8 @@ static int begin_frame(struct websocket_reader *reader)
 /* Unmasks payload bytes and appends them to `reader->bytes`. */
 static size_t take_bytes(struct websocket_reader *reader, struct bytes *data)
 {
-    size_t room = sizeof(reader->bytes) - reader->bytes_count;
-    size_t count = data->size_bytes < room ? data->size_bytes : room;
+    size_t space = sizeof(reader->bytes) - reader->bytes_count;
+    size_t count = data->size_bytes < space ? data->size_bytes : space;
     if (count > reader->left_bytes)
         count = (size_t)reader->left_bytes;
     for (size_t i = 0; i < count; i++)

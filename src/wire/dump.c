@@ -45,7 +45,7 @@ void wire_dump_enum(struct buf *out, const char *name, uint32_t value)
 }
 
 /* Returns the length to show, without splitting a UTF-8 character. */
-static size_t cut_bytes(struct bytes text)
+static size_t truncated_bytes(struct bytes text)
 {
     size_t size_bytes = text.size_bytes;
     if (size_bytes <= WIRE_DUMP_TEXT_MAX)
@@ -58,7 +58,7 @@ static size_t cut_bytes(struct bytes text)
 
 void wire_dump_text(struct buf *out, struct bytes text)
 {
-    size_t shown_bytes = cut_bytes(text);
+    size_t shown_bytes = truncated_bytes(text);
     buf_append_byte(out, '"');
     for (size_t i = 0; i < shown_bytes; i++) {
         uint8_t byte = text.data[i];

@@ -7,12 +7,12 @@
 
 #include "base/memory.h"
 
-void answer_free(struct answer *answer)
+void response_free(struct response *response)
 {
-    mem_free(answer->head);
-    mem_free(answer->text);
-    json_decref(answer->json);
-    *answer = (struct answer){.status = 0};
+    mem_free(response->head);
+    mem_free(response->text);
+    json_decref(response->json);
+    *response = (struct response){.status = 0};
 }
 
 static size_t length_of(const char *head, bool *ret_chunked)
@@ -41,7 +41,7 @@ static size_t join_chunks(const char *text, size_t size_bytes, struct buf *body)
     }
 }
 
-void take_answer(struct rig_connection *connection, struct answer *ret_answer)
+void take_response(struct rig_connection *connection, struct response *ret_response)
 {
     const char *text = buf_text(&connection->output);
     size_t size_bytes = connection->output.size_bytes;
@@ -50,9 +50,9 @@ void take_answer(struct rig_connection *connection, struct answer *ret_answer)
     bool chunked = false;
     ck_assert_msg(blank != NULL && strncmp(text, "HTTP/1.1 ", 9) == 0, "no response: %s", text);
     size_t head_bytes = (size_t)(blank - text) + 4;
-    *ret_answer = (struct answer){.head = mem_strndup(text, head_bytes)};
-    ret_answer->status = (int)strtol(text + 9, NULL, 10);
-    size_t body_bytes = length_of(ret_answer->head, &chunked);
+    *ret_response = (struct response){.head = mem_strndup(text, head_bytes)};
+    ret_response->status = (int)strtol(text + 9, NULL, 10);
+    size_t body_bytes = length_of(ret_response->head, &chunked);
     if (chunked) {
         body_bytes = join_chunks(text + head_bytes, size_bytes - head_bytes, &body);
         ck_assert_msg(body_bytes > 0, "the last chunk has not come");
@@ -60,14 +60,14 @@ void take_answer(struct rig_connection *connection, struct answer *ret_answer)
         ck_assert_uint_ge(size_bytes - head_bytes, body_bytes);
         buf_append(&body, text + head_bytes, body_bytes);
     }
-    ret_answer->text = mem_strndup(buf_text(&body), body.size_bytes);
-    ret_answer->json = json_loads(ret_answer->text, JSON_REJECT_DUPLICATES, NULL);
+    ret_response->text = mem_strndup(buf_text(&body), body.size_bytes);
+    ret_response->json = json_loads(ret_response->text, JSON_REJECT_DUPLICATES, NULL);
     buf_consume(&connection->output, head_bytes + body_bytes);
     buf_fini(&body);
 }
 
 void ask(struct rig *rig, const char *method, const char *url, const char *content_type,
-         const char *body, struct answer *ret_answer)
+         const char *body, struct response *ret_response)
 {
     struct rig_connection connection;
     struct buf request = BUF_INIT;
@@ -79,16 +79,16 @@ void ask(struct rig *rig, const char *method, const char *url, const char *conte
     buf_printf(&request, "\r\n%s", body != NULL ? body : "");
     rig_put(&connection, request.data, request.size_bytes);
     rig_turn(rig, 10);
-    take_answer(&connection, ret_answer);
+    take_response(&connection, ret_response);
     ck_assert_uint_eq(connection.output.size_bytes, 0);
     rig_hang_up(&connection);
     buf_fini(&request);
 }
 
-const char *at(const struct answer *answer, const char *path)
+const char *at(const struct response *response, const char *path)
 {
     char name[64];
-    const json_t *json = answer->json;
+    const json_t *json = response->json;
     for (const char *part = path; *part != '\0';) {
         size_t size_bytes = strcspn(part, ".");
         ck_assert_uint_lt(size_bytes, sizeof(name));
@@ -113,7 +113,7 @@ void put_request(struct rig_connection *connection, const char *method, const ch
 }
 
 int ask_as(struct rig *rig, const char *token, const char *headers, const char *method,
-           const char *url, const char *body, struct answer *answer)
+           const char *url, const char *body, struct response *response)
 {
     struct rig_connection connection;
     struct buf all = BUF_INIT;
@@ -123,9 +123,9 @@ int ask_as(struct rig *rig, const char *token, const char *headers, const char *
     rig_connect_as(rig, &connection, RIG_GUARDED);
     put_request(&connection, method, url, buf_text(&all), body != NULL ? body : "");
     rig_turn(rig, 10);
-    answer_free(answer);
-    take_answer(&connection, answer);
+    response_free(response);
+    take_response(&connection, response);
     rig_hang_up(&connection);
     buf_fini(&all);
-    return answer->status;
+    return response->status;
 }

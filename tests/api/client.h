@@ -6,35 +6,35 @@
 
 #include "rig.h"
 
-struct answer {
+struct response {
     int status;
     char *head;   /* status line and headers */
     char *text;   /* body, chunks joined */
     json_t *json; /* of it; NULL when it is none */
 };
 
-void answer_free(struct answer *answer);
+void response_free(struct response *response);
 /* Takes the first response off what the connection has been sent; aborts the test when it is not
  * whole. */
-void take_answer(struct rig_connection *connection, struct answer *ret_answer);
+void take_response(struct rig_connection *connection, struct response *ret_response);
 /* On a connection of its own. `body` NULL: none. `content_type` NULL: application/json. */
 void ask(struct rig *rig, const char *method, const char *url, const char *content_type,
-         const char *body, struct answer *ret_answer);
+         const char *body, struct response *ret_response);
 /* At the door of Kubernetes clients, with a token (NULL: none) and further header lines, each with
  * its end. Returns the status. */
 int ask_as(struct rig *rig, const char *token, const char *headers, const char *method,
-           const char *url, const char *body, struct answer *answer);
+           const char *url, const char *body, struct response *response);
 /* Sends a request with its body; `headers` as above. */
 void put_request(struct rig_connection *connection, const char *method, const char *url,
                  const char *headers, const char *body);
 /* The string at a path of object members ("metadata.name"); "" when there is none. */
-const char *at(const struct answer *answer, const char *path);
+const char *at(const struct response *response, const char *path);
 /* ask, then this status. The answer must be freed. */
-#define EXPECT(rig, method, url, body, expected, answer)                                           \
+#define EXPECT(rig, method, url, body, expected, response)                                         \
     do {                                                                                           \
-        ask(rig, method, url, NULL, body, answer);                                                 \
-        ck_assert_msg((answer)->status == (expected), "%s %s: %d\n%s", method, url,                \
-                      (answer)->status, (answer)->text);                                           \
+        ask(rig, method, url, NULL, body, response);                                               \
+        ck_assert_msg((response)->status == (expected), "%s %s: %d\n%s", method, url,              \
+                      (response)->status, (response)->text);                                       \
     } while (0)
 
 /* A Deployment "name" that asks for 100m. */

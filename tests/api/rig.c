@@ -9,9 +9,9 @@
 
 /* ---- the host */
 
-static struct brain *host_brain(void *context)
+static struct core *host_core(void *context)
 {
-    return ((struct rig *)context)->brain;
+    return ((struct rig *)context)->core;
 }
 
 static struct instant host_now(void *context)
@@ -54,7 +54,7 @@ static void start_pod(struct rig *rig, const struct effect *effect)
     struct wire_container_status container = {
         .name = {(const uint8_t *)"main", 4}, .state = WIRE_CONTAINER_STATE_RUNNING, .ready = true};
     struct event event = {.kind = EVENT_POD_STATUS,
-                          .pod = {.state = WIRE_CLAIM_STATE_RUNNING,
+                          .pod = {.state = WIRE_ASSIGNMENT_STATE_RUNNING,
                                   .ready = true,
                                   .containers = &container,
                                   .containers_count = 1}};
@@ -65,7 +65,7 @@ static void start_pod(struct rig *rig, const struct effect *effect)
     step(rig, &event);
 }
 
-void rig_report(struct rig *rig, const struct brain_pod *pod)
+void rig_report(struct rig *rig, const struct core_pod *pod)
 {
     struct event event = {.kind = EVENT_POD_STATUS, .pod = *pod};
     memcpy(event.pod.pod_uid, rig->pod_uid, sizeof(event.pod.pod_uid));
@@ -74,7 +74,8 @@ void rig_report(struct rig *rig, const struct brain_pod *pod)
 
 static void stop_pod(struct rig *rig, const struct effect *effect)
 {
-    struct event event = {.kind = EVENT_POD_STATUS, .pod = {.state = WIRE_CLAIM_STATE_RELEASED}};
+    struct event event = {.kind = EVENT_POD_STATUS,
+                          .pod = {.state = WIRE_ASSIGNMENT_STATE_RELEASED}};
     rig->stopped_grace_ms = effect->duration_ms;
     memcpy(event.pod.pod_uid, effect->pod_uid, sizeof(event.pod.pod_uid));
     step(rig, &event);
@@ -94,7 +95,7 @@ static void step(struct rig *rig, const struct event *event)
 {
     struct effects effects = rig->effects;
     effects_init(&rig->effects);
-    brain_step(rig->brain, rig->now, event, &effects);
+    core_step(rig->core, rig->now, event, &effects);
     for (size_t i = 0; i < effects.count; i++) {
         const struct effect *effect = &effects.items[i];
         switch (effect->kind) {
@@ -123,7 +124,7 @@ static void step(struct rig *rig, const struct event *event)
             trace(rig, effect);
             break;
         case EFFECT_SERVICES:
-            (void)brain_services(rig->brain);
+            (void)core_services(rig->core);
             break;
         case EFFECT_POD_UNTIL:
         case EFFECT_DATAGRAM:
@@ -138,7 +139,7 @@ static void step(struct rig *rig, const struct event *event)
     effects_fini(&effects);
 }
 
-static void host_submit(void *context, const struct brain_request *request,
+static void host_submit(void *context, const struct core_request *request,
                         void (*reply)(void *user, enum error_code code, const char *message,
                                       struct bytes object),
                         void *user)
@@ -273,7 +274,7 @@ static void measure_limits(void *context, struct limits *ret_limits)
 {
     struct rig *rig = context;
     *ret_limits = (struct limits){.of = {{0}}};
-    brain_measure_limits(rig->brain, ret_limits);
+    core_measure_limits(rig->core, ret_limits);
     api_measure_limits(rig->api, ret_limits);
 }
 
@@ -306,12 +307,13 @@ static void requests_each(void *context, api_requests_visit visit, void *user)
                                        .duration_ms = 1234});
 }
 
-static void refused_each(void *context, void (*each)(void *user, const struct api_refused *refused),
-                         void *user)
+static void rejected_each(void *context,
+                          void (*each)(void *user, const struct api_rejections *rejected),
+                          void *user)
 {
     (void)context;
-    each(user, &(struct api_refused){"datagrams", "unknown key", 3});
-    each(user, &(struct api_refused){"streams", "forged", 1});
+    each(user, &(struct api_rejections){"datagrams", "unknown key", 3});
+    each(user, &(struct api_rejections){"streams", "forged", 1});
 }
 
 /* Secrets of which every byte is the id. */
@@ -391,8 +393,8 @@ static void give_key(struct rig *rig)
     key_make(rig, &key);
     key.phase = WIRE_KEY_PHASE_USED;
     wire_key_ring_encode(&ring, &encoded);
-    ASSERT(brain_restore(rig->brain, EFFECT_TABLE_KEYS, (struct bytes){(const uint8_t *)"ring", 4},
-                         (struct bytes){encoded.data, encoded.size_bytes}, &error) == 0);
+    ASSERT(core_restore(rig->core, EFFECT_TABLE_KEYS, (struct bytes){(const uint8_t *)"ring", 4},
+                        (struct bytes){encoded.data, encoded.size_bytes}, &error) == 0);
     buf_fini(&encoded);
 }
 
@@ -486,7 +488,7 @@ static size_t usage_hour(void *context, const char *namespace_name, const char *
     return count;
 }
 
-static struct usage usage_machine(void *context)
+static struct usage usage_node(void *context)
 {
     struct rig *rig = context;
     return (struct usage){.window_ms = 15000,
@@ -497,9 +499,9 @@ static struct usage usage_machine(void *context)
 
 /* ---- life */
 
-static struct brain *new_brain(const struct rig *rig, bool safe_mode, bool joining)
+static struct core *new_core(const struct rig *rig, bool safe_mode, bool joining)
 {
-    const struct brain_config config = {
+    const struct core_config config = {
         .self = {.node = RIG_NODE,
                  .generation = 1,
                  .name = {(const uint8_t *)"n1", 2},
@@ -512,7 +514,7 @@ static struct brain *new_brain(const struct rig *rig, bool safe_mode, bool joini
         .safe_mode = safe_mode,
         .joining = joining,
     };
-    return brain_new(&config, rig->now);
+    return core_new(&config, rig->now);
 }
 
 static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
@@ -525,8 +527,8 @@ static void ignore_reply(void *user, enum error_code code, const char *message, 
 
 void rig_store(struct rig *rig, const char *key, const char *body)
 {
-    const struct brain_request request = {
-        .verb = BRAIN_APPLY, .key = key, .body = {(const uint8_t *)body, strlen(body)}};
+    const struct core_request request = {
+        .verb = CORE_APPLY, .key = key, .body = {(const uint8_t *)body, strlen(body)}};
     host_submit(rig, &request, ignore_reply, NULL);
     rig_turn(rig, 10);
 }
@@ -537,13 +539,13 @@ static void init(struct rig *rig, bool safe_mode, bool joining)
                         .log_stop_at = RIG_LINES,
                         .data_key = 1};
     effects_init(&rig->effects);
-    rig->brain = new_brain(rig, safe_mode, joining);
+    rig->core = new_core(rig, safe_mode, joining);
     give_key(rig);
     step(rig, &(struct event){.kind = EVENT_START});
     step(rig, &(struct event){.kind = EVENT_ADOPTION_DONE});
     const struct api_host host = {
         .context = rig,
-        .brain = host_brain,
+        .core = host_core,
         .now = host_now,
         .turn = host_turn,
         .wake = host_wake,
@@ -552,13 +554,13 @@ static void init(struct rig *rig, bool safe_mode, bool joining)
         .cluster_id = "0123456789abcdef0123456789abcdef",
         .data_dir = "/nowhere",
         .submit = host_submit,
-        .await_last_requests = host_await_last_requests,
-        .stays = host_ignore,
+        .drain_ingress = host_await_last_requests,
+        .resume_ingress = host_ignore,
         .left = host_ignore,
-        .mark = host_mark,
+        .set_node_metadata = host_mark,
         .log_open = log_open,
-        .log_open_ended = log_open_ended,
-        .log_ended_when = log_ended_when,
+        .log_open_terminated = log_open_ended,
+        .log_terminated_at = log_ended_when,
         .log_read = log_read,
         .log_close = log_close,
         .image_begin = image_begin,
@@ -568,9 +570,9 @@ static void init(struct rig *rig, bool safe_mode, bool joining)
         .image_each = image_each,
         .measure_limits = measure_limits,
         .counter_each = counter_each,
-        .refused_each = refused_each,
+        .rejected_each = rejected_each,
         .requests_each = requests_each,
-        .key_make = key_make,
+        .key_generate = key_make,
         .key_secret = rig_key_secret,
         .log = host_log,
         .random = host_random,
@@ -579,7 +581,7 @@ static void init(struct rig *rig, bool safe_mode, bool joining)
         .key_each = key_each,
         .process = process,
         .usage_each = usage_each,
-        .usage_machine = usage_machine,
+        .usage_node = usage_node,
         .usage_hour = usage_hour,
         .peer_open = peer_open,
         .peer_write = peer_write,
@@ -637,7 +639,7 @@ void rig_turn(struct rig *rig, uint64_t ms)
     for (uint64_t i = 0; i <= ms; i++) {
         if (!rig->disk_is_slow)
             step(rig, &(struct event){.kind = EVENT_PERSISTED, .sequence = rig->sequence});
-        if (brain_deadline(rig->brain) <= rig->now.boot_ms)
+        if (core_deadline(rig->core) <= rig->now.boot_ms)
             step(rig, &(struct event){.kind = EVENT_TIMER});
         tell_replies(rig);
         tell_load(rig);
@@ -663,7 +665,7 @@ void rig_fini(struct rig *rig)
         buf_fini(&submit->object);
     }
     api_free(rig->api);
-    brain_free(rig->brain);
+    core_free(rig->core);
     effects_fini(&rig->effects);
 }
 
@@ -725,7 +727,7 @@ void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig
                                             .close = transport_close,
                                             .abort = transport_abort,
                                             .local = door == RIG_LOCAL,
-                                            .guarded = door == RIG_GUARDED};
+                                            .needs_auth = door == RIG_GUARDED};
     connection->connection = api_connection_new(rig->api, &transport, door == RIG_PEER);
 }
 

@@ -33,7 +33,7 @@ struct rig_load {
 
 struct rig {
     struct api *api;
-    struct brain *brain;
+    struct core *core;
     struct effects effects;
     struct instant now;
     uint32_t look_us; /* pass with each look at the clock: what is long takes many turns */
@@ -49,10 +49,10 @@ struct rig {
     void *on_more_user;
     const char *const *metered; /* names of pods in the namespace default */
     size_t metered_count;
-    const struct brain_pod *pods_become; /* what the runtime says of each new pod; NULL: Ready */
-    uint8_t pod_uid[16];                 /* that was started last */
-    uint64_t stopped_grace_ms;           /* of the pod that was stopped last */
-    bool disk_is_slow;                   /* writes stay unanswered until it is false again */
+    const struct core_pod *pods_become; /* what the runtime says of each new pod; NULL: Ready */
+    uint8_t pod_uid[16];                /* that was started last */
+    uint64_t stopped_grace_ms;          /* of the pod that was stopped last */
+    bool disk_is_slow;                  /* writes stay unanswered until it is false again */
     uint64_t sequence;
     uint8_t keys_made_count, secrets_made_count;
     json_t *marked;                    /* the node, as it was last changed */
@@ -83,7 +83,7 @@ void rig_fini(struct rig *rig);
 void rig_turn(struct rig *rig, uint64_t ms);
 
 /* The runtime says this of the pod that was started last. */
-void rig_report(struct rig *rig, const struct brain_pod *pod);
+void rig_report(struct rig *rig, const struct core_pod *pod);
 
 /* Returns a key as api_host.key_secret does. `context` is the rig. */
 bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,

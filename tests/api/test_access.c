@@ -11,7 +11,7 @@
 #define REVIEWS "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -20,20 +20,20 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
     rig_turn(&rig, 10);
 }
 
 static int as(const char *token, const char *method, const char *url, const char *body)
 {
-    return ask_as(&rig, token, "", method, url, body, &answer);
+    return ask_as(&rig, token, "", method, url, body, &response);
 }
 
 static void give(const char *name, const char *role, const char *namespace_name, char token[65])
@@ -43,11 +43,11 @@ static void give(const char *name, const char *role, const char *namespace_name,
                    "{\"name\":\"%s\",\"role\":\"%s\",\"namespace\":\"%s\",\"ttlSeconds\":60}", name,
                    role, namespace_name);
     again("POST", ACCESS, body, 200);
-    ck_assert_uint_eq(strlen(at(&answer, "token")), 64);
-    memcpy(token, at(&answer, "token"), 65);
+    ck_assert_uint_eq(strlen(at(&response, "token")), 64);
+    memcpy(token, at(&response, "token"), 65);
 }
 
-START_TEST(without_an_access_nothing_but_health_and_version_answers)
+START_TEST(without_an_access_nothing_but_health_and_version_responses)
 {
     static const struct {
         const char *method, *url;
@@ -60,11 +60,11 @@ START_TEST(without_an_access_nothing_but_health_and_version_answers)
         {"DELETE", "/healthz", 401}};
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
         ck_assert_msg(as(NULL, table[i].method, table[i].url, NULL) == table[i].status, "%s %s: %d",
-                      table[i].method, table[i].url, answer.status);
+                      table[i].method, table[i].url, response.status);
         ck_assert_int_eq(as("00", table[i].method, table[i].url, NULL), table[i].status);
     }
-    ck_assert_str_eq(at(&answer, "reason"), "Unauthorized");
-    ck_assert_str_eq(at(&answer, "kind"), "Status");
+    ck_assert_str_eq(at(&response, "reason"), "Unauthorized");
+    ck_assert_str_eq(at(&response, "kind"), "Status");
 }
 END_TEST
 
@@ -144,26 +144,26 @@ START_TEST(roles_hold_at_every_path)
             int status = as(tokens[j], table[i].method, table[i].url, table[i].body);
             ck_assert_msg(status == expected[j] || (expected[j] == 0 && status != 403),
                           "%s %s as %zu: %d\n%s", table[i].method, table[i].url, j, status,
-                          answer.text);
+                          response.text);
         }
     }
 }
 END_TEST
 
-START_TEST(refusals_are_worded_as_in_kubernetes)
+START_TEST(rejections_are_worded_as_in_kubernetes)
 {
     char token[65];
     give("alice", "view", "shop", token);
     ck_assert_int_eq(as(token, "GET", "/api/v1/pods", NULL), 403);
-    ck_assert_str_eq(at(&answer, "message"),
+    ck_assert_str_eq(at(&response, "message"),
                      "pods is forbidden: User \"alice\" cannot list resource \"pods\" in API group "
                      "\"\" at the cluster scope");
     ck_assert_int_eq(as(token, "DELETE", "/apis/apps/v1/namespaces/shop/deployments/web", NULL),
                      403);
-    ck_assert_str_eq(at(&answer, "message"),
+    ck_assert_str_eq(at(&response, "message"),
                      "deployments.apps \"web\" is forbidden: User \"alice\" cannot delete resource "
                      "\"deployments\" in API group \"apps\" in the namespace \"shop\"");
-    ck_assert_str_eq(at(&answer, "reason"), "Forbidden");
+    ck_assert_str_eq(at(&response, "reason"), "Forbidden");
 }
 END_TEST
 
@@ -209,7 +209,7 @@ static const char *const rooted[] = {
     CONTAINER("\"securityContext\":{\"capabilities\":{\"add\":[\"SYS_ADMIN\"]}}"),
 };
 
-START_TEST(edit_gets_no_pod_that_is_root_on_a_machine)
+START_TEST(edit_gets_no_pod_that_is_root_on_a_node)
 {
     char edit[65], admin[65], shop[65];
     give("edit", "edit", "", edit);
@@ -306,9 +306,9 @@ START_TEST(edit_finds_no_detour_to_root)
                         "{\"metadata\":{\"name\":\"web\"},\"spec\":" TEMPLATE("") "}"),
                      201);
     int status = ask_as(&rig, edit, detours[_i].type, detours[_i].method, detours[_i].url,
-                        detours[_i].body, &answer);
+                        detours[_i].body, &response);
     ck_assert_msg(status >= 400 && status < 500, "%s %s: %d\n%s\n%s", detours[_i].method,
-                  detours[_i].url, status, detours[_i].body, answer.text);
+                  detours[_i].url, status, detours[_i].body, response.text);
 }
 END_TEST
 
@@ -324,13 +324,13 @@ END_TEST
 
 /* ---- the life of an access */
 
-START_TEST(a_revoked_or_ended_access_is_refused_and_its_watches_end)
+START_TEST(a_revoked_or_ended_access_is_rejected_and_its_watches_end)
 {
     char first[65], second[65], header[200];
     struct rig_connection watch;
     give("bob", "view", "", first);
     again("POST", ACCESS "/bob/token", NULL, 200);
-    memcpy(second, at(&answer, "token"), 65);
+    memcpy(second, at(&response, "token"), 65);
     ck_assert_int_eq(as(first, "GET", PODS, NULL), 200);
     ck_assert_int_eq(as(second, "GET", PODS, NULL), 200);
     for (int turn = 0; turn < 2; turn++) {
@@ -360,9 +360,9 @@ START_TEST(accesses_are_listed_without_their_secrets)
     give("eve", "edit", "shop", token);
     again("POST", ACCESS, "{\"name\":\"eve\",\"role\":\"view\"}", 409);
     again("GET", ACCESS, NULL, 200);
-    ck_assert_ptr_null(strstr(answer.text, token));
-    ck_assert_ptr_null(strstr(answer.text, "hash"));
-    ck_assert_ptr_nonnull(strstr(answer.text, "eve"));
+    ck_assert_ptr_null(strstr(response.text, token));
+    ck_assert_ptr_null(strstr(response.text, "hash"));
+    ck_assert_ptr_nonnull(strstr(response.text, "eve"));
     rig_turn(&rig, 61000);
     give("eve", "view", "", token); /* in place of the one that has ended */
     ck_assert_int_eq(as(token, "GET", PODS, NULL), 200);
@@ -387,7 +387,7 @@ static const char *const nonsense[] = {
     "\"view\"}",
 };
 
-START_TEST(nonsense_is_refused)
+START_TEST(nonsense_is_rejected)
 {
     again("POST", ACCESS, nonsense[_i], 400);
     again("DELETE", ACCESS "/nobody", NULL, 404);
@@ -405,7 +405,7 @@ START_TEST(the_administrator_of_a_namespace_gives_access_to_it_only)
     ck_assert_int_eq(as(shop, "POST", ACCESS, "{\"name\":\"b\",\"role\":\"view\"}"), 403);
     ck_assert_int_eq(as(shop, "DELETE", ACCESS "/other", NULL), 404);
     ck_assert_int_eq(as(shop, "GET", ACCESS, NULL), 200);
-    ck_assert_ptr_null(strstr(answer.text, "other"));
+    ck_assert_ptr_null(strstr(response.text, "other"));
     ck_assert_int_eq(as(shop, "DELETE", ACCESS "/a", NULL), 200);
 }
 END_TEST
@@ -442,7 +442,7 @@ START_TEST(a_role_does_not_reach_beyond_its_namespace)
     give("boss", "admin", "shop", boss);
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
         ck_assert_msg(as(boss, table[i].method, table[i].url, table[i].body) == table[i].status,
-                      "%s %s: %s", table[i].method, table[i].url, answer.text);
+                      "%s %s: %s", table[i].method, table[i].url, response.text);
 }
 END_TEST
 
@@ -463,9 +463,10 @@ START_TEST(a_member_that_passes_a_request_on_says_whose_it_is)
         struct rig_connection connection;
         rig_connect_as(&rig, &connection, RIG_PEER);
         put_request(&connection, "GET", PODS, table[i].header, "");
-        answer_free(&answer);
-        take_answer(&connection, &answer);
-        ck_assert_msg(answer.status == table[i].status, "%s: %d", table[i].header, answer.status);
+        response_free(&response);
+        take_response(&connection, &response);
+        ck_assert_msg(response.status == table[i].status, "%s: %d", table[i].header,
+                      response.status);
         rig_hang_up(&connection);
     }
     ck_assert_int_eq(as(NULL, "GET", PODS, NULL), 401); /* the header counts from members only */
@@ -490,18 +491,18 @@ START_TEST(clients_can_ask_what_they_may)
         (void)snprintf(body, sizeof(body), "{\"spec\":{\"resourceAttributes\":{%s}}}",
                        table[i].attributes);
         ck_assert_int_eq(as(token, "POST", REVIEWS, body), 201);
-        const json_t *status = json_object_get(answer.json, "status");
+        const json_t *status = json_object_get(response.json, "status");
         ck_assert_msg(json_is_true(json_object_get(status, "allowed")) == table[i].allowed, "%s",
                       table[i].attributes);
     }
     ck_assert_int_eq(as(token, "POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", "{}"),
                      201);
-    ck_assert_str_eq(at(&answer, "status.userInfo.username"), "shop");
+    ck_assert_str_eq(at(&response, "status.userInfo.username"), "shop");
     ck_assert_int_eq(as(token, "POST", "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews",
                         "{\"spec\":{\"namespace\":\"shop\"}}"),
                      201);
-    ck_assert_ptr_nonnull(strstr(answer.text, "deployments"));
-    ck_assert_ptr_null(strstr(answer.text, "nodes"));
+    ck_assert_ptr_nonnull(strstr(response.text, "deployments"));
+    ck_assert_ptr_null(strstr(response.text, "nodes"));
 }
 END_TEST
 
@@ -519,18 +520,18 @@ int main(void)
     Suite *suite = suite_create("api: access");
     TCase *tcase = tcase_create("access");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, without_an_access_nothing_but_health_and_version_answers);
+    tcase_add_test(tcase, without_an_access_nothing_but_health_and_version_responses);
     tcase_add_test(tcase, roles_hold_at_every_path);
     tcase_add_test(tcase, tenants_cannot_hold_all_connections);
-    tcase_add_test(tcase, refusals_are_worded_as_in_kubernetes);
-    tcase_add_loop_test(tcase, edit_gets_no_pod_that_is_root_on_a_machine, 0,
+    tcase_add_test(tcase, rejections_are_worded_as_in_kubernetes);
+    tcase_add_loop_test(tcase, edit_gets_no_pod_that_is_root_on_a_node, 0,
                         sizeof(rooted) / sizeof(rooted[0]));
     tcase_add_loop_test(tcase, edit_finds_no_detour_to_root, 0,
                         sizeof(detours) / sizeof(detours[0]));
     tcase_add_test(tcase, edit_may_publish_a_port);
-    tcase_add_test(tcase, a_revoked_or_ended_access_is_refused_and_its_watches_end);
+    tcase_add_test(tcase, a_revoked_or_ended_access_is_rejected_and_its_watches_end);
     tcase_add_test(tcase, accesses_are_listed_without_their_secrets);
-    tcase_add_loop_test(tcase, nonsense_is_refused, 0, sizeof(nonsense) / sizeof(nonsense[0]));
+    tcase_add_loop_test(tcase, nonsense_is_rejected, 0, sizeof(nonsense) / sizeof(nonsense[0]));
     tcase_add_test(tcase, a_role_does_not_reach_beyond_its_namespace);
     tcase_add_test(tcase, the_administrator_of_a_namespace_gives_access_to_it_only);
     tcase_add_test(tcase, a_member_that_passes_a_request_on_says_whose_it_is);

@@ -14,7 +14,7 @@
     ",\"selector\":{\"matchLabels\":{\"app\":\"web\"}}}}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -22,19 +22,19 @@ static void setup(void)
 }
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static void expect_text(const char *text)
 {
-    ck_assert_msg(strstr(answer.text, text) != NULL, "no %s in\n%s", text, answer.text);
+    ck_assert_msg(strstr(response.text, text) != NULL, "no %s in\n%s", text, response.text);
 }
 
 static void given_pods(void)
@@ -54,7 +54,7 @@ static void evict(bool ready, const char *query, int status)
 {
     char url[256] = "";
     again("GET", PODS, NULL, 200);
-    const json_t *items = json_object_get(answer.json, "items");
+    const json_t *items = json_object_get(response.json, "items");
     for (size_t i = 0; i < json_array_size(items); i++)
         if (is_ready(json_array_get(items, i)) == ready)
             (void)snprintf(url, sizeof(url), PODS "/%s/eviction%s",
@@ -76,13 +76,13 @@ END_TEST
 
 START_TEST(an_eviction_waits_for_the_budget)
 {
-    static const struct brain_pod starting = {.state = WIRE_CLAIM_STATE_STARTING};
-    static const struct brain_pod running = {.state = WIRE_CLAIM_STATE_RUNNING, .ready = true};
+    static const struct core_pod starting = {.state = WIRE_ASSIGNMENT_STATE_STARTING};
+    static const struct core_pod running = {.state = WIRE_ASSIGNMENT_STATE_RUNNING, .ready = true};
     given_pods();
     again("POST", BUDGETS, BUDGET("b", "\"minAvailable\":3"), 201);
     evict(true, "", 429);
-    ck_assert_str_eq(at(&answer, "reason"), "TooManyRequests");
-    ck_assert_str_eq(at(&answer, "message"),
+    ck_assert_str_eq(at(&response, "reason"), "TooManyRequests");
+    ck_assert_str_eq(at(&response, "message"),
                      "Cannot evict pod as it would violate the pod's disruption budget.");
     expect_text("\"reason\":\"DisruptionBudget\"");
     expect_text("The disruption budget b needs 3 healthy pods and has 3 currently");

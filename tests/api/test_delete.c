@@ -10,7 +10,7 @@
     "{\"metadata\":{\"name\":\"" name "\",\"labels\":{\"tier\":\"" tier "\"}}}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -19,20 +19,20 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static size_t count(const char *url)
 {
     again("GET", url, NULL, 200);
-    return json_array_size(json_object_get(answer.json, "items"));
+    return json_array_size(json_object_get(response.json, "items"));
 }
 
 START_TEST(a_collection_goes_as_its_selectors_say)
@@ -69,7 +69,7 @@ START_TEST(a_pod_has_as_long_to_end_as_the_client_says)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         rig_turn(&rig, 1000);
         ck_assert_uint_eq(count(PODS), 1);
-        const json_t *pod = json_array_get(json_object_get(answer.json, "items"), 0);
+        const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
         (void)snprintf(url, sizeof(url), PODS "/%s%s",
                        json_string_value(json_object_get(json_object_get(pod, "metadata"), "name")),
                        cases[i].query);
@@ -79,7 +79,7 @@ START_TEST(a_pod_has_as_long_to_end_as_the_client_says)
 }
 END_TEST
 
-START_TEST(wrong_options_are_refused)
+START_TEST(wrong_options_are_rejected)
 {
     static const struct {
         const char *body;
@@ -112,7 +112,7 @@ START_TEST(an_eviction_ends_a_pod)
     again("POST", PODS, pod, 201);
     rig_turn(&rig, 100);
     again("POST", PODS "/p/eviction", eviction, 200);
-    ck_assert_str_eq(at(&answer, "status"), "Success");
+    ck_assert_str_eq(at(&response, "status"), "Success");
     ck_assert_uint_eq(rig.stopped_grace_ms, 2000);
     rig_turn(&rig, 100);
     again("GET", PODS "/p", NULL, 404);
@@ -145,7 +145,7 @@ START_TEST(an_object_that_owns_itself_does_not_wait_for_itself)
         body, sizeof(body),
         "{\"metadata\":{\"name\":\"c\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
         "\"kind\":\"ConfigMap\",\"name\":\"c\",\"uid\":\"%s\"}]}}",
-        json_string_value(json_object_get(json_object_get(answer.json, "metadata"), "uid")));
+        json_string_value(json_object_get(json_object_get(response.json, "metadata"), "uid")));
     again("PUT", CONFIGMAPS "/c", body, 200);
     again("DELETE", CONFIGMAPS "/c?propagationPolicy=Foreground", NULL, 200);
     rig_turn(&rig, 5000);
@@ -160,7 +160,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_collection_goes_as_its_selectors_say);
     tcase_add_test(tcase, a_pod_has_as_long_to_end_as_the_client_says);
-    tcase_add_test(tcase, wrong_options_are_refused);
+    tcase_add_test(tcase, wrong_options_are_rejected);
     tcase_add_test(tcase, an_eviction_ends_a_pod);
     tcase_add_test(tcase, the_last_finalizer_comes_off_whatever_else_is_wrong);
     tcase_add_test(tcase, an_object_that_owns_itself_does_not_wait_for_itself);

@@ -28,25 +28,25 @@
     "\"robot\"}},\"type\":\"kubernetes.io/service-account-token\"}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 static char tenant[65]; /* administrator of the namespace default */
 static char token[4096];
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
     rig_turn(&rig, 10);
 }
 
 static int as(const char *bearer, const char *method, const char *url, const char *body)
 {
-    return ask_as(&rig, bearer, "", method, url, body, &answer);
+    return ask_as(&rig, bearer, "", method, url, body, &response);
 }
 
 static void keep_token(const char *field)
 {
-    (void)snprintf(token, sizeof(token), "%s", at(&answer, field));
+    (void)snprintf(token, sizeof(token), "%s", at(&response, field));
 }
 
 static void setup(void)
@@ -54,13 +54,13 @@ static void setup(void)
     rig_init(&rig);
     again("POST", "/shoal/v1/access",
           "{\"name\":\"tenant\",\"role\":\"admin\",\"namespace\":\"default\"}", 200);
-    (void)snprintf(tenant, sizeof(tenant), "%s", at(&answer, "token"));
+    (void)snprintf(tenant, sizeof(tenant), "%s", at(&response, "token"));
     again("POST", ACCOUNTS, "{\"metadata\":{\"name\":\"robot\"}}", 201);
 }
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
@@ -79,7 +79,7 @@ static void mint(int way)
         keep_token("status.token");
     } else {
         ck_assert_int_eq(as(tenant, "POST", SECRETS, TOKEN_SECRET), 201);
-        base64_decode(at(&answer, "data.token"), &decoded);
+        base64_decode(at(&response, "data.token"), &decoded);
         (void)snprintf(token, sizeof(token), "%s", buf_text(&decoded));
     }
     buf_fini(&decoded);
@@ -111,7 +111,7 @@ START_TEST(an_account_with_rights_elsewhere_is_not_for_tenants)
     again("POST", RBAC "/namespaces/default/rolebindings", BINDING("b", ROBOT, "edit"), 201);
     ck_assert_int_eq(as(tenant, "POST", PODS, POD("before", AS_ROBOT)), 201);
     again("POST", outside[_i], BINDING("b", ROBOT, "view"), 201);
-    ck_assert_ptr_nonnull(strstr(answer.head, "default has its own users"));
+    ck_assert_ptr_nonnull(strstr(response.head, "default has its own users"));
     again("POST", PODS, POD("robot", AS_ROBOT), 201);
     rig_turn(&rig, 2000);
     ck_assert_int_eq(as(tenant, "POST", ACCOUNTS "/robot/token", "{}"), 403);
@@ -228,7 +228,7 @@ START_TEST(patch_does_not_create_and_status_shows_no_secret)
     become(RULE("\"patch\"", "\"configmaps\"", "") "," RULE("\"get\"", "\"*/status\"", ""));
     ck_assert_int_eq(ask_as(&rig, token, "Content-Type: application/apply-patch+yaml\r\n", "PATCH",
                             "/api/v1/namespaces/default/configmaps/c?fieldManager=m",
-                            "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}", &answer),
+                            "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}", &response),
                      403);
     again("POST", SECRETS, "{\"metadata\":{\"name\":\"s\"}}", 201);
     ck_assert_int_eq(as(token, "GET", SECRETS "/s/status", NULL), 404);
@@ -242,13 +242,13 @@ static void take_pod_token(const char *name)
 {
     struct wire_ring_key authority;
     struct buf text = BUF_INIT;
-    char uid[SPEC_UID_TEXT_BYTES];
+    char uid[MODEL_UID_TEXT_BYTES];
     ck_assert(rig.api->host.key_secret(&rig, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority));
     const struct token_claims claims = {.namespace_name = "default",
                                         .account = "default",
                                         .account_uid = "",
                                         .pod_name = name,
-                                        .pod_uid = spec_uid_format(rig.pod_uid, uid),
+                                        .pod_uid = model_uid_format(rig.pod_uid, uid),
                                         .expires_wall_s = rig.now.wall_ms / 1000 + TOKEN_TTL_S};
     token_format(&authority, &claims, &text);
     (void)snprintf(token, sizeof(token), "%s", buf_text(&text));
@@ -294,7 +294,7 @@ START_TEST(the_token_of_a_replica_expires_with_it)
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
     rig_turn(&rig, 2000);
     again("GET", PODS, NULL, 200);
-    const json_t *pod = json_array_get(json_object_get(answer.json, "items"), 0);
+    const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
     take_pod_token(field_text(pod, "metadata.name"));
     ck_assert_int_eq(as(token, "GET", "/api", NULL), 200);
     again("DELETE", DEPLOYMENTS "/web", NULL, 200);

@@ -11,9 +11,9 @@
     "\"containers\":[{\"name\":\"main\",\"image\":\"web:1\"}]}}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 static struct wire_container_status container;
-static struct brain_pod report = {.containers = &container, .containers_count = 1};
+static struct core_pod report = {.containers = &container, .containers_count = 1};
 
 static void setup(void)
 {
@@ -23,14 +23,14 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static struct bytes text_of(const char *text)
@@ -46,7 +46,7 @@ static const char *reasons(const char *url)
     json_t *event = NULL;
     again("GET", url, NULL, 200);
     text[0] = '\0';
-    json_array_foreach(json_object_get(answer.json, "items"), index, event)
+    json_array_foreach(json_object_get(response.json, "items"), index, event)
     {
         json_int_t count = json_integer_value(json_object_get(event, "count"));
         used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%s", index > 0 ? " " : "",
@@ -59,7 +59,7 @@ static const char *reasons(const char *url)
 
 static const char *last_message(void)
 {
-    const json_t *items = json_object_get(answer.json, "items");
+    const json_t *items = json_object_get(response.json, "items");
     return json_string_value(
         json_object_get(json_array_get(items, json_array_size(items) - 1), "message"));
 }
@@ -77,13 +77,13 @@ static void report_pod(const struct wire_container_status *status)
 START_TEST(a_pod_tells_of_its_life)
 {
     container = (struct wire_container_status){.name = text_of("main")};
-    report.state = WIRE_CLAIM_STATE_STARTING;
+    report.state = WIRE_ASSIGNMENT_STATE_STARTING;
     rig.pods_become = &report;
     again("POST", PODS, POD, 201);
     rig_turn(&rig, 100);
     ck_assert_str_eq(reasons(EVENTS), "Scheduled");
     ck_assert_str_eq(last_message(), "Successfully assigned default/p to n1");
-    report.state = WIRE_CLAIM_STATE_RUNNING;
+    report.state = WIRE_ASSIGNMENT_STATE_RUNNING;
     report_pod(&(struct wire_container_status){.state = WIRE_CONTAINER_STATE_RUNNING,
                                                .image_id = text_of("sha256:1"),
                                                .started_wall_ms = 5});
@@ -101,7 +101,7 @@ START_TEST(what_repeats_is_counted)
 {
     struct wire_container_status waiting = {.reason = text_of("CrashLoopBackOff"),
                                             .message = text_of("back-off 10 s")};
-    report.state = WIRE_CLAIM_STATE_WAITING;
+    report.state = WIRE_ASSIGNMENT_STATE_WAITING;
     container = waiting;
     container.name = text_of("main");
     rig.pods_become = &report;
@@ -157,7 +157,7 @@ START_TEST(a_cronjob_tells_of_its_jobs)
                      "SuccessfulCreate");
     ck_assert(strstr(last_message(), "Created job c-") == last_message());
     again("GET", "/apis/batch/v1/namespaces/default/cronjobs/c", NULL, 200);
-    const json_t *status = json_object_get(answer.json, "status");
+    const json_t *status = json_object_get(response.json, "status");
     ck_assert_ptr_nonnull(json_object_get(status, "lastScheduleTime"));
     ck_assert_uint_eq(json_array_size(json_object_get(status, "active")), 1);
 }
@@ -170,16 +170,16 @@ START_TEST(events_are_read_like_objects)
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
     again("GET", EVENTS "?limit=1", NULL, 200);
     char *name = strdup(json_string_value(json_object_get(
-        json_object_get(json_array_get(json_object_get(answer.json, "items"), 0), "metadata"),
+        json_object_get(json_array_get(json_object_get(response.json, "items"), 0), "metadata"),
         "name")));
     char url[400];
     (void)snprintf(url, sizeof(url), EVENTS "/%s", name);
     free(name);
     again("GET", url, NULL, 200);
-    ck_assert_str_eq(at(&answer, "kind"), "Event");
+    ck_assert_str_eq(at(&response, "kind"), "Event");
     again("GET", EVENTS "/none", NULL, 404);
     again("GET", "/api/v1/namespaces/other/events", NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 0);
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 0);
     again("POST", EVENTS, "{\"metadata\":{\"name\":\"x\"}}", 405);
     again("GET", EVENTS "?fieldSelector=nothing%3Dx", NULL, 400);
 }
@@ -216,7 +216,7 @@ START_TEST(a_watch_misses_nothing_of_a_burst)
     rig_put(&connection, request, strlen(request));
     for (int i = 0; i < 120; i++) {
         (void)snprintf(name, sizeof(name), "d%03d", i);
-        api_object_event(rig.api, &(struct api_object_event){.kind = &spec_kind_deployment,
+        api_object_event(rig.api, &(struct api_object_event){.kind = &model_kind_deployment,
                                                              .namespace_name = "default",
                                                              .name = name,
                                                              .uid = name,

@@ -8,7 +8,7 @@
 
 static struct rig rig;
 static struct rig_connection connection;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -17,7 +17,7 @@ static void setup(void)
 }
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_hang_up(&connection);
     rig_fini(&rig);
     ck_assert_uint_eq(rig.loads_open_count, 0);
@@ -35,10 +35,10 @@ START_TEST(a_request_may_come_in_any_two_pieces)
     for (size_t i = 0; i <= strlen(request); i++) {
         rig_put(&connection, request, i);
         rig_put(&connection, request + i, strlen(request) - i);
-        take_answer(&connection, &answer);
-        ck_assert_int_eq(answer.status, 200);
-        ck_assert_str_eq(at(&answer, "gitVersion"), "v1.31.0+shoal1.2\"3\\");
-        answer_free(&answer);
+        take_response(&connection, &response);
+        ck_assert_int_eq(response.status, 200);
+        ck_assert_str_eq(at(&response, "gitVersion"), "v1.31.0+shoal1.2\"3\\");
+        response_free(&response);
     }
     ck_assert(!connection.close_asked);
 }
@@ -47,14 +47,14 @@ END_TEST
 START_TEST(pipelined_requests_are_answered_in_order)
 {
     put("GET /healthz HTTP/1.1\r\n\r\nGET /version HTTP/1.1\r\n\r\nGET /nowhere HTTP/1.1\r\n\r\n");
-    take_answer(&connection, &answer);
-    ck_assert_str_eq(answer.text, "ok");
-    answer_free(&answer);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 200);
-    answer_free(&answer);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 404);
+    take_response(&connection, &response);
+    ck_assert_str_eq(response.text, "ok");
+    response_free(&response);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 200);
+    response_free(&response);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 404);
 }
 END_TEST
 
@@ -71,11 +71,11 @@ START_TEST(a_write_holds_back_what_is_behind_it)
     ck_assert_uint_eq(connection.output.size_bytes, 0);
     rig.disk_is_slow = false;
     rig_turn(&rig, 1);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 201);
-    answer_free(&answer);
-    take_answer(&connection, &answer);
-    ck_assert_str_eq(answer.text, "ok");
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 201);
+    response_free(&response);
+    take_response(&connection, &response);
+    ck_assert_str_eq(response.text, "ok");
     buf_fini(&text);
 }
 END_TEST
@@ -89,8 +89,8 @@ START_TEST(a_disk_that_takes_too_long_is_told)
                strlen(body), body);
     rig_put(&connection, text.data, text.size_bytes);
     rig_turn(&rig, 31000);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 504);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 504);
     buf_fini(&text);
 }
 END_TEST
@@ -106,7 +106,7 @@ START_TEST(a_client_may_go_while_its_write_is_under_way)
     rig_hang_up(&connection);
     rig.disk_is_slow = false;
     rig_turn(&rig, 5);
-    EXPECT(&rig, "GET", DEPLOYMENTS "/a", NULL, 200, &answer);
+    EXPECT(&rig, "GET", DEPLOYMENTS "/a", NULL, 200, &response);
     buf_fini(&text);
 }
 END_TEST
@@ -115,11 +115,11 @@ START_TEST(keep_alive_and_close)
 {
     put("GET /healthz HTTP/1.1\r\n\r\n");
     ck_assert(!connection.close_asked);
-    take_answer(&connection, &answer);
-    answer_free(&answer);
+    take_response(&connection, &response);
+    response_free(&response);
     put("GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n");
-    take_answer(&connection, &answer);
-    ck_assert_ptr_nonnull(strstr(answer.head, "Connection: close"));
+    take_response(&connection, &response);
+    ck_assert_ptr_nonnull(strstr(response.head, "Connection: close"));
     ck_assert(connection.close_asked);
 }
 END_TEST
@@ -135,8 +135,8 @@ START_TEST(chunked_bodies_are_joined)
     buf_append_text(&text, "0\r\n\r\n");
     rig_put(&connection, text.data, text.size_bytes);
     rig_turn(&rig, 5);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 201);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 201);
     buf_fini(&text);
 }
 END_TEST
@@ -154,8 +154,8 @@ START_TEST(the_body_of_an_unauthenticated_request_is_not_awaited)
     rig_connect_as(&rig, &connection, RIG_GUARDED);
     put("POST " DEPLOYMENTS " HTTP/1.1\r\nAuthorization: Bearer wrong\r\nExpect: 100-continue\r\n"
         "Content-Length: 1000000\r\n\r\nGET /healthz HTTP/1.1\r\n\r\n");
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 401);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 401);
     ck_assert(connection.close_asked);
     ck_assert_uint_eq(connection.output.size_bytes, 0);
 }
@@ -179,12 +179,12 @@ static const char *const noise[] = {
     "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0;x\r\n\r\n",
 };
 
-START_TEST(noise_is_refused_and_the_connection_ends)
+START_TEST(noise_is_rejected_and_the_connection_ends)
 {
     put(noise[_i]);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 400);
-    ck_assert_str_eq(at(&answer, "kind"), "Status");
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 400);
+    ck_assert_str_eq(at(&response, "kind"), "Status");
     ck_assert(connection.close_asked);
     put("GET /healthz HTTP/1.1\r\n\r\n"); /* nobody listens any more */
     ck_assert_uint_eq(connection.output.size_bytes, 0);
@@ -198,8 +198,8 @@ START_TEST(headers_have_a_limit)
     put("GET /healthz HTTP/1.1\r\nX: ");
     put(long_header);
     put("\r\n\r\n");
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 400);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 400);
     ck_assert(connection.close_asked);
     mem_free(long_header);
 }
@@ -212,8 +212,8 @@ START_TEST(bodies_have_a_limit)
     put("POST " DEPLOYMENTS " HTTP/1.1\r\nContent-Length: 4194304\r\n\r\n");
     for (int i = 0; i < 4; i++)
         put(chunk);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 413);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 413);
     mem_free(chunk);
 }
 END_TEST
@@ -237,10 +237,10 @@ START_TEST(what_is_not_served_says_so)
         {"GET", DEPLOYMENTS "?labelSelector=a%3D%3D%3D", 400},
     };
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
-        EXPECT(&rig, table[i].method, table[i].url, NULL, table[i].status, &answer);
-        ck_assert_str_eq(at(&answer, "kind"), "Status");
-        ck_assert_uint_gt(strlen(at(&answer, "message")), 10);
-        answer_free(&answer);
+        EXPECT(&rig, table[i].method, table[i].url, NULL, table[i].status, &response);
+        ck_assert_str_eq(at(&response, "kind"), "Status");
+        ck_assert_uint_gt(strlen(at(&response, "message")), 10);
+        response_free(&response);
     }
 }
 END_TEST
@@ -265,18 +265,18 @@ START_TEST(an_image_is_taken_as_it_comes)
     rig_turn(&rig, 1);
     put("fghij");
     rig_turn(&rig, 1);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 201);
-    ck_assert_ptr_nonnull(strstr(answer.text, "[\"web:1\",\"web:latest\"]"));
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 201);
+    ck_assert_ptr_nonnull(strstr(response.text, "[\"web:1\",\"web:latest\"]"));
 }
 END_TEST
 
-START_TEST(a_refused_image_is_told_at_its_end)
+START_TEST(a_rejected_image_is_told_at_its_end)
 {
     put("POST /shoal/v1/images HTTP/1.1\r\nContent-Length: 4\r\n\r\n!abc");
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 422);
-    ck_assert_str_eq(at(&answer, "message"), "this is no image archive");
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 422);
+    ck_assert_str_eq(at(&response, "message"), "this is no image archive");
 }
 END_TEST
 
@@ -293,18 +293,18 @@ START_TEST(an_upload_that_breaks_is_given_up)
     case 2: /* what comes is no chunk */
         put("POST /shoal/v1/images HTTP/1.1\r\nTransfer-Encoding: "
             "chunked\r\n\r\n3\r\nabc\r\nzz\r\n");
-        take_answer(&connection, &answer);
-        ck_assert_int_eq(answer.status, 400);
+        take_response(&connection, &response);
+        ck_assert_int_eq(response.status, 400);
         ck_assert(connection.close_asked);
         break;
     default: /* a second one meanwhile is refused, and the first goes on */
         put("POST /shoal/v1/images HTTP/1.1\r\nContent-Length: 10\r\n\r\nabc");
-        EXPECT(&rig, "POST", "/shoal/v1/images", "abc", 503, &answer);
+        EXPECT(&rig, "POST", "/shoal/v1/images", "abc", 503, &response);
         put("defghij");
         rig_turn(&rig, 1);
-        answer_free(&answer);
-        take_answer(&connection, &answer);
-        ck_assert_int_eq(answer.status, 201);
+        response_free(&response);
+        take_response(&connection, &response);
+        ck_assert_int_eq(response.status, 201);
     }
 }
 END_TEST
@@ -328,8 +328,8 @@ START_TEST(a_half_sent_request_times_out)
     put("more");
     ck_assert_uint_eq(connection.output.size_bytes, 0);
     later(1100);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 408);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 408);
     ck_assert(connection.close_asked && silent.aborted);
     /* Nor may it stay on when it is asked to go. */
     later(10100);
@@ -349,13 +349,13 @@ START_TEST(a_body_that_trickles_times_out)
     put("x");
     later(120000);
     later(120000);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 408);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 408);
 }
 END_TEST
 
 /* Of a stream that goes on a reader may take its time, but not for ever. */
-START_TEST(an_answer_that_is_never_read_ends)
+START_TEST(an_response_that_is_never_read_ends)
 {
     put("GET /api/v1/namespaces?watch=true HTTP/1.1\r\n\r\n");
     later(1000000);
@@ -379,14 +379,14 @@ START_TEST(who_holds_most_memory_is_cut_off)
     modest.queued_bytes = (size_t)1 << 20;
     greedy.queued_bytes = (size_t)64 << 20;
     put("GET /healthz HTTP/1.1\r\n\r\n");
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 200);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 200);
     ck_assert(greedy.aborted && !modest.aborted);
     rig_hang_up(&modest);
 }
 END_TEST
 
-START_TEST(root_on_this_machine_always_gets_in)
+START_TEST(root_on_this_node_always_gets_in)
 {
     static struct rig_connection crowd[API_CONNECTIONS_REMOTE_MAX];
     struct rig_connection local;
@@ -416,20 +416,20 @@ int main(void)
     tcase_add_test(tcase, chunked_bodies_are_joined);
     tcase_add_test(tcase, an_authenticated_client_is_told_to_continue);
     tcase_add_test(tcase, the_body_of_an_unauthenticated_request_is_not_awaited);
-    tcase_add_loop_test(tcase, noise_is_refused_and_the_connection_ends, 0,
+    tcase_add_loop_test(tcase, noise_is_rejected_and_the_connection_ends, 0,
                         (int)(sizeof(noise) / sizeof(noise[0])));
     tcase_add_test(tcase, headers_have_a_limit);
     tcase_add_test(tcase, bodies_have_a_limit);
     tcase_add_test(tcase, what_is_not_served_says_so);
     tcase_add_test(tcase, connections_have_a_limit);
     tcase_add_test(tcase, an_image_is_taken_as_it_comes);
-    tcase_add_test(tcase, a_refused_image_is_told_at_its_end);
+    tcase_add_test(tcase, a_rejected_image_is_told_at_its_end);
     tcase_add_loop_test(tcase, an_upload_that_breaks_is_given_up, 0, 4);
     tcase_add_test(tcase, a_half_sent_request_times_out);
     tcase_add_test(tcase, a_body_that_trickles_times_out);
-    tcase_add_test(tcase, an_answer_that_is_never_read_ends);
+    tcase_add_test(tcase, an_response_that_is_never_read_ends);
     tcase_add_test(tcase, who_holds_most_memory_is_cut_off);
-    tcase_add_test(tcase, root_on_this_machine_always_gets_in);
+    tcase_add_test(tcase, root_on_this_node_always_gets_in);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -130,10 +130,10 @@ START_TEST(test_metrics)
         "\nprocess_start_time_seconds 1748736000.000\n",
     };
     struct metrics metrics = {.counter = false};
-    const char *answer = get("/metrics");
-    const char *body = strstr(answer, "\r\n\r\n");
+    const char *response = get("/metrics");
+    const char *body = strstr(response, "\r\n\r\n");
     ck_assert_ptr_nonnull(body);
-    ck_assert_ptr_nonnull(strstr(answer, "Content-Type: text/plain; version=0.0.4"));
+    ck_assert_ptr_nonnull(strstr(response, "Content-Type: text/plain; version=0.0.4"));
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
         ck_assert_msg(strstr(body, parts[i]) != NULL, "%s is not in%s", parts[i], body);
     char *text = strdup(body + 4);
@@ -155,9 +155,9 @@ START_TEST(test_gossip_status)
         "\"probesSent\":0",
         "\"newestRecordMsAgo\":", /* of its own status */
     };
-    const char *answer = get("/shoal/v1/gossip");
+    const char *response = get("/shoal/v1/gossip");
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-        ck_assert_msg(strstr(answer, parts[i]) != NULL, "%s is not in %s", parts[i], answer);
+        ck_assert_msg(strstr(response, parts[i]) != NULL, "%s is not in %s", parts[i], response);
 }
 END_TEST
 
@@ -256,19 +256,19 @@ static const struct {
      "20\n"},
 };
 
-START_TEST(requests_are_told_by_machine)
+START_TEST(requests_are_told_by_node)
 {
-    struct answer answer;
-    EXPECT(&rig, "GET", "/shoal/v1/requests", NULL, 200, &answer);
-    const json_t *items = json_object_get(answer.json, "items");
+    struct response response;
+    EXPECT(&rig, "GET", "/shoal/v1/requests", NULL, 200, &response);
+    const json_t *items = json_object_get(response.json, "items");
     json_t *wanted =
         json_pack("{s:s, s:[{s:s, s:s, s:s, s:s, s:i, s:i, s:i}]}", "node", "n1", "routes",
                   "ingress", "shop/web", "host", "shop.example", "path", "/", "service",
                   "shop/front", "count", 8, "failed", 0, "durationMs", 1234);
     ck_assert_uint_eq(json_array_size(items), 1);
-    ck_assert_msg(json_equal(json_array_get(items, 0), wanted), "%s", answer.text);
+    ck_assert_msg(json_equal(json_array_get(items, 0), wanted), "%s", response.text);
     json_decref(wanted);
-    answer_free(&answer);
+    response_free(&response);
 }
 END_TEST
 
@@ -276,13 +276,13 @@ END_TEST
 START_TEST(use_is_told)
 {
     static const char *const pods[] = {"a", "b"};
-    struct answer answer;
+    struct response response;
     rig.metered = pods;
     rig.metered_count = 2;
-    EXPECT(&rig, "GET", metered[_i].url, NULL, metered[_i].status, &answer);
+    EXPECT(&rig, "GET", metered[_i].url, NULL, metered[_i].status, &response);
     if (metered[_i].has != NULL)
-        ck_assert_msg(strstr(answer.text, metered[_i].has) != NULL, "%s", answer.text);
-    answer_free(&answer);
+        ck_assert_msg(strstr(response.text, metered[_i].has) != NULL, "%s", response.text);
+    response_free(&response);
 }
 END_TEST
 
@@ -296,7 +296,7 @@ int main(void)
     tcase_add_test(tcase, test_trace_tells_messages_while_followed);
     tcase_add_test(tcase, test_trace_counts_what_a_slow_reader_loses);
     tcase_add_test(tcase, test_trace_of_a_stranger);
-    tcase_add_test(tcase, requests_are_told_by_machine);
+    tcase_add_test(tcase, requests_are_told_by_node);
     tcase_add_loop_test(tcase, use_is_told, 0, sizeof(metered) / sizeof(metered[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

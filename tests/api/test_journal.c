@@ -53,7 +53,7 @@ static void list(struct world *world, struct client *client)
 }
 
 static void apply(const struct world *world, struct client *client, size_t i,
-                  const struct journal_news *news)
+                  const struct journal_events *news)
 {
     if (news->deleted)
         client->has[i] = false;
@@ -72,7 +72,7 @@ static void follow(const struct world *world, struct client *client)
     for (const struct journal_entry *entry = journal_first(world->journal, from); entry != NULL;
          entry = journal_next(entry)) {
         size_t i = strtoul(entry->key + strlen("pods/default/p"), NULL, 10);
-        struct journal_news news = journal_news(entry, world->there[i], from, client->seen);
+        struct journal_events news = journal_events(entry, world->there[i], from, client->seen);
         apply(world, client, i, &news);
         client->position = entry->changed;
     }

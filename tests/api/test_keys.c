@@ -9,7 +9,7 @@
 #define BANS "/shoal/v1/bans"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -17,14 +17,14 @@ static void setup(void)
 }
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
     rig_turn(&rig, 10);
 }
 
@@ -32,7 +32,7 @@ static const char *state_of(long long id)
 {
     size_t index = 0;
     json_t *key = NULL;
-    json_array_foreach(json_object_get(answer.json, "keys"), index, key)
+    json_array_foreach(json_object_get(response.json, "keys"), index, key)
     {
         if (json_integer_value(json_object_get(key, "id")) == id)
             return json_string_value(json_object_get(key, "state"));
@@ -45,7 +45,7 @@ static void assert_no_secret(void)
 {
     static const char *const traces[] = {"secret", "0101010101", "0202020202", "AQEBAQ", "AgICAg"};
     for (size_t i = 0; i < sizeof(traces) / sizeof(traces[0]); i++)
-        ck_assert_ptr_null(strstr(answer.text, traces[i]));
+        ck_assert_ptr_null(strstr(response.text, traces[i]));
 }
 
 START_TEST(a_rotation_goes_step_by_step)
@@ -54,7 +54,7 @@ START_TEST(a_rotation_goes_step_by_step)
     ck_assert_str_eq(state_of(1), "sealing");
     assert_no_secret();
     again("POST", KEYS, "{\"action\":\"install\"}", 200);
-    ck_assert_int_eq(json_integer_value(json_object_get(answer.json, "id")), 2);
+    ck_assert_int_eq(json_integer_value(json_object_get(response.json, "id")), 2);
     ck_assert_str_eq(state_of(2), "installed");
     assert_no_secret();
     again("POST", KEYS, "{\"action\":\"install\"}", 409);
@@ -64,8 +64,8 @@ START_TEST(a_rotation_goes_step_by_step)
     ck_assert_str_eq(state_of(1), "opening");
     again("POST", KEYS, "{\"action\":\"remove\",\"id\":1,\"force\":false}", 200);
     again("GET", KEYS, NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "keys")), 1);
-    ck_assert(json_is_true(json_object_get(answer.json, "settled")));
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "keys")), 1);
+    ck_assert(json_is_true(json_object_get(response.json, "settled")));
     again("POST", KEYS, "{\"action\":\"remove\",\"id\":1}", 404);
 }
 END_TEST
@@ -74,7 +74,7 @@ END_TEST
 START_TEST(the_authority_is_not_renewed_without_a_reason)
 {
     again("POST", KEYS, "{\"action\":\"renew\"}", 200);
-    ck_assert(!json_is_true(json_object_get(answer.json, "renewed")));
+    ck_assert(!json_is_true(json_object_get(response.json, "renewed")));
     assert_no_secret();
 }
 END_TEST
@@ -91,18 +91,18 @@ static const char *const nonsense[] = {
     "{\"action\":\"remove\",\"id\":1,\"force\":1}",
 };
 
-START_TEST(nonsense_is_refused)
+START_TEST(nonsense_is_rejected)
 {
     again("POST", KEYS, nonsense[_i], 400);
     again("GET", KEYS, NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "keys")), 1);
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "keys")), 1);
 }
 END_TEST
 
 START_TEST(bans_name_nodes_that_are_known)
 {
     again("GET", BANS, NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 0);
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 0);
     again("PUT", "/shoal/v1/nodes/nobody/ban", NULL, 404);
     again("PUT", "/shoal/v1/nodes/0123456789abcdef/ban", NULL, 404);
     again("PUT", "/shoal/v1/nodes/000000000000005a/ban?reason=x", NULL, 409); /* itself */
@@ -118,7 +118,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_rotation_goes_step_by_step);
     tcase_add_test(tcase, the_authority_is_not_renewed_without_a_reason);
-    tcase_add_loop_test(tcase, nonsense_is_refused, 0, sizeof(nonsense) / sizeof(nonsense[0]));
+    tcase_add_loop_test(tcase, nonsense_is_rejected, 0, sizeof(nonsense) / sizeof(nonsense[0]));
     tcase_add_test(tcase, bans_name_nodes_that_are_known);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

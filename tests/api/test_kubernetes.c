@@ -13,7 +13,7 @@
 #define JSON      "application/json-patch+json"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -21,37 +21,37 @@ static void setup(void)
 }
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static void patch(const char *url, const char *type, const char *body, int status)
 {
-    answer_free(&answer);
-    ask(&rig, "PATCH", url, type, body, &answer);
-    ck_assert_msg(answer.status == status, "%s: %d\n%s", body, answer.status, answer.text);
+    response_free(&response);
+    ask(&rig, "PATCH", url, type, body, &response);
+    ck_assert_msg(response.status == status, "%s: %d\n%s", body, response.status, response.text);
 }
 
 static size_t count_of(const char *list)
 {
-    return json_array_size(json_object_get(answer.json, list));
+    return json_array_size(json_object_get(response.json, list));
 }
 
 START_TEST(an_object_is_patched)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
-    char *version = mem_strdup(at(&answer, "metadata.resourceVersion"));
+    char *version = mem_strdup(at(&response, "metadata.resourceVersion"));
     patch(DEPLOYMENTS "/a", MERGE, "{\"spec\":{\"replicas\":2}}", 200);
-    ck_assert_int_eq(field_number(answer.json, "spec.replicas", 0), 2);
+    ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), 2);
     patch(DEPLOYMENTS "/a", JSON, "[{\"op\":\"replace\",\"path\":\"/spec/replicas\",\"value\":3}]",
           200);
-    ck_assert_int_eq(field_number(answer.json, "spec.replicas", 0), 3);
+    ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), 3);
     /* `kubectl set image`: the container keeps what the patch does not name. */
     patch(
         DEPLOYMENTS "/a", STRATEGIC,
@@ -59,7 +59,7 @@ START_TEST(an_object_is_patched)
         "]}}}}",
         200);
     const json_t *container =
-        json_array_get(field_at(answer.json, "spec.template.spec.containers"), 0);
+        json_array_get(field_at(response.json, "spec.template.spec.containers"), 0);
     ck_assert_str_eq(field_text(container, "image"), "web:2");
     ck_assert_str_eq(field_text(container, "resources.requests.cpu"), "100m");
 
@@ -67,15 +67,15 @@ START_TEST(an_object_is_patched)
     patch(DEPLOYMENTS "/a", MERGE, "{\"spec\":{\"replicas\":0}}", 200);
     rig_turn(&rig, 3000);
     again("GET", DEPLOYMENTS "/a", NULL, 200);
-    char *newer = mem_strdup(at(&answer, "metadata.resourceVersion"));
+    char *newer = mem_strdup(at(&response, "metadata.resourceVersion"));
     patch(DEPLOYMENTS "/a", MERGE, "{\"spec\":{\"replicas\":0}}", 200);
-    ck_assert_str_eq(at(&answer, "metadata.resourceVersion"), newer);
+    ck_assert_str_eq(at(&response, "metadata.resourceVersion"), newer);
 
     struct buf stale = BUF_INIT;
     buf_printf(&stale, "{\"metadata\":{\"resourceVersion\":\"%s\"},\"spec\":{\"replicas\":9}}",
                version);
     patch(DEPLOYMENTS "/a", MERGE, buf_text(&stale), 409);
-    ck_assert_str_eq(at(&answer, "reason"), "Conflict");
+    ck_assert_str_eq(at(&response, "reason"), "Conflict");
     buf_fini(&stale);
     mem_free(version);
     mem_free(newer);
@@ -92,16 +92,16 @@ START_TEST(managers_apply_side_by_side)
 {
     patch(MAPS "/c?fieldManager=a", APPLY, MAP("\"x\":\"1\""), 201);
     patch(MAPS "/c?fieldManager=b", APPLY, MAP("\"y\":\"1\""), 200);
-    ck_assert_str_eq(at(&answer, "data.x"), "1");
+    ck_assert_str_eq(at(&response, "data.x"), "1");
     patch(MAPS "/c?fieldManager=b", APPLY, MAP("\"x\":\"2\""), 409);
-    ck_assert_str_eq(at(&answer, "message"),
+    ck_assert_str_eq(at(&response, "message"),
                      "Apply failed with 1 conflict: conflict with \"a\" using v1: .data.x");
-    const json_t *cause = json_array_get(field_at(answer.json, "details.causes"), 0);
+    const json_t *cause = json_array_get(field_at(response.json, "details.causes"), 0);
     ck_assert_str_eq(field_text(cause, "reason"), "FieldManagerConflict");
     ck_assert_str_eq(field_text(cause, "field"), ".data.x");
     patch(MAPS "/c?fieldManager=b&force=true", APPLY, MAP("\"x\":\"2\""), 200);
-    ck_assert_str_eq(at(&answer, "data.x"), "2");
-    ck_assert_str_eq(at(&answer, "data.y"), ""); /* b wants it no more, and nobody else does */
+    ck_assert_str_eq(at(&response, "data.x"), "2");
+    ck_assert_str_eq(at(&response, "data.y"), ""); /* b wants it no more, and nobody else does */
     patch(MAPS "/c", APPLY, MAP("\"x\":\"2\""), 400);
     patch(MAPS "/c?fieldManager=b", APPLY, MAP("\"x\":2"), 422);
 }
@@ -114,10 +114,10 @@ START_TEST(unknown_fields_are_treated_as_the_client_asks)
     again("POST", MAPS "?fieldValidation=Strict", body, 400);
     again("POST", MAPS "?fieldValidation=Loose", body, 422);
     again("POST", MAPS "?fieldValidation=Warn&dryRun=All", body, 201);
-    ck_assert_ptr_nonnull(strstr(answer.head, "unknown field \\\"dada\\\""));
+    ck_assert_ptr_nonnull(strstr(response.head, "unknown field \\\"dada\\\""));
     again("POST", MAPS "?fieldValidation=Ignore", body, 201);
-    ck_assert_ptr_null(strstr(answer.head, "Warning"));
-    ck_assert_ptr_null(json_object_get(answer.json, "dada"));
+    ck_assert_ptr_null(strstr(response.head, "Warning"));
+    ck_assert_ptr_null(json_object_get(response.json, "dada"));
 }
 END_TEST
 
@@ -134,7 +134,7 @@ START_TEST(a_bad_patch_changes_nothing)
     patch(DEPLOYMENTS "/a", "text/plain", "{}", 415);
     patch(DEPLOYMENTS "/b", MERGE, "{}", 404);
     again("GET", DEPLOYMENTS "/a", NULL, 200);
-    ck_assert_int_eq(field_number(answer.json, "spec.replicas", 0), 1);
+    ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), 1);
 }
 END_TEST
 
@@ -142,19 +142,19 @@ START_TEST(a_workload_is_scaled)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
     again("GET", DEPLOYMENTS "/a/status", NULL, 200);
-    ck_assert_str_eq(at(&answer, "kind"), "Deployment");
+    ck_assert_str_eq(at(&response, "kind"), "Deployment");
     again("PUT", DEPLOYMENTS "/a/status", DEPLOYMENT("a", 1), 405);
     again("GET", DEPLOYMENTS "/a/scale", NULL, 200);
-    ck_assert_str_eq(at(&answer, "kind"), "Scale");
-    ck_assert_str_eq(at(&answer, "status.selector"), "app=a");
+    ck_assert_str_eq(at(&response, "kind"), "Scale");
+    ck_assert_str_eq(at(&response, "status.selector"), "app=a");
     again("PUT", DEPLOYMENTS "/a/scale",
           "{\"kind\":\"Scale\",\"apiVersion\":\"autoscaling/v1\",\"metadata\":{\"name\":\"a\"},"
           "\"spec\":{\"replicas\":4}}",
           200);
-    ck_assert_int_eq(field_number(answer.json, "spec.replicas", 0), 4);
+    ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), 4);
     patch(DEPLOYMENTS "/a/scale", MERGE, "{\"spec\":{\"replicas\":0}}", 200);
     again("GET", DEPLOYMENTS "/a", NULL, 200);
-    ck_assert_int_eq(field_number(answer.json, "spec.replicas", 9), 0);
+    ck_assert_int_eq(field_number(response.json, "spec.replicas", 9), 0);
     patch(DEPLOYMENTS "/a/scale", MERGE, "{\"spec\":{\"replicas\":-4}}", 422);
     again("GET", "/api/v1/namespaces/default/scale", NULL, 404);
 }
@@ -183,14 +183,14 @@ static void get_as_table(const char *url)
 {
     struct rig_connection connection;
     struct buf request = BUF_INIT;
-    answer_free(&answer);
+    response_free(&response);
     buf_printf(&request,
                "GET %s HTTP/1.1\r\nHost: x\r\nAccept: application/json;as=Table;v=v1;g=meta.k8s.io,"
                "application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json\r\n\r\n",
                url);
     rig_connect(&rig, &connection);
     rig_put(&connection, request.data, request.size_bytes);
-    take_answer(&connection, &answer);
+    take_response(&connection, &response);
     rig_hang_up(&connection);
     buf_fini(&request);
 }
@@ -200,9 +200,9 @@ START_TEST(lists_are_tables_for_kubectl)
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
     rig_turn(&rig, 3000);
     get_as_table(DEPLOYMENTS);
-    ck_assert_str_eq(at(&answer, "kind"), "Table");
-    const json_t *columns = json_object_get(answer.json, "columnDefinitions");
-    const json_t *row = json_array_get(json_object_get(answer.json, "rows"), 0);
+    ck_assert_str_eq(at(&response, "kind"), "Table");
+    const json_t *columns = json_object_get(response.json, "columnDefinitions");
+    const json_t *row = json_array_get(json_object_get(response.json, "rows"), 0);
     const json_t *cells = json_object_get(row, "cells");
     ck_assert_uint_eq(json_array_size(columns), json_array_size(cells));
     ck_assert_str_eq(field_text(json_array_get(columns, 1), "name"), "Ready");
@@ -212,7 +212,7 @@ START_TEST(lists_are_tables_for_kubectl)
     ck_assert_str_eq(field_text(row, "object.kind"), "PartialObjectMetadata");
     ck_assert_str_eq(field_text(row, "object.metadata.name"), "a");
     get_as_table(DEPLOYMENTS "/a?includeObject=Object");
-    row = json_array_get(json_object_get(answer.json, "rows"), 0);
+    row = json_array_get(json_object_get(response.json, "rows"), 0);
     ck_assert_str_eq(field_text(row, "object.kind"), "Deployment");
 }
 END_TEST
@@ -221,12 +221,12 @@ END_TEST
 START_TEST(what_the_url_says_need_not_be_in_the_body)
 {
     again("POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"lab\"}}", 201);
-    ck_assert_str_eq(at(&answer, "kind"), "Namespace");
+    ck_assert_str_eq(at(&response, "kind"), "Namespace");
     again("POST", "/api/v1/namespaces", "{\"metadata\":{\"generateName\":\"lab-\"}}", 201);
-    char *first = mem_strdup(at(&answer, "metadata.name"));
+    char *first = mem_strdup(at(&response, "metadata.name"));
     ck_assert_uint_eq(strlen(first), strlen("lab-") + 5);
     again("POST", "/api/v1/namespaces", "{\"metadata\":{\"generateName\":\"lab-\"}}", 201);
-    ck_assert_str_ne(at(&answer, "metadata.name"), first);
+    ck_assert_str_ne(at(&response, "metadata.name"), first);
     again("POST", "/api/v1/namespaces", "{\"kind\":\"Pod\",\"metadata\":{\"name\":\"x\"}}", 422);
     mem_free(first);
 }
@@ -236,7 +236,7 @@ START_TEST(a_deletion_has_preconditions)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
     struct buf body = BUF_INIT;
-    buf_printf(&body, "{\"preconditions\":{\"uid\":\"%s\"}}", at(&answer, "metadata.uid"));
+    buf_printf(&body, "{\"preconditions\":{\"uid\":\"%s\"}}", at(&response, "metadata.uid"));
     again("DELETE", DEPLOYMENTS "/a",
           "{\"preconditions\":{\"uid\":\"00000000-0000-0000-0000-000000000001\"}}", 409);
     again("DELETE", DEPLOYMENTS "/a", "{\"preconditions\":{\"resourceVersion\":\"1\"}}", 409);
@@ -267,11 +267,11 @@ START_TEST(nodes_are_marked_and_not_written)
         {"DELETE", "/api/v1/nodes/n1", NULL, 405},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        answer_free(&answer);
+        response_free(&response);
         ask(&rig, cases[i].method, cases[i].url, "application/merge-patch+json", cases[i].body,
-            &answer);
-        ck_assert_msg(answer.status == cases[i].status, "%zu: %d %s", i, answer.status,
-                      answer.text);
+            &response);
+        ck_assert_msg(response.status == cases[i].status, "%zu: %d %s", i, response.status,
+                      response.text);
     }
     const json_t *labels = json_object_get(json_object_get(rig.marked, "metadata"), "labels");
     ck_assert_str_eq(json_string_value(json_object_get(labels, "disk")), "ssd");
@@ -291,33 +291,33 @@ START_TEST(an_older_version_is_translated)
         "\"targetCPUUtilizationPercentage\":60}}";
     static const char behavior[] =
         "{\"spec\":{\"behavior\":{\"scaleDown\":{\"stabilizationWindowSeconds\":7}}}}";
-    struct answer told;
+    struct response told;
     char url[128];
     (void)snprintf(url, sizeof(url), "%s/web", v1);
     EXPECT(&rig, "POST", v1, body, 201, &told);
     ck_assert_str_eq(at(&told, "apiVersion"), "autoscaling/v1");
     ck_assert_ptr_nonnull(strstr(told.text, "\"targetCPUUtilizationPercentage\":60"));
-    answer_free(&told);
+    response_free(&told);
     EXPECT(&rig, "GET", v2, NULL, 200, &told);
     ck_assert_ptr_nonnull(strstr(told.text, "\"averageUtilization\":60"));
-    answer_free(&told);
+    response_free(&told);
     ask(&rig, "PATCH", v2, "application/merge-patch+json", behavior, &told);
     ck_assert_int_eq(told.status, 200);
-    answer_free(&told);
+    response_free(&told);
     /* What v1 does not know comes back with a replace. */
     EXPECT(&rig, "GET", url, NULL, 200, &told);
     ck_assert_ptr_null(strstr(told.text, "\"behavior\":{"));
-    struct answer replaced;
+    struct response replaced;
     EXPECT(&rig, "PUT", url, told.text, 200, &replaced);
-    answer_free(&replaced);
-    answer_free(&told);
+    response_free(&replaced);
+    response_free(&told);
     EXPECT(&rig, "GET", v2, NULL, 200, &told);
     ck_assert_ptr_nonnull(strstr(told.text, "\"stabilizationWindowSeconds\":7"));
     ck_assert_ptr_null(strstr(told.text, "autoscaling.alpha"));
-    answer_free(&told);
+    response_free(&told);
     EXPECT(&rig, "GET", v1, NULL, 200, &told);
     ck_assert_str_eq(at(&told, "apiVersion"), "autoscaling/v1");
-    answer_free(&told);
+    response_free(&told);
 }
 END_TEST
 
@@ -326,16 +326,16 @@ END_TEST
     "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"" name "\"},"            \
     "\"spec\":{" address "\"ports\":[{\"port\":443}]}}"
 
-START_TEST(the_name_and_address_of_the_api_are_refused)
+START_TEST(the_name_and_address_of_the_api_are_rejected)
 {
     again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"10.96.0.1\","), 422);
-    ck_assert_ptr_nonnull(strstr(answer.text, "10.96.0.1 is used by Service default/kubernetes"));
+    ck_assert_ptr_nonnull(strstr(response.text, "10.96.0.1 is used by Service default/kubernetes"));
     again("POST", SERVICES, SERVICE("a", "\"clusterIPs\":[\"10.96.0.1\"],"), 422);
     again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"::ffff:10.96.0.1\","), 422);
     again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"10.96.0.2\","), 201);
     again("POST", SERVICES, SERVICE("b", "\"clusterIPs\":[\"10.96.0.2\"],"), 422);
     again("POST", SERVICES, SERVICE("kubernetes", ""), 422);
-    ck_assert_ptr_nonnull(strstr(answer.text, "is built in"));
+    ck_assert_ptr_nonnull(strstr(response.text, "is built in"));
     again("POST", "/api/v1/namespaces/kube-system/services", SERVICE("kubernetes", ""), 201);
 }
 END_TEST
@@ -349,7 +349,7 @@ START_TEST(a_service_that_lost_its_node_port_can_be_changed)
     patch(SERVICES "/older", MERGE, "{\"spec\":{\"ports\":[{\"port\":30080}]}}", 200);
     patch(SERVICES "/b", MERGE, "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200);
     ck_assert_int_ne(
-        field_number(json_array_get(field_at(answer.json, "spec.ports"), 0), "nodePort", 30080),
+        field_number(json_array_get(field_at(response.json, "spec.ports"), 0), "nodePort", 30080),
         30080);
 }
 END_TEST
@@ -370,7 +370,7 @@ int main(void)
     tcase_add_test(tcase, what_the_url_says_need_not_be_in_the_body);
     tcase_add_test(tcase, a_deletion_has_preconditions);
     tcase_add_test(tcase, an_older_version_is_translated);
-    tcase_add_test(tcase, the_name_and_address_of_the_api_are_refused);
+    tcase_add_test(tcase, the_name_and_address_of_the_api_are_rejected);
     tcase_add_test(tcase, a_service_that_lost_its_node_port_can_be_changed);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

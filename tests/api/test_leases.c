@@ -12,7 +12,7 @@
     "\",\"leaseDurationSeconds\":" #seconds "}}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -21,24 +21,24 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static json_int_t number(const char *object, const char *name)
 {
-    return json_integer_value(json_object_get(json_object_get(answer.json, object), name));
+    return json_integer_value(json_object_get(json_object_get(response.json, object), name));
 }
 
 static const char *token(void)
 {
-    const json_t *metadata = json_object_get(answer.json, "metadata");
+    const json_t *metadata = json_object_get(response.json, "metadata");
     return json_string_value(
         json_object_get(json_object_get(metadata, "annotations"), "shoal.dev/fencing-token"));
 }
@@ -47,19 +47,20 @@ START_TEST(a_lease_is_made_read_renewed_and_released)
 {
     again("GET", LEASES "/a", NULL, 404);
     again("POST", LEASES, LEASE("a", "me", 15, ""), 201);
-    ck_assert_str_eq(at(&answer, "spec.holderIdentity"), "me");
-    ck_assert_ptr_nonnull(strstr(answer.head, "Shoal-Lease-Holds-Ms: 148"));
-    ck_assert_uint_eq(strlen(at(&answer, "spec.renewTime")), strlen("2026-01-01T00:00:00.000000Z"));
+    ck_assert_str_eq(at(&response, "spec.holderIdentity"), "me");
+    ck_assert_ptr_nonnull(strstr(response.head, "Shoal-Lease-Holds-Ms: 148"));
+    ck_assert_uint_eq(strlen(at(&response, "spec.renewTime")),
+                      strlen("2026-01-01T00:00:00.000000Z"));
     again("POST", LEASES, LEASE("a", "me", 15, ""), 409);
-    ck_assert_str_eq(at(&answer, "reason"), "AlreadyExists");
+    ck_assert_str_eq(at(&response, "reason"), "AlreadyExists");
     again("GET", LEASES "/a", NULL, 200);
-    ck_assert_str_eq(at(&answer, "metadata.resourceVersion"), "1");
+    ck_assert_str_eq(at(&response, "metadata.resourceVersion"), "1");
     again("PUT", LEASES "/a", LEASE("a", "me", 15, "1"), 200);
-    ck_assert_str_eq(at(&answer, "metadata.resourceVersion"), "2");
+    ck_assert_str_eq(at(&response, "metadata.resourceVersion"), "2");
     again("PUT", LEASES "/a", LEASE("a", "me", 15, "1"), 409); /* what it saw is no more */
     again("PUT", LEASES "/a", LEASE("a", "", 15, "2"), 200);
-    ck_assert_str_eq(at(&answer, "spec.holderIdentity"), "");
-    ck_assert_ptr_null(strstr(answer.head, "Shoal-Lease-Holds-Ms"));
+    ck_assert_str_eq(at(&response, "spec.holderIdentity"), "");
+    ck_assert_ptr_null(strstr(response.head, "Shoal-Lease-Holds-Ms"));
     again("PUT", LEASES "/a", LEASE("a", "you", 15, "3"), 200);
     ck_assert_int_eq(number("spec", "leaseTransitions"), 1);
 }
@@ -77,10 +78,10 @@ START_TEST(a_lease_can_be_created_in_protobuf)
     rig_connect(&rig, &connection);
     rig_put(&connection, request, sizeof(request) - 1);
     rig_turn(&rig, 10);
-    take_answer(&connection, &answer);
+    take_response(&connection, &response);
     rig_hang_up(&connection);
-    ck_assert_int_eq(answer.status, 201);
-    ck_assert_str_eq(at(&answer, "spec.holderIdentity"), "me");
+    ck_assert_int_eq(response.status, 201);
+    ck_assert_str_eq(at(&response, "spec.holderIdentity"), "me");
 }
 END_TEST
 
@@ -90,7 +91,7 @@ START_TEST(nobody_takes_what_is_held)
     again("POST", LEASES, LEASE("a", "me", 2, ""), 201);
     (void)snprintf(first, sizeof(first), "%s", token());
     again("PUT", LEASES "/a", LEASE("a", "you", 2, "1"), 409);
-    ck_assert_ptr_nonnull(strstr(at(&answer, "message"), "held by me for at most another"));
+    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "held by me for at most another"));
     rig_turn(&rig, 2100);
     again("PUT", LEASES "/a", LEASE("a", "you", 2, "1"), 200);
     ck_assert(strtoull(token(), NULL, 10) > strtoull(first, NULL, 10));
@@ -105,11 +106,11 @@ START_TEST(a_deleted_lease_is_gone_and_its_name_gets_higher_tokens)
     again("DELETE", LEASES "/a?dryRun=All", NULL, 200);
     again("DELETE", LEASES "/a", "{\"dryRun\":[\"All\"]}", 200);
     again("DELETE", LEASES "/a", "{\"preconditions\":{\"resourceVersion\":\"1\"}}", 200);
-    ck_assert_str_eq(at(&answer, "status"), "Success");
+    ck_assert_str_eq(at(&response, "status"), "Success");
     again("GET", LEASES "/a", NULL, 404);
     again("PUT", LEASES "/a", LEASE("a", "me", 15, "1"), 404);
     again("GET", LEASES, NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 0);
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 0);
     again("POST", LEASES, LEASE("a", "you", 15, ""), 201);
     ck_assert_uint_gt(strtoull(token(), NULL, 10), first);
     again("PUT", LEASES "/a", LEASE("a", "", 15, "1"), 409); /* a version of the deleted one */
@@ -122,20 +123,20 @@ START_TEST(lists_say_who_votes)
     again("POST", "/apis/coordination.k8s.io/v1/namespaces/other/leases", LEASE("b", "me", 15, ""),
           201);
     again("GET", LEASES, NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 1);
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 1);
     ck_assert_int_eq(number("roster", "epoch"), 1);
     again("GET", "/apis/coordination.k8s.io/v1/leases", NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 2);
-    ck_assert_str_eq(at(&answer, "kind"), "LeaseList");
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 2);
+    ck_assert_str_eq(at(&response, "kind"), "LeaseList");
     again("GET", "/apis/coordination.k8s.io/v1", NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.text, "\"leases\""));
+    ck_assert_ptr_nonnull(strstr(response.text, "\"leases\""));
 }
 END_TEST
 
 static const struct {
     const char *method, *url, *body;
     int status;
-} refused[] = {
+} rejected[] = {
     {"POST", LEASES, "nonsense", 422},
     {"POST", LEASES, "{}", 422},
     {"POST", LEASES, LEASE("a", "", 15, ""), 422},
@@ -156,13 +157,13 @@ static const struct {
     {"POST", "/shoal/v1/roster/reset", NULL, 400},
 };
 
-START_TEST(what_makes_no_sense_is_refused)
+START_TEST(what_makes_no_sense_is_rejected)
 {
-    again(refused[_i].method, refused[_i].url, refused[_i].body, refused[_i].status);
+    again(rejected[_i].method, rejected[_i].url, rejected[_i].body, rejected[_i].status);
 }
 END_TEST
 
-START_TEST(without_the_disk_there_is_no_answer_but_in_time_a_refusal)
+START_TEST(without_the_disk_there_is_no_response_but_in_time_a_rejection)
 {
     struct rig_connection connection;
     static const char request[] =
@@ -178,11 +179,11 @@ START_TEST(without_the_disk_there_is_no_answer_but_in_time_a_refusal)
     rig_turn(&rig, 4000);
     ck_assert_uint_eq(connection.output.size_bytes, 0);
     rig_turn(&rig, 2000);
-    take_answer(&connection, &answer);
-    ck_assert_int_eq(answer.status, 503);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 503);
     ck_assert_ptr_nonnull(
-        strstr(answer.text, "the only lease voter, is not responding; nothing was changed"));
-    ck_assert_ptr_nonnull(strstr(answer.text, "as a witness so that any one can fail"));
+        strstr(response.text, "the only lease voter, is not responding; nothing was changed"));
+    ck_assert_ptr_nonnull(strstr(response.text, "as a witness so that any one can fail"));
     rig_hang_up(&connection);
     rig.disk_is_slow = false;
 }
@@ -199,9 +200,9 @@ int main(void)
     tcase_add_test(tcase, nobody_takes_what_is_held);
     tcase_add_test(tcase, a_deleted_lease_is_gone_and_its_name_gets_higher_tokens);
     tcase_add_test(tcase, lists_say_who_votes);
-    tcase_add_loop_test(tcase, what_makes_no_sense_is_refused, 0,
-                        (int)(sizeof(refused) / sizeof(refused[0])));
-    tcase_add_test(tcase, without_the_disk_there_is_no_answer_but_in_time_a_refusal);
+    tcase_add_loop_test(tcase, what_makes_no_sense_is_rejected, 0,
+                        (int)(sizeof(rejected) / sizeof(rejected[0])));
+    tcase_add_test(tcase, without_the_disk_there_is_no_response_but_in_time_a_rejection);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -127,7 +127,7 @@ static const struct {
 static const char *who_may(const struct route *route)
 {
     char text[200];
-    (void)snprintf(text, sizeof(text), "%s %s", http_method_str(route->method), route->path);
+    (void)snprintf(text, sizeof(text), "%s %s", http1_method_str(route->method), route->path);
     for (size_t i = 0; i < COUNT(expectations); i++)
         if (strcmp(expectations[i].route, text) == 0)
             return expectations[i].who;
@@ -221,9 +221,9 @@ static bool no_old_key(void *context, enum wire_key_purpose purpose, struct wire
 
 static void create(const char *url, const char *body)
 {
-    struct answer answer;
-    EXPECT(&rig, "POST", url, body, 201, &answer);
-    answer_free(&answer);
+    struct response response;
+    EXPECT(&rig, "POST", url, body, 201, &response);
+    response_free(&response);
 }
 
 #define BINDING(user, role)                                                                        \
@@ -248,21 +248,21 @@ static void populate(void)
 /* Through a tunnel, the user is named as a node that forwards the request would name it. */
 static void log_in(void)
 {
-    struct answer answer;
+    struct response response;
     struct access_user user;
     char body[200];
     (void)snprintf(body, sizeof(body), "{\"name\":\"%s\",\"role\":\"%s\",\"namespace\":\"%s\"}",
                    role->name, role->role, role->namespace_name);
-    EXPECT(&rig, "POST", "/shoal/v1/access", body, 200, &answer);
-    ck_assert(access_find_token(rig.api, at(&answer, "token"), &user));
+    EXPECT(&rig, "POST", "/shoal/v1/access", body, 200, &response);
+    ck_assert(access_find_token(rig.api, at(&response, "token"), &user));
     if (door == RIG_PEER) {
         buf_append_text(&identity, "Shoal-User: ");
         access_format(&user, &identity);
     } else {
-        buf_printf(&identity, "Authorization: Bearer %s", at(&answer, "token"));
+        buf_printf(&identity, "Authorization: Bearer %s", at(&response, "token"));
     }
     buf_append_text(&identity, "\r\n");
-    answer_free(&answer);
+    response_free(&response);
 }
 
 #define CELLS_COUNT ((int)(2 * COUNT(roles)))
@@ -430,7 +430,7 @@ START_TEST(every_route_admits_exactly_its_roles)
     begin(_i);
     char letter = role->name == NULL && door == RIG_PEER ? 'p' : role->letter;
     for (const struct route *route; (route = route_at(count)) != NULL; count++) {
-        const char *who = who_may(route), *method = http_method_str(route->method);
+        const char *who = who_may(route), *method = http1_method_str(route->method);
         struct buf path = BUF_INIT;
         fill(route->path, &path);
         if (strcmp(who, AS_RESOURCE) != 0)
@@ -448,8 +448,8 @@ START_TEST(every_resource_admits_exactly_its_roles)
 {
     static const char *const methods[] = {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"};
     begin(_i);
-    for (int k = 0; k < SPEC_KINDS_COUNT; k++) {
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)k);
+    for (int k = 0; k < MODEL_KINDS_COUNT; k++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)k);
         const struct subresource *subresource = NULL;
         char prefix[100];
         (void)snprintf(prefix, sizeof(prefix), "/api%s/%s", kind->group[0] != '\0' ? "s" : "",
@@ -461,8 +461,9 @@ START_TEST(every_resource_admits_exactly_its_roles)
             expect_resource(methods[i / 2], &resource, i % 2, attacks && i < 6);
         for (size_t i = 0; (subresource = subresource_at(i)) != NULL; i++) {
             resource.subresource = subresource->name;
-            for (size_t j = 0; j < subresource->methods_count && subresource->offered(kind); j++)
-                expect_resource(http_method_str(subresource->methods[j]), &resource, true, attacks);
+            for (size_t j = 0; j < subresource->methods_count && subresource->supported(kind); j++)
+                expect_resource(http1_method_str(subresource->methods[j]), &resource, true,
+                                attacks);
         }
     }
 }

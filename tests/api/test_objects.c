@@ -10,7 +10,7 @@
 #include "client.h"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -18,20 +18,20 @@ static void setup(void)
 }
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
     ck_assert_uint_eq(rig.logs_open_count, 0);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static size_t items(void)
 {
-    return json_array_size(json_object_get(answer.json, "items"));
+    return json_array_size(json_object_get(response.json, "items"));
 }
 
 /* The Deployment with a version as precondition. */
@@ -49,34 +49,34 @@ static char *versioned(const char *version)
 START_TEST(create_read_replace_delete)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
-    char *version = mem_strdup(at(&answer, "metadata.resourceVersion"));
-    char *uid = mem_strdup(at(&answer, "metadata.uid"));
+    char *version = mem_strdup(at(&response, "metadata.resourceVersion"));
+    char *uid = mem_strdup(at(&response, "metadata.uid"));
     ck_assert_uint_eq(strspn(version, "0123456789"), strlen(version));
     ck_assert_uint_eq(strlen(uid), 36);
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 409);
-    ck_assert_str_eq(at(&answer, "reason"), "AlreadyExists");
+    ck_assert_str_eq(at(&response, "reason"), "AlreadyExists");
     again("GET", DEPLOYMENTS "/a", NULL, 200);
-    ck_assert_str_eq(at(&answer, "metadata.resourceVersion"), version);
+    ck_assert_str_eq(at(&response, "metadata.resourceVersion"), version);
 
     /* The same again is no new version; something else is. */
     again("PUT", DEPLOYMENTS "/a", DEPLOYMENT("a", 1), 200);
-    ck_assert_str_eq(at(&answer, "metadata.resourceVersion"), version);
+    ck_assert_str_eq(at(&response, "metadata.resourceVersion"), version);
     again("PUT", DEPLOYMENTS "/a", DEPLOYMENT("a", 2), 200);
-    ck_assert_str_ne(at(&answer, "metadata.resourceVersion"), version);
-    ck_assert_str_eq(at(&answer, "metadata.uid"), uid);
+    ck_assert_str_ne(at(&response, "metadata.resourceVersion"), version);
+    ck_assert_str_eq(at(&response, "metadata.uid"), uid);
 
     /* A version as precondition. */
     char *stale = versioned(version);
     again("PUT", DEPLOYMENTS "/a", stale, 409);
-    ck_assert_str_eq(at(&answer, "reason"), "Conflict");
+    ck_assert_str_eq(at(&response, "reason"), "Conflict");
 
     again("DELETE", DEPLOYMENTS "/a", NULL, 200);
     again("GET", DEPLOYMENTS "/a", NULL, 404);
-    ck_assert_str_eq(at(&answer, "reason"), "NotFound");
+    ck_assert_str_eq(at(&response, "reason"), "NotFound");
     again("DELETE", DEPLOYMENTS "/a", NULL, 404);
     again("PUT", DEPLOYMENTS "/a", DEPLOYMENT("a", 1), 404);
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
-    ck_assert_str_ne(at(&answer, "metadata.uid"), uid);
+    ck_assert_str_ne(at(&response, "metadata.uid"), uid);
     mem_free(stale);
     mem_free(version);
     mem_free(uid);
@@ -86,16 +86,16 @@ END_TEST
 START_TEST(apply_creates_and_changes)
 {
     const char yaml[] = "application/apply-patch+yaml";
-    ask(&rig, "PATCH", DEPLOYMENTS "/a?fieldManager=t", yaml, DEPLOYMENT("a", 1), &answer);
-    ck_assert_int_eq(answer.status, 201);
-    ck_assert_ptr_nonnull(strstr(answer.head, "Shoal-Result: created"));
-    answer_free(&answer);
-    ask(&rig, "PATCH", DEPLOYMENTS "/a?fieldManager=t", yaml, DEPLOYMENT("a", 1), &answer);
-    ck_assert_int_eq(answer.status, 200);
-    ck_assert_ptr_nonnull(strstr(answer.head, "Shoal-Result: unchanged"));
-    answer_free(&answer);
-    ask(&rig, "PATCH", DEPLOYMENTS "/a?fieldManager=t", yaml, DEPLOYMENT("a", 3), &answer);
-    ck_assert_ptr_nonnull(strstr(answer.head, "Shoal-Result: configured"));
+    ask(&rig, "PATCH", DEPLOYMENTS "/a?fieldManager=t", yaml, DEPLOYMENT("a", 1), &response);
+    ck_assert_int_eq(response.status, 201);
+    ck_assert_ptr_nonnull(strstr(response.head, "Shoal-Result: created"));
+    response_free(&response);
+    ask(&rig, "PATCH", DEPLOYMENTS "/a?fieldManager=t", yaml, DEPLOYMENT("a", 1), &response);
+    ck_assert_int_eq(response.status, 200);
+    ck_assert_ptr_nonnull(strstr(response.head, "Shoal-Result: unchanged"));
+    response_free(&response);
+    ask(&rig, "PATCH", DEPLOYMENTS "/a?fieldManager=t", yaml, DEPLOYMENT("a", 3), &response);
+    ck_assert_ptr_nonnull(strstr(response.head, "Shoal-Result: configured"));
 }
 END_TEST
 
@@ -106,15 +106,15 @@ START_TEST(a_dry_run_writes_nothing)
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
     again("PUT", DEPLOYMENTS "/a?dryRun=All", DEPLOYMENT("a", 5), 200);
     ck_assert_int_eq(
-        json_integer_value(json_object_get(json_object_get(answer.json, "spec"), "replicas")), 5);
+        json_integer_value(json_object_get(json_object_get(response.json, "spec"), "replicas")), 5);
     again("DELETE", DEPLOYMENTS "/a?dryRun=All", NULL, 200);
     again("GET", DEPLOYMENTS "/a", NULL, 200);
     ck_assert_int_eq(
-        json_integer_value(json_object_get(json_object_get(answer.json, "spec"), "replicas")), 1);
+        json_integer_value(json_object_get(json_object_get(response.json, "spec"), "replicas")), 1);
 }
 END_TEST
 
-START_TEST(bad_bodies_are_refused_whole)
+START_TEST(bad_bodies_are_rejected_whole)
 {
     static const struct {
         const char *body;
@@ -137,14 +137,15 @@ START_TEST(bad_bodies_are_refused_whole)
     };
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
-        answer_free(&answer);
-        ask(&rig, "PUT", DEPLOYMENTS "/a", NULL, table[i].body, &answer);
-        ck_assert_msg(answer.status == table[i].status ||
-                          (table[i].status == 0 && (answer.status == 400 || answer.status == 422)),
-                      "%zu: %d %s", i, answer.status, answer.text);
-        ck_assert_str_eq(at(&answer, "kind"), "Status");
-        ck_assert_msg(strstr(at(&answer, "message"), table[i].says) != NULL, "%zu: %s", i,
-                      answer.text);
+        response_free(&response);
+        ask(&rig, "PUT", DEPLOYMENTS "/a", NULL, table[i].body, &response);
+        ck_assert_msg(
+            response.status == table[i].status ||
+                (table[i].status == 0 && (response.status == 400 || response.status == 422)),
+            "%zu: %d %s", i, response.status, response.text);
+        ck_assert_str_eq(at(&response, "kind"), "Status");
+        ck_assert_msg(strstr(at(&response, "message"), table[i].says) != NULL, "%zu: %s", i,
+                      response.text);
     }
     again("GET", DEPLOYMENTS, NULL, 200);
     ck_assert_uint_eq(items(), 1);
@@ -159,14 +160,14 @@ START_TEST(causes_name_fields)
           "{\"selector\":{\"matchLabels\":{\"app\":\"a\"}},\"template\":{\"metadata\":{\"labels\":{"
           "\"app\":\"a\"}},\"spec\":{\"containers\":[{\"name\":\"main\",\"imagee\":\"web:1\"}]}}}}",
           400);
-    const json_t *causes = json_object_get(json_object_get(answer.json, "details"), "causes");
+    const json_t *causes = json_object_get(json_object_get(response.json, "details"), "causes");
     bool named = false;
     for (size_t i = 0; i < json_array_size(causes); i++) {
         const char *field = json_string_value(json_object_get(json_array_get(causes, i), "field"));
         named = named ||
                 (field != NULL && strcmp(field, "spec.template.spec.containers[0].imagee") == 0);
     }
-    ck_assert_msg(named, "%s", answer.text);
+    ck_assert_msg(named, "%s", response.text);
 }
 END_TEST
 
@@ -177,20 +178,20 @@ START_TEST(pods_of_a_deployment_are_listed_and_can_be_deleted)
     again("GET", PODS, NULL, 200);
     ck_assert_uint_eq(items(), 3);
     const json_t *metadata =
-        json_object_get(json_array_get(json_object_get(answer.json, "items"), 0), "metadata");
+        json_object_get(json_array_get(json_object_get(response.json, "items"), 0), "metadata");
     struct buf url = BUF_INIT;
     buf_printf(&url, "%s/%s", PODS, json_string_value(json_object_get(metadata, "name")));
     again("GET", buf_text(&url), NULL, 200);
-    ck_assert_str_eq(at(&answer, "status.phase"), "Running");
-    ck_assert_str_eq(at(&answer, "spec.nodeName"), "n1");
+    ck_assert_str_eq(at(&response, "status.phase"), "Running");
+    ck_assert_str_eq(at(&response, "spec.nodeName"), "n1");
     again("DELETE", buf_text(&url), NULL, 200);
     rig_turn(&rig, 2000);
     again("GET", buf_text(&url), NULL, 404);
     again("GET", PODS, NULL, 200);
     ck_assert_uint_eq(items(), 3);
     again("GET", DEPLOYMENTS "/a", NULL, 200);
-    ck_assert_int_eq(json_integer_value(
-                         json_object_get(json_object_get(answer.json, "status"), "readyReplicas")),
+    ck_assert_int_eq(json_integer_value(json_object_get(json_object_get(response.json, "status"),
+                                                        "readyReplicas")),
                      3);
     buf_fini(&url);
 }
@@ -257,13 +258,13 @@ START_TEST(a_long_list_comes_in_chunks)
     memset(note, 'n', NOTE_BYTES);
     note[NOTE_BYTES] = '\0';
     again("GET", "/api/v1/namespaces", NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.head, "Content-Length"));
+    ck_assert_ptr_nonnull(strstr(response.head, "Content-Length"));
     for (int i = 0; i < COUNT; i++)
         make_namespace(i, note);
     again("GET", "/api/v1/namespaces", NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.head, "Transfer-Encoding: chunked"));
-    ck_assert_str_eq(at(&answer, "kind"), "NamespaceList");
-    ck_assert_str_ne(at(&answer, "metadata.resourceVersion"), "");
+    ck_assert_ptr_nonnull(strstr(response.head, "Transfer-Encoding: chunked"));
+    ck_assert_str_eq(at(&response, "kind"), "NamespaceList");
+    ck_assert_str_ne(at(&response, "metadata.resourceVersion"), "");
     ck_assert_uint_eq(items(), COUNT + GIVEN_COUNT);
 }
 END_TEST
@@ -287,7 +288,7 @@ START_TEST(a_watch_tells_what_changes)
 }
 END_TEST
 
-static bool name_pod(void *context, const struct wire_claim *claim)
+static bool name_pod(void *context, const struct wire_assignment *claim)
 {
     buf_printf(context, "/api/v1/namespaces/default/pods/%.*s", (int)claim->pod_name.size_bytes,
                (const char *)claim->pod_name.data);
@@ -302,7 +303,7 @@ START_TEST(a_watch_tells_what_pods_change)
     struct buf pod = BUF_INIT;
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
     rig_turn(&rig, 3000);
-    brain_each_claim(rig.brain, name_pod, &pod);
+    core_each_assignment(rig.core, name_pod, &pod);
     begin_watch(&watch, DEPLOYMENTS);
     ck_assert_ptr_nonnull(strstr(buf_text(&watch.output), "\"readyReplicas\":1"));
     ck_assert_uint_eq(events_of(&watch, "MODIFIED"), 0);
@@ -343,7 +344,7 @@ START_TEST(a_watch_tells_of_what_is_under_its_path)
 }
 END_TEST
 
-static double processor_ms(void)
+static double cpu_ms(void)
 {
     struct timespec now;
     ck_assert_int_eq(clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &now), 0);
@@ -358,18 +359,18 @@ START_TEST(a_watch_looks_only_at_what_was_written)
     struct rig_connection watch;
     for (int i = 0; i < COUNT; i++)
         make_namespace(i, "");
-    double lists_ms = -processor_ms();
+    double lists_ms = -cpu_ms();
     for (int i = 0; i < CHANGES; i++)
         again("GET", "/api/v1/namespaces", NULL, 200);
-    lists_ms += processor_ms();
+    lists_ms += cpu_ms();
     begin_watch(&watch, "/api/v1/namespaces");
     ck_assert_uint_eq(events_of(&watch, "ADDED"), COUNT + GIVEN_COUNT);
-    double changes_ms = -processor_ms();
+    double changes_ms = -cpu_ms();
     for (int i = 0; i < CHANGES; i++) {
         make_namespace(COUNT + i, "");
         rig_turn(&rig, 50);
     }
-    changes_ms += processor_ms();
+    changes_ms += cpu_ms();
     ck_assert_uint_eq(events_of(&watch, "ADDED"), COUNT + CHANGES + GIVEN_COUNT);
     ck_assert_msg(changes_ms * 10 < lists_ms, "%.1f of %.1f ms", changes_ms, lists_ms);
     rig_hang_up(&watch);
@@ -382,11 +383,11 @@ START_TEST(a_watch_tells_of_a_write_that_lost)
 {
     static const char key[] = "namespaces//n1", body[] = "{\"metadata\":{\"name\":\"n1\"}}";
     struct rig_connection watch;
-    struct brain_object object;
+    struct core_object object;
     struct wire_object lost;
     struct buf payload = BUF_INIT;
     make_namespace(1, "first");
-    ck_assert(brain_object(rig.brain, key, &object));
+    ck_assert(core_object(rig.core, key, &object));
     wire_object_init(&lost);
     lost.key = (struct bytes){(const uint8_t *)key, strlen(key)};
     lost.version = (struct wire_version){.hlc = object.version.hlc + 1, .node = 0x22};
@@ -461,7 +462,7 @@ static void given_pod(struct buf *url, const char *query)
     rig_turn(&rig, 100);
     again("GET", PODS, NULL, 200);
     const json_t *metadata =
-        json_object_get(json_array_get(json_object_get(answer.json, "items"), 0), "metadata");
+        json_object_get(json_array_get(json_object_get(response.json, "items"), 0), "metadata");
     buf_printf(url, "%s/%s/log%s", PODS, json_string_value(json_object_get(metadata, "name")),
                query);
 }
@@ -471,7 +472,7 @@ START_TEST(logs_are_read_to_their_end)
     struct buf url = BUF_INIT;
     given_pod(&url, "");
     again("GET", buf_text(&url), NULL, 200);
-    ck_assert_str_eq(answer.text, "line 0\nline 1\nline 2\n");
+    ck_assert_str_eq(response.text, "line 0\nline 1\nline 2\n");
     again("GET", PODS "/nobody/log", NULL, 404);
     buf_fini(&url);
 }
@@ -515,7 +516,7 @@ int main(void)
     tcase_add_test(tcase, create_read_replace_delete);
     tcase_add_test(tcase, apply_creates_and_changes);
     tcase_add_test(tcase, a_dry_run_writes_nothing);
-    tcase_add_test(tcase, bad_bodies_are_refused_whole);
+    tcase_add_test(tcase, bad_bodies_are_rejected_whole);
     tcase_add_test(tcase, causes_name_fields);
     tcase_add_test(tcase, pods_of_a_deployment_are_listed_and_can_be_deleted);
     tcase_add_test(tcase, a_namespace_takes_its_content_along);

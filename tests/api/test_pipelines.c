@@ -16,7 +16,7 @@
 #define DATA "{\"name\":\"data\",\"value\":\"x\"}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -24,19 +24,19 @@ static void setup(void)
 }
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static void expect_text(const char *text)
 {
-    ck_assert_msg(strstr(answer.text, text) != NULL, "no %s in\n%s", text, answer.text);
+    ck_assert_msg(strstr(response.text, text) != NULL, "no %s in\n%s", text, response.text);
 }
 
 START_TEST(a_run_keeps_what_it_began_with)

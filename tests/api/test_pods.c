@@ -7,7 +7,7 @@
 #include "client.h"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -16,15 +16,15 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
     ck_assert_uint_eq(rig.logs_open_count, 0);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static struct bytes text_of(const char *text)
@@ -63,14 +63,14 @@ static struct wire_container_status containers[] = {
      .reason = {(const uint8_t *)"Completed", 9}},
     {.name = {(const uint8_t *)"main", 4}},
 };
-static struct brain_pod report;
+static struct core_pod report;
 
 /* The Pod "p" with its init container done and `main` as told. */
-static void given(enum wire_claim_state state, const struct wire_container_status *main)
+static void given(enum wire_assignment_state state, const struct wire_container_status *main)
 {
     containers[1] = *main;
     containers[1].name = text_of("main");
-    report = (struct brain_pod){.state = state, .containers = containers, .containers_count = 2};
+    report = (struct core_pod){.state = state, .containers = containers, .containers_count = 2};
     rig.pods_become = &report;
     again("POST", PODS, POD("p", ""), 201);
     rig_turn(&rig, 100);
@@ -87,8 +87,8 @@ START_TEST(each_pod_is_shown_with_the_version_that_it_runs)
         "\"spec\":{\"replicas\":2,\"selector\":{\"matchLabels\":{\"app\":\"a\"}},\"template\":{"
         "\"metadata\":{\"labels\":{\"app\":\"a\",\"edition\":\"2\"}},\"spec\":{\"containers\":[{"
         "\"name\":\"main\",\"image\":\"web:2\"}]}}}}";
-    static const struct brain_pod pulling = {.state = WIRE_CLAIM_STATE_STARTING,
-                                             .reason = "ImagePullBackOff"};
+    static const struct core_pod pulling = {.state = WIRE_ASSIGNMENT_STATE_STARTING,
+                                            .reason = "ImagePullBackOff"};
     size_t old_count = 0;
     size_t new_count = 0;
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 2), 201);
@@ -97,7 +97,7 @@ START_TEST(each_pod_is_shown_with_the_version_that_it_runs)
     again("PUT", DEPLOYMENTS "/a", edited, 200);
     rig_turn(&rig, 2000);
     again("GET", PODS, NULL, 200);
-    const json_t *items = json_object_get(answer.json, "items");
+    const json_t *items = json_object_get(response.json, "items");
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *pod = json_array_get(items, i);
         bool runs = json_is_true(look(pod, "status/containerStatuses/0/ready"));
@@ -114,14 +114,15 @@ END_TEST
 
 START_TEST(a_pod_can_be_written_back_as_it_was_read)
 {
-    given(WIRE_CLAIM_STATE_RUNNING,
+    given(WIRE_ASSIGNMENT_STATE_RUNNING,
           &(struct wire_container_status){.state = WIRE_CONTAINER_STATE_RUNNING});
-    expect_at(answer.json, "spec/nodeName", "n1");
-    char *text = json_dumps(answer.json, 0);
+    expect_at(response.json, "spec/nodeName", "n1");
+    char *text = json_dumps(response.json, 0);
     again("PUT", PODS "/p", text, 200);
-    (void)json_object_set_new(json_object_get(answer.json, "spec"), "nodeName", json_string("n2"));
+    (void)json_object_set_new(json_object_get(response.json, "spec"), "nodeName",
+                              json_string("n2"));
     free(text);
-    text = json_dumps(answer.json, 0);
+    text = json_dumps(response.json, 0);
     again("PUT", PODS "/p", text, 422);
     free(text);
 }
@@ -131,26 +132,26 @@ END_TEST
 
 START_TEST(init_containers_are_told_apart)
 {
-    given(WIRE_CLAIM_STATE_RUNNING,
+    given(WIRE_ASSIGNMENT_STATE_RUNNING,
           &(struct wire_container_status){.state = WIRE_CONTAINER_STATE_RUNNING});
-    expect_at(answer.json, "status/phase", "Running");
-    expect_at(answer.json, "status/initContainerStatuses/0/name", "init");
-    expect_at(answer.json, "status/containerStatuses/0/name", "main");
-    ck_assert_uint_eq(json_array_size(look(answer.json, "status/containerStatuses")), 1);
-    expect_at(answer.json, "status/conditions/1/type", "Initialized");
-    expect_at(answer.json, "status/conditions/1/status", "True");
+    expect_at(response.json, "status/phase", "Running");
+    expect_at(response.json, "status/initContainerStatuses/0/name", "init");
+    expect_at(response.json, "status/containerStatuses/0/name", "main");
+    ck_assert_uint_eq(json_array_size(look(response.json, "status/containerStatuses")), 1);
+    expect_at(response.json, "status/conditions/1/type", "Initialized");
+    expect_at(response.json, "status/conditions/1/status", "True");
 }
 END_TEST
 
 START_TEST(an_unready_pod_says_which_container_and_why)
 {
-    given(WIRE_CLAIM_STATE_RUNNING,
+    given(WIRE_ASSIGNMENT_STATE_RUNNING,
           &(struct wire_container_status){.state = WIRE_CONTAINER_STATE_RUNNING,
                                           .message =
                                               text_of("readiness probe failed: HTTP status 503")});
-    expect_at(answer.json, "status/conditions/3/type", "Ready");
-    expect_at(answer.json, "status/conditions/3/reason", "ContainersNotReady");
-    expect_at(answer.json, "status/conditions/3/message",
+    expect_at(response.json, "status/conditions/3/type", "Ready");
+    expect_at(response.json, "status/conditions/3/reason", "ContainersNotReady");
+    expect_at(response.json, "status/conditions/3/message",
               "containers with unready status: [main]: readiness probe failed: HTTP status 503");
 }
 END_TEST
@@ -158,10 +159,10 @@ END_TEST
 START_TEST(a_pod_whose_init_container_fails_is_pending)
 {
     containers[0].exit_code = 1;
-    given(WIRE_CLAIM_STATE_WAITING, &(struct wire_container_status){.ready = false});
+    given(WIRE_ASSIGNMENT_STATE_WAITING, &(struct wire_container_status){.ready = false});
     containers[0].exit_code = 0;
-    expect_at(answer.json, "status/phase", "Pending");
-    expect_at(answer.json, "status/conditions/1/reason", "ContainersNotInitialized");
+    expect_at(response.json, "status/phase", "Pending");
+    expect_at(response.json, "status/conditions/1/reason", "ContainersNotInitialized");
 }
 END_TEST
 
@@ -170,7 +171,8 @@ END_TEST
 static void expect_no_log(const char *expected)
 {
     again("GET", PODS "/p/log", NULL, 400);
-    ck_assert_msg(strstr(at(&answer, "message"), expected) != NULL, "%s", at(&answer, "message"));
+    ck_assert_msg(strstr(at(&response, "message"), expected) != NULL, "%s",
+                  at(&response, "message"));
 }
 
 START_TEST(a_pod_that_fits_nowhere_has_no_log_for_that_reason)
@@ -185,14 +187,14 @@ END_TEST
 START_TEST(a_container_that_never_ran_has_no_log_for_its_reason)
 {
     rig.log_is_empty = true;
-    given(WIRE_CLAIM_STATE_STARTING,
+    given(WIRE_ASSIGNMENT_STATE_STARTING,
           &(struct wire_container_status){.reason = text_of("CreateContainerError"),
                                           .message = text_of("no such volume")});
     expect_no_log("container main of pod p has not started, so it has no logs yet: "
                   "CreateContainerError: no such volume");
     again("DELETE", PODS "/p", NULL, 200);
     rig_turn(&rig, 500);
-    given(WIRE_CLAIM_STATE_WAITING,
+    given(WIRE_ASSIGNMENT_STATE_WAITING,
           &(struct wire_container_status){.reason = text_of("CrashLoopBackOff"),
                                           .message = text_of("back-off: /no/such/program"),
                                           .last_reason = text_of("StartError")});
@@ -205,10 +207,10 @@ END_TEST
 START_TEST(a_silent_container_has_an_empty_log)
 {
     rig.log_is_empty = true;
-    given(WIRE_CLAIM_STATE_RUNNING,
+    given(WIRE_ASSIGNMENT_STATE_RUNNING,
           &(struct wire_container_status){.state = WIRE_CONTAINER_STATE_RUNNING});
     again("GET", PODS "/p/log", NULL, 200);
-    ck_assert_str_eq(answer.text, "");
+    ck_assert_str_eq(response.text, "");
 }
 END_TEST
 

@@ -17,13 +17,13 @@
 #define CONFIGMAP   "{\"metadata\":{\"name\":\"c\"},\"data\":{\"kept\":\"yes\"}}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 static char token[65];
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
     rig_turn(&rig, 10);
 }
 
@@ -34,38 +34,38 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void given_user(const char *request)
 {
     again("POST", "/shoal/v1/access", request, 200);
-    (void)snprintf(token, sizeof(token), "%s", at(&answer, "token"));
+    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
 }
 
 static int as_user(const char *method, const char *url, const char *body)
 {
-    return ask_as(&rig, token, "", method, url, body, &answer);
+    return ask_as(&rig, token, "", method, url, body, &response);
 }
 
 /* Writes the record that a peer would send. Returns its URL. */
 static const char *quarantine_version(const char *key, struct wire_version version)
 {
     static char url[128];
-    char record[BRAIN_QUARANTINE_KEY_BYTES], body[512];
-    (void)snprintf(record, sizeof(record), BRAIN_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64,
+    char record[CORE_QUARANTINE_KEY_BYTES], body[512];
+    (void)snprintf(record, sizeof(record), CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64,
                    version.hlc, version.node);
     (void)snprintf(body, sizeof(body), "{\"key\":\"%s\"}", key);
     rig_store(&rig, record, body);
-    (void)snprintf(url, sizeof(url), QUARANTINES "/%s", record + strlen(BRAIN_QUARANTINE_PREFIX));
+    (void)snprintf(url, sizeof(url), QUARANTINES "/%s", record + strlen(CORE_QUARANTINE_PREFIX));
     return url;
 }
 
 static const char *quarantine(const char *key)
 {
-    struct brain_object object;
-    ck_assert(brain_object(rig.brain, key, &object));
+    struct core_object object;
+    ck_assert(core_object(rig.core, key, &object));
     return quarantine_version(key, object.version);
 }
 
@@ -74,17 +74,17 @@ START_TEST(it_is_shown_as_stored_with_a_warning)
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
     (void)quarantine("deployments.apps/default/web");
     again("GET", DEPLOYMENTS "/web", NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.head, "quarantined"));
-    ck_assert_ptr_null(json_object_get(answer.json, "status"));
+    ck_assert_ptr_nonnull(strstr(response.head, "quarantined"));
+    ck_assert_ptr_null(json_object_get(response.json, "status"));
     again("GET", DEPLOYMENTS, NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.text, "\"quarantined\":true"));
+    ck_assert_ptr_nonnull(strstr(response.text, "\"quarantined\":true"));
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 409);
     again("GET", QUARANTINES, NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.text, "\"current\":true"));
+    ck_assert_ptr_nonnull(strstr(response.text, "\"current\":true"));
     again("DELETE", DEPLOYMENTS "/web", NULL, 200);
     again("GET", DEPLOYMENTS "/web", NULL, 404);
     again("GET", QUARANTINES, NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.text, "\"current\":false"));
+    ck_assert_ptr_nonnull(strstr(response.text, "\"current\":false"));
 }
 END_TEST
 
@@ -92,11 +92,11 @@ START_TEST(a_patch_keeps_its_other_fields_and_ends_the_quarantine)
 {
     again("POST", CONFIGMAPS, CONFIGMAP, 201);
     (void)quarantine("configmaps/default/c");
-    answer_free(&answer);
+    response_free(&response);
     ask(&rig, "PATCH", CONFIGMAPS "/c", "application/merge-patch+json", "{\"data\":{\"a\":\"b\"}}",
-        &answer);
-    ck_assert_str_eq(at(&answer, "data.kept"), "yes");
-    ck_assert(!brain_is_quarantined(rig.brain, "configmaps/default/c"));
+        &response);
+    ck_assert_str_eq(at(&response, "data.kept"), "yes");
+    ck_assert(!core_is_quarantined(rig.core, "configmaps/default/c"));
 }
 END_TEST
 
@@ -132,7 +132,7 @@ START_TEST(a_blocked_namespace_accepts_only_deletions)
     const char *record = NULL;
     given_user("{\"name\":\"joe\",\"role\":\"admin\",\"namespace\":\"default\"}");
     again("POST", CONFIGMAPS, CONFIGMAP, 201);
-    for (uint64_t i = 1; i <= BRAIN_QUARANTINES_BLOCKING; i++)
+    for (uint64_t i = 1; i <= CORE_QUARANTINES_BLOCKING; i++)
         record =
             quarantine_version("pods/default/gone", (struct wire_version){.hlc = i, .node = 1});
     ck_assert_int_eq(as_user("DELETE", CONFIGMAPS "/c", NULL), 200);
@@ -155,7 +155,7 @@ START_TEST(a_disruption_budget_fails_closed)
     again("GET", PODS, NULL, 200);
     (void)snprintf(
         url, sizeof(url), PODS "/%s/eviction",
-        field_text(json_array_get(json_object_get(answer.json, "items"), 0), "metadata.name"));
+        field_text(json_array_get(json_object_get(response.json, "items"), 0), "metadata.name"));
     again("POST", url, eviction, 429);
     again("DELETE", BUDGETS "/b", NULL, 200);
     again("POST", url, eviction, 200);
@@ -169,9 +169,9 @@ START_TEST(a_service_can_be_edited_in_safe_mode)
     rig_fini(&rig);
     rig_init_in_safe_mode(&rig);
     again("POST", SERVICES, service, 201);
-    json_t *spec = json_incref(json_object_get(answer.json, "spec"));
+    json_t *spec = json_incref(json_object_get(response.json, "spec"));
     again("PUT", SERVICES "/s", service, 200);
-    ck_assert(json_equal(spec, json_object_get(answer.json, "spec")));
+    ck_assert(json_equal(spec, json_object_get(response.json, "spec")));
     json_decref(spec);
 }
 END_TEST

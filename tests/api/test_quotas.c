@@ -22,7 +22,7 @@
     "\"spec\":{" spec "}}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -30,19 +30,19 @@ static void setup(void)
 }
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static void expect_text(const char *text)
 {
-    ck_assert_msg(strstr(answer.text, text) != NULL, "no %s in\n%s", text, answer.text);
+    ck_assert_msg(strstr(response.text, text) != NULL, "no %s in\n%s", text, response.text);
 }
 
 START_TEST(containers_get_the_defaults_of_the_namespace)
@@ -75,7 +75,7 @@ START_TEST(pods_outlive_a_change_of_the_defaults)
 }
 END_TEST
 
-START_TEST(what_passes_a_range_is_refused_with_its_field)
+START_TEST(what_passes_a_range_is_rejected_with_its_field)
 {
     again("POST", RANGES,
           RANGE("{\"type\":\"Container\",\"min\":{\"cpu\":\"200m\"},\"max\":{\"cpu\":\"800m\"}},"
@@ -101,7 +101,7 @@ START_TEST(a_quota_counts_what_workloads_want)
     expect_text("failed quota: q: must specify requests.cpu for: c");
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 3), 201);
     again("GET", QUOTAS "/q", NULL, 200);
-    ck_assert_str_eq(at(&answer, "status.used.pods"), "3");
+    ck_assert_str_eq(at(&response, "status.used.pods"), "3");
     expect_text("\"requests.cpu\":\"300m\"");
     again("POST", DEPLOYMENTS, DEPLOYMENT("api", 2), 403);
     expect_text("exceeded quota: q: requested: pods=2, used: 3, limited: 4");
@@ -193,10 +193,10 @@ static int create_node_ports(const char *namespace_name, int number, int ports_c
                number);
     for (int i = 1; i <= ports_count; i++)
         buf_printf(&body, "{\"name\":\"p%d\",\"port\":%d}%s", i, i, i < ports_count ? "," : "]}}");
-    answer_free(&answer);
-    ask(&rig, "POST", url, NULL, buf_text(&body), &answer);
+    response_free(&response);
+    ask(&rig, "POST", url, NULL, buf_text(&body), &response);
     buf_fini(&body);
-    return answer.status;
+    return response.status;
 }
 
 START_TEST(a_namespace_cannot_use_up_the_node_ports)
@@ -239,7 +239,7 @@ int main(void)
     tcase_add_checked_fixture(c, setup, teardown);
     tcase_add_test(c, containers_get_the_defaults_of_the_namespace);
     tcase_add_test(c, pods_outlive_a_change_of_the_defaults);
-    tcase_add_test(c, what_passes_a_range_is_refused_with_its_field);
+    tcase_add_test(c, what_passes_a_range_is_rejected_with_its_field);
     tcase_add_test(c, a_quota_counts_what_workloads_want);
     tcase_add_test(c, a_quota_counts_what_an_autoscaler_may_want);
     tcase_add_test(c, a_quota_counts_claims_that_are_still_to_be_made);

@@ -62,17 +62,17 @@ static void add_node(void)
 
 static void setup(void)
 {
-    struct answer answer;
+    struct response response;
     sent = BUF_INIT;
     rig_init(&rig);
     rig.api->host.peer_open = peer_open;
     rig.api->host.peer_write = peer_write;
     rig.api->host.peer_is_writable = peer_is_writable;
     EXPECT(&rig, "POST", "/shoal/v1/access",
-           "{\"name\":\"alice\",\"role\":\"view\",\"namespace\":\"default\"}", 200, &answer);
+           "{\"name\":\"alice\",\"role\":\"view\",\"namespace\":\"default\"}", 200, &response);
     (void)snprintf(authorization, sizeof(authorization), "Authorization: Bearer %s\r\n",
-                   at(&answer, "token"));
-    answer_free(&answer);
+                   at(&response, "token"));
+    response_free(&response);
     add_node();
     rig_connect_as(&rig, &client, RIG_GUARDED);
 }
@@ -155,13 +155,13 @@ static const char *const bad_names[] = {"x%20HTTP%2F1.1%0D%0A", "x%26namespace=o
 START_TEST(an_invalid_name_reaches_no_other_node)
 {
     char url[200];
-    struct answer answer;
+    struct response response;
     (void)snprintf(url, sizeof(url), PODS "/%s/log", bad_names[_i]);
     get(url, "", "");
-    take_answer(&client, &answer);
-    ck_assert(answer.status == 400 || answer.status == 404);
+    take_response(&client, &response);
+    ck_assert(response.status == 400 || response.status == 404);
     ck_assert_str_eq(buf_text(&sent), "");
-    answer_free(&answer);
+    response_free(&response);
 }
 END_TEST
 

@@ -11,7 +11,7 @@
 #define TOKEN_REVIEWS "/apis/authentication.k8s.io/v1/tokenreviews"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -20,20 +20,20 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
     rig_turn(&rig, 10);
 }
 
 static int as(const char *token, const char *method, const char *url, const char *body)
 {
-    return ask_as(&rig, token, "", method, url, body, &answer);
+    return ask_as(&rig, token, "", method, url, body, &response);
 }
 
 static int as_user(const char *user, const char *method, const char *url, const char *body)
@@ -41,9 +41,9 @@ static int as_user(const char *user, const char *method, const char *url, const 
     char token[65], header[200];
     again("POST", "/shoal/v1/access", "{\"name\":\"owner\",\"role\":\"admin\",\"ttlSeconds\":1}",
           200);
-    (void)snprintf(token, sizeof(token), "%s", at(&answer, "token"));
+    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
     (void)snprintf(header, sizeof(header), "Impersonate-User: %s\r\n", user);
-    int status = ask_as(&rig, token, header, method, url, body, &answer);
+    int status = ask_as(&rig, token, header, method, url, body, &response);
     rig_turn(&rig, 1000);
     return status;
 }
@@ -55,7 +55,7 @@ static const char *token_of(const char *account)
     char url[200];
     (void)snprintf(url, sizeof(url), ACCOUNTS "/%s/token", account);
     again("POST", url, "{\"spec\":{\"expirationSeconds\":600}}", 201);
-    (void)snprintf(token, sizeof(token), "%s", at(&answer, "status.token"));
+    (void)snprintf(token, sizeof(token), "%s", at(&response, "status.token"));
     return token;
 }
 
@@ -113,7 +113,7 @@ START_TEST(a_role_permits_what_its_rules_say)
           BINDING("b", USER("jane"), ROLE_REF("Role", "r")), 201);
     int status = as_user("jane", rules[_i].method, rules[_i].url, GRANT);
     ck_assert_msg(status == rules[_i].status, "%s %s by {%s}: %d\n%s", rules[_i].method,
-                  rules[_i].url, rules[_i].rule, status, answer.text);
+                  rules[_i].url, rules[_i].rule, status, response.text);
     again("DELETE", RBAC "/namespaces/default/rolebindings/b", NULL, 200);
     ck_assert_int_eq(as_user("jane", rules[_i].method, rules[_i].url, GRANT), 403);
 }
@@ -165,17 +165,17 @@ START_TEST(a_binding_gives_its_role_to_its_subjects)
     int status =
         as_user(bindings[_i].user, bindings[_i].method, bindings[_i].url, DEPLOYMENT("web", 1));
     ck_assert_msg(status == bindings[_i].status, "%s %s %s with %s: %d\n%s", bindings[_i].user,
-                  bindings[_i].method, bindings[_i].url, bindings[_i].body, status, answer.text);
+                  bindings[_i].method, bindings[_i].url, bindings[_i].body, status, response.text);
 }
 END_TEST
 
 START_TEST(builtin_roles_are_shown_and_never_change)
 {
     again("GET", RBAC "/clusterroles", NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.text, "cluster-admin"));
+    ck_assert_ptr_nonnull(strstr(response.text, "cluster-admin"));
     again("GET", RBAC "/clusterroles/view", NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.text, "deployments"));
-    ck_assert_ptr_null(strstr(answer.text, "secrets"));
+    ck_assert_ptr_nonnull(strstr(response.text, "deployments"));
+    ck_assert_ptr_null(strstr(response.text, "secrets"));
     again("POST", RBAC "/clusterroles", "{\"metadata\":{\"name\":\"view\"},\"rules\":[]}", 409);
     again("PUT", RBAC "/clusterroles/view", "{\"metadata\":{\"name\":\"view\"},\"rules\":[]}", 403);
     again("DELETE", RBAC "/clusterroles/view", NULL, 403);
@@ -200,16 +200,16 @@ END_TEST
 START_TEST(every_namespace_has_a_default_account_that_can_be_changed)
 {
     again("GET", ACCOUNTS, NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 1);
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 1);
     again("GET", "/api/v1/namespaces/nowhere/serviceaccounts/default", NULL, 404);
-    answer_free(&answer);
+    response_free(&response);
     ask(&rig, "PATCH", ACCOUNTS "/default", "application/merge-patch+json",
-        "{\"imagePullSecrets\":[{\"name\":\"key\"}]}", &answer);
-    ck_assert_msg(answer.status == 201 || answer.status == 200, "%d %s", answer.status,
-                  answer.text);
+        "{\"imagePullSecrets\":[{\"name\":\"key\"}]}", &response);
+    ck_assert_msg(response.status == 201 || response.status == 200, "%d %s", response.status,
+                  response.text);
     again("GET", ACCOUNTS, NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 1);
-    ck_assert_ptr_nonnull(strstr(answer.text, "imagePullSecrets"));
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 1);
+    ck_assert_ptr_nonnull(strstr(response.text, "imagePullSecrets"));
 }
 END_TEST
 
@@ -224,7 +224,7 @@ START_TEST(a_token_is_its_account_until_it_ends_or_the_account_is_gone)
     ck_assert_int_eq(as(token, "GET", "/api", NULL), 200);
     ck_assert_int_eq(as(token, "POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", "{}"),
                      201);
-    ck_assert_str_eq(at(&answer, "status.userInfo.username"), "system:serviceaccount:default:ci");
+    ck_assert_str_eq(at(&response, "status.userInfo.username"), "system:serviceaccount:default:ci");
     rig_turn(&rig, 601000);
     ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
     token = token_of("ci");
@@ -279,24 +279,25 @@ START_TEST(programs_can_ask_whose_token_it_is)
     const char *token = token_of("default");
     (void)snprintf(body, sizeof(body), "{\"spec\":{\"token\":\"%s\"}}", token);
     again("POST", TOKEN_REVIEWS, body, 201);
-    ck_assert_str_eq(at(&answer, "status.user.username"), "system:serviceaccount:default:default");
+    ck_assert_str_eq(at(&response, "status.user.username"),
+                     "system:serviceaccount:default:default");
     (void)snprintf(body, sizeof(body), "{\"spec\":{\"token\":\"%s\",\"audiences\":[\"vault\"]}}",
                    token);
     again("POST", TOKEN_REVIEWS, body, 201);
     ck_assert(
-        !json_is_true(json_object_get(json_object_get(answer.json, "status"), "authenticated")));
+        !json_is_true(json_object_get(json_object_get(response.json, "status"), "authenticated")));
     again("POST", ACCOUNTS "/default/token", "{\"spec\":{\"audiences\":[\"vault\"]}}", 201);
     (void)snprintf(body, sizeof(body), "{\"spec\":{\"token\":\"%s\",\"audiences\":[\"vault\"]}}",
-                   at(&answer, "status.token"));
-    ck_assert_int_eq(as(at(&answer, "status.token"), "GET", "/api", NULL), 401);
+                   at(&response, "status.token"));
+    ck_assert_int_eq(as(at(&response, "status.token"), "GET", "/api", NULL), 401);
     again("POST", TOKEN_REVIEWS, body, 201);
     ck_assert(
-        json_is_true(json_object_get(json_object_get(answer.json, "status"), "authenticated")));
+        json_is_true(json_object_get(json_object_get(response.json, "status"), "authenticated")));
     again("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews",
           "{\"spec\":{\"user\":\"joe\",\"resourceAttributes\":{\"verb\":\"list\",\"resource\":"
           "\"pods\"}}}",
           201);
-    ck_assert(!json_is_true(json_object_get(json_object_get(answer.json, "status"), "allowed")));
+    ck_assert(!json_is_true(json_object_get(json_object_get(response.json, "status"), "allowed")));
 }
 END_TEST
 

@@ -15,7 +15,7 @@
     "\"" APPLIED "\":\"has " VALUE "\"}},\"data\":{\"password\":\"" VALUE "\"" more "}}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -23,33 +23,34 @@ static void setup(void)
 }
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static const char *value_of(const char *key)
 {
     const char *value =
-        json_string_value(json_object_get(json_object_get(answer.json, "data"), key));
+        json_string_value(json_object_get(json_object_get(response.json, "data"), key));
     return value != NULL ? value : "";
 }
 
 static const char *applied(void)
 {
-    json_t *annotations = json_object_get(json_object_get(answer.json, "metadata"), "annotations");
+    json_t *annotations =
+        json_object_get(json_object_get(response.json, "metadata"), "annotations");
     return json_string_value(json_object_get(annotations, APPLIED));
 }
 
 static void expect_sealed(void)
 {
-    struct brain_object object;
-    ck_assert(brain_object(rig.brain, "secrets/default/db", &object));
+    struct core_object object;
+    ck_assert(core_object(rig.core, "secrets/default/db", &object));
     ck_assert_ptr_null(memmem(object.body.data, object.body.size_bytes, VALUE, strlen(VALUE)));
     ck_assert_ptr_nonnull(memmem(object.body.data, object.body.size_bytes, "password", 8));
 }
@@ -62,20 +63,20 @@ START_TEST(values_are_stored_sealed_and_shown_plain)
     again("GET", SECRETS "/db", NULL, 200);
     ck_assert_str_eq(value_of("password"), VALUE);
     ck_assert_str_eq(applied(), "has " VALUE);
-    ck_assert_str_eq(at(&answer, "type"), "Opaque");
+    ck_assert_str_eq(at(&response, "type"), "Opaque");
     again("GET", SECRETS, NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.text, VALUE));
+    ck_assert_ptr_nonnull(strstr(response.text, VALUE));
 }
 END_TEST
 
 START_TEST(an_unchanged_write_is_no_new_version)
 {
     again("POST", SECRETS, SECRET(""), 201);
-    char *version = mem_strdup(at(&answer, "metadata.resourceVersion"));
+    char *version = mem_strdup(at(&response, "metadata.resourceVersion"));
     again("PUT", SECRETS "/db", SECRET(""), 200);
-    ck_assert_str_eq(at(&answer, "metadata.resourceVersion"), version);
+    ck_assert_str_eq(at(&response, "metadata.resourceVersion"), version);
     again("PUT", SECRETS "/db", SECRET(",\"user\":\"YQ==\""), 200);
-    ck_assert_str_ne(at(&answer, "metadata.resourceVersion"), version);
+    ck_assert_str_ne(at(&response, "metadata.resourceVersion"), version);
     mem_free(version);
 }
 END_TEST
@@ -86,16 +87,16 @@ START_TEST(apply_on_the_server_compares_plain_values)
         "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{\"name\":\"db\"},"
         "\"data\":{\"password\":\"" VALUE "\"}}";
     again("POST", SECRETS, SECRET(""), 201);
-    answer_free(&answer);
+    response_free(&response);
     ask(&rig, "PATCH", SECRETS "/db?fieldManager=me", "application/apply-patch+yaml", config,
-        &answer);
-    ck_assert_int_eq(answer.status, 200); /* else "conflict with unknown using v1" */
+        &response);
+    ck_assert_int_eq(response.status, 200); /* else "conflict with unknown using v1" */
     expect_sealed();
-    char *version = mem_strdup(at(&answer, "metadata.resourceVersion"));
-    answer_free(&answer);
+    char *version = mem_strdup(at(&response, "metadata.resourceVersion"));
+    response_free(&response);
     ask(&rig, "PATCH", SECRETS "/db?fieldManager=me", "application/apply-patch+yaml", config,
-        &answer);
-    ck_assert_str_eq(at(&answer, "metadata.resourceVersion"), version);
+        &response);
+    ck_assert_str_eq(at(&response, "metadata.resourceVersion"), version);
     mem_free(version);
 }
 END_TEST
@@ -103,10 +104,10 @@ END_TEST
 START_TEST(patches_see_the_plain_object)
 {
     again("POST", SECRETS, SECRET(""), 201);
-    answer_free(&answer);
+    response_free(&response);
     ask(&rig, "PATCH", SECRETS "/db", "application/merge-patch+json",
-        "{\"stringData\":{\"user\":\"a\"},\"immutable\":true}", &answer);
-    ck_assert_int_eq(answer.status, 200);
+        "{\"stringData\":{\"user\":\"a\"},\"immutable\":true}", &response);
+    ck_assert_int_eq(response.status, 200);
     ck_assert_str_eq(value_of("user"), "YQ==");
     ck_assert_str_eq(value_of("password"), VALUE);
     expect_sealed();
@@ -142,7 +143,7 @@ START_TEST(a_secret_may_hold_a_token_of_an_account)
                                  "\"kubernetes.io/service-account-token\"}";
     struct buf token = BUF_INIT;
     again("POST", SECRETS, secret, 422);
-    ck_assert_ptr_nonnull(strstr(answer.text, "ServiceAccount \\\"robot\\\" not found"));
+    ck_assert_ptr_nonnull(strstr(response.text, "ServiceAccount \\\"robot\\\" not found"));
     again("POST", "/api/v1/namespaces/default/serviceaccounts",
           "{\"apiVersion\":\"v1\",\"kind\":\"ServiceAccount\",\"metadata\":{\"name\":\"robot\"}}",
           201);
@@ -150,14 +151,14 @@ START_TEST(a_secret_may_hold_a_token_of_an_account)
     ck_assert_str_eq(value_of("namespace"), "ZGVmYXVsdA==");
     ck_assert_str_ne(value_of("ca.crt"), "");
     base64_decode(value_of("token"), &token);
-    char *version = mem_strdup(at(&answer, "metadata.resourceVersion"));
+    char *version = mem_strdup(at(&response, "metadata.resourceVersion"));
     again("PUT", SECRETS "/robot", secret, 200);
-    ck_assert_str_eq(at(&answer, "metadata.resourceVersion"), version);
+    ck_assert_str_eq(at(&response, "metadata.resourceVersion"), version);
     mem_free(version);
-    ck_assert_int_eq(ask_as(&rig, buf_text(&token), "", "GET", PODS, NULL, &answer), 403);
-    ck_assert_ptr_nonnull(strstr(answer.text, "system:serviceaccount:default:robot"));
+    ck_assert_int_eq(ask_as(&rig, buf_text(&token), "", "GET", PODS, NULL, &response), 403);
+    ck_assert_ptr_nonnull(strstr(response.text, "system:serviceaccount:default:robot"));
     again("DELETE", SECRETS "/robot", NULL, 200);
-    ck_assert_int_eq(ask_as(&rig, buf_text(&token), "", "GET", PODS, NULL, &answer), 401);
+    ck_assert_int_eq(ask_as(&rig, buf_text(&token), "", "GET", PODS, NULL, &response), 401);
     buf_fini(&token);
 }
 END_TEST

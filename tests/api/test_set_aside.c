@@ -10,28 +10,28 @@
 #define KEY_A      SET_ASIDE "?key=configmaps%2Fdefault%2Fa"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
     rig_turn(&rig, 10);
 }
 
 static size_t problems_count(void)
 {
-    struct brain_member self;
-    ck_assert(brain_member(rig.brain, RIG_NODE, &self));
+    struct core_member self;
+    ck_assert(core_member(rig.core, RIG_NODE, &self));
     return self.problems_count;
 }
 
 /* A peer reports that everything this node has created so far was deleted. */
 static void learn_of_deletions(void)
 {
-    struct brain_member self;
+    struct core_member self;
     struct buf payload = BUF_INIT;
-    ck_assert(brain_member(rig.brain, RIG_NODE, &self));
+    ck_assert(core_member(rig.core, RIG_NODE, &self));
     struct wire_serial_range range = {.epoch = self.record->generation, .last = UINT64_MAX};
     wire_put_deleted_serials(&payload,
                              &(struct wire_deleted_serials){.ranges = &range, .ranges_count = 1});
@@ -47,7 +47,7 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
@@ -58,7 +58,7 @@ START_TEST(they_are_listed_reported_and_discarded)
     learn_of_deletions();
     again("GET", CONFIGMAPS "/a", NULL, 404);
     again("GET", SET_ASIDE, NULL, 200);
-    ck_assert_ptr_nonnull(strstr(answer.text, "configmaps/default/b"));
+    ck_assert_ptr_nonnull(strstr(response.text, "configmaps/default/b"));
     ck_assert_uint_eq(problems_count(), 1);
     again("DELETE", KEY_A, NULL, 200);
     again("DELETE", KEY_A, NULL, 404);
@@ -81,7 +81,7 @@ START_TEST(a_restore_that_fails_keeps_the_copy)
     again("DELETE", CONFIGMAPS "/a", NULL, 200);
     again("POST", KEY_A, NULL, 200);
     again("GET", CONFIGMAPS "/a", NULL, 200);
-    ck_assert_str_eq(at(&answer, "data.x"), "old");
+    ck_assert_str_eq(at(&response, "data.x"), "old");
     ck_assert_uint_eq(problems_count(), 0);
 }
 END_TEST
@@ -91,13 +91,13 @@ START_TEST(the_pods_of_a_workload_stop)
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
     rig_turn(&rig, 1000);
     again("GET", "/api/v1/namespaces/default/pods", NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 2);
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 2);
     learn_of_deletions();
     again("DELETE", SET_ASIDE, NULL, 200);
     for (int i = 0; i < 10; i++)
         rig_turn(&rig, 1000);
     again("GET", "/api/v1/namespaces/default/pods", NULL, 200);
-    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 0);
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 0);
 }
 END_TEST
 

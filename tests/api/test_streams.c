@@ -36,7 +36,7 @@ static void dial_close(void *context, void *dial)
 
 static void setup(void)
 {
-    struct answer answer = {.status = 0};
+    struct response response = {.status = 0};
     rig_init(&rig);
     rig.api->host.exec_open = exec_open;
     rig.api->host.dial_open = dial_open;
@@ -44,8 +44,8 @@ static void setup(void)
     EXPECT(&rig, "POST", PODS,
            "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"containers\":[{\"name\":\"main\","
            "\"image\":\"web:1\"}]}}",
-           201, &answer);
-    answer_free(&answer);
+           201, &response);
+    response_free(&response);
     rig_turn(&rig, 2000);
     rig_connect(&rig, &client);
 }

@@ -20,7 +20,7 @@
     "\"image\":\"busybox:1\"}]}}"
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -29,14 +29,14 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 START_TEST(a_claim_moves_once_it_has_data)
@@ -48,11 +48,11 @@ START_TEST(a_claim_moves_once_it_has_data)
     for (int i = 0; i < 50; i++)
         rig_turn(&rig, 100);
     again("GET", CLAIMS "/data", NULL, 200);
-    ck_assert_str_eq(at(&answer, "status.shoal.node"), "n1");
+    ck_assert_str_eq(at(&response, "status.shoal.node"), "n1");
     again("POST", MOVE "nowhere", "", 404);
     again("POST", MOVE "n1", "", 200);
-    ck_assert_str_eq(at(&answer, "machine"), "n1");
-    ck_assert_str_eq(at(&answer, "movingTo"), "");
+    ck_assert_str_eq(at(&response, "machine"), "n1");
+    ck_assert_str_eq(at(&response, "movingTo"), "");
 }
 END_TEST
 
@@ -67,10 +67,10 @@ static void pass(int seconds)
         rig_turn(&rig, 100);
 }
 
-static const struct spec_binding *look(void)
+static const struct model_binding *look(void)
 {
-    struct brain_object claim;
-    ck_assert(brain_object(rig.brain, "persistentvolumeclaims/default/data", &claim));
+    struct core_object claim;
+    ck_assert(core_object(rig.core, "persistentvolumeclaims/default/data", &claim));
     ck_assert(binding_find(rig.api, &claim, &known));
     return &known.binding;
 }
@@ -85,9 +85,9 @@ static void bind_claim(void)
 
 static void patch_claim(const char *patch, int status)
 {
-    answer_free(&answer);
-    ask(&rig, "PATCH", CLAIMS "/data", "application/merge-patch+json", patch, &answer);
-    ck_assert_int_eq(answer.status, status);
+    response_free(&response);
+    ask(&rig, "PATCH", CLAIMS "/data", "application/merge-patch+json", patch, &response);
+    ck_assert_int_eq(response.status, status);
 }
 
 START_TEST(a_bound_claim_can_be_labeled_and_enlarged)
@@ -95,7 +95,7 @@ START_TEST(a_bound_claim_can_be_labeled_and_enlarged)
     bind_claim();
     patch_claim("{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200);
     patch_claim("{\"spec\":{\"resources\":{\"requests\":{\"storage\":\"2Gi\"}}}}", 200);
-    ck_assert_str_eq(at(&answer, "spec.volumeName"), look()->volume);
+    ck_assert_str_eq(at(&response, "spec.volumeName"), look()->volume);
     patch_claim("{\"spec\":{\"volumeName\":\"another\"}}", 422);
 }
 END_TEST
@@ -159,7 +159,7 @@ START_TEST(a_move_from_a_node_that_is_down_changes_nothing)
     bind_claim();
     rebind(OTHER_NODE, 0);
     again("POST", MOVE "n1", "", 409);
-    ck_assert_ptr_nonnull(strstr(at(&answer, "message"), "which has the data, is down"));
+    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "which has the data, is down"));
     ck_assert_uint_eq(look()->revision, 1);
 }
 END_TEST
@@ -174,7 +174,7 @@ START_TEST(a_stale_register_does_not_undo_a_move)
 }
 END_TEST
 
-/* Fails without: the comparison of revisions in spec_binding_is_current. */
+/* Fails without: the comparison of revisions in model_binding_is_current. */
 START_TEST(registers_are_restored_after_a_reset)
 {
     bind_claim();
@@ -196,12 +196,12 @@ static void measure(void *context, void (*done)(void *user, json_t *volumes), vo
                          "persistentvolumeclaims/shop/old", "name", "pvc-sent", "state", "Moved"));
 }
 
-START_TEST(the_agent_refuses_to_strand_volumes)
+START_TEST(the_agent_rejects_to_strand_volumes)
 {
     rig.api->host.volumes_measure = measure;
     bind_claim();
     again("POST", "/shoal/v1/leave?force=true", "", 409);
-    const char *message = at(&answer, "message");
+    const char *message = at(&response, "message");
     ck_assert_ptr_nonnull(strstr(message, "persistentvolumeclaim default/data, unbound volume "
                                           "pvc-lost (formerly of shop/old)."));
 }
@@ -230,7 +230,7 @@ START_TEST(a_claim_that_awaits_adoption_gets_no_other_volume)
     rig.api->host.volume_assign = assign;
     again("POST", ADOPT, "", 404);
     again("POST", CLAIMS,
-          "{\"metadata\":{\"name\":\"data\",\"annotations\":{\"" SPEC_ANNOTATION_ADOPTING
+          "{\"metadata\":{\"name\":\"data\",\"annotations\":{\"" MODEL_ANNOTATION_ADOPTING
           "\":\"true\"}},"
           "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":"
           "\"1Gi\"}}}}",
@@ -238,10 +238,10 @@ START_TEST(a_claim_that_awaits_adoption_gets_no_other_volume)
     again("POST", "/api/v1/namespaces/default/pods", POD, 201);
     pass(5);
     again("GET", CLAIMS "/data", NULL, 200);
-    ck_assert_str_eq(at(&answer, "status.phase"), "Pending");
+    ck_assert_str_eq(at(&response, "status.phase"), "Pending");
     again("POST", ADOPT, "", 200);
     ck_assert_uint_eq(look()->node, RIG_NODE);
-    ck_assert_str_eq(at(&answer, "volume"), look()->volume);
+    ck_assert_str_eq(at(&response, "volume"), look()->volume);
 }
 END_TEST
 
@@ -271,11 +271,11 @@ START_TEST(a_volume_is_recovered_only_from_the_node_that_has_it)
 {
     bind_claim();
     rebind(OTHER_NODE, 0);
-    api_recover_volume(rig.api, known.claim, OTHER_NODE + 1, on_recovered, NULL);
+    api_recover_volume(rig.api, known.pvc, OTHER_NODE + 1, on_recovered, NULL);
     pass(1);
     ck_assert_int_eq(replied, ERROR_CONFLICT);
     ck_assert_uint_eq(look()->node, OTHER_NODE);
-    api_recover_volume(rig.api, known.claim, OTHER_NODE, on_recovered, NULL);
+    api_recover_volume(rig.api, known.pvc, OTHER_NODE, on_recovered, NULL);
     await_change();
     ck_assert_uint_eq(look()->node, RIG_NODE);
 }
@@ -310,7 +310,7 @@ START_TEST(a_volume_that_is_created_again_is_retained)
     rebind(RIG_NODE, 0);
     pass(1);
     again("GET", volume_path(), NULL, 200);
-    ck_assert_str_eq(at(&answer, "spec.persistentVolumeReclaimPolicy"), "Retain");
+    ck_assert_str_eq(at(&response, "spec.persistentVolumeReclaimPolicy"), "Retain");
 }
 END_TEST
 
@@ -325,7 +325,7 @@ int main(void)
     tcase_add_test(tcase, a_move_from_a_node_that_is_down_changes_nothing);
     tcase_add_loop_test(tcase, a_stale_register_does_not_undo_a_move, 0, 2);
     tcase_add_test(tcase, registers_are_restored_after_a_reset);
-    tcase_add_test(tcase, the_agent_refuses_to_strand_volumes);
+    tcase_add_test(tcase, the_agent_rejects_to_strand_volumes);
     tcase_add_test(tcase, a_claim_that_awaits_adoption_gets_no_other_volume);
     tcase_add_test(tcase, data_is_replaced_only_on_request_and_all_at_once);
     tcase_add_test(tcase, a_volume_is_recovered_only_from_the_node_that_has_it);

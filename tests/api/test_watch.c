@@ -13,7 +13,7 @@
 #define EVENTS_MAX 2048
 
 static struct rig rig;
-static struct answer answer;
+static struct response response;
 
 static void setup(void)
 {
@@ -22,14 +22,14 @@ static void setup(void)
 
 static void teardown(void)
 {
-    answer_free(&answer);
+    response_free(&response);
     rig_fini(&rig);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)
 {
-    answer_free(&answer);
-    EXPECT(&rig, method, url, body, status, &answer);
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
 }
 
 static void write_config(const char *method, const char *name, const char *tier)
@@ -108,7 +108,7 @@ static void begin_from(struct rig_connection *watch, const char *url, const char
 static char *revision_of_list(const char *url)
 {
     again("GET", url, NULL, 200);
-    return mem_strdup(field_text(answer.json, "metadata.resourceVersion"));
+    return mem_strdup(field_text(response.json, "metadata.resourceVersion"));
 }
 
 /* ---- going on */
@@ -150,7 +150,7 @@ START_TEST(a_watch_from_elsewhere_is_told_the_last_minute)
     write_config("POST", "gone", "x");
     again("DELETE", CONFIGS "/gone", NULL, 200);
     write_config("POST", "new", "x");
-    char *revision = mem_strdup(field_text(answer.json, "metadata.resourceVersion"));
+    char *revision = mem_strdup(field_text(response.json, "metadata.resourceVersion"));
     rig_turn(&rig, 600);
     begin_from(&watch, CONFIGS, revision);
     take_events(&watch, &events);
@@ -338,14 +338,14 @@ START_TEST(a_list_is_read_page_by_page)
     }
     for (int page = 0; page < 3; page++) {
         again("GET", url, NULL, 200);
-        count += json_array_size(json_object_get(answer.json, "items"));
-        const char *next = field_text(answer.json, "metadata.continue");
+        count += json_array_size(json_object_get(response.json, "items"));
+        const char *next = field_text(response.json, "metadata.continue");
         ck_assert_int_eq(next[0] != '\0', page < 2);
         (void)snprintf(url, sizeof(url), CONFIGS "?limit=7&continue=%s", next);
     }
     ck_assert_uint_eq(count, 20);
     again("GET", CONFIGS "?limit=20", NULL, 200);
-    ck_assert_str_eq(field_text(answer.json, "metadata.continue"), "");
+    ck_assert_str_eq(field_text(response.json, "metadata.continue"), "");
     again("GET", CONFIGS "?limit=x", NULL, 400);
     again("GET", CONFIGS "?limit=1&continue=x", NULL, 400);
 }
@@ -407,7 +407,7 @@ START_TEST(what_changes_during_a_list_is_in_it_or_in_the_watch)
     begin_from(&watch, CONFIGS, field_text(list, "metadata.resourceVersion"));
     apply_events(&watch, known);
     again("GET", CONFIGS, NULL, 200);
-    json_t *there = items_by_name(answer.json);
+    json_t *there = items_by_name(response.json);
     ck_assert(json_equal(known, there));
     json_decref(there);
     json_decref(known);

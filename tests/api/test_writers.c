@@ -20,14 +20,14 @@ static void teardown(void)
 static void create_claim(const char *name, const char *mode)
 {
     char body[512];
-    struct answer answer;
+    struct response response;
     (void)snprintf(
         body, sizeof(body),
         "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{\"name\":\"%s\"},"
         "\"spec\":{\"accessModes\":[\"%s\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}}}",
         name, mode);
-    EXPECT(&rig, "POST", CLAIMS, body, 201, &answer);
-    answer_free(&answer);
+    EXPECT(&rig, "POST", CLAIMS, body, 201, &response);
+    response_free(&response);
 }
 
 static const struct {
@@ -53,7 +53,7 @@ static const struct {
 START_TEST(a_rolling_update_with_two_writers_is_warned_of)
 {
     char body[1024];
-    struct answer answer;
+    struct response response;
     rig_init(&rig);
     create_claim("once", "ReadWriteOnce");
     create_claim("many", "ReadWriteMany");
@@ -66,13 +66,13 @@ START_TEST(a_rolling_update_with_two_writers_is_warned_of)
         "\"spec\":{\"volumes\":[{\"name\":\"v\",%s}],\"containers\":[{\"name\":\"c\",\"image\":\"i:"
         "1\",\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\",\"readOnly\":%s}]}]}}}}",
         updates[_i].spec, updates[_i].volume, updates[_i].read_only ? "true" : "false");
-    EXPECT(&rig, "POST", DEPLOYMENTS, body, 201, &answer);
-    const char *warning = strstr(answer.head, "a rolling update of db");
+    EXPECT(&rig, "POST", DEPLOYMENTS, body, 201, &response);
+    const char *warning = strstr(response.head, "a rolling update of db");
     ck_assert_msg(updates[_i].warning != NULL
                       ? warning != NULL && strstr(warning, updates[_i].warning) != NULL
                       : warning == NULL,
-                  "%s", answer.head);
-    answer_free(&answer);
+                  "%s", response.head);
+    response_free(&response);
 }
 END_TEST
 
@@ -95,13 +95,13 @@ static const struct {
 
 START_TEST(a_node_without_state_serves_no_objects)
 {
-    struct answer answer;
+    struct response response;
     rig_init_joining(&rig);
     rig_turn(&rig, 60000);
     for (size_t i = 0; i < sizeof(early) / sizeof(early[0]); i++) {
-        EXPECT(&rig, early[i].method, early[i].url, NULL, early[i].status, &answer);
-        ck_assert((strstr(answer.head, "Retry-After: 1") != NULL) == (early[i].status == 503));
-        answer_free(&answer);
+        EXPECT(&rig, early[i].method, early[i].url, NULL, early[i].status, &response);
+        ck_assert((strstr(response.head, "Retry-After: 1") != NULL) == (early[i].status == 503));
+        response_free(&response);
     }
 }
 END_TEST

@@ -37,8 +37,8 @@ static void write_deployment(struct store *store, struct instant now, const uint
 {
     struct store_request request = {.verb = STORE_CREATE, .key = KEY};
     struct error error = ERROR_INIT;
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     struct store_change change;
     char text[512];
     (void)snprintf(text, sizeof(text),
@@ -52,13 +52,13 @@ static void write_deployment(struct store *store, struct instant now, const uint
                    "    metadata: {labels: {app: web}}\n"
                    "    spec: {containers: [{name: c, image: i, resources: {requests: {cpu: 1}}}]}",
                    REPLICAS);
-    ASSERT(spec_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0);
+    ASSERT(model_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0);
     request.body =
         (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes};
     memcpy(request.new_uid, uid, sizeof(request.new_uid));
     ASSERT(store_write(store, now, &request, &change, &error) == 0);
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
 }
 
 static double placements_per_s(uint8_t trial)

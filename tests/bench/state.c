@@ -60,7 +60,7 @@ static void step_ended(const struct effects *effects)
 {
     static const enum disk_table tables[] = {
         [EFFECT_TABLE_MEMBER] = DISK_MEMBERS,     [EFFECT_TABLE_OBJECT] = DISK_OBJECTS,
-        [EFFECT_TABLE_HISTORY] = DISK_HISTORY,    [EFFECT_TABLE_CLAIM] = DISK_CLAIMS,
+        [EFFECT_TABLE_HISTORY] = DISK_HISTORY,    [EFFECT_TABLE_ASSIGNMENT] = DISK_ASSIGNMENTS,
         [EFFECT_TABLE_REGISTER] = DISK_REGISTERS, [EFFECT_TABLE_KEYS] = DISK_META,
         [EFFECT_TABLE_META] = DISK_META,
     };
@@ -174,14 +174,14 @@ static void put_claim(struct buf *payload, unsigned i, uint64_t hlc)
                       [13] = (uint8_t)(i >> 16),
                       [14] = (uint8_t)(i >> 8),
                       [15] = (uint8_t)i};
-    struct wire_claim claim = {
+    struct wire_assignment claim = {
         .node = holder->node,
         .node_generation = holder->generation,
         .seq = i + 1,
         .slot = {.ordinal = i % REPLICAS},
         .object_generation = hlc,
         .template_hash = hash64_pair(workload, 5),
-        .state = WIRE_CLAIM_STATE_RUNNING,
+        .state = WIRE_ASSIGNMENT_STATE_RUNNING,
         .ready = true,
         .created_wall_ms = WALL_0 + i,
         .ready_wall_ms = WALL_0 + i + 1200,
@@ -195,7 +195,7 @@ static void put_claim(struct buf *payload, unsigned i, uint64_t hlc)
     };
     uid_of(workload, claim.slot.workload_uid);
     uid_of(i + 2000000, claim.pod_uid);
-    wire_put_claim(payload, &claim);
+    wire_put_assignment(payload, &claim);
 }
 
 static void fill_objects(void)
@@ -229,7 +229,7 @@ static void introduce(void)
     struct effects effects;
     effects_init(&effects);
     for (unsigned i = 0; i < MEMBERS_COUNT; i++) {
-        struct brain_config *config = MEM_NEW(struct brain_config);
+        struct core_config *config = MEM_NEW(struct core_config);
         struct instant now = cluster_now(&c, 0);
         char name[16];
         snprintf(name, sizeof(name), "member-%u", i);
@@ -241,12 +241,12 @@ static void introduce(void)
         config->self.address.port = 7600;
         config->self.capacity =
             (struct wire_resources){.cpu_milli = 64000, .memory_bytes = 1 << 30, .pods = 4096};
-        struct brain *brain = brain_new(config, now);
-        brain_step(brain, now, &(struct event){.kind = EVENT_START}, &effects);
+        struct core *core = core_new(config, now);
+        core_step(core, now, &(struct event){.kind = EVENT_START}, &effects);
         effects_clear(&effects);
-        struct brain_introduction introduction = brain_introduction(brain);
-        brain_introduce(c.peers[0].brain, now, &introduction);
-        brain_free(brain);
+        struct core_introduction introduction = core_introduction(core);
+        core_introduce(c.peers[0].core, now, &introduction);
+        core_free(core);
         mem_free(config);
         members[i].name = text("");
     }
@@ -257,9 +257,9 @@ static void introduce(void)
 
 static bool agree(void)
 {
-    struct brain_stats here, there;
-    brain_stats(c.peers[0].brain, &here);
-    brain_stats(c.peers[1].brain, &there);
+    struct core_stats here, there;
+    core_stats(c.peers[0].core, &here);
+    core_stats(c.peers[1].core, &there);
     return here.digest_root == there.digest_root;
 }
 

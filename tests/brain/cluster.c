@@ -43,15 +43,15 @@ static void send(struct cluster *cluster, size_t from, const struct effect *effe
     };
 }
 
-static void note_answer(struct cluster *cluster, const struct effect *effect)
+static void note_response(struct cluster *cluster, const struct effect *effect)
 {
-    if (effect->request >= sizeof(cluster->answers) / sizeof(cluster->answers[0]))
+    if (effect->request >= sizeof(cluster->responses) / sizeof(cluster->responses[0]))
         return;
-    struct answer *answer = &cluster->answers[effect->request];
-    ck_assert_uint_eq(answer->request, 0); /* exactly once */
-    answer->request = effect->request;
-    answer->code = effect->code;
-    (void)snprintf(answer->text, sizeof(answer->text), "%s", (const char *)effect->text.data);
+    struct response *response = &cluster->responses[effect->request];
+    ck_assert_uint_eq(response->request, 0); /* exactly once */
+    response->request = effect->request;
+    response->code = effect->code;
+    (void)snprintf(response->text, sizeof(response->text), "%s", (const char *)effect->text.data);
 }
 
 static void persist(struct cluster *cluster, struct peer *peer)
@@ -85,10 +85,10 @@ static void tell_pods(struct cluster *cluster, size_t index)
             i++;
             continue;
         }
-        struct event event = {
-            .kind = EVENT_POD_STATUS,
-            .pod = {.state = pod.stopped ? WIRE_CLAIM_STATE_RELEASED : WIRE_CLAIM_STATE_RUNNING,
-                    .ready = !pod.stopped}};
+        struct event event = {.kind = EVENT_POD_STATUS,
+                              .pod = {.state = pod.stopped ? WIRE_ASSIGNMENT_STATE_RELEASED
+                                                           : WIRE_ASSIGNMENT_STATE_RUNNING,
+                                      .ready = !pod.stopped}};
         memcpy(event.pod.pod_uid, pod.uid, sizeof(pod.uid));
         if (pod.stopped)
             peer->pods[i] = peer->pods[--peer->pods_count];
@@ -107,7 +107,7 @@ void cluster_step(struct cluster *cluster, size_t index, const struct event *eve
     peer->woken_ms = cluster->now_ms;
     if (watched)
         cluster->step_begins();
-    brain_step(peer->brain, cluster_now(cluster, index), event, &cluster->effects);
+    core_step(peer->core, cluster_now(cluster, index), event, &cluster->effects);
     if (watched)
         cluster->step_ended(&cluster->effects);
     for (size_t i = 0; i < cluster->effects.count; i++) {
@@ -115,7 +115,7 @@ void cluster_step(struct cluster *cluster, size_t index, const struct event *eve
         if (effect->kind == EFFECT_DATAGRAM || effect->kind == EFFECT_STREAM)
             send(cluster, index, effect, effect->kind == EFFECT_STREAM);
         else if (effect->kind == EFFECT_REPLY)
-            note_answer(cluster, effect);
+            note_response(cluster, effect);
         else if (effect->kind == EFFECT_FATAL)
             ck_abort_msg("%s", (const char *)effect->text.data);
         if (cluster->pods_run)
@@ -160,10 +160,10 @@ static void restore(const struct peer *peer)
     struct error error = ERROR_INIT;
     wire_object_encode(&object, &record);
     if (peer->has_object)
-        ASSERT(brain_restore(peer->brain, EFFECT_TABLE_OBJECT, object.key,
-                             (struct bytes){record.data, record.size_bytes}, &error) == 0);
+        ASSERT(core_restore(peer->core, EFFECT_TABLE_OBJECT, object.key,
+                            (struct bytes){record.data, record.size_bytes}, &error) == 0);
     if (peer->unsynchronized)
-        ASSERT(brain_restore(peer->brain, EFFECT_TABLE_META, mark, mark, &error) == 0);
+        ASSERT(core_restore(peer->core, EFFECT_TABLE_META, mark, mark, &error) == 0);
     buf_fini(&record);
 }
 
@@ -171,7 +171,7 @@ void cluster_start(struct cluster *cluster, size_t index)
 {
     static const char *const names[] = {"p0", "p1", "p2", "p3", "p4", "p5", "p6", "p7"};
     struct peer *peer = &cluster->peers[index];
-    struct brain_config *config = MEM_NEW(struct brain_config);
+    struct core_config *config = MEM_NEW(struct core_config);
     struct address address = address_of(index);
     config->self.node = peer->node;
     config->self.generation = 1000 + cluster->now_ms;
@@ -186,31 +186,31 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->profile = cluster->profile;
     config->joining = index != 0;
     for (size_t i = 0; i < cluster->peers_count; i++)
-        if (i != index && (index != 0 || cluster->peers[i].brain != NULL))
+        if (i != index && (index != 0 || cluster->peers[i].core != NULL))
             config->seeds[config->seeds_count++] = address_of(i);
-    peer->brain = brain_new(config, cluster_now(cluster, index));
+    peer->core = core_new(config, cluster_now(cluster, index));
     mem_free(config);
     peer->written = peer->persisted = peer->persisted_due_ms = 0;
     restore(peer);
     if (peer->culprit.key[0] != '\0')
-        brain_restore_culprit(peer->brain, &peer->culprit);
+        core_restore_culprit(peer->core, &peer->culprit);
     cluster_step(cluster, index, &(struct event){.kind = EVENT_START});
     cluster_step(cluster, index, &(struct event){.kind = EVENT_ADOPTION_DONE});
 }
 
 void cluster_kill(struct cluster *cluster, size_t peer)
 {
-    brain_free(cluster->peers[peer].brain);
-    cluster->peers[peer].brain = NULL;
+    core_free(cluster->peers[peer].core);
+    cluster->peers[peer].core = NULL;
     cluster->peers[peer].pods_count = 0;
 }
 
 void cluster_fini(struct cluster *cluster)
 {
     for (size_t i = 0; i < cluster->peers_count; i++) {
-        if (cluster->peers[i].brain != NULL)
-            brain_validate(cluster->peers[i].brain);
-        brain_free(cluster->peers[i].brain);
+        if (cluster->peers[i].core != NULL)
+            core_validate(cluster->peers[i].core);
+        core_free(cluster->peers[i].core);
     }
     for (size_t i = 0; i < cluster->packets_count; i++)
         mem_free(cluster->packets[i].data);
@@ -231,7 +231,7 @@ static void deliver(struct cluster *cluster)
             continue;
         }
         struct address address = address_of(packet.from);
-        if (cluster->peers[packet.to].brain != NULL && !cluster->cut[packet.from][packet.to])
+        if (cluster->peers[packet.to].core != NULL && !cluster->cut[packet.from][packet.to])
             cluster_step(cluster, packet.to,
                          &(struct event){.kind = packet.stream ? EVENT_STREAM : EVENT_DATAGRAM,
                                          .node = cluster->peers[packet.from].node,
@@ -249,7 +249,7 @@ static void tick(struct cluster *cluster)
     deliver(cluster);
     for (size_t i = 0; i < cluster->peers_count; i++) {
         struct peer *peer = &cluster->peers[i];
-        if (peer->brain == NULL)
+        if (peer->core == NULL)
             continue;
         persist(cluster, peer);
         tell_pods(cluster, i);
@@ -259,7 +259,7 @@ static void tick(struct cluster *cluster)
             cluster_step(cluster, i,
                          &(struct event){.kind = EVENT_PERSISTED, .sequence = peer->persisted});
         }
-        if (brain_deadline(peer->brain) <= cluster->now_ms)
+        if (core_deadline(peer->core) <= cluster->now_ms)
             cluster_step(cluster, i, &(struct event){.kind = EVENT_TIMER});
     }
 }
@@ -274,16 +274,16 @@ void cluster_run(struct cluster *cluster, uint64_t duration_ms)
 
 static bool agrees(const struct cluster *cluster)
 {
-    struct brain_stats first;
+    struct core_stats first;
     bool any = false;
     size_t running = 0;
     for (size_t i = 0; i < cluster->peers_count; i++)
-        running += cluster->peers[i].brain != NULL;
+        running += cluster->peers[i].core != NULL;
     for (size_t i = 0; i < cluster->peers_count; i++) {
-        struct brain_stats stats;
-        if (cluster->peers[i].brain == NULL)
+        struct core_stats stats;
+        if (cluster->peers[i].core == NULL)
             continue;
-        brain_stats(cluster->peers[i].brain, &stats);
+        core_stats(cluster->peers[i].core, &stats);
         if (stats.members_alive != running || (any && stats.digest_root != first.digest_root))
             return false;
         first = stats;
@@ -310,8 +310,8 @@ void cluster_cut(struct cluster *cluster, size_t a, size_t b, bool cut)
 
 /* ---- users */
 
-uint64_t cluster_write(struct cluster *cluster, size_t peer, enum brain_verb verb, const char *key,
-                       const char *body, enum brain_ack ack, uint32_t ack_timeout_ms)
+uint64_t cluster_write(struct cluster *cluster, size_t peer, enum core_verb verb, const char *key,
+                       const char *body, enum core_ack ack, uint32_t ack_timeout_ms)
 {
     struct event event = {
         .kind = EVENT_REQUEST,
@@ -327,14 +327,14 @@ uint64_t cluster_write(struct cluster *cluster, size_t peer, enum brain_verb ver
     return request;
 }
 
-const struct answer *cluster_answer(const struct cluster *cluster, uint64_t request)
+const struct response *cluster_response(const struct cluster *cluster, uint64_t request)
 {
-    const struct answer *answer = &cluster->answers[request];
-    return answer->request != 0 ? answer : NULL;
+    const struct response *response = &cluster->responses[request];
+    return response->request != 0 ? response : NULL;
 }
 
 bool cluster_has(const struct cluster *cluster, size_t peer, const char *key)
 {
-    struct brain_object object;
-    return brain_object(cluster->peers[peer].brain, key, &object);
+    struct core_object object;
+    return core_object(cluster->peers[peer].core, key, &object);
 }

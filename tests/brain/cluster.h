@@ -30,7 +30,7 @@ struct running_pod {
 };
 
 struct peer {
-    struct brain *brain; /* NULL: it does not run */
+    struct core *core; /* NULL: it does not run */
     uint64_t node;
     int64_t wall_ahead_ms;
     bool disk_stuck;
@@ -48,7 +48,7 @@ struct peer {
     uint64_t wakes, woken_ms; /* milliseconds in which it was stepped; the last */
 };
 
-struct answer {
+struct response {
     uint64_t request; /* 0: none yet */
     enum error_code code;
     char text[512];
@@ -61,10 +61,10 @@ struct cluster {
     bool cut[PEERS_MAX][PEERS_MAX]; /* [from][to] */
     struct packet *packets;
     size_t packets_count, packets_capacity;
-    enum brain_profile profile; /* of the next start */
-    bool pods_run;              /* each pod is Ready a millisecond after its start */
+    enum core_profile profile; /* of the next start */
+    bool pods_run;             /* each pod is Ready a millisecond after its start */
     uint64_t requests;
-    struct answer answers[64]; /* by request */
+    struct response responses[64]; /* by request */
     struct effects effects;
     /* Told of each step of one peer, before and after; NULL: nobody. */
     size_t watched;
@@ -88,9 +88,9 @@ struct instant cluster_now(const struct cluster *cluster, size_t peer);
 void cluster_step(struct cluster *cluster, size_t peer, const struct event *event);
 
 /* Returns the request's number; its answer appears in `answers`. */
-uint64_t cluster_write(struct cluster *cluster, size_t peer, enum brain_verb verb, const char *key,
-                       const char *body, enum brain_ack ack, uint32_t ack_timeout_ms);
-const struct answer *cluster_answer(const struct cluster *cluster, uint64_t request);
+uint64_t cluster_write(struct cluster *cluster, size_t peer, enum core_verb verb, const char *key,
+                       const char *body, enum core_ack ack, uint32_t ack_timeout_ms);
+const struct response *cluster_response(const struct cluster *cluster, uint64_t request);
 bool cluster_has(const struct cluster *cluster, size_t peer, const char *key);
 
 #endif

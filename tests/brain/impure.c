@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <time.h>
 
-int impure_answer(void);
+int impure_response(void);
 
 int impure_calls_count;
 static long long impure_started;
 
-int impure_answer(void)
+int impure_response(void)
 {
     if (impure_started == 0)
         impure_started = (long long)time(NULL);

@@ -26,16 +26,17 @@ static void end(void)
     cluster_fini(&c);
 }
 
-static uint64_t apply(enum brain_ack ack)
+static uint64_t apply(enum core_ack ack)
 {
-    return cluster_write(&c, 0, BRAIN_APPLY, KEY, BODY, ack, 0);
+    return cluster_write(&c, 0, CORE_APPLY, KEY, BODY, ack, 0);
 }
 
-static void expect_answer(uint64_t request, enum error_code code)
+static void expect_response(uint64_t request, enum error_code code)
 {
-    const struct answer *answer = cluster_answer(&c, request);
-    ck_assert_ptr_nonnull(answer);
-    ck_assert_msg(answer->code == code, "%s: %s", error_code_name(answer->code), answer->text);
+    const struct response *response = cluster_response(&c, request);
+    ck_assert_ptr_nonnull(response);
+    ck_assert_msg(response->code == code, "%s: %s", error_code_name(response->code),
+                  response->text);
 }
 
 START_TEST(local_waits_for_the_own_disk_only)
@@ -43,10 +44,10 @@ START_TEST(local_waits_for_the_own_disk_only)
     start(3);
     for (size_t i = 1; i < 3; i++)
         c.peers[i].disk_stuck = true;
-    uint64_t request = apply(BRAIN_ACK_LOCAL);
-    ck_assert_ptr_null(cluster_answer(&c, request));
+    uint64_t request = apply(CORE_ACK_LOCAL);
+    ck_assert_ptr_null(cluster_response(&c, request));
     cluster_run(&c, 5);
-    expect_answer(request, ERROR_NONE);
+    expect_response(request, ERROR_NONE);
 }
 END_TEST
 
@@ -56,28 +57,28 @@ START_TEST(majority_waits_for_disks_not_for_messages)
     start(5);
     for (size_t i = 1; i < 5; i++)
         c.peers[i].disk_stuck = true;
-    uint64_t request = apply(BRAIN_ACK_MAJORITY);
+    uint64_t request = apply(CORE_ACK_MAJORITY);
     cluster_run(&c, 2000);
     ck_assert(cluster_has(&c, 4, KEY)); /* all know it */
-    ck_assert_ptr_null(cluster_answer(&c, request));
+    ck_assert_ptr_null(cluster_response(&c, request));
     c.peers[1].disk_stuck = false;
     cluster_run(&c, 2000);
-    ck_assert_ptr_null(cluster_answer(&c, request)); /* 2 of 5 */
+    ck_assert_ptr_null(cluster_response(&c, request)); /* 2 of 5 */
     c.peers[4].disk_stuck = false;
     cluster_run(&c, 1100);
-    expect_answer(request, ERROR_NONE);
+    expect_response(request, ERROR_NONE);
 }
 END_TEST
 
 START_TEST(majority_takes_milliseconds_when_all_is_well)
 {
     start(5);
-    uint64_t request = apply(BRAIN_ACK_MAJORITY);
+    uint64_t request = apply(CORE_ACK_MAJORITY);
     cluster_run(&c, 10);
-    expect_answer(request, ERROR_NONE);
-    request = cluster_write(&c, 2, BRAIN_DELETE, KEY, "", BRAIN_ACK_ALL, 0);
+    expect_response(request, ERROR_NONE);
+    request = cluster_write(&c, 2, CORE_DELETE, KEY, "", CORE_ACK_ALL, 0);
     cluster_run(&c, 10);
-    expect_answer(request, ERROR_NONE);
+    expect_response(request, ERROR_NONE);
 }
 END_TEST
 
@@ -86,13 +87,13 @@ START_TEST(a_stuck_disk_of_our_own_does_not_count)
 {
     start(3);
     c.peers[0].disk_stuck = true;
-    uint64_t request = apply(BRAIN_ACK_MAJORITY);
+    uint64_t request = apply(CORE_ACK_MAJORITY);
     cluster_run(&c, 20);
-    expect_answer(request, ERROR_NONE); /* the other two are a majority of three */
+    expect_response(request, ERROR_NONE); /* the other two are a majority of three */
     c.peers[1].disk_stuck = true;
-    request = cluster_write(&c, 0, BRAIN_APPLY, KEY, "{}", BRAIN_ACK_MAJORITY, 0);
+    request = cluster_write(&c, 0, CORE_APPLY, KEY, "{}", CORE_ACK_MAJORITY, 0);
     cluster_run(&c, 2000);
-    ck_assert_ptr_null(cluster_answer(&c, request));
+    ck_assert_ptr_null(cluster_response(&c, request));
 }
 END_TEST
 
@@ -103,20 +104,20 @@ START_TEST(the_dead_are_counted)
     for (size_t i = 2; i < 5; i++)
         cluster_kill(&c, i);
     cluster_run(&c, 60000); /* long dead, and no guard holds any more */
-    uint64_t request = apply(BRAIN_ACK_MAJORITY);
+    uint64_t request = apply(CORE_ACK_MAJORITY);
     cluster_run(&c, 9900);
-    ck_assert_ptr_null(cluster_answer(&c, request));
+    ck_assert_ptr_null(cluster_response(&c, request));
     cluster_run(&c, 200);
-    expect_answer(request, ERROR_TIMEOUT);
-    const char *text = cluster_answer(&c, request)->text;
+    expect_response(request, ERROR_TIMEOUT);
+    const char *text = cluster_response(&c, request)->text;
     ck_assert_msg(strstr(text, "stored on 2 of 5") != NULL, "%s", text);
     ck_assert(cluster_has(&c, 1, KEY)); /* it stands all the same */
-    request = apply(BRAIN_ACK_ALL);     /* all is not less than a majority */
+    request = apply(CORE_ACK_ALL);      /* all is not less than a majority */
     cluster_run(&c, 11000);
-    expect_answer(request, ERROR_TIMEOUT);
-    request = apply(BRAIN_ACK_LOCAL);
+    expect_response(request, ERROR_TIMEOUT);
+    request = apply(CORE_ACK_LOCAL);
     cluster_run(&c, 5);
-    expect_answer(request, ERROR_NONE);
+    expect_response(request, ERROR_NONE);
 }
 END_TEST
 
@@ -127,13 +128,13 @@ START_TEST(who_left_is_not_counted)
         cluster_step(&c, i,
                      &(struct event){
                          .kind = EVENT_REQUEST,
-                         .request = {.verb = BRAIN_LEAVE, .ack_timeout_ms = 10000, .id = 60 + i}});
+                         .request = {.verb = CORE_LEAVE, .ack_timeout_ms = 10000, .id = 60 + i}});
         cluster_run(&c, 10000);
         cluster_kill(&c, i);
     }
-    uint64_t request = apply(BRAIN_ACK_ALL);
+    uint64_t request = apply(CORE_ACK_ALL);
     cluster_run(&c, 20);
-    expect_answer(request, ERROR_NONE);
+    expect_response(request, ERROR_NONE);
 }
 END_TEST
 
@@ -145,17 +146,17 @@ START_TEST(no_majority_on_either_side_of_an_even_split)
         for (size_t k = 2; k < 4; k++)
             cluster_cut(&c, i, k, true);
     cluster_run(&c, 60000);
-    uint64_t left = cluster_write(&c, 0, BRAIN_APPLY, KEY, BODY, BRAIN_ACK_MAJORITY, 20000);
-    uint64_t right = cluster_write(&c, 3, BRAIN_APPLY, KEY, "{}", BRAIN_ACK_MAJORITY, 20000);
+    uint64_t left = cluster_write(&c, 0, CORE_APPLY, KEY, BODY, CORE_ACK_MAJORITY, 20000);
+    uint64_t right = cluster_write(&c, 3, CORE_APPLY, KEY, "{}", CORE_ACK_MAJORITY, 20000);
     cluster_run(&c, 10000);
-    ck_assert_ptr_null(cluster_answer(&c, left));
-    ck_assert_ptr_null(cluster_answer(&c, right));
+    ck_assert_ptr_null(cluster_response(&c, left));
+    ck_assert_ptr_null(cluster_response(&c, right));
     for (size_t i = 0; i < 2; i++)
         for (size_t k = 2; k < 4; k++)
             cluster_cut(&c, i, k, false);
     cluster_run(&c, 10100); /* both meet: asked again, both confirmed; the loser is in history */
-    expect_answer(left, ERROR_NONE);
-    expect_answer(right, ERROR_NONE);
+    expect_response(left, ERROR_NONE);
+    expect_response(right, ERROR_NONE);
 }
 END_TEST
 
@@ -165,13 +166,13 @@ START_TEST(what_was_lost_is_asked_again)
     start(3);
     for (size_t i = 1; i < 3; i++)
         cluster_cut(&c, 0, i, true);
-    uint64_t request = apply(BRAIN_ACK_MAJORITY);
+    uint64_t request = apply(CORE_ACK_MAJORITY);
     cluster_run(&c, 300);
-    ck_assert_ptr_null(cluster_answer(&c, request));
+    ck_assert_ptr_null(cluster_response(&c, request));
     for (size_t i = 1; i < 3; i++)
         cluster_cut(&c, 0, i, false);
     cluster_run(&c, 1100);
-    expect_answer(request, ERROR_NONE);
+    expect_response(request, ERROR_NONE);
 }
 END_TEST
 
@@ -179,15 +180,15 @@ START_TEST(all_waits_for_each_living_member)
 {
     start(4);
     c.peers[3].disk_stuck = true;
-    uint64_t majority = apply(BRAIN_ACK_MAJORITY);
+    uint64_t majority = apply(CORE_ACK_MAJORITY);
     uint64_t all =
-        apply(BRAIN_ACK_ALL); /* the same body: nothing is written, yet it is waited for */
+        apply(CORE_ACK_ALL); /* the same body: nothing is written, yet it is waited for */
     cluster_run(&c, 1000);
-    expect_answer(majority, ERROR_NONE);
-    ck_assert_ptr_null(cluster_answer(&c, all));
+    expect_response(majority, ERROR_NONE);
+    ck_assert_ptr_null(cluster_response(&c, all));
     c.peers[3].disk_stuck = false;
     cluster_run(&c, 1100);
-    expect_answer(all, ERROR_NONE);
+    expect_response(all, ERROR_NONE);
 }
 END_TEST
 
@@ -197,9 +198,9 @@ START_TEST(large_records_go_by_stream)
     static char body[20001];
     memset(body, 'x', sizeof(body) - 1);
     start(5);
-    uint64_t request = cluster_write(&c, 0, BRAIN_APPLY, KEY, body, BRAIN_ACK_ALL, 0);
+    uint64_t request = cluster_write(&c, 0, CORE_APPLY, KEY, body, CORE_ACK_ALL, 0);
     cluster_run(&c, 50);
-    expect_answer(request, ERROR_NONE);
+    expect_response(request, ERROR_NONE);
 }
 END_TEST
 
@@ -214,20 +215,20 @@ START_TEST(who_has_met_nobody_yet_is_no_majority)
     for (size_t i = 3; i-- > 0;)  /* the last one has the others for seeds */
         cluster_start(&c, i);
     cluster_run(&c, 2000);
-    uint64_t early = cluster_write(&c, 0, BRAIN_APPLY, KEY, BODY, BRAIN_ACK_MAJORITY, 1000);
-    uint64_t all = cluster_write(&c, 0, BRAIN_APPLY, KEY, "{}", BRAIN_ACK_ALL, 1000);
-    uint64_t local = cluster_write(&c, 0, BRAIN_APPLY, KEY, BODY, BRAIN_ACK_LOCAL, 1000);
+    uint64_t early = cluster_write(&c, 0, CORE_APPLY, KEY, BODY, CORE_ACK_MAJORITY, 1000);
+    uint64_t all = cluster_write(&c, 0, CORE_APPLY, KEY, "{}", CORE_ACK_ALL, 1000);
+    uint64_t local = cluster_write(&c, 0, CORE_APPLY, KEY, BODY, CORE_ACK_LOCAL, 1000);
     cluster_run(&c, 2000);
-    expect_answer(early, ERROR_TIMEOUT);
-    expect_answer(all, ERROR_TIMEOUT);
-    expect_answer(local, ERROR_NONE);
-    ck_assert_ptr_nonnull(strstr(cluster_answer(&c, early)->text, "has not joined the cluster"));
+    expect_response(early, ERROR_TIMEOUT);
+    expect_response(all, ERROR_TIMEOUT);
+    expect_response(local, ERROR_NONE);
+    ck_assert_ptr_nonnull(strstr(cluster_response(&c, early)->text, "has not joined the cluster"));
     for (size_t i = 1; i < 3; i++)
         cluster_cut(&c, 0, i, false);
     (void)cluster_agree(&c, 20000);
-    uint64_t late = cluster_write(&c, 0, BRAIN_APPLY, KEY, "{}", BRAIN_ACK_MAJORITY, 5000);
+    uint64_t late = cluster_write(&c, 0, CORE_APPLY, KEY, "{}", CORE_ACK_MAJORITY, 5000);
     cluster_run(&c, 5000);
-    expect_answer(late, ERROR_NONE);
+    expect_response(late, ERROR_NONE);
 }
 END_TEST
 
@@ -247,7 +248,7 @@ static void counts_for(size_t peer, uint32_t known)
             message.type != WIRE_MESSAGE_STORED)
             continue;
         struct buf changed = BUF_INIT;
-        message.as.stored.known = known;
+        message.as.stored.known_members = known;
         wire_put_stored(&changed, &message.as.stored);
         mem_free(packet->data);
         packet->data = changed.data;
@@ -270,15 +271,15 @@ START_TEST(whoever_knows_of_more_members_does_not_make_a_majority_of_fewer)
 {
     start(3);
     cluster_cut(&c, 0, 2, true);
-    uint64_t request = apply(BRAIN_ACK_MAJORITY);
+    uint64_t request = apply(CORE_ACK_MAJORITY);
     run_while_it_counts(1, 4, 1900);
-    ck_assert_ptr_null(cluster_answer(&c, request));
+    ck_assert_ptr_null(cluster_response(&c, request));
     cluster_run(&c, 1100);
-    expect_answer(request, ERROR_NONE);
-    request = cluster_write(&c, 0, BRAIN_APPLY, KEY, "{}", BRAIN_ACK_MAJORITY, 1000);
+    expect_response(request, ERROR_NONE);
+    request = cluster_write(&c, 0, CORE_APPLY, KEY, "{}", CORE_ACK_MAJORITY, 1000);
     run_while_it_counts(1, 4, 1100);
-    expect_answer(request, ERROR_TIMEOUT);
-    ck_assert_ptr_nonnull(strstr(cluster_answer(&c, request)->text, "know more members"));
+    expect_response(request, ERROR_TIMEOUT);
+    ck_assert_ptr_nonnull(strstr(cluster_response(&c, request)->text, "know more members"));
 }
 END_TEST
 
@@ -287,19 +288,19 @@ START_TEST(one_that_lies_about_its_count_voids_its_own_word_only)
 {
     start(5);
     cluster_kill(&c, 4);
-    uint64_t request = apply(BRAIN_ACK_MAJORITY);
+    uint64_t request = apply(CORE_ACK_MAJORITY);
     run_while_it_counts(1, UINT32_MAX, 100);
-    expect_answer(request, ERROR_NONE);
+    expect_response(request, ERROR_NONE);
 }
 END_TEST
 
 START_TEST(a_lone_member_is_its_own_majority)
 {
     start(1);
-    uint64_t request = apply(BRAIN_ACK_ALL);
-    ck_assert_ptr_null(cluster_answer(&c, request));
+    uint64_t request = apply(CORE_ACK_ALL);
+    ck_assert_ptr_null(cluster_response(&c, request));
     cluster_run(&c, 5);
-    expect_answer(request, ERROR_NONE);
+    expect_response(request, ERROR_NONE);
 }
 END_TEST
 

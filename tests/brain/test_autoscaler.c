@@ -26,8 +26,8 @@ static void put(const char *key, const char *text)
     size_t size_bytes = 0;
     json_t *json = json_loads(text, 0, NULL);
     ck_assert_ptr_nonnull(json);
-    ck_assert_msg(spec_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, key, body, BRAIN_ACK_LOCAL, 0);
+    ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
+    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 50);
     mem_free(body);
     json_decref(json);
@@ -87,7 +87,7 @@ static size_t pods_count(void)
 {
     size_t count = 0;
     for (size_t i = 0; i < 3; i++)
-        count += c.peers[i].brain != NULL ? c.peers[i].pods_count : 0;
+        count += c.peers[i].core != NULL ? c.peers[i].pods_count : 0;
     return count;
 }
 
@@ -97,22 +97,22 @@ static void meter(void)
     size_t count = pods_count();
     for (size_t i = 0; i < 3; i++) {
         const struct peer *peer = &c.peers[i];
-        struct wire_pod_use uses[RUNNING_PODS_MAX];
+        struct wire_pod_usage uses[RUNNING_PODS_MAX];
         for (size_t pod = 0; pod < peer->pods_count; pod++) {
-            uses[pod] = (struct wire_pod_use){.cpu_milli = load_milli / (uint32_t)count,
-                                              .memory_kib = 1024};
+            uses[pod] = (struct wire_pod_usage){.cpu_milli = load_milli / (uint32_t)count,
+                                                .memory_kib = 1024};
             memcpy(uses[pod].pod_uid, peer->pods[pod].uid, sizeof(uses[pod].pod_uid));
         }
         struct wire_request_rate rate = {.requests_milli = requests_milli};
-        struct brain_object ingress;
-        bool counts = peer->brain != NULL && brain_object(peer->brain, INGRESS, &ingress);
+        struct core_object ingress;
+        bool counts = peer->core != NULL && core_object(peer->core, INGRESS, &ingress);
         if (counts)
             memcpy(rate.object_uid, ingress.uid, sizeof(rate.object_uid));
-        const struct wire_usage usage = {.uses = uses,
-                                         .uses_count = peer->pods_count,
+        const struct wire_usage usage = {.usages = uses,
+                                         .usages_count = peer->pods_count,
                                          .rates = &rate,
                                          .rates_count = counts ? 1 : 0};
-        if (peer->brain != NULL && usage.uses_count + usage.rates_count > 0)
+        if (peer->core != NULL && usage.usages_count + usage.rates_count > 0)
             cluster_step(&c, i, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
     }
 }
@@ -195,7 +195,7 @@ START_TEST(who_scales_to_none_gets_none)
     put_deployment(1); /* the decision of before counts again */
     (void)run(290, 6);
     ck_assert_uint_eq(pods_count(), 6);
-    (void)cluster_write(&c, 1, BRAIN_DELETE, AUTOSCALER, "", BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 1, CORE_DELETE, AUTOSCALER, "", CORE_ACK_LOCAL, 0);
     (void)run(290, 2);
     ck_assert(!cluster_has(&c, 2, DECISION)); /* and the user's own count is left */
     ck_assert_uint_eq(pods_count(), 1);

@@ -7,29 +7,29 @@
 
 #define SOON_MS 3000
 
-static struct brain_member member_of(const struct town *town, size_t observer, size_t subject)
+static struct core_member member_of(const struct town *town, size_t observer, size_t subject)
 {
-    struct brain_member member = {.node = 0};
-    ck_assert(brain_member(town->houses[observer].brain, town->houses[subject].node, &member));
+    struct core_member member = {.node = 0};
+    ck_assert(core_member(town->houses[observer].core, town->houses[subject].node, &member));
     return member;
 }
 
 static void assert_out(const struct town *town, size_t banned)
 {
     for (size_t i = 0; i < town->count; i++) {
-        if (i == banned || town->houses[i].brain == NULL)
+        if (i == banned || town->houses[i].core == NULL)
             continue;
-        struct brain_member member = member_of(town, i, banned);
+        struct core_member member = member_of(town, i, banned);
         ck_assert(member.banned);
-        ck_assert_int_eq(member.status, BRAIN_MEMBER_LEFT);
+        ck_assert_int_eq(member.status, CORE_MEMBER_LEFT);
         ck_assert(member.evictable);
     }
 }
 
-static struct brain_stats stats_of(const struct town *town, size_t house)
+static struct core_stats stats_of(const struct town *town, size_t house)
 {
-    struct brain_stats stats;
-    brain_stats(town->houses[house].brain, &stats);
+    struct core_stats stats;
+    core_stats(town->houses[house].core, &stats);
     return stats;
 }
 
@@ -41,10 +41,10 @@ START_TEST(test_a_banned_node_is_out_on_all_members)
     town_run(town, SOON_MS);
     assert_out(town, 4);
     /* It goes on sending, and is not heard. */
-    uint64_t before = stats_of(town, 1).banned_refused;
+    uint64_t before = stats_of(town, 1).banned_rejected;
     town_run(town, 20000);
     assert_out(town, 4);
-    ck_assert_uint_gt(stats_of(town, 1).banned_refused, before);
+    ck_assert_uint_gt(stats_of(town, 1).banned_rejected, before);
     ck_assert(town_wait_agreed(town, 1) == false); /* it holds the others dead */
     for (size_t i = 1; i < 4; i++)
         ck_assert_uint_eq(stats_of(town, i).members_hash, stats_of(town, 0).members_hash);
@@ -64,12 +64,13 @@ START_TEST(test_a_ban_survives_restarts_of_both)
     town_start(town, 3);
     town_run(town, 15000);
     assert_out(town, 3);
-    ck_assert_int_eq(member_of(town, 2, 0).status, BRAIN_MEMBER_ALIVE);
+    ck_assert_int_eq(member_of(town, 2, 0).status, CORE_MEMBER_ALIVE);
     town_free(town);
 }
 END_TEST
 
-/* What others say of it does not count either. Fails without: bans_void in take() (receive.c). */
+/* What others say of it does not count either. Fails without: bans_should_drop in take()
+ * (receive.c). */
 START_TEST(test_records_of_a_banned_node_are_void_whoever_brings_them)
 {
     struct town *town = town_new(3, 13);
@@ -88,9 +89,9 @@ START_TEST(test_records_of_a_banned_node_are_void_whoever_brings_them)
         .address = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2}, .port = 7600},
         .payload = {payload.data, payload.size_bytes},
         .key_id = FIRST_KEY};
-    uint64_t before = stats_of(town, 0).banned_refused;
+    uint64_t before = stats_of(town, 0).banned_rejected;
     town_step(town, 0, &event);
-    ck_assert_uint_eq(stats_of(town, 0).banned_refused, before + 2);
+    ck_assert_uint_eq(stats_of(town, 0).banned_rejected, before + 2);
     ck_assert_uint_eq(member_of(town, 0, 2).record->incarnation, record.incarnation - 5);
     town_run(town, SOON_MS);
     assert_out(town, 2);
@@ -135,12 +136,12 @@ END_TEST
 
 START_TEST(test_keys_of_bans_name_a_node_exactly)
 {
-    ck_assert_uint_eq(brain_ban_node("bans.shoal.dev//00000000000000ab"), 0xab);
-    ck_assert_uint_eq(brain_ban_node("bans.shoal.dev//0000000000000ab"), 0);
-    ck_assert_uint_eq(brain_ban_node("bans.shoal.dev//00000000000000AB"), 0);
-    ck_assert_uint_eq(brain_ban_node("bans.shoal.dev//00000000000000abc"), 0);
-    ck_assert_uint_eq(brain_ban_node("bans.shoal.dev//00000000000000a/"), 0);
-    ck_assert_uint_eq(brain_ban_node("pods/default/x"), 0);
+    ck_assert_uint_eq(core_ban_node("bans.shoal.dev//00000000000000ab"), 0xab);
+    ck_assert_uint_eq(core_ban_node("bans.shoal.dev//0000000000000ab"), 0);
+    ck_assert_uint_eq(core_ban_node("bans.shoal.dev//00000000000000AB"), 0);
+    ck_assert_uint_eq(core_ban_node("bans.shoal.dev//00000000000000abc"), 0);
+    ck_assert_uint_eq(core_ban_node("bans.shoal.dev//00000000000000a/"), 0);
+    ck_assert_uint_eq(core_ban_node("pods/default/x"), 0);
 }
 END_TEST
 

@@ -16,15 +16,15 @@ static void teardown(void)
 
 static enum error_code write_at(size_t peer, const char *key)
 {
-    uint64_t request = cluster_write(&c, peer, BRAIN_APPLY, key, BODY, BRAIN_ACK_LOCAL, 0);
+    uint64_t request = cluster_write(&c, peer, CORE_APPLY, key, BODY, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10);
-    return cluster_answer(&c, request)->code;
+    return cluster_response(&c, request)->code;
 }
 
 static size_t problems_of(size_t peer)
 {
-    struct brain_member member;
-    ck_assert(brain_member(c.peers[peer].brain, c.peers[peer].node, &member));
+    struct core_member member;
+    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &member));
     return member.problems_count;
 }
 
@@ -50,7 +50,7 @@ START_TEST(newcomers_wait_for_a_synchronized_peer)
     cluster_run(&c, 40000);
     for (size_t i = 1; i < 3; i++) {
         ck_assert_int_eq(write_at(i, KEY), ERROR_UNAVAILABLE);
-        ck_assert(c.peers[i].unsynchronized && !brain_synced(c.peers[i].brain));
+        ck_assert(c.peers[i].unsynchronized && !core_synced(c.peers[i].core));
         ck_assert_uint_eq(problems_of(i), 1);
     }
     cluster_cut(&c, 0, 1, false); /* peer 2 gets the state from peer 1 */
@@ -66,15 +66,15 @@ END_TEST
 START_TEST(constant_writes_do_not_keep_a_newcomer_waiting)
 {
     cluster_cut(&c, 0, 1, false);
-    for (int i = 0; i < 30000 && !brain_has_synchronized(c.peers[1].brain); i++) {
+    for (int i = 0; i < 30000 && !core_has_synchronized(c.peers[1].core); i++) {
         char body[32];
         (void)snprintf(body, sizeof(body), "{\"data\":{\"a\":\"%d\"}}", i);
         char key[64];
         (void)snprintf(key, sizeof(key), KEY "%d", i % 50);
-        (void)cluster_write(&c, 0, BRAIN_APPLY, key, body, BRAIN_ACK_LOCAL, 0);
+        (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
         cluster_run(&c, 1);
     }
-    ck_assert(brain_has_synchronized(c.peers[1].brain));
+    ck_assert(core_has_synchronized(c.peers[1].core));
 }
 END_TEST
 

@@ -42,21 +42,21 @@ static void fill(size_t peer, uint32_t objects_count, uint32_t claims_count)
     }
     for (uint32_t i = 0; i < claims_count; i++) {
         static const char workload[] = "deployments.apps/default/web";
-        struct wire_claim claim = {
+        struct wire_assignment claim = {
             .node = 0x9000 + i % 50,
             .node_generation = 5,
             .seq = i + 1,
             .slot = {.ordinal = i},
             .object_generation = hlc,
             .template_hash = 7,
-            .state = WIRE_CLAIM_STATE_RUNNING,
+            .state = WIRE_ASSIGNMENT_STATE_RUNNING,
             .ready = true,
             .created_wall_ms = WALL_0,
             .workload_key = {(const uint8_t *)workload, sizeof(workload) - 1},
             .pod_name = {(const uint8_t *)"web-abcdef-ghijk", 16},
         };
         memcpy(claim.pod_uid, &i, sizeof(i));
-        wire_put_claim(&payload, &claim);
+        wire_put_assignment(&payload, &claim);
         if (payload.size_bytes > 500000)
             flush(peer, &payload);
     }
@@ -94,17 +94,18 @@ START_TEST(a_newcomer_has_everything_soon)
     cluster_start(&c, 1);
     uint64_t took_ms = cluster_agree(&c, 10000);
     ck_assert_msg(took_ms <= 3000, "%llu ms", (unsigned long long)took_ms);
-    struct brain_stats stats;
-    brain_stats(c.peers[1].brain, &stats);
+    struct core_stats stats;
+    core_stats(c.peers[1].core, &stats);
     ck_assert_uint_eq(stats.objects, OBJECTS_COUNT);
-    ck_assert_uint_eq(stats.claims, CLAIMS_COUNT);
+    ck_assert_uint_eq(stats.assignments, CLAIMS_COUNT);
     ck_assert_msg(bytes_sent() - before < 40000000, "%llu bytes",
                   (unsigned long long)(bytes_sent() - before));
 }
 END_TEST
 
 /* Of six peers that have what it lacks, one at a time gives it: 8 MB from that one, and 1 MB from
- * each of the others, which have begun when it is found. Mutation: is_given_by_another says no. */
+ * each of the others, which have begun when it is found. Mutation: has_other_sync_source says no.
+ */
 START_TEST(a_newcomer_is_given_most_things_once)
 {
     start(7);
@@ -189,7 +190,7 @@ static void step_begins(void)
 {
 }
 
-static void note_answer(const struct effects *effects)
+static void note_response(const struct effects *effects)
 {
     for (size_t i = 0; i < effects->count; i++) {
         const struct effect *effect = &effects->items[i];
@@ -231,7 +232,7 @@ static uint64_t put_and_hash(struct buf *out, uint8_t number, size_t body_bytes)
     return hash64(bytes, (size_t)size + 1 + sizeof(object.uid), 18);
 }
 
-/* As many datagrams as it takes, and a stream only for what fits none. Mutations: answer_hinted()
+/* As many datagrams as it takes, and a stream only for what fits none. Mutations: send_hinted()
  * without its limit, with one datagram, or with streams. */
 START_TEST(what_was_hinted_at_is_given_by_datagram)
 {
@@ -250,7 +251,7 @@ START_TEST(what_was_hinted_at_is_given_by_datagram)
     memset(&answered, 0, sizeof(answered));
     c.watched = 0;
     c.step_begins = step_begins;
-    c.step_ended = note_answer;
+    c.step_ended = note_response;
     cluster_step(&c, 0,
                  &(struct event){.kind = EVENT_DATAGRAM,
                                  .node = c.peers[1].node,

@@ -8,29 +8,29 @@
 
 static struct cluster cluster;
 
-static const struct answer *write_object(enum brain_verb verb, unsigned number)
+static const struct response *write_object(enum core_verb verb, unsigned number)
 {
     char key[40];
     (void)snprintf(key, sizeof(key), "configmaps/n%u/a", number);
     uint64_t request =
-        cluster_write(&cluster, 0, verb, key, verb == BRAIN_DELETE ? "" : "{}", BRAIN_ACK_LOCAL, 0);
+        cluster_write(&cluster, 0, verb, key, verb == CORE_DELETE ? "" : "{}", CORE_ACK_LOCAL, 0);
     cluster_run(&cluster, 20);
-    return cluster_answer(&cluster, request);
+    return cluster_response(&cluster, request);
 }
 
 static struct limit_usage objects(void)
 {
     struct limits limits = {0};
-    brain_measure_limits(cluster.peers[0].brain, &limits);
+    core_measure_limits(cluster.peers[0].core, &limits);
     return limits.of[LIMIT_OBJECTS];
 }
 
 /* Whether peer 0 reports a problem that begins with the text. */
 static bool reports(const char *text)
 {
-    struct brain_member member;
+    struct core_member member;
     cluster_run(&cluster, 3000);
-    ck_assert(brain_member(cluster.peers[0].brain, cluster.peers[0].node, &member));
+    ck_assert(core_member(cluster.peers[0].core, cluster.peers[0].node, &member));
     for (size_t i = 0; i < member.problems_count; i++) {
         struct bytes message = member.problems[i].message;
         if (message.size_bytes >= strlen(text) && memcmp(message.data, text, strlen(text)) == 0)
@@ -45,21 +45,21 @@ START_TEST(the_smallest_limit_applies_and_a_node_that_is_too_small_is_reported)
     cluster_start(&cluster, 0);
     ck_assert_uint_eq(objects().max, 100000);
     for (unsigned i = 0; i < 6; i++)
-        ck_assert_int_eq(write_object(BRAIN_CREATE, i)->code, ERROR_NONE);
+        ck_assert_int_eq(write_object(CORE_CREATE, i)->code, ERROR_NONE);
 
     cluster.peers[1].objects_max = 5;
     cluster_start(&cluster, 1);
     ck_assert(reports("node p1 can hold 5 objects"));
     ck_assert_uint_eq(objects().used, 6);
-    ck_assert_int_eq(write_object(BRAIN_DELETE, 0)->code, ERROR_NONE);
+    ck_assert_int_eq(write_object(CORE_DELETE, 0)->code, ERROR_NONE);
     ck_assert(!reports("node p1"));
-    ck_assert_ptr_nonnull(strstr(write_object(BRAIN_CREATE, 6)->text, "limit of 5 objects"));
+    ck_assert_ptr_nonnull(strstr(write_object(CORE_CREATE, 6)->text, "limit of 5 objects"));
 
     cluster_kill(&cluster, 1);
     cluster.peers[1].objects_max = 50;
     cluster_start(&cluster, 1);
     (void)cluster_agree(&cluster, 20000);
-    ck_assert_int_eq(write_object(BRAIN_CREATE, 6)->code, ERROR_NONE);
+    ck_assert_int_eq(write_object(CORE_CREATE, 6)->code, ERROR_NONE);
     cluster_fini(&cluster);
 }
 END_TEST

@@ -28,12 +28,12 @@ static void teardown(void)
 
 static void put(size_t peer, const char *key, const char *body)
 {
-    (void)cluster_write(&c, peer, BRAIN_APPLY, key, body, BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
 }
 
 static void delete (size_t peer, const char *key)
 {
-    (void)cluster_write(&c, peer, BRAIN_DELETE, key, "", BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
 }
 
 /* No machine of this cluster is called "none", so the members have no pods. */
@@ -61,7 +61,7 @@ static void put_set(size_t peer, unsigned replicas, const char *retention)
     put_named_set(peer, "default", "db", "data", replicas, retention);
 }
 
-static bool note(void *context, const struct brain_object *object)
+static bool note(void *context, const struct core_object *object)
 {
     char *names = context;
     (void)strcat(names, strrchr(object->key, '/') + strlen("/data-"));
@@ -74,15 +74,15 @@ static void expect_claims(const char *expected)
     cluster_run(&c, 6000);
     for (size_t i = 0; i < 3; i++) {
         char names[256] = "";
-        brain_each_object(c.peers[i].brain, "persistentvolumeclaims/", note, names);
+        core_each_object(c.peers[i].core, "persistentvolumeclaims/", note, names);
         ck_assert_str_eq(names, expected);
     }
 }
 
 static void uid_of(const char *key, uint8_t ret_uid[static 16])
 {
-    struct brain_object object;
-    ck_assert(brain_object(c.peers[1].brain, key, &object));
+    struct core_object object;
+    ck_assert(core_object(c.peers[1].core, key, &object));
     memcpy(ret_uid, object.uid, 16);
 }
 

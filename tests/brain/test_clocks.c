@@ -30,18 +30,18 @@ static void end(void)
     cluster_fini(&c);
 }
 
-static const struct answer *write_at(size_t peer)
+static const struct response *write_at(size_t peer)
 {
-    uint64_t request = cluster_write(&c, peer, BRAIN_APPLY, KEY, "{}", BRAIN_ACK_LOCAL, 0);
+    uint64_t request = cluster_write(&c, peer, CORE_APPLY, KEY, "{}", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10);
-    ck_assert_ptr_nonnull(cluster_answer(&c, request));
-    return cluster_answer(&c, request);
+    ck_assert_ptr_nonnull(cluster_response(&c, request));
+    return cluster_response(&c, request);
 }
 
-static struct brain_clocks clocks_of(size_t peer)
+static struct core_clocks clocks_of(size_t peer)
 {
-    struct brain_clocks clocks;
-    brain_clocks(c.peers[peer].brain, &clocks);
+    struct core_clocks clocks;
+    core_clocks(c.peers[peer].core, &clocks);
     return clocks;
 }
 
@@ -61,8 +61,8 @@ static void expect_time(size_t peer, int64_t expected_ms)
 static const char *problem(size_t observer, size_t peer)
 {
     static char text[512];
-    struct brain_member member;
-    ck_assert(brain_member(c.peers[observer].brain, c.peers[peer].node, &member));
+    struct core_member member;
+    ck_assert(core_member(c.peers[observer].core, c.peers[peer].node, &member));
     if (member.problems_count == 0)
         return "";
     const struct wire_problem *first = &member.problems[0];
@@ -97,7 +97,7 @@ START_TEST(a_wrong_clock_is_overridden_and_reported_until_it_is_set)
         cluster_run(&c, 1000); /* it has no disk, so it synchronizes first */
     }
     ck_assert_int_eq(write_at(1)->code, ERROR_NONE);
-    ck_assert_uint_le(brain_hlc(c.peers[1].brain) >> 16, WALL_0 + c.now_ms + 10);
+    ck_assert_uint_le(core_hlc(c.peers[1].core) >> 16, WALL_0 + c.now_ms + 10);
     cluster_run(&c, 30000);
     for (size_t i = 0; i < c.peers_count; i++)
         expect_time(i, 0);
@@ -150,13 +150,13 @@ START_TEST(a_lone_node_believes_a_jump_of_years_only_if_it_lasts)
     expect_time(0, YEAR_MS);
     ck_assert_int_eq(write_at(0)->code, ERROR_NONE);
     c.peers[0].wall_ahead_ms = 0;
-    (void)cluster_write(&c, 0, BRAIN_APPLY, KEY "2", "{}", BRAIN_ACK_LOCAL, 0);
-    struct brain_object object;
-    ck_assert(brain_object(c.peers[0].brain, KEY "2", &object));
+    (void)cluster_write(&c, 0, CORE_APPLY, KEY "2", "{}", CORE_ACK_LOCAL, 0);
+    struct core_object object;
+    ck_assert(core_object(c.peers[0].core, KEY "2", &object));
     ck_assert_uint_eq(object.created_wall_ms, WALL_0 + c.now_ms);
     static const char claim[] = "persistentvolumeclaims/default/data";
-    (void)cluster_write(&c, 0, BRAIN_APPLY, claim, "{}", BRAIN_ACK_LOCAL, 0);
-    ck_assert(brain_object(c.peers[0].brain, claim, &object));
+    (void)cluster_write(&c, 0, CORE_APPLY, claim, "{}", CORE_ACK_LOCAL, 0);
+    ck_assert(core_object(c.peers[0].core, claim, &object));
     ck_assert_uint_eq(object.created_wall_ms, object.version.hlc >> 16);
 }
 END_TEST
@@ -203,15 +203,15 @@ START_TEST(a_clock_set_back_keeps_the_order)
     start(3, 1000);
     join_all();
     ck_assert_int_eq(write_at(0)->code, ERROR_NONE);
-    uint64_t before = brain_hlc(c.peers[0].brain);
+    uint64_t before = core_hlc(c.peers[0].core);
     c.peers[0].wall_ahead_ms = -3600000;
     cluster_run(&c, 100);
-    uint64_t request = cluster_write(&c, 0, BRAIN_APPLY, KEY, "{\"a\":1}", BRAIN_ACK_ALL, 0);
+    uint64_t request = cluster_write(&c, 0, CORE_APPLY, KEY, "{\"a\":1}", CORE_ACK_ALL, 0);
     cluster_run(&c, 1000);
-    ck_assert_int_eq(cluster_answer(&c, request)->code, ERROR_NONE);
-    ck_assert_uint_gt(brain_hlc(c.peers[0].brain), before);
-    struct brain_object object;
-    ck_assert(brain_object(c.peers[1].brain, KEY, &object));
+    ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
+    ck_assert_uint_gt(core_hlc(c.peers[0].core), before);
+    struct core_object object;
+    ck_assert(core_object(c.peers[1].core, KEY, &object));
     ck_assert_uint_eq(object.body.size_bytes, 7);
 }
 END_TEST
@@ -253,14 +253,14 @@ START_TEST(versions_from_the_future_are_accepted_up_to_a_limit)
     cluster_run(&c, 100);
     tell_version(0, 150 * YEAR_MS);
     ck_assert(!cluster_has(&c, 0, KEY));
-    ck_assert_uint_eq(clocks_of(0).versions_refused, 1);
+    ck_assert_uint_eq(clocks_of(0).versions_rejected, 1);
     ck_assert_uint_eq(clocks_of(0).last_writer, 0x7777);
     tell_version(0, 3000);
     ck_assert(cluster_has(&c, 0, KEY));
     ck_assert_uint_eq(clocks_of(0).versions_ahead, 1);
     ck_assert_uint_eq(clocks_of(0).last_ahead_ms, 3000);
     tell_version(0, YEAR_MS);
-    ck_assert_uint_eq(clocks_of(0).versions_refused, 1);
+    ck_assert_uint_eq(clocks_of(0).versions_rejected, 1);
     ck_assert_int_eq(write_at(0)->code, ERROR_NONE); /* the same body: nothing to write */
 }
 END_TEST

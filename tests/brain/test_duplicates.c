@@ -30,8 +30,8 @@ static void teardown(void)
 
 static void put(size_t peer, const char *key, const char *body)
 {
-    (void)cluster_write(&c, peer, body[0] != '\0' ? BRAIN_APPLY : BRAIN_DELETE, key, body,
-                        BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, peer, body[0] != '\0' ? CORE_APPLY : CORE_DELETE, key, body,
+                        CORE_ACK_LOCAL, 0);
 }
 
 static void apply_claim(size_t peer)
@@ -69,32 +69,32 @@ static void isolate(size_t peer, bool cut)
             cluster_cut(&c, peer, i, cut);
 }
 
-static struct spec_binding binding_at(size_t peer)
+static struct model_binding binding_at(size_t peer)
 {
-    struct brain_object claim, object;
-    struct spec_binding binding;
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    ck_assert(brain_object(c.peers[peer].brain, CLAIM, &claim) &&
-              spec_binding_key(CLAIM, claim.uid, key));
-    ck_assert_msg(brain_object(c.peers[peer].brain, key, &object), "not bound at peer %zu", peer);
-    ck_assert(spec_binding_read(object.body, &binding));
+    struct core_object claim, object;
+    struct model_binding binding;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    ck_assert(core_object(c.peers[peer].core, CLAIM, &claim) &&
+              model_binding_key(CLAIM, claim.uid, key));
+    ck_assert_msg(core_object(c.peers[peer].core, key, &object), "not bound at peer %zu", peer);
+    ck_assert(model_binding_read(object.body, &binding));
     return binding;
 }
 
-static bool count(void *context, const struct brain_object *object)
+static bool count(void *context, const struct core_object *object)
 {
     (void)object;
     ++*(size_t *)context;
     return true;
 }
 
-static void expect_only(const struct spec_binding *wanted)
+static void expect_only(const struct model_binding *wanted)
 {
     for (size_t i = 0; i < PEERS; i++) {
-        const struct spec_binding binding = binding_at(i);
+        const struct model_binding binding = binding_at(i);
         size_t bindings_count = 0;
         ck_assert_mem_eq(binding.claim_uid, wanted->claim_uid, sizeof(binding.claim_uid));
-        brain_each_object(c.peers[i].brain, "volumebindings", count, &bindings_count);
+        core_each_object(c.peers[i].core, "volumebindings", count, &bindings_count);
         ck_assert_uint_eq(bindings_count, 1);
     }
 }
@@ -108,7 +108,7 @@ START_TEST(the_bound_claim_wins_after_a_partition)
         isolate(i, true);
     apply(0);
     cluster_run(&c, 15000);
-    const struct spec_binding first = binding_at(0);
+    const struct model_binding first = binding_at(0);
     for (size_t i = 1; i <= duplicates_count; i++)
         apply_claim(i);
     for (size_t i = 1; i < PEERS; i++)
@@ -126,13 +126,13 @@ START_TEST(a_claim_that_was_deleted_begins_again)
     for (size_t i = 0; i < PEERS; i++)
         apply(i);
     cluster_run(&c, 15000);
-    const struct spec_binding first = binding_at(0);
+    const struct model_binding first = binding_at(0);
     expect_only(&first);
     put(1, WORKLOAD, "");
     put(1, CLAIM, "");
     apply(1);
     cluster_run(&c, 8000);
-    const struct spec_binding second = binding_at(0);
+    const struct model_binding second = binding_at(0);
     ck_assert_mem_ne(first.claim_uid, second.claim_uid, sizeof(first.claim_uid));
     expect_only(&second);
 }

@@ -47,11 +47,11 @@ static void put_object(struct buf *out, const char *key, uint64_t wall_ms, uint8
     wire_put_object(out, &object);
 }
 
-static uint64_t refused(size_t peer)
+static uint64_t rejected(size_t peer)
 {
-    struct brain_stats stats;
-    brain_stats(c.peers[peer].brain, &stats);
-    return stats.messages_refused;
+    struct core_stats stats;
+    core_stats(c.peers[peer].core, &stats);
+    return stats.messages_rejected;
 }
 
 /* Where the next message begins is not known. Fails without: the end of the payload at the first
@@ -61,14 +61,14 @@ START_TEST(a_malformed_message_ends_its_payload)
     static const uint8_t garbage[] = {0xc1, 0xff, 0x92};
     struct buf bytes = BUF_INIT;
     start(2);
-    uint64_t before = refused(0);
+    uint64_t before = rejected(0);
     put_object(&bytes, "configmaps/default/a", WALL_0, 1);
     buf_append(&bytes, garbage, 1);
     put_object(&bytes, "configmaps/default/b", WALL_0, 2);
     say(1, 0, &bytes, false);
     ck_assert(cluster_has(&c, 0, "configmaps/default/a"));
     ck_assert(!cluster_has(&c, 0, "configmaps/default/b"));
-    ck_assert_uint_eq(refused(0), before + 1);
+    ck_assert_uint_eq(rejected(0), before + 1);
     for (size_t i = 0; i < sizeof(garbage); i++) { /* nothing but garbage, cut anywhere */
         buf_clear(&bytes);
         buf_append(&bytes, garbage + i, sizeof(garbage) - i);
@@ -115,20 +115,20 @@ static const char web[] =
  * Fails without: `synced` in swim_may_heal (swim.c). */
 START_TEST(in_the_middle_of_a_sync_nothing_is_healed)
 {
-    struct brain_object object;
+    struct core_object object;
     struct buf bytes = BUF_INIT;
     cluster_init(&c, 3, 1000);
     cluster_start(&c, 0);
     cluster_start(&c, 1);
     (void)cluster_agree(&c, 10000);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started, 1);
 
     for (size_t i = 0; i < 2; i++)
         cluster_cut(&c, i, 2, true);
     cluster_start(&c, 2);
-    ck_assert(brain_object(c.peers[0].brain, WEB, &object));
+    ck_assert(core_object(c.peers[0].core, WEB, &object));
     struct wire_object half = {
         .key = {(const uint8_t *)WEB, strlen(WEB)},
         .version = object.version,
@@ -141,14 +141,14 @@ START_TEST(in_the_middle_of_a_sync_nothing_is_healed)
     say(0, 2, &bytes, true);
     ck_assert(cluster_has(&c, 2, WEB));
     cluster_run(&c, 8000);
-    ck_assert(!brain_synced(c.peers[2].brain));
+    ck_assert(!core_synced(c.peers[2].core));
     ck_assert_uint_eq(c.peers[2].pods_started, 0);
 
     for (size_t i = 0; i < 2; i++)
         cluster_cut(&c, i, 2, false);
     (void)cluster_agree(&c, 20000);
     cluster_run(&c, 3000);
-    ck_assert(brain_synced(c.peers[2].brain));
+    ck_assert(core_synced(c.peers[2].core));
     ck_assert_uint_eq(c.peers[2].pods_started, 0); /* somebody has it, as is known now */
     buf_fini(&bytes);
     cluster_fini(&c);
@@ -168,8 +168,8 @@ static void put_accusations(struct buf *out, int round)
     for (size_t i = 0; i < c.peers_count; i++)
         accusers[i] = c.peers[i].node;
     for (size_t subject = 0; subject < LIAR; subject++) {
-        struct brain_member member;
-        ck_assert(brain_member(c.peers[0].brain, c.peers[subject].node, &member));
+        struct core_member member;
+        ck_assert(core_member(c.peers[0].core, c.peers[subject].node, &member));
         struct wire_accuse accuse = {
             .subject = c.peers[subject].node,
             .generation = member.record->generation + (round % 3 == 0 ? UINT64_C(1) << 40 : 0),
@@ -178,7 +178,7 @@ static void put_accusations(struct buf *out, int round)
             .accuser = c.peers[round % 2 == 0 ? LIAR : (subject + 1) % LIAR].node,
             .accusers = accusers,
             .accusers_count = c.peers_count,
-            .refused = true,
+            .connection_refused = true,
             .age_s = round % 5 == 0 ? UINT32_MAX : 0,
         };
         wire_put_accuse(out, &accuse);
@@ -197,7 +197,7 @@ static void put_counters(struct buf *out, size_t to)
         .seq = UINT32_MAX, .target = c.peers[to].node, .generation = UINT64_MAX, .suspected = true};
     struct wire_node_status status = {
         .node = c.peers[(to + 1) % LIAR].node, .generation = UINT64_MAX, .seq = UINT64_MAX};
-    struct wire_claim claim = {
+    struct wire_assignment claim = {
         .node = c.peers[to].node,
         .node_generation = UINT64_MAX,
         .seq = UINT64_MAX,
@@ -210,7 +210,7 @@ static void put_counters(struct buf *out, size_t to)
     wire_put_ping(out, &ping);
     wire_put_nack(out, &(struct wire_nack){.seq = 1});
     wire_put_node_status(out, &status);
-    wire_put_claim(out, &claim);
+    wire_put_assignment(out, &claim);
     put_object(out, "configmaps/default/late", WALL_0 * 4, 9);
 }
 
@@ -238,11 +238,11 @@ static uint64_t bytes_of_the_honest(void)
 
 /* It accuses everybody in every way for twenty seconds and lets no counter be: the others stay
  * alive for each other, follow no clock, and answer no lie with a storm. Fails without: the wait
- * for a record that settles the accusation (stranger_met, stranger.c). */
+ * for a record that settles the accusation (unknown_node_met, stranger.c). */
 START_TEST(a_lying_member_harms_nobody)
 {
     start(5);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 2000);
     uint64_t before = bytes_of_the_honest();
     for (int round = 0; round < 100; round++) {
@@ -253,25 +253,25 @@ START_TEST(a_lying_member_harms_nobody)
         }
         for (size_t i = 0; i < LIAR; i++) {
             for (size_t j = 0; j < LIAR; j++) {
-                struct brain_member member;
-                ck_assert(brain_member(c.peers[i].brain, c.peers[j].node, &member));
-                ck_assert_int_eq(member.status, BRAIN_MEMBER_ALIVE);
+                struct core_member member;
+                ck_assert(core_member(c.peers[i].core, c.peers[j].node, &member));
+                ck_assert_int_eq(member.status, CORE_MEMBER_ALIVE);
                 ck_assert(!member.evictable);
             }
-            brain_validate(c.peers[i].brain);
+            core_validate(c.peers[i].core);
             ck_assert(!cluster_has(&c, i, "configmaps/default/late"));
-            ck_assert_uint_lt(brain_hlc(c.peers[i].brain) >> 16, WALL_0 + c.now_ms + 1000);
+            ck_assert_uint_lt(core_hlc(c.peers[i].core) >> 16, WALL_0 + c.now_ms + 1000);
         }
     }
     cluster_kill(&c, LIAR);
     cluster_run(&c, 20000);
-    struct brain_member member;
+    struct core_member member;
     for (size_t i = 0; i < LIAR; i++) {
-        ck_assert(brain_member(c.peers[0].brain, c.peers[i].node, &member));
+        ck_assert(core_member(c.peers[0].core, c.peers[i].node, &member));
         ck_assert_uint_lt(member.record->incarnation, 1000);
     }
-    ck_assert(brain_member(c.peers[0].brain, c.peers[LIAR].node, &member));
-    ck_assert_int_eq(member.status, BRAIN_MEMBER_DEAD);
+    ck_assert(core_member(c.peers[0].core, c.peers[LIAR].node, &member));
+    ck_assert_int_eq(member.status, CORE_MEMBER_DEAD);
     cluster_fini(&c);
 }
 END_TEST

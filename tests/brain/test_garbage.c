@@ -30,16 +30,16 @@ static void teardown(void)
 
 static void put(size_t peer, const char *key, const char *body)
 {
-    (void)cluster_write(&c, peer, BRAIN_APPLY, key, body, BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 20);
 }
 
 static void delete (size_t peer, const char *key)
 {
-    (void)cluster_write(&c, peer, BRAIN_DELETE, key, "", BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
 }
 
-static bool count(void *context, const struct brain_object *object)
+static bool count(void *context, const struct core_object *object)
 {
     (void)object;
     ++*(size_t *)context;
@@ -49,7 +49,7 @@ static bool count(void *context, const struct brain_object *object)
 static size_t contents(size_t peer)
 {
     size_t found = 0;
-    brain_each_object(c.peers[peer].brain, "configmaps/lab/", count, &found);
+    core_each_object(c.peers[peer].core, "configmaps/lab/", count, &found);
     return found;
 }
 
@@ -139,11 +139,11 @@ static void put_child(const char *key, const char *uid)
 
 static void put_owner_and_child(void)
 {
-    struct brain_object owner;
-    char uid[SPEC_UID_TEXT_BYTES];
+    struct core_object owner;
+    char uid[MODEL_UID_TEXT_BYTES];
     put(0, "configmaps/default/owner", "{\"data\":{\"a\":\"b\"}}");
-    ck_assert(brain_object(c.peers[0].brain, "configmaps/default/owner", &owner));
-    put_child("configmaps/default/child", spec_uid_format(owner.uid, uid));
+    ck_assert(core_object(c.peers[0].core, "configmaps/default/owner", &owner));
+    put_child("configmaps/default/child", model_uid_format(owner.uid, uid));
 }
 
 static void expect_child(bool there)
@@ -173,18 +173,18 @@ END_TEST
 
 START_TEST(orphans_stay_without_an_owner)
 {
-    struct brain_object child;
-    struct spec_owner owners[SPEC_OWNERS_MAX];
+    struct core_object child;
+    struct model_owner owners[MODEL_OWNERS_MAX];
     put_owner_and_child();
     cluster_step(&c, 0,
                  &(struct event){.kind = EVENT_REQUEST,
                                  .request = {.id = 60,
-                                             .verb = BRAIN_DELETE,
+                                             .verb = CORE_DELETE,
                                              .key = "configmaps/default/owner",
                                              .orphans = true}});
     expect_child(true);
-    ck_assert(brain_object(c.peers[2].brain, "configmaps/default/child", &child));
-    ck_assert_uint_eq(spec_owners_of(child.body, owners), 0);
+    ck_assert(core_object(c.peers[2].core, "configmaps/default/child", &child));
+    ck_assert_uint_eq(model_owners_of(child.body, owners), 0);
 }
 END_TEST
 

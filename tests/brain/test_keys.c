@@ -80,7 +80,7 @@ END_TEST
 
 /* ---- members that are away */
 
-/* Fails without: keys_heard (keys.c), which answers under the key that it knows. */
+/* Fails without: keys_note_peer_key (keys.c), which answers under the key that it knows. */
 START_TEST(test_a_member_that_was_away_learns_the_new_key_while_the_old_one_opens)
 {
     struct town *town = town_new(5, 4);
@@ -119,20 +119,20 @@ START_TEST(test_a_key_removed_while_a_member_is_away_locks_it_out)
     uint64_t before = town->houses[0].unopened_count;
     town_start(town, 3);
     town_run(town, 30000);
-    struct brain_member member;
+    struct core_member member;
     ck_assert_uint_gt(town->houses[0].unopened_count, before);
     ck_assert_uint_gt(town->houses[3].unopened_count, 0);
     for (size_t i = 0; i < 3; i++) {
-        ck_assert(brain_member(town->houses[i].brain, town->houses[3].node, &member));
-        ck_assert_int_eq(member.status, BRAIN_MEMBER_DEAD);
-        ck_assert(brain_key_was_removed(town->houses[i].brain, FIRST_KEY));
-        ck_assert(!brain_key_was_removed(town->houses[i].brain, 2));
+        ck_assert(core_member(town->houses[i].core, town->houses[3].node, &member));
+        ck_assert_int_eq(member.status, CORE_MEMBER_DEAD);
+        ck_assert(core_key_was_removed(town->houses[i].core, FIRST_KEY));
+        ck_assert(!core_key_was_removed(town->houses[i].core, 2));
     }
     town_free(town);
 }
 END_TEST
 
-/* Fails without: try_lost (keys.c). */
+/* Fails without: contact_unreachable (keys.c). */
 START_TEST(test_both_sides_of_a_partition_rotate_and_find_together)
 {
     struct town *town = town_new(6, 6);
@@ -210,14 +210,14 @@ static enum error_code install_other(struct town *town, size_t house, uint64_t f
     struct wire_ring_key key = other_key(fingerprint, WIRE_KEY_PURPOSE_DATA);
     return town_request(
         town, house,
-        (struct brain_request){.verb = BRAIN_KEY_INSTALL, .ring_key = &key, .force = force});
+        (struct core_request){.verb = CORE_KEY_INSTALL, .ring_key = &key, .force = force});
 }
 
 static enum error_code remove_other(struct town *town, size_t house, uint64_t fingerprint)
 {
     struct wire_ring_key key = other_key(fingerprint, WIRE_KEY_PURPOSE_DATA);
     return town_request(town, house,
-                        (struct brain_request){.verb = BRAIN_KEY_REMOVE, .ring_key = &key});
+                        (struct core_request){.verb = CORE_KEY_REMOVE, .ring_key = &key});
 }
 
 /* Whether all hold so many data keys on their disks, and which of them counts. */
@@ -225,10 +225,10 @@ static void assert_data_keys(const struct town *town, size_t count, uint64_t cou
 {
     for (size_t i = 0; i < town->count; i++) {
         const struct house *house = &town->houses[i];
-        struct wire_ring_key keys[BRAIN_KEYS_MAX];
+        struct wire_ring_key keys[CORE_KEYS_MAX];
         ck_assert_uint_eq(
-            brain_keys_of_purpose((struct bytes){house->ring.data, house->ring.size_bytes},
-                                  WIRE_KEY_PURPOSE_DATA, keys),
+            core_keys_of_purpose((struct bytes){house->ring.data, house->ring.size_bytes},
+                                 WIRE_KEY_PURPOSE_DATA, keys),
             count);
         ck_assert_uint_eq(keys[0].fingerprint, counts);
         ck_assert_uint_eq(keys[0].secret[31], counts);
@@ -320,16 +320,16 @@ START_TEST(test_joining_rings_is_a_join)
     for (int round = 0; round < 20000; round++) {
         struct ring a = random_ring(&prng), b = random_ring(&prng), c = random_ring(&prng);
         struct ring ab = a, ba = b, ab_c = a, bc = b, a_bc = a;
-        if (ring_join(&ab, b.keys, b.count) == RING_REFUSED ||
-            ring_join(&ba, a.keys, a.count) == RING_REFUSED ||
-            ring_join(&bc, c.keys, c.count) == RING_REFUSED)
+        if (ring_join(&ab, b.keys, b.count) == RING_REJECTED ||
+            ring_join(&ba, a.keys, a.count) == RING_REJECTED ||
+            ring_join(&bc, c.keys, c.count) == RING_REJECTED)
             continue;
         ring_validate(&ab);
         ck_assert(same(&ab, &ba));
         ck_assert_int_eq(ring_join(&ab, b.keys, b.count), RING_SAME);
         ab_c = ab;
-        if (ring_join(&ab_c, c.keys, c.count) == RING_REFUSED ||
-            ring_join(&a_bc, bc.keys, bc.count) == RING_REFUSED)
+        if (ring_join(&ab_c, c.keys, c.count) == RING_REJECTED ||
+            ring_join(&a_bc, bc.keys, bc.count) == RING_REJECTED)
             continue;
         ck_assert(same(&ab_c, &a_bc));
         joined_count++;
@@ -344,14 +344,14 @@ START_TEST(test_a_ring_has_limits)
     const struct wire_ring_key *live[RING_LIVE_MAX];
     struct wire_ring_key key = {.fingerprint = 1, .id = 1, .phase = WIRE_KEY_PHASE_USED};
     memset(key.secret, 1, sizeof(key.secret));
-    ck_assert_int_eq(ring_join(&ring, &key, 1), RING_REFUSED); /* no clock */
+    ck_assert_int_eq(ring_join(&ring, &key, 1), RING_REJECTED); /* no clock */
     key.changed = 1;
     ck_assert_int_eq(ring_join(&ring, &key, 1), RING_CHANGED);
     struct wire_ring_key last = key;
     last.phase = WIRE_KEY_PHASE_REMOVED;
-    ck_assert_int_eq(ring_join(&ring, &last, 1), RING_REFUSED); /* a removed key has no secret */
+    ck_assert_int_eq(ring_join(&ring, &last, 1), RING_REJECTED); /* a removed key has no secret */
     memset(last.secret, 0, sizeof(last.secret));
-    ck_assert_int_eq(ring_join(&ring, &last, 1), RING_REFUSED); /* none would be left */
+    ck_assert_int_eq(ring_join(&ring, &last, 1), RING_REJECTED); /* none would be left */
     for (uint64_t i = 2; i < 200; i++) {
         key.fingerprint = i;
         key.id = (uint8_t)i;

@@ -23,43 +23,43 @@ static void end(void)
     cluster_fini(&c);
 }
 
-static uint64_t submit(size_t peer, struct brain_request request)
+static uint64_t submit(size_t peer, struct core_request request)
 {
     request.id = ++c.requests;
     cluster_step(&c, peer, &(struct event){.kind = EVENT_REQUEST, .request = request});
     return request.id;
 }
 
-static const struct answer *await(uint64_t request)
+static const struct response *await(uint64_t request)
 {
-    for (int i = 0; i < 10000 && cluster_answer(&c, request) == NULL; i++)
+    for (int i = 0; i < 10000 && cluster_response(&c, request) == NULL; i++)
         cluster_run(&c, 10);
-    ck_assert_ptr_nonnull(cluster_answer(&c, request));
-    return cluster_answer(&c, request);
+    ck_assert_ptr_nonnull(cluster_response(&c, request));
+    return cluster_response(&c, request);
 }
 
 /* Creates a register. ERROR_CONFLICT shows that a majority answers and still has it. */
 static enum error_code create_register(size_t peer)
 {
-    const struct brain_register_request write = {.verb = BRAIN_REGISTER_WRITE,
-                                                 .check_sequence = true};
-    return await(submit(peer, (struct brain_request){.verb = BRAIN_REGISTER,
-                                                     .key = "counter",
-                                                     .body = {(const uint8_t *)"x", 1},
-                                                     .strong = &write}))
+    const struct core_register_request write = {.verb = CORE_REGISTER_WRITE,
+                                                .check_sequence = true};
+    return await(submit(peer, (struct core_request){.verb = CORE_REGISTER,
+                                                    .key = "counter",
+                                                    .body = {(const uint8_t *)"x", 1},
+                                                    .strong = &write}))
         ->code;
 }
 
 static uint64_t begin_leaving(size_t peer, bool force)
 {
     return submit(
-        peer, (struct brain_request){.verb = BRAIN_LEAVE, .ack_timeout_ms = 10000, .force = force});
+        peer, (struct core_request){.verb = CORE_LEAVE, .ack_timeout_ms = 10000, .force = force});
 }
 
 static void expect_gone(size_t peer, uint64_t request)
 {
-    const struct answer *answer = await(request);
-    ck_assert_msg(answer->code == ERROR_NONE, "%s", answer->text);
+    const struct response *response = await(request);
+    ck_assert_msg(response->code == ERROR_NONE, "%s", response->text);
     cluster_kill(&c, peer);
 }
 
@@ -94,16 +94,16 @@ END_TEST
 START_TEST(a_voter_stays_until_its_successor_knows)
 {
     start(2);
-    size_t voter = brain_is_voter(c.peers[0].brain) ? 0 : 1;
+    size_t voter = core_is_voter(c.peers[0].core) ? 0 : 1;
     uint64_t request = begin_leaving(voter, false);
-    for (int i = 0; i < 10000 && brain_is_voter(c.peers[voter].brain); i++)
+    for (int i = 0; i < 10000 && core_is_voter(c.peers[voter].core); i++)
         cluster_run(&c, 1);
     cluster_cut(&c, 0, 1, true);
     cluster_run(&c, 1000);
-    ck_assert_ptr_null(cluster_answer(&c, request));
-    struct brain_member self;
-    ck_assert(brain_member(c.peers[voter].brain, c.peers[voter].node, &self));
-    ck_assert_int_eq(self.status, BRAIN_MEMBER_ALIVE);
+    ck_assert_ptr_null(cluster_response(&c, request));
+    struct core_member self;
+    ck_assert(core_member(c.peers[voter].core, c.peers[voter].node, &self));
+    ck_assert_int_eq(self.status, CORE_MEMBER_ALIVE);
     cluster_cut(&c, 0, 1, false);
     expect_gone(voter, request);
     ck_assert_int_eq(create_register(1 - voter), ERROR_NONE);
@@ -119,10 +119,11 @@ static void run_with_a_cut(struct prng *prng, uint64_t requests[static PEERS_MAX
     for (uint64_t ms = prng_between(prng, 0, 3000); ms > 0; ms -= ms < 5 ? ms : 5) {
         cluster_run(&c, 5);
         for (size_t i = 0; i < c.peers_count; i++) {
-            const struct answer *answer = requests[i] != 0 ? cluster_answer(&c, requests[i]) : NULL;
-            if (answer != NULL && answer->code == ERROR_NONE)
+            const struct response *response =
+                requests[i] != 0 ? cluster_response(&c, requests[i]) : NULL;
+            if (response != NULL && response->code == ERROR_NONE)
                 cluster_kill(&c, i);
-            requests[i] = answer != NULL ? 0 : requests[i];
+            requests[i] = response != NULL ? 0 : requests[i];
         }
     }
     cluster_cut(&c, a, b, false);
@@ -140,7 +141,7 @@ START_TEST(no_departure_takes_the_registers_along)
     ck_assert_int_eq(create_register(last), ERROR_NONE);
     for (int round = 0; round < 60; round++) {
         size_t peer = prng_between(&prng, 0, c.peers_count - 1);
-        if (round < 12 && peer != last && c.peers[peer].brain != NULL && requests[peer] == 0)
+        if (round < 12 && peer != last && c.peers[peer].core != NULL && requests[peer] == 0)
             requests[peer] = begin_leaving(peer, false);
         run_with_a_cut(&prng, requests);
     }
@@ -151,8 +152,8 @@ END_TEST
 
 static size_t taints_of(size_t peer)
 {
-    struct brain_member member;
-    ck_assert(brain_member(c.peers[peer].brain, c.peers[peer].node, &member));
+    struct core_member member;
+    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &member));
     return member.record->taints_count;
 }
 
@@ -160,12 +161,12 @@ static size_t taints_of(size_t peer)
 START_TEST(the_only_voter_stays_if_nobody_can_take_over)
 {
     start(2);
-    size_t voter = brain_is_voter(c.peers[0].brain) ? 0 : 1;
+    size_t voter = core_is_voter(c.peers[0].core) ? 0 : 1;
     cluster_kill(&c, 1 - voter);
     cluster_run(&c, _i ? 30000 : 0);
-    const struct answer *answer = await(begin_leaving(voter, false));
-    ck_assert_int_eq(answer->code, ERROR_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(answer->text, "cannot hand over its vote"));
+    const struct response *response = await(begin_leaving(voter, false));
+    ck_assert_int_eq(response->code, ERROR_UNAVAILABLE);
+    ck_assert_ptr_nonnull(strstr(response->text, "cannot hand over its vote"));
     ck_assert_uint_eq(taints_of(voter), 0);
     cluster_run(&c, 1000); /* the leases of its pods must not expire */
     ck_assert_int_eq(create_register(voter), ERROR_NONE);
@@ -176,7 +177,7 @@ END_TEST
 START_TEST(a_node_without_a_vote_needs_no_majority)
 {
     start(2);
-    size_t voter = brain_is_voter(c.peers[0].brain) ? 0 : 1;
+    size_t voter = core_is_voter(c.peers[0].core) ? 0 : 1;
     cluster_kill(&c, voter);
     expect_gone(1 - voter, begin_leaving(1 - voter, false));
 }
@@ -199,8 +200,8 @@ END_TEST
 
 static bool reports_no_majority(size_t peer)
 {
-    struct brain_member self;
-    ck_assert(brain_member(c.peers[peer].brain, c.peers[peer].node, &self));
+    struct core_member self;
+    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
     return self.problems_count == 1 && self.problems[0].reason.size_bytes == 10 &&
            memcmp(self.problems[0].reason.data, "NoMajority", 10) == 0;
 }

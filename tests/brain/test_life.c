@@ -23,7 +23,7 @@ static const char web[] =
 
 static struct cluster c;
 
-static void start(size_t count, enum brain_profile profile)
+static void start(size_t count, enum core_profile profile)
 {
     cluster_init(&c, count, 1000);
     c.profile = profile;
@@ -33,10 +33,10 @@ static void start(size_t count, enum brain_profile profile)
     cluster_run(&c, 1000);
 }
 
-static enum brain_member_status status_of(size_t observer, size_t subject)
+static enum core_member_status status_of(size_t observer, size_t subject)
 {
-    struct brain_member member;
-    ck_assert(brain_member(c.peers[observer].brain, c.peers[subject].node, &member));
+    struct core_member member;
+    ck_assert(core_member(c.peers[observer].core, c.peers[subject].node, &member));
     return member.status;
 }
 
@@ -44,32 +44,32 @@ static enum brain_member_status status_of(size_t observer, size_t subject)
 START_TEST(profiles_differ_in_how_soon_the_dead_are_found)
 {
     static const struct {
-        enum brain_profile profile;
+        enum core_profile profile;
         uint64_t most_ms;
     } cases[] = {
-        {BRAIN_PROFILE_FAST, 1500},
-        {BRAIN_PROFILE_LOCAL, 2000},
-        {BRAIN_PROFILE_LAN, 3000},
-        {BRAIN_PROFILE_WAN, 13000},
+        {CORE_PROFILE_FAST, 1500},
+        {CORE_PROFILE_LOCAL, 2000},
+        {CORE_PROFILE_LAN, 3000},
+        {CORE_PROFILE_WAN, 13000},
     };
     uint64_t fastest_ms = 0;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct brain_member member = {.evictable = false};
+        struct core_member member = {.evictable = false};
         start(4, cases[i].profile);
         cluster_kill(&c, 3);
         uint64_t began_ms = c.now_ms;
         while (!member.evictable && c.now_ms < began_ms + 60000) {
             cluster_run(&c, 10);
-            ck_assert(brain_member(c.peers[0].brain, c.peers[3].node, &member));
+            ck_assert(core_member(c.peers[0].core, c.peers[3].node, &member));
         }
         uint64_t took_ms = c.now_ms - began_ms;
         ck_assert_msg(took_ms <= cases[i].most_ms, "profile %zu: %llu ms", i,
                       (unsigned long long)took_ms);
         if (i == 0)
             fastest_ms = took_ms;
-        if (cases[i].profile == BRAIN_PROFILE_WAN)
+        if (cases[i].profile == CORE_PROFILE_WAN)
             ck_assert_uint_gt(took_ms, 3 * fastest_ms);
-        ck_assert_int_eq(status_of(0, 1), BRAIN_MEMBER_ALIVE);
+        ck_assert_int_eq(status_of(0, 1), CORE_MEMBER_ALIVE);
         cluster_fini(&c);
     }
 }
@@ -78,8 +78,8 @@ END_TEST
 /* A machine that was switched off and on again, and is not to have pods now. */
 START_TEST(what_a_node_held_before_its_restart_is_placed_elsewhere)
 {
-    start(3, BRAIN_PROFILE_LAN);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    start(3, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000); /* nothing that was planned at the write is due any more */
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started + c.peers[2].pods_started,
                       2);
@@ -102,12 +102,12 @@ END_TEST
  * back. Mutation, seen to fail: mark_before() of records.c does nothing. */
 START_TEST(who_says_complete_makes_others_look_at_what_it_held)
 {
-    struct brain_stats before, after;
-    struct brain_member member;
+    struct core_stats before, after;
+    struct core_member member;
     struct wire_node_status status;
     struct buf payload = BUF_INIT;
-    start(3, BRAIN_PROFILE_LAN);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    start(3, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
     size_t holder = c.peers[1].pods_started > 0 ? 1 : 2;
     ck_assert_uint_gt(c.peers[holder].pods_started, 0);
@@ -116,15 +116,15 @@ START_TEST(who_says_complete_makes_others_look_at_what_it_held)
     cluster_start(&c, holder);
     do {
         cluster_run(&c, 1);
-        ck_assert(brain_member(c.peers[0].brain, c.peers[holder].node, &member));
+        ck_assert(core_member(c.peers[0].core, c.peers[holder].node, &member));
     } while (member.record->generation < 1000 + restarted_ms);
     wire_node_status_init(&status);
     status.node = member.node;
     status.generation = member.record->generation;
     status.seq = 1;
-    status.claims_complete = true;
+    status.assignments_complete = true;
     wire_put_node_status(&payload, &status);
-    brain_stats(c.peers[0].brain, &before);
+    core_stats(c.peers[0].core, &before);
     cluster_step(
         &c, 0,
         &(struct event){
@@ -133,8 +133,8 @@ START_TEST(who_says_complete_makes_others_look_at_what_it_held)
             .address = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = (uint8_t)(holder + 1)},
                         .port = 7600},
             .payload = {payload.data, payload.size_bytes}});
-    brain_stats(c.peers[0].brain, &after);
-    ck_assert_uint_ge(after.workload_looks - before.workload_looks, 1);
+    core_stats(c.peers[0].core, &after);
+    ck_assert_uint_ge(after.workload_reconciles - before.workload_reconciles, 1);
     buf_fini(&payload);
     cluster_fini(&c);
 }
@@ -142,21 +142,21 @@ END_TEST
 
 /* To wake up is most of what an agent at rest costs: a probe wakes two, for the ping and for the
  * ack, and nothing else is worth a wake-up of its own. Eight members probe twice a second, but for
- * each eighth round. Mutations, each seen to fail: probe_woken() does nothing; may_leave_out_next()
- * is false; rounds_deadline() is sync_boot_ms; heal_deadline() is heal_due_ms; PATIENCE_MS of the
- * registers is 0. */
+ * each eighth round. Mutations, each seen to fail: probe_woken() does nothing;
+ * may_skip_next_round() is false; rounds_deadline() is sync_boot_ms; heal_deadline() is
+ * heal_due_ms; PATIENCE_MS of the registers is 0. */
 START_TEST(who_is_at_rest_is_seldom_woken)
 {
     const uint64_t seconds = 60;
     uint64_t wakes = 0;
-    start(PEERS_MAX, BRAIN_PROFILE_LAN);
+    start(PEERS_MAX, CORE_PROFILE_LAN);
     cluster_run(&c, 20000);
     for (size_t i = 0; i < PEERS_MAX; i++)
         wakes -= c.peers[i].wakes;
     cluster_run(&c, seconds * 1000);
     for (size_t i = 0; i < PEERS_MAX; i++) {
         wakes += c.peers[i].wakes;
-        ck_assert_int_eq(status_of(0, i), BRAIN_MEMBER_ALIVE);
+        ck_assert_int_eq(status_of(0, i), CORE_MEMBER_ALIVE);
     }
     ck_assert_uint_le(wakes, PEERS_MAX * seconds * 40 / 10); /* 3.9; 4.1 or more with either */
     cluster_fini(&c);
@@ -168,15 +168,15 @@ END_TEST
 START_TEST(who_has_come_and_has_everything_is_told_so)
 {
     uint64_t longest_ms = 0;
-    start(PEERS_MAX, BRAIN_PROFILE_LAN);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    start(PEERS_MAX, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
     for (size_t i = 1; i < PEERS_MAX; i++) {
         cluster_kill(&c, i);
         cluster_run(&c, 12000 + i * 100);
         uint64_t since_ms = c.now_ms;
         cluster_start(&c, i);
-        while (!brain_synced(c.peers[i].brain))
+        while (!core_synced(c.peers[i].core))
             cluster_run(&c, 10);
         longest_ms = c.now_ms - since_ms > longest_ms ? c.now_ms - since_ms : longest_ms;
         cluster_run(&c, 3000);
@@ -187,39 +187,39 @@ START_TEST(who_has_come_and_has_everything_is_told_so)
 END_TEST
 
 /* Doubts come and go all the time on bad networks; with thousands of workloads that wait for a
- * place it must not cost a look at each. Mutation, seen to fail (13 looks): is_doubt() of swim.c is
- * false. */
+ * place it must not cost a look at each. Mutation, seen to fail (13 looks): is_suspicion_change()
+ * of swim.c is false. */
 START_TEST(a_doubt_makes_nobody_look_at_workloads_and_a_death_does)
 {
-    struct brain_stats before, after;
+    struct core_stats before, after;
     char picky[sizeof(web) + 64];
     const char *pod = strstr(web, "\"restartPolicy\"");
     snprintf(picky, sizeof(picky), "%.*s\"nodeSelector\":{\"disk\":\"none\"},%s", (int)(pod - web),
              web, pod);
-    start(4, BRAIN_PROFILE_LAN);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, picky, BRAIN_ACK_LOCAL, 0);
+    start(4, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, picky, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
-    brain_stats(c.peers[0].brain, &before);
+    core_stats(c.peers[0].core, &before);
     for (unsigned doubts = 0; doubts < 10; doubts++) {
         for (size_t i = 0; i < 3; i++)
             cluster_cut(&c, i, 3, true);
-        for (unsigned i = 0; i < 5000 && status_of(0, 3) != BRAIN_MEMBER_SUSPECT; i++)
+        for (unsigned i = 0; i < 5000 && status_of(0, 3) != CORE_MEMBER_SUSPECT; i++)
             cluster_run(&c, 1);
-        ck_assert_int_eq(status_of(0, 3), BRAIN_MEMBER_SUSPECT);
+        ck_assert_int_eq(status_of(0, 3), CORE_MEMBER_SUSPECT);
         for (size_t i = 0; i < 3; i++)
             cluster_cut(&c, i, 3, false);
-        for (unsigned i = 0; i < 2000 && status_of(0, 3) != BRAIN_MEMBER_ALIVE; i++)
+        for (unsigned i = 0; i < 2000 && status_of(0, 3) != CORE_MEMBER_ALIVE; i++)
             cluster_run(&c, 1);
-        ck_assert_int_eq(status_of(0, 3), BRAIN_MEMBER_ALIVE);
+        ck_assert_int_eq(status_of(0, 3), CORE_MEMBER_ALIVE);
         cluster_run(&c, 1000);
     }
-    brain_stats(c.peers[0].brain, &after);
-    ck_assert_uint_le(after.workload_looks - before.workload_looks, 3);
+    core_stats(c.peers[0].core, &after);
+    ck_assert_uint_le(after.workload_reconciles - before.workload_reconciles, 3);
     cluster_kill(&c, 3);
     cluster_run(&c, 10000);
     before = after;
-    brain_stats(c.peers[0].brain, &after);
-    ck_assert_uint_ge(after.workload_looks - before.workload_looks, 1);
+    core_stats(c.peers[0].core, &after);
+    ck_assert_uint_ge(after.workload_reconciles - before.workload_reconciles, 1);
     cluster_fini(&c);
 }
 END_TEST
@@ -229,32 +229,32 @@ END_TEST
  * fail (40 looks): MEMBERS_SLOTS_PER_MS of 4,000. */
 START_TEST(the_more_waits_the_less_often_it_is_looked_at)
 {
-    struct brain_stats before, after;
+    struct core_stats before, after;
     char many[sizeof(web) + 64];
     const char *pod = strstr(web, "\"restartPolicy\""), *count = strstr(web, "\"replicas\":2");
     const char *rest = count + strlen("\"replicas\":2");
     snprintf(many, sizeof(many), "%.*s\"replicas\":4000%.*s\"nodeSelector\":{\"disk\":\"none\"},%s",
              (int)(count - web), web, (int)(pod - rest), rest, pod);
-    start(4, BRAIN_PROFILE_LAN);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, many, BRAIN_ACK_LOCAL, 0);
+    start(4, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, many, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
-    brain_stats(c.peers[0].brain, &before);
+    core_stats(c.peers[0].core, &before);
     for (unsigned restarts = 0; restarts < 40; restarts++) {
         cluster_kill(&c, 3);
         cluster_start(&c, 3);
         cluster_run(&c, 100);
     }
-    brain_stats(c.peers[0].brain, &after);
-    ck_assert_uint_le(after.workload_looks - before.workload_looks, 21);
-    ck_assert_uint_ge(after.workload_looks - before.workload_looks, 5);
+    core_stats(c.peers[0].core, &after);
+    ck_assert_uint_le(after.workload_reconciles - before.workload_reconciles, 21);
+    ck_assert_uint_ge(after.workload_reconciles - before.workload_reconciles, 5);
     cluster_fini(&c);
 }
 END_TEST
 
 START_TEST(a_good_bye_is_answered_and_seen)
 {
-    start(3, BRAIN_PROFILE_LAN);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    start(3, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     uint64_t request = ++c.requests;
     uint64_t stopped = c.peers[0].pods_stopped;
@@ -262,44 +262,44 @@ START_TEST(a_good_bye_is_answered_and_seen)
     cluster_step(
         &c, 0,
         &(struct event){.kind = EVENT_REQUEST,
-                        .request = {.verb = BRAIN_LEAVE, .ack_timeout_ms = 10000, .id = request}});
+                        .request = {.verb = CORE_LEAVE, .ack_timeout_ms = 10000, .id = request}});
     cluster_run(&c, 50000); /* here no pod is ever Ready, or gone */
-    ck_assert_ptr_nonnull(cluster_answer(&c, request));
-    ck_assert_int_eq(cluster_answer(&c, request)->code, ERROR_NONE);
+    ck_assert_ptr_nonnull(cluster_response(&c, request));
+    ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
     ck_assert_uint_eq(c.peers[0].pods_stopped - stopped, held);
     for (size_t i = 1; i < 3; i++)
-        ck_assert_int_eq(status_of(i, 0), BRAIN_MEMBER_LEFT);
+        ck_assert_int_eq(status_of(i, 0), CORE_MEMBER_LEFT);
     cluster_fini(&c);
 }
 END_TEST
 
 /* Bytes that are not what they should be are an error with words, in every table. */
-START_TEST(a_damaged_disk_is_refused_in_every_table)
+START_TEST(a_damaged_disk_is_rejected_in_every_table)
 {
     static const enum effect_table tables[] = {EFFECT_TABLE_MEMBER, EFFECT_TABLE_OBJECT,
-                                               EFFECT_TABLE_HISTORY, EFFECT_TABLE_CLAIM,
+                                               EFFECT_TABLE_HISTORY, EFFECT_TABLE_ASSIGNMENT,
                                                EFFECT_TABLE_REGISTER};
     static const uint8_t garbage[] = {0xc1, 1, 2, 3};
-    struct brain_config *config = calloc(1, sizeof(*config));
+    struct core_config *config = calloc(1, sizeof(*config));
     ck_assert_ptr_nonnull(config);
     config->self.node = 1;
     config->self.generation = 1;
     config->self.name = (struct bytes){(const uint8_t *)"n", 1};
     config->self.address =
         (struct wire_address){.ip = {[10] = 0xff, [11] = 0xff, [12] = 10}, .port = 7600};
-    struct brain *brain = brain_new(config, (struct instant){.boot_ms = 1, .wall_ms = WALL_0});
+    struct core *core = core_new(config, (struct instant){.boot_ms = 1, .wall_ms = WALL_0});
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
         struct error error = ERROR_INIT;
-        ck_assert_int_eq(brain_restore(brain, tables[i], (struct bytes){garbage, 4},
-                                       (struct bytes){garbage, sizeof(garbage)}, &error),
+        ck_assert_int_eq(core_restore(core, tables[i], (struct bytes){garbage, 4},
+                                      (struct bytes){garbage, sizeof(garbage)}, &error),
                          -1);
         ck_assert_int_eq(error.code, ERROR_CORRUPT);
         ck_assert_uint_gt(strlen(error.message), 10);
     }
-    ck_assert_uint_eq(brain_deadline(brain), BOOT_MS_NEVER); /* not started */
-    brain_validate(brain);
-    brain_free(brain);
-    brain_free(NULL);
+    ck_assert_uint_eq(core_deadline(core), BOOT_MS_NEVER); /* not started */
+    core_validate(core);
+    core_free(core);
+    core_free(NULL);
     free(config);
 }
 END_TEST
@@ -308,11 +308,11 @@ END_TEST
 START_TEST(a_pod_with_a_foreign_tag_is_stopped)
 {
     static const uint8_t garbage[] = {0xc1};
-    start(1, BRAIN_PROFILE_LAN);
+    start(1, CORE_PROFILE_LAN);
     cluster_step(&c, 0,
                  &(struct event){.kind = EVENT_POD_ADOPTED,
                                  .payload = {garbage, 1},
-                                 .pod = {.pod_uid = {9}, .state = WIRE_CLAIM_STATE_RUNNING}});
+                                 .pod = {.pod_uid = {9}, .state = WIRE_ASSIGNMENT_STATE_RUNNING}});
     ck_assert_uint_eq(c.peers[0].pods_stopped, 1);
     cluster_fini(&c);
 }
@@ -326,7 +326,7 @@ struct pods {
     size_t count;
 };
 
-static bool note_pod(void *context, const struct wire_claim *claim)
+static bool note_pod(void *context, const struct wire_assignment *claim)
 {
     struct pods *pods = context;
     ck_assert_uint_lt(pods->count, 4);
@@ -339,22 +339,22 @@ static bool note_pod(void *context, const struct wire_claim *claim)
 START_TEST(one_pod_is_deleted_wherever_it_runs)
 {
     struct pods pods = {.count = 0};
-    start(3, BRAIN_PROFILE_LAN);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    start(3, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
-    brain_each_claim(c.peers[0].brain, note_pod, &pods);
+    core_each_assignment(c.peers[0].core, note_pod, &pods);
     ck_assert_uint_eq(pods.count, 2);
     uint64_t absent =
-        cluster_write(&c, 0, BRAIN_DELETE, "pods/default/absent", "", BRAIN_ACK_LOCAL, 0);
-    ck_assert_int_eq(cluster_answer(&c, absent)->code, ERROR_NOT_FOUND);
+        cluster_write(&c, 0, CORE_DELETE, "pods/default/absent", "", CORE_ACK_LOCAL, 0);
+    ck_assert_int_eq(cluster_response(&c, absent)->code, ERROR_NOT_FOUND);
     uint64_t elsewhere =
-        cluster_write(&c, 0, BRAIN_DELETE, "pods/other/web-0", "", BRAIN_ACK_LOCAL, 0);
-    ck_assert_int_eq(cluster_answer(&c, elsewhere)->code, ERROR_NOT_FOUND);
+        cluster_write(&c, 0, CORE_DELETE, "pods/other/web-0", "", CORE_ACK_LOCAL, 0);
+    ck_assert_int_eq(cluster_response(&c, elsewhere)->code, ERROR_NOT_FOUND);
     for (size_t i = 0; i < pods.count; i++) {
         uint64_t before =
             c.peers[0].pods_stopped + c.peers[1].pods_stopped + c.peers[2].pods_stopped;
-        uint64_t request = cluster_write(&c, 0, BRAIN_DELETE, pods.keys[i], "", BRAIN_ACK_LOCAL, 0);
-        ck_assert_int_eq(cluster_answer(&c, request)->code, ERROR_NONE);
+        uint64_t request = cluster_write(&c, 0, CORE_DELETE, pods.keys[i], "", CORE_ACK_LOCAL, 0);
+        ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
         cluster_run(&c, 500);
         uint64_t after =
             c.peers[0].pods_stopped + c.peers[1].pods_stopped + c.peers[2].pods_stopped;
@@ -369,10 +369,10 @@ END_TEST
 START_TEST(every_message_is_told_to_who_watches_and_to_nobody_else)
 {
     static const uint8_t garbage[] = {0xc1};
-    start(2, BRAIN_PROFILE_LAN);
+    start(2, CORE_PROFILE_LAN);
     ck_assert_uint_eq(c.peers[0].traces_fine, 0);
-    brain_watch_protocol(c.peers[0].brain, true);
-    (void)cluster_write(&c, 1, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    core_watch_protocol(c.peers[0].core, true);
+    (void)cluster_write(&c, 1, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     ck_assert_uint_gt(c.peers[0].traces_fine, 10);
     uint64_t before = c.peers[0].traces_fine;
@@ -384,14 +384,14 @@ START_TEST(every_message_is_told_to_who_watches_and_to_nobody_else)
                                  .payload = {garbage, 1}});
     ck_assert_uint_gt(c.peers[0].traces_fine, before); /* "undecoded" */
     before = c.peers[0].traces_fine;
-    for (int refused = 0; refused < 2; refused++)
+    for (int rejected = 0; rejected < 2; rejected++)
         cluster_step(&c, 0,
                      &(struct event){.kind = EVENT_UNREACHABLE,
-                                     .refused = refused == 1,
+                                     .refused = rejected == 1,
                                      .address = {.port = 1}});
     cluster_step(&c, 0, &(struct event){.kind = EVENT_STREAM_FAILED, .node = c.peers[1].node});
     ck_assert_uint_ge(c.peers[0].traces_fine, before + 3);
-    brain_watch_protocol(c.peers[0].brain, false);
+    core_watch_protocol(c.peers[0].core, false);
     before = c.peers[0].traces_fine;
     cluster_run(&c, 2000);
     ck_assert_uint_eq(c.peers[0].traces_fine, before);
@@ -403,12 +403,12 @@ END_TEST
 START_TEST(distances_are_learned)
 {
     uint32_t latency_us = 0;
-    start(3, BRAIN_PROFILE_LAN);
+    start(3, CORE_PROFILE_LAN);
     cluster_run(&c, 20000);
-    ck_assert(brain_latency_us(c.peers[0].brain, c.peers[1].node, c.peers[2].node, &latency_us));
+    ck_assert(core_latency_us(c.peers[0].core, c.peers[1].node, c.peers[2].node, &latency_us));
     ck_assert_uint_le(latency_us, 20000);
-    ck_assert(!brain_latency_us(c.peers[0].brain, 1, 2, &latency_us));
-    ck_assert_uint_lt(brain_coordinate(c.peers[0].brain).error_ppm, 1500000);
+    ck_assert(!core_latency_us(c.peers[0].core, 1, 2, &latency_us));
+    ck_assert_uint_lt(core_coordinate(c.peers[0].core).error_ppm, 1500000);
     cluster_fini(&c);
 }
 END_TEST
@@ -419,10 +419,10 @@ END_TEST
 START_TEST(nothing_starts_before_the_disk_has_it)
 {
     uint64_t started = 0;
-    start(3, BRAIN_PROFILE_LAN);
+    start(3, CORE_PROFILE_LAN);
     for (size_t i = 0; i < 3; i++)
         c.peers[i].disk_stuck = true;
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 500);
     for (size_t i = 0; i < 3; i++) {
         ck_assert(cluster_has(&c, i, WEB));
@@ -443,18 +443,18 @@ START_TEST(a_slot_that_nobody_can_take_has_a_reason)
 {
     static char body[2048];
     const char *container = strstr(web, "\"name\":\"web\"}],");
-    struct brain_object object;
+    struct core_object object;
     char text[512];
     ck_assert_ptr_nonnull(container);
     (void)snprintf(body, sizeof(body),
                    "%.*s\"name\":\"web\",\"resources\":{\"requests\":{\"cpu\":\"100\"}}}],%s",
                    (int)(container - web), web, container + strlen("\"name\":\"web\"}],"));
-    start(3, BRAIN_PROFILE_LAN);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, body, BRAIN_ACK_LOCAL, 0);
+    start(3, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
-    ck_assert(brain_object(c.peers[0].brain, WEB, &object));
-    ck_assert_uint_gt(
-        strlen(brain_why_pending(c.peers[0].brain, object.uid, 0, text, sizeof(text))), 10);
+    ck_assert(core_object(c.peers[0].core, WEB, &object));
+    ck_assert_uint_gt(strlen(core_why_pending(c.peers[0].core, object.uid, 0, text, sizeof(text))),
+                      10);
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started + c.peers[2].pods_started,
                       0);
     cluster_fini(&c);
@@ -467,7 +467,7 @@ struct first_claim {
     bool found;
 };
 
-static bool note_first(void *context, const struct wire_claim *claim)
+static bool note_first(void *context, const struct wire_assignment *claim)
 {
     struct first_claim *first = context;
     memcpy(first->pod_uid, claim->pod_uid, sizeof(first->pod_uid));
@@ -483,24 +483,25 @@ START_TEST(a_pod_says_why_it_waits)
     struct first_claim first = {.found = false};
     memset(reason, 'r', sizeof(reason) - 1);
     memset(message, 'm', sizeof(message) - 1);
-    start(2, BRAIN_PROFILE_LAN);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, WEB, web, BRAIN_ACK_LOCAL, 0);
+    start(2, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
-    brain_each_claim(c.peers[0].brain, note_first, &first);
+    core_each_assignment(c.peers[0].core, note_first, &first);
     ck_assert(first.found);
     size_t holder = first.node == c.peers[0].node ? 0 : 1;
     struct event event = {
         .kind = EVENT_POD_STATUS,
-        .pod = {.state = WIRE_CLAIM_STATE_WAITING, .reason = reason, .message = message}};
+        .pod = {.state = WIRE_ASSIGNMENT_STATE_WAITING, .reason = reason, .message = message}};
     memcpy(event.pod.pod_uid, first.pod_uid, sizeof(first.pod_uid));
     cluster_step(&c, holder, &event);
     cluster_run(&c, 1000);
     for (size_t i = 0; i < 2; i++) {
-        const struct wire_claim *claim = brain_claim_of_pod(c.peers[i].brain, first.pod_uid);
+        const struct wire_assignment *claim =
+            core_assignment_of_pod(c.peers[i].core, first.pod_uid);
         ck_assert_ptr_nonnull(claim);
-        ck_assert_int_eq(claim->state, WIRE_CLAIM_STATE_WAITING);
-        ck_assert_uint_eq(claim->reason.size_bytes, WIRE_CLAIM_REASON_BYTES_MAX);
-        ck_assert_uint_eq(claim->message.size_bytes, WIRE_CLAIM_MESSAGE_BYTES_MAX);
+        ck_assert_int_eq(claim->state, WIRE_ASSIGNMENT_STATE_WAITING);
+        ck_assert_uint_eq(claim->reason.size_bytes, WIRE_ASSIGNMENT_REASON_BYTES_MAX);
+        ck_assert_uint_eq(claim->message.size_bytes, WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX);
     }
     cluster_fini(&c);
 }
@@ -513,10 +514,10 @@ START_TEST(a_large_workload_is_offered_by_stream)
     memset(note, 'n', sizeof(note) - 1);
     (void)snprintf(body, sizeof(body), "%.*s\"annotations\":{\"note\":\"%s\"},%s",
                    (int)(strstr(web, "\"name\"") - web), web, note, strstr(web, "\"name\""));
-    start(3, BRAIN_PROFILE_LAN);
-    uint64_t request = cluster_write(&c, 0, BRAIN_APPLY, WEB, body, BRAIN_ACK_LOCAL, 0);
+    start(3, CORE_PROFILE_LAN);
+    uint64_t request = cluster_write(&c, 0, CORE_APPLY, WEB, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
-    ck_assert_int_eq(cluster_answer(&c, request)->code, ERROR_NONE);
+    ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started + c.peers[2].pods_started,
                       2);
     for (size_t i = 0; i < 3; i++)
@@ -529,22 +530,22 @@ END_TEST
 START_TEST(a_claim_that_we_do_not_know_is_released)
 {
     struct buf bytes = BUF_INIT;
-    struct brain_member member;
-    start(2, BRAIN_PROFILE_LAN);
-    ck_assert(brain_member(c.peers[0].brain, c.peers[0].node, &member));
-    struct wire_claim claim = {
+    struct core_member member;
+    start(2, CORE_PROFILE_LAN);
+    ck_assert(core_member(c.peers[0].core, c.peers[0].node, &member));
+    struct wire_assignment claim = {
         .node = c.peers[0].node,
         .node_generation = member.record->generation,
         .seq = 1000,
         .pod_uid = {7},
         .slot = {.workload_uid = {8}},
         .object_generation = 1,
-        .state = WIRE_CLAIM_STATE_RUNNING,
+        .state = WIRE_ASSIGNMENT_STATE_RUNNING,
         .created_wall_ms = WALL_0,
         .workload_key = {(const uint8_t *)WEB, strlen(WEB)},
         .pod_name = {(const uint8_t *)"web-x", 5},
     };
-    wire_put_claim(&bytes, &claim);
+    wire_put_assignment(&bytes, &claim);
     for (size_t to = 2; to-- > 0;)
         cluster_step(
             &c, to,
@@ -556,7 +557,7 @@ START_TEST(a_claim_that_we_do_not_know_is_released)
                 .payload = {bytes.data, bytes.size_bytes}});
     (void)cluster_agree(&c, 10000);
     for (size_t i = 0; i < 2; i++)
-        ck_assert_ptr_null(brain_claim_of_pod(c.peers[i].brain, claim.pod_uid));
+        ck_assert_ptr_null(core_assignment_of_pod(c.peers[i].core, claim.pod_uid));
     buf_fini(&bytes);
     cluster_fini(&c);
 }
@@ -566,11 +567,11 @@ END_TEST
 START_TEST(seeds_and_twins_are_taken)
 {
     struct address seed = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2}, .port = 7600};
-    start(2, BRAIN_PROFILE_LAN);
+    start(2, CORE_PROFILE_LAN);
     cluster_step(&c, 0, &(struct event){.kind = EVENT_SEEDS, .seeds = &seed, .seeds_count = 1});
-    cluster_step(&c, 0, &(struct event){.kind = EVENT_TWIN, .address = seed});
+    cluster_step(&c, 0, &(struct event){.kind = EVENT_DUPLICATE_IDENTITY, .address = seed});
     cluster_run(&c, 2000);
-    ck_assert_int_eq(status_of(1, 0), BRAIN_MEMBER_ALIVE);
+    ck_assert_int_eq(status_of(1, 0), CORE_MEMBER_ALIVE);
     cluster_fini(&c);
 }
 END_TEST
@@ -579,12 +580,12 @@ START_TEST(another_address_is_told)
 {
     const struct address new = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 77},
                                 .port = 7600};
-    struct brain_member member;
-    start(3, BRAIN_PROFILE_LAN);
+    struct core_member member;
+    start(3, CORE_PROFILE_LAN);
     cluster_step(&c, 0, &(struct event){.kind = EVENT_MOVED, .address = new});
     cluster_run(&c, 1000);
     for (size_t i = 0; i < 3; i++) {
-        ck_assert(brain_member(c.peers[i].brain, c.peers[0].node, &member));
+        ck_assert(core_member(c.peers[i].core, c.peers[0].node, &member));
         ck_assert_int_eq(memcmp(member.record->address.ip, new.ip, sizeof(new.ip)), 0);
     }
     cluster_fini(&c);
@@ -604,7 +605,7 @@ int main(void)
     tcase_add_test(tcase, a_doubt_makes_nobody_look_at_workloads_and_a_death_does);
     tcase_add_test(tcase, the_more_waits_the_less_often_it_is_looked_at);
     tcase_add_test(tcase, a_good_bye_is_answered_and_seen);
-    tcase_add_test(tcase, a_damaged_disk_is_refused_in_every_table);
+    tcase_add_test(tcase, a_damaged_disk_is_rejected_in_every_table);
     tcase_add_test(tcase, a_pod_with_a_foreign_tag_is_stopped);
     tcase_add_test(tcase, one_pod_is_deleted_wherever_it_runs);
     tcase_add_test(tcase, every_message_is_told_to_who_watches_and_to_nobody_else);

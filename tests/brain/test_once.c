@@ -35,15 +35,15 @@ static void end(void)
 static void apply(size_t peer, const char *key, const char *format, const char *argument)
 {
     char text[1024];
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     const char *hole = strchr(format, '$');
     (void)snprintf(text, sizeof(text), "%.*s%s%s", (int)(hole - format), format, argument,
                    hole + 1);
-    ck_assert_int_eq(spec_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
-    (void)cluster_write(&c, peer, BRAIN_APPLY, key, objects.items[0].canonical, BRAIN_ACK_LOCAL, 0);
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
+    (void)cluster_write(&c, peer, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
     cluster_run(&c, 3000);
 }
 
@@ -84,9 +84,9 @@ static size_t runner(void)
 
 static void expect_status(size_t peer, const char *phase, const char *reason)
 {
-    struct brain_object object;
-    ck_assert(brain_object(c.peers[peer].brain, POD, &object));
-    json_t *status = brain_workload_status(c.peers[peer].brain, object.uid);
+    struct core_object object;
+    ck_assert(core_object(c.peers[peer].core, POD, &object));
+    json_t *status = core_workload_status(c.peers[peer].core, object.uid);
     ck_assert_str_eq(field_text(status, "phase"), phase);
     ck_assert_str_eq(field_text(status, "reason"), reason);
     json_decref(status);
@@ -94,12 +94,12 @@ static void expect_status(size_t peer, const char *phase, const char *reason)
 
 static void leave(size_t peer)
 {
-    const struct brain_request request = {
-        .id = ++c.requests, .verb = BRAIN_LEAVE, .ack_timeout_ms = 10000};
+    const struct core_request request = {
+        .id = ++c.requests, .verb = CORE_LEAVE, .ack_timeout_ms = 10000};
     cluster_step(&c, peer, &(struct event){.kind = EVENT_REQUEST, .request = request});
-    for (int i = 0; i < 60000 && cluster_answer(&c, request.id) == NULL; i++)
+    for (int i = 0; i < 60000 && cluster_response(&c, request.id) == NULL; i++)
         cluster_run(&c, 1);
-    ck_assert_int_eq(cluster_answer(&c, request.id)->code, ERROR_NONE);
+    ck_assert_int_eq(cluster_response(&c, request.id)->code, ERROR_NONE);
     cluster_kill(&c, peer);
     cluster_run(&c, 20000);
 }
@@ -107,23 +107,23 @@ static void leave(size_t peer)
 static void ban(size_t at, size_t peer)
 {
     char key[128];
-    (void)snprintf(key, sizeof(key), BRAIN_BAN_PREFIX "%016llx",
+    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016llx",
                    (unsigned long long)c.peers[peer].node);
-    (void)cluster_write(&c, at, BRAIN_APPLY, key, "{}", BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, at, CORE_APPLY, key, "{}", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
 }
 
-static bool note_uid(void *context, const struct wire_claim *claim)
+static bool note_uid(void *context, const struct wire_assignment *claim)
 {
     memcpy(context, claim->pod_uid, sizeof(claim->pod_uid));
     return false;
 }
 
 /* The runtime reports this of the cluster's only pod. */
-static void report(size_t peer, enum wire_claim_state state)
+static void report(size_t peer, enum wire_assignment_state state)
 {
     struct event event = {.kind = EVENT_POD_STATUS, .pod = {.state = state}};
-    brain_each_claim(c.peers[peer].brain, note_uid, event.pod.pod_uid);
+    core_each_assignment(c.peers[peer].core, note_uid, event.pod.pod_uid);
     cluster_step(&c, peer, &event);
     cluster_run(&c, 3000);
 }
@@ -256,12 +256,12 @@ START_TEST(an_edit_replaces_only_a_pod_that_never_ran)
     start(1, false);
     c.pods_run = false;
     apply_pod(0, "wrong");
-    report(0, WIRE_CLAIM_STATE_WAITING);
+    report(0, WIRE_ASSIGNMENT_STATE_WAITING);
     if (has_run)
-        report(0, WIRE_CLAIM_STATE_RUNNING);
+        report(0, WIRE_ASSIGNMENT_STATE_RUNNING);
     apply_pod(0, "right");
     ck_assert_uint_eq(c.peers[0].pods_stopped, has_run ? 0 : 1);
-    report(0, WIRE_CLAIM_STATE_RELEASED);
+    report(0, WIRE_ASSIGNMENT_STATE_RELEASED);
     ck_assert_uint_eq(starts(), has_run ? 1 : 2);
 }
 END_TEST
@@ -276,7 +276,7 @@ START_TEST(a_finished_job_does_not_run_again)
           "restartPolicy: Never, " CONTAINERS "}}}}",
           "j");
     size_t peer = runner();
-    report(peer, WIRE_CLAIM_STATE_SUCCEEDED);
+    report(peer, WIRE_ASSIGNMENT_STATE_SUCCEEDED);
     leave(peer);
     cluster_start(&c, 3);
     cluster_run(&c, 20000);
@@ -289,8 +289,8 @@ END_TEST
 
 static size_t problems_count(size_t peer)
 {
-    struct brain_member self;
-    ck_assert(brain_member(c.peers[peer].brain, c.peers[peer].node, &self));
+    struct core_member self;
+    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
     return self.problems_count;
 }
 

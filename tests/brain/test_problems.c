@@ -21,11 +21,11 @@ static void teardown(void)
 }
 
 /* Peer 0 as `observer` sees it, after the change has had time to spread. */
-static struct brain_member seen_by(size_t observer)
+static struct core_member seen_by(size_t observer)
 {
-    struct brain_member member;
+    struct core_member member;
     cluster_run(&cluster, 3000);
-    ck_assert(brain_member(cluster.peers[observer].brain, cluster.peers[0].node, &member));
+    ck_assert(core_member(cluster.peers[observer].core, cluster.peers[0].node, &member));
     return member;
 }
 
@@ -36,20 +36,20 @@ static bool equals(struct bytes bytes, const char *text)
 
 START_TEST(a_problem_spreads_changes_and_clears)
 {
-    struct brain *brain = cluster.peers[0].brain;
-    ck_assert(brain_set_problem(brain, "DiskFull", PROBLEM_WARNING, "nearly"));
-    ck_assert(!brain_set_problem(brain, "DiskFull", PROBLEM_WARNING, "nearly"));
-    struct brain_member member = seen_by(2);
+    struct core *core = cluster.peers[0].core;
+    ck_assert(core_set_problem(core, "DiskFull", PROBLEM_WARNING, "nearly"));
+    ck_assert(!core_set_problem(core, "DiskFull", PROBLEM_WARNING, "nearly"));
+    struct core_member member = seen_by(2);
     ck_assert_uint_eq(member.problems_count, 1);
     ck_assert(equals(member.problems[0].reason, "DiskFull") && member.problems[0].warning);
 
-    ck_assert(brain_set_problem(brain, "DiskFull", PROBLEM_ERROR, "completely"));
+    ck_assert(core_set_problem(core, "DiskFull", PROBLEM_ERROR, "completely"));
     member = seen_by(1);
     ck_assert_uint_eq(member.problems_count, 1);
     ck_assert(equals(member.problems[0].message, "completely") && !member.problems[0].warning);
 
-    ck_assert(brain_set_problem(brain, "DiskFull", PROBLEM_ERROR, NULL));
-    ck_assert(!brain_set_problem(brain, "DiskFull", PROBLEM_ERROR, ""));
+    ck_assert(core_set_problem(core, "DiskFull", PROBLEM_ERROR, NULL));
+    ck_assert(!core_set_problem(core, "DiskFull", PROBLEM_ERROR, ""));
     ck_assert_uint_eq(seen_by(2).problems_count, 0);
 }
 END_TEST
@@ -59,14 +59,14 @@ START_TEST(errors_are_published_when_there_are_too_many_problems)
 {
     static char reasons[WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX][16];
     char message[2 * WIRE_PROBLEM_MESSAGE_BYTES_MAX] = "";
-    struct brain *brain = cluster.peers[0].brain;
+    struct core *core = cluster.peers[0].core;
     memset(message, 'x', sizeof(message) - 1);
     for (size_t i = 0; i < WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX; i++) {
         (void)snprintf(reasons[i], sizeof(reasons[i]), "Warning%zu", i);
-        (void)brain_set_problem(brain, reasons[i], PROBLEM_WARNING, message);
+        (void)core_set_problem(core, reasons[i], PROBLEM_WARNING, message);
     }
-    (void)brain_set_problem(brain, "Error", PROBLEM_ERROR, message);
-    struct brain_member member = seen_by(1);
+    (void)core_set_problem(core, "Error", PROBLEM_ERROR, message);
+    struct core_member member = seen_by(1);
     ck_assert_uint_eq(member.problems_count, WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX);
     ck_assert(equals(member.problems[0].reason, "Error"));
     ck_assert_uint_eq(member.problems[0].message.size_bytes, WIRE_PROBLEM_MESSAGE_BYTES_MAX);
@@ -75,8 +75,8 @@ END_TEST
 
 START_TEST(members_announce_their_schema)
 {
-    ck_assert(brain_all_support(cluster.peers[1].brain, BRAIN_SCHEMA));
-    ck_assert(!brain_all_support(cluster.peers[1].brain, BRAIN_SCHEMA + 1));
+    ck_assert(core_all_support(cluster.peers[1].core, CORE_SCHEMA));
+    ck_assert(!core_all_support(cluster.peers[1].core, CORE_SCHEMA + 1));
 }
 END_TEST
 

@@ -16,13 +16,13 @@ static struct cluster c;
 
 static void put(const char *key, const char *body)
 {
-    (void)cluster_write(&c, 0, BRAIN_APPLY, key, body, BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
 }
 
 static void erase(const char *key)
 {
-    (void)cluster_write(&c, 1, BRAIN_DELETE, key, "", BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 1, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 15000);
 }
 
@@ -31,7 +31,7 @@ static void put_document(const char *key, json_t *json)
     struct error error = ERROR_INIT;
     char *body = NULL;
     size_t size_bytes = 0;
-    ck_assert_msg(spec_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
+    ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
     put(key, body);
     mem_free(body);
     json_decref(json);
@@ -72,7 +72,7 @@ static void teardown(void)
 static void blame_version(const char *key, struct wire_version version)
 {
     struct peer *peer = &c.peers[NODES];
-    if (peer->brain != NULL)
+    if (peer->core != NULL)
         cluster_kill(&c, NODES);
     peer->culprit = (struct trail_subject){.hlc = version.hlc, .node = version.node};
     (void)snprintf(peer->culprit.key, sizeof(peer->culprit.key), "%s", key);
@@ -83,20 +83,20 @@ static void blame_version(const char *key, struct wire_version version)
 
 static void blame(const char *key)
 {
-    struct brain_object object;
-    ck_assert(brain_object(c.peers[0].brain, key, &object));
+    struct core_object object;
+    ck_assert(core_object(c.peers[0].core, key, &object));
     blame_version(key, object.version);
 }
 
 static void expect_quarantined(const char *key, bool quarantined)
 {
-    struct brain_object object;
+    struct core_object object;
     for (size_t i = 0; i < NODES; i++) {
-        ck_assert(brain_is_quarantined(c.peers[i].brain, key) == quarantined);
-        ck_assert(brain_object(c.peers[i].brain, key, &object) == !quarantined);
-        ck_assert(brain_raw_object(c.peers[i].brain, key, &object));
-        ck_assert_uint_eq(brain_trail(c.peers[i].brain)->depth, 0);
-        brain_validate(c.peers[i].brain);
+        ck_assert(core_is_quarantined(c.peers[i].core, key) == quarantined);
+        ck_assert(core_object(c.peers[i].core, key, &object) == !quarantined);
+        ck_assert(core_raw_object(c.peers[i].core, key, &object));
+        ck_assert_uint_eq(core_trail(c.peers[i].core)->depth, 0);
+        core_validate(c.peers[i].core);
     }
 }
 
@@ -112,10 +112,10 @@ static void expect_pods(uint64_t started, uint64_t stopped)
 
 struct records {
     size_t count;
-    char last_key[BRAIN_QUARANTINE_KEY_BYTES];
+    char last_key[CORE_QUARANTINE_KEY_BYTES];
 };
 
-static bool note_record(void *context, const struct brain_quarantine *quarantine, bool is_current)
+static bool note_record(void *context, const struct core_quarantine *quarantine, bool is_current)
 {
     struct records *records = context;
     (void)is_current;
@@ -127,11 +127,11 @@ static bool note_record(void *context, const struct brain_quarantine *quarantine
 static struct records records(void)
 {
     struct records found = {.count = 0};
-    brain_each_quarantine(c.peers[0].brain, note_record, &found);
+    core_each_quarantine(c.peers[0].core, note_record, &found);
     return found;
 }
 
-static bool count_object(void *context, const struct brain_object *object)
+static bool count_object(void *context, const struct core_object *object)
 {
     (void)object;
     ++*(size_t *)context;
@@ -141,7 +141,7 @@ static bool count_object(void *context, const struct brain_object *object)
 static size_t count_objects(const char *prefix)
 {
     size_t count = 0;
-    brain_each_object(c.peers[0].brain, prefix, count_object, &count);
+    core_each_object(c.peers[0].core, prefix, count_object, &count);
     return count;
 }
 
@@ -199,10 +199,10 @@ END_TEST
 
 START_TEST(a_ban_cannot_be_quarantined)
 {
-    put(BRAIN_BAN_PREFIX "00000000000000ff", "{}");
-    blame(BRAIN_BAN_PREFIX "00000000000000ff");
+    put(CORE_BAN_PREFIX "00000000000000ff", "{}");
+    blame(CORE_BAN_PREFIX "00000000000000ff");
     ck_assert_uint_eq(records().count, 0);
-    ck_assert(brain_is_banned(c.peers[0].brain, 0xff));
+    ck_assert(core_is_banned(c.peers[0].core, 0xff));
 }
 END_TEST
 
@@ -229,13 +229,13 @@ END_TEST
 
 START_TEST(repeated_crashes_block_a_namespace_until_a_release)
 {
-    for (uint64_t i = 1; i <= BRAIN_QUARANTINES_BLOCKING; i++) {
-        ck_assert(!brain_namespace_is_blocked(c.peers[0].brain, "default"));
+    for (uint64_t i = 1; i <= CORE_QUARANTINES_BLOCKING; i++) {
+        ck_assert(!core_namespace_is_blocked(c.peers[0].core, "default"));
         blame_version("jobs.batch/default/gone", (struct wire_version){.hlc = i, .node = 1});
     }
     pass_a_day();
-    ck_assert(brain_namespace_is_blocked(c.peers[0].brain, "default"));
-    ck_assert(!brain_namespace_is_blocked(c.peers[0].brain, "def"));
+    ck_assert(core_namespace_is_blocked(c.peers[0].core, "default"));
+    ck_assert(!core_namespace_is_blocked(c.peers[0].core, "def"));
     put_document("cronjobs.batch/default/often",
                  json_pack("{s:s, s:s, s:{s:s}, s:{s:s, s:{s:{s:o}}}}", "apiVersion", "batch/v1",
                            "kind", "CronJob", "metadata", "name", "often", "spec", "schedule",

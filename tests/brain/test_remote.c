@@ -28,7 +28,7 @@ static void teardown(void)
 
 static void put(const char *key, const char *body)
 {
-    (void)cluster_write(&c, 0, BRAIN_APPLY, key, body, BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
 }
 
 /* The claim gets a volume on a server, or without one a machine's disk. */
@@ -72,7 +72,7 @@ static size_t peers_with_pods(void)
     return count;
 }
 
-START_TEST(pods_run_on_all_machines)
+START_TEST(pods_run_on_all_nodes)
 {
     bool remote = _i == 1;
     put_claim("data-w-0", remote);
@@ -110,9 +110,9 @@ START_TEST(a_used_volume_stays_in_its_namespace)
     put_workload("Deployment", "deployments.apps/default/w", "\"replicas\":1,");
     cluster_run(&c, 8000);
     ck_assert_uint_eq(peers_with_pods(), 1);
-    (void)cluster_write(&c, 0, BRAIN_DELETE, "deployments.apps/default/w", "", BRAIN_ACK_LOCAL, 0);
-    (void)cluster_write(&c, 0, BRAIN_DELETE, "persistentvolumeclaims/default/data-w-0", "",
-                        BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, CORE_DELETE, "deployments.apps/default/w", "", CORE_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, CORE_DELETE, "persistentvolumeclaims/default/data-w-0", "",
+                        CORE_ACK_LOCAL, 0);
     cluster_run(&c, 8000);
     ck_assert_uint_eq(peers_with_pods(), 0);
     namespace_name = same ? "default" : "other";
@@ -129,7 +129,7 @@ int main(void)
     Suite *suite = suite_create("volumes on servers");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, pods_run_on_all_machines, 0, 2);
+    tcase_add_loop_test(tcase, pods_run_on_all_nodes, 0, 2);
     tcase_add_loop_test(tcase, a_lasting_name_needs_a_lease, 0, 2);
     tcase_add_loop_test(tcase, a_used_volume_stays_in_its_namespace, 0, 2);
     suite_add_tcase(suite, tcase);

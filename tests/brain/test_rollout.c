@@ -29,8 +29,8 @@ static void put(int number, bool undo)
                   "matchLabels", "app", "web", "template", "metadata", "labels", "app", "web",
                   "spec", "containers", "name", "web", "image", json_sprintf("web:%d", number));
     ck_assert_ptr_nonnull(json);
-    ck_assert_msg(spec_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, BRAIN_APPLY, DEPLOYMENT, body, BRAIN_ACK_LOCAL, 0);
+    ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
+    (void)cluster_write(&c, 0, CORE_APPLY, DEPLOYMENT, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 50);
     mem_free(body);
     json_decref(json);
@@ -57,11 +57,11 @@ static void teardown(void)
 static void expect_progress(const char *reason)
 {
     for (size_t i = 0; i < 3; i++) {
-        struct brain_object object;
-        if (c.peers[i].brain == NULL)
+        struct core_object object;
+        if (c.peers[i].core == NULL)
             continue;
-        ck_assert(brain_object(c.peers[i].brain, DEPLOYMENT, &object));
-        json_t *status = brain_workload_status(c.peers[i].brain, object.uid);
+        ck_assert(core_object(c.peers[i].core, DEPLOYMENT, &object));
+        json_t *status = core_workload_status(c.peers[i].core, object.uid);
         const json_t *condition =
             field_find(json_object_get(status, "conditions"), "type", "Progressing");
         ck_assert_msg(strcmp(field_text(condition, "reason"), reason) == 0, "peer %zu: %s: %s", i,
@@ -72,8 +72,8 @@ static void expect_progress(const char *reason)
 
 static void expect_image(const char *image)
 {
-    struct brain_object object;
-    ck_assert(brain_object(c.peers[1].brain, DEPLOYMENT, &object));
+    struct core_object object;
+    ck_assert(core_object(c.peers[1].core, DEPLOYMENT, &object));
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     const json_t *containers = field_at(json, "spec.template.spec.containers");
     ck_assert_str_eq(field_text(json_array_get(containers, 0), "image"), image);

@@ -87,7 +87,7 @@ static void send(struct town *town, size_t from, const struct effect *effect)
     struct house *target = &town->houses[to];
     uint8_t key_id = effect->key_id != 0 ? effect->key_id : town->houses[from].key_ids[0];
     bool stream = effect->kind == EFFECT_STREAM;
-    bool reached = to < town->count && target->brain != NULL &&
+    bool reached = to < town->count && target->core != NULL &&
                    target->side == town->houses[from].side &&
                    (effect->node == 0 || effect->node == target->node);
     struct town_packet packet = {.at_ms = town->now_ms + LATENCY_MS, .from = from, .to = to};
@@ -122,7 +122,7 @@ static void take_keys(struct house *house, struct bytes payload)
     house->keys_count = 0;
 }
 
-static bool add_key_id(void *context, const struct brain_key *key)
+static bool add_key_id(void *context, const struct core_key *key)
 {
     struct house *house = context;
     house->key_ids[house->keys_count++] = key->id;
@@ -140,7 +140,7 @@ static void persist(struct town *town, size_t index, const struct effect *effect
         if (effect->key.size_bytes < sizeof(key))
             memcpy(key, effect->key.data, effect->key.size_bytes);
         for (size_t i = 0; i < town->count; i++)
-            if (brain_ban_node(key) == town->houses[i].node) {
+            if (core_ban_node(key) == town->houses[i].node) {
                 buf_clear(&house->bans[i]);
                 buf_append(&house->bans[i], effect->payload.data, effect->payload.size_bytes);
             }
@@ -176,7 +176,7 @@ static void carry_out(struct town *town, size_t index, const struct effect *effe
         return;
     case EFFECT_KEYS:
         take_keys(house, effect->payload);
-        brain_each_key(house->brain, add_key_id, house);
+        core_each_key(house->core, add_key_id, house);
         return;
     case EFFECT_REPLY:
         house->replied = true;
@@ -200,7 +200,7 @@ void town_step(struct town *town, size_t index, const struct event *event)
     struct house *house = &town->houses[index];
     struct effects effects;
     effects_init(&effects);
-    brain_step(house->brain, now_of(town), event, &effects);
+    core_step(house->core, now_of(town), event, &effects);
     house->effects_hash = effects_hash(&effects, house->effects_hash);
     for (size_t i = 0; i < effects.count; i++)
         carry_out(town, index, &effects.items[i]);
@@ -212,7 +212,7 @@ void town_step(struct town *town, size_t index, const struct event *event)
 void town_start(struct town *town, size_t index)
 {
     struct house *house = &town->houses[index];
-    struct brain_config *config = MEM_NEW(struct brain_config);
+    struct core_config *config = MEM_NEW(struct core_config);
     struct address address = address_of(index);
     struct error error = ERROR_INIT;
     char name[16];
@@ -228,32 +228,31 @@ void town_start(struct town *town, size_t index)
     config->joining = index != 0;
     if (index != 0)
         config->seeds[config->seeds_count++] = address_of(0);
-    house->brain = brain_new(config, now_of(town));
+    house->core = core_new(config, now_of(town));
     mem_free(config);
     struct bytes ring = {house->ring.data, house->ring.size_bytes};
     struct bytes ring_name = {(const uint8_t *)"ring", 4};
-    ASSERT(brain_restore(house->brain, EFFECT_TABLE_KEYS, ring_name, ring, &error) == 0);
+    ASSERT(core_restore(house->core, EFFECT_TABLE_KEYS, ring_name, ring, &error) == 0);
     for (size_t i = 0; i < town->count; i++) {
         struct bytes member = {house->members[i].data, house->members[i].size_bytes};
         if (member.size_bytes > 0)
-            ASSERT(brain_restore(house->brain, EFFECT_TABLE_MEMBER, ring_name, member, &error) ==
-                   0);
+            ASSERT(core_restore(house->core, EFFECT_TABLE_MEMBER, ring_name, member, &error) == 0);
     }
     for (size_t i = 0; i < town->count; i++) {
         struct bytes ban = {house->bans[i].data, house->bans[i].size_bytes};
         if (ban.size_bytes > 0)
-            ASSERT(brain_restore(house->brain, EFFECT_TABLE_OBJECT, ring_name, ban, &error) == 0);
+            ASSERT(core_restore(house->core, EFFECT_TABLE_OBJECT, ring_name, ban, &error) == 0);
     }
     house->keys_count = 0;
-    brain_each_key(house->brain, add_key_id, house);
+    core_each_key(house->core, add_key_id, house);
     town_step(town, index, &(struct event){.kind = EVENT_START});
     town_step(town, index, &(struct event){.kind = EVENT_ADOPTION_DONE});
 }
 
 void town_stop(struct town *town, size_t index)
 {
-    brain_free(town->houses[index].brain);
-    town->houses[index].brain = NULL;
+    core_free(town->houses[index].core);
+    town->houses[index].core = NULL;
 }
 
 struct town *town_new(size_t count, uint64_t seed)
@@ -299,7 +298,7 @@ static void deliver_due(struct town *town)
         struct town_packet *packet = town->packets;
         struct house *house = &town->houses[packet->to];
         town->packets = packet->next;
-        if (house->brain != NULL && house->generation == packet->life)
+        if (house->core != NULL && house->generation == packet->life)
             town_step(town, packet->to, &packet->event);
         release(packet);
     }
@@ -310,7 +309,7 @@ static void tick(struct town *town)
     town->now_ms++;
     deliver_due(town);
     for (size_t i = 0; i < town->count; i++)
-        if (town->houses[i].brain != NULL && brain_deadline(town->houses[i].brain) <= town->now_ms)
+        if (town->houses[i].core != NULL && core_deadline(town->houses[i].core) <= town->now_ms)
             town_step(town, i, &(struct event){.kind = EVENT_TIMER});
 }
 
@@ -319,8 +318,8 @@ void town_run(struct town *town, uint64_t duration_ms)
     for (uint64_t end_ms = town->now_ms + duration_ms; town->now_ms < end_ms;)
         tick(town);
     for (size_t i = 0; i < town->count; i++)
-        if (town->houses[i].brain != NULL)
-            brain_validate(town->houses[i].brain);
+        if (town->houses[i].core != NULL)
+            core_validate(town->houses[i].core);
 }
 
 static bool wait_until(struct town *town, uint64_t timeout_ms,
@@ -337,11 +336,11 @@ static bool agreed(const struct town *town, uint8_t ignored)
     (void)ignored;
     for (size_t i = 0; i < town->count; i++)
         for (size_t j = 0; j < town->count; j++) {
-            struct brain_member member;
-            if (town->houses[i].brain == NULL || town->houses[j].brain == NULL)
+            struct core_member member;
+            if (town->houses[i].core == NULL || town->houses[j].core == NULL)
                 continue;
-            if (!brain_member(town->houses[i].brain, town->houses[j].node, &member) ||
-                member.status != BRAIN_MEMBER_ALIVE)
+            if (!core_member(town->houses[i].core, town->houses[j].node, &member) ||
+                member.status != CORE_MEMBER_ALIVE)
                 return false;
         }
     return true;
@@ -350,7 +349,7 @@ static bool agreed(const struct town *town, uint8_t ignored)
 static bool sealing(const struct town *town, uint8_t key_id)
 {
     for (size_t i = 0; i < town->count; i++)
-        if (town->houses[i].brain != NULL && town->houses[i].key_ids[0] != key_id)
+        if (town->houses[i].core != NULL && town->houses[i].key_ids[0] != key_id)
             return false;
     return true;
 }
@@ -358,7 +357,7 @@ static bool sealing(const struct town *town, uint8_t key_id)
 static bool gone(const struct town *town, uint8_t key_id)
 {
     for (size_t i = 0; i < town->count; i++)
-        if (town->houses[i].brain != NULL && town_opens(town, i, key_id))
+        if (town->houses[i].core != NULL && town_opens(town, i, key_id))
             return false;
     return true;
 }
@@ -380,7 +379,7 @@ bool town_wait_gone(struct town *town, uint8_t key_id, uint64_t timeout_ms)
 
 /* ---- requests */
 
-enum error_code town_request(struct town *town, size_t index, struct brain_request request)
+enum error_code town_request(struct town *town, size_t index, struct core_request request)
 {
     struct house *house = &town->houses[index];
     request.id = ++town->requests;
@@ -394,7 +393,7 @@ enum error_code town_request(struct town *town, size_t index, struct brain_reque
 
 static void ban_key(const struct town *town, size_t banned, char key[static 64])
 {
-    (void)snprintf(key, 64, BRAIN_BAN_PREFIX "%016llx",
+    (void)snprintf(key, 64, CORE_BAN_PREFIX "%016llx",
                    (unsigned long long)town->houses[banned].node);
 }
 
@@ -404,34 +403,33 @@ enum error_code town_ban(struct town *town, size_t house, size_t banned)
     char key[64];
     ban_key(town, banned, key);
     return town_request(town, house,
-                        (struct brain_request){.verb = BRAIN_APPLY,
-                                               .key = key,
-                                               .body = {(const uint8_t *)body, strlen(body)}});
+                        (struct core_request){.verb = CORE_APPLY,
+                                              .key = key,
+                                              .body = {(const uint8_t *)body, strlen(body)}});
 }
 
 enum error_code town_unban(struct town *town, size_t house, size_t banned)
 {
     char key[64];
     ban_key(town, banned, key);
-    return town_request(town, house, (struct brain_request){.verb = BRAIN_DELETE, .key = key});
+    return town_request(town, house, (struct core_request){.verb = CORE_DELETE, .key = key});
 }
 
 enum error_code town_install(struct town *town, size_t house, uint8_t key_id)
 {
     struct wire_ring_key key = make_key(key_id);
     return town_request(town, house,
-                        (struct brain_request){.verb = BRAIN_KEY_INSTALL, .ring_key = &key});
+                        (struct core_request){.verb = CORE_KEY_INSTALL, .ring_key = &key});
 }
 
 enum error_code town_use(struct town *town, size_t house, uint8_t key_id)
 {
-    return town_request(town, house,
-                        (struct brain_request){.verb = BRAIN_KEY_USE, .key_id = key_id});
+    return town_request(town, house, (struct core_request){.verb = CORE_KEY_USE, .key_id = key_id});
 }
 
 enum error_code town_remove(struct town *town, size_t house, uint8_t key_id, bool force)
 {
     return town_request(
         town, house,
-        (struct brain_request){.verb = BRAIN_KEY_REMOVE, .key_id = key_id, .force = force});
+        (struct core_request){.verb = CORE_KEY_REMOVE, .key_id = key_id, .force = force});
 }

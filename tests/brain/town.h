@@ -2,8 +2,8 @@
  * A few brains on a pretended network that knows of keys: what is sealed under a key that the other
  * end does not open is lost, as in the agent. Virtual clock, one seed, no I/O; disks take 3 ms.
  */
-#ifndef TESTS_BRAIN_TOWN_H
-#define TESTS_BRAIN_TOWN_H
+#ifndef TESTS_CORE_TOWN_H
+#define TESTS_CORE_TOWN_H
 
 #include <check.h>
 
@@ -17,8 +17,8 @@ struct town_packet;
 struct house {
     uint64_t node;
     uint64_t generation;
-    struct brain *brain; /* NULL: not running */
-    uint8_t key_ids[8];  /* opened by its body; the first seals */
+    struct core *core;  /* NULL: not running */
+    uint8_t key_ids[8]; /* opened by its body; the first seals */
     size_t keys_count;
     struct buf ring; /* on its disk */
     struct buf members[TOWN_MAX];
@@ -59,7 +59,7 @@ void town_step(struct town *town, size_t house, const struct event *event);
 enum error_code town_ban(struct town *town, size_t house, size_t banned);
 enum error_code town_unban(struct town *town, size_t house, size_t banned);
 /* Runs until the reply is there, and returns its code. */
-enum error_code town_request(struct town *town, size_t house, struct brain_request request);
+enum error_code town_request(struct town *town, size_t house, struct core_request request);
 enum error_code town_install(struct town *town, size_t house, uint8_t key_id);
 enum error_code town_use(struct town *town, size_t house, uint8_t key_id);
 enum error_code town_remove(struct town *town, size_t house, uint8_t key_id, bool force);

@@ -34,9 +34,9 @@ struct connection {
     struct cli_stream_callbacks callbacks;
     struct buf input;   /* not parsed yet */
     struct buf request; /* "GET /path"; empty until the head is complete */
-    struct http_framing framing;
+    struct http1_framing framing;
     struct buf body;
-    struct buf answer; /* not yet delivered */
+    struct buf response; /* not yet delivered */
     bool hang_up;
     bool answered; /* early */
     bool closed;
@@ -45,25 +45,25 @@ struct connection {
 
 /* ---- the answers */
 
-static void put_answer(struct connection *connection, const struct fake_exchange *exchange)
+static void put_response(struct connection *connection, const struct fake_exchange *exchange)
 {
-    struct buf *answer = &connection->answer;
+    struct buf *response = &connection->response;
     const char *body = exchange->body != NULL ? exchange->body : "";
     connection->hang_up = exchange->hang_up;
     if (exchange->status == 0) {
-        buf_append_text(answer, body);
+        buf_append_text(response, body);
         return;
     }
-    buf_printf(answer, "HTTP/1.1 %d X\r\nContent-Type: application/json\r\n%s", exchange->status,
+    buf_printf(response, "HTTP/1.1 %d X\r\nContent-Type: application/json\r\n%s", exchange->status,
                exchange->headers != NULL ? exchange->headers : "");
     if (!exchange->chunked) {
-        buf_printf(answer, "Content-Length: %zu\r\n\r\n%s", strlen(body), body);
+        buf_printf(response, "Content-Length: %zu\r\n\r\n%s", strlen(body), body);
         return;
     }
-    buf_append_text(answer, "Transfer-Encoding: chunked\r\n\r\n");
+    buf_append_text(response, "Transfer-Encoding: chunked\r\n\r\n");
     for (const char *c = body; *c != '\0'; c++)
-        buf_printf(answer, "1\r\n%c\r\n", *c);
-    buf_append_text(answer, "0\r\n\r\n");
+        buf_printf(response, "1\r\n%c\r\n", *c);
+    buf_append_text(response, "0\r\n\r\n");
 }
 
 static const struct fake_exchange *next_exchange(const struct connection *connection)
@@ -80,20 +80,20 @@ static const struct fake_exchange *next_exchange(const struct connection *connec
 static bool read_head(struct connection *connection)
 {
     struct buf *input = &connection->input;
-    struct http_head head;
+    struct http1_head head;
     unsigned status = 0;
-    enum http_verdict verdict =
-        http_read_request_as_server((struct bytes){input->data, input->size_bytes}, &head, &status);
-    ck_assert_msg(verdict != HTTP_REFUSED, "the client does not speak HTTP: %s", buf_text(input));
-    if (verdict == HTTP_MORE)
+    enum http1_verdict verdict = http1_read_request_as_server(
+        (struct bytes){input->data, input->size_bytes}, &head, &status);
+    ck_assert_msg(verdict != HTTP1_REJECTED, "the client does not speak HTTP: %s", buf_text(input));
+    if (verdict == HTTP1_MORE)
         return false;
     buf_printf(&connection->request, "%.*s %.*s", (int)head.method.size_bytes, head.method.data,
                (int)head.target.size_bytes, head.target.data);
-    http_framing_init(&connection->framing, &head);
+    http1_framing_init(&connection->framing, &head);
     buf_consume(input, head.size_bytes);
-    agent.body_was_chunked = head.body == HTTP_BODY_CHUNKED;
+    agent.body_was_chunked = head.body == HTTP1_BODY_CHUNKED;
     if (agent.next < agent.script_count && agent.script[agent.next].early) {
-        put_answer(connection, next_exchange(connection));
+        put_response(connection, next_exchange(connection));
         connection->answered = true;
     }
     return true;
@@ -104,9 +104,9 @@ static bool read_body(struct connection *connection)
 {
     struct buf *input = &connection->input;
     size_t used_bytes = 0, before_bytes = connection->body.size_bytes;
-    ck_assert(http_framing_decode(&connection->framing,
-                                  (struct bytes){input->data, input->size_bytes}, &connection->body,
-                                  NULL, &used_bytes));
+    ck_assert(http1_framing_decode(&connection->framing,
+                                   (struct bytes){input->data, input->size_bytes},
+                                   &connection->body, NULL, &used_bytes));
     buf_consume(input, used_bytes);
     agent.body_bytes += connection->body.size_bytes - before_bytes;
     return connection->framing.done;
@@ -119,7 +119,7 @@ static void end_request(struct connection *connection)
         if (exchange->contains != NULL)
             EXPECT_HAS(buf_text(&connection->body), exchange->contains);
         uv_sleep(exchange->takes_ms);
-        put_answer(connection, exchange);
+        put_response(connection, exchange);
     }
     connection->answered = false;
     buf_clear(&connection->request);
@@ -134,7 +134,7 @@ static void on_timer_closed(uv_handle_t *handle)
     buf_fini(&connection->input);
     buf_fini(&connection->request);
     buf_fini(&connection->body);
-    buf_fini(&connection->answer);
+    buf_fini(&connection->response);
     mem_free(connection);
 }
 
@@ -149,12 +149,12 @@ static void fake_close(void *stream)
 static void on_timer(uv_timer_t *timer)
 {
     struct connection *connection = timer->data;
-    size_t size_bytes = connection->answer.size_bytes;
+    size_t size_bytes = connection->response.size_bytes;
     if (fake_pieces > 0 && size_bytes > fake_pieces)
         size_bytes = fake_pieces;
     if (size_bytes > 0) {
-        uint8_t *piece = mem_dup(connection->answer.data, size_bytes);
-        buf_consume(&connection->answer, size_bytes);
+        uint8_t *piece = mem_dup(connection->response.data, size_bytes);
+        buf_consume(&connection->response, size_bytes);
         connection->callbacks.on_data(connection->callbacks.context,
                                       (struct bytes){piece, size_bytes});
         mem_free(piece);
@@ -255,7 +255,7 @@ static wall_ms_t fake_now(void)
     return FAKE_NOW_WALL_MS;
 }
 
-struct cli_program fake_program = {.version = "9.9", .transport_make = fake_transport_make};
+struct cli_program fake_program = {.version = "9.9", .transport_factory = fake_transport_make};
 
 struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_count,
                               const char *const *arguments)
@@ -277,7 +277,7 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
         .err = open_memstream(&run.err, &err_bytes),
         .out_terminal = fake_terminal,
         .err_terminal = fake_terminal,
-        .colour = fake_terminal,
+        .color = fake_terminal,
         .environment = fake_environment,
         .now_wall_ms = fake_now,
     };
@@ -308,36 +308,36 @@ void fake_run_fini(struct fake_run *run)
 
 /* ---- files */
 
-static char folder[64];
+static char directory[64];
 static char paths[16][256];
 static size_t paths_count;
 
 /* Also what commands have written there. */
 static void remove_files(void)
 {
-    DIR *files = opendir(folder);
+    DIR *files = opendir(directory);
     for (struct dirent *entry; files != NULL && (entry = readdir(files)) != NULL;)
         (void)unlinkat(dirfd(files), entry->d_name, 0);
     if (files != NULL)
         (void)closedir(files);
-    (void)rmdir(folder);
+    (void)rmdir(directory);
 }
 
-const char *fake_folder(void)
+const char *fake_directory(void)
 {
-    if (folder[0] == '\0') {
-        (void)snprintf(folder, sizeof(folder), "/tmp/shoal-cli-XXXXXX");
-        ASSERT(mkdtemp(folder) != NULL);
+    if (directory[0] == '\0') {
+        (void)snprintf(directory, sizeof(directory), "/tmp/shoal-cli-XXXXXX");
+        ASSERT(mkdtemp(directory) != NULL);
         (void)atexit(remove_files);
     }
-    return folder;
+    return directory;
 }
 
 const char *fake_file(const char *name, const char *text)
 {
     ASSERT(paths_count < sizeof(paths) / sizeof(paths[0]));
     char *path = paths[paths_count++];
-    (void)snprintf(path, sizeof(paths[0]), "%s/%s", fake_folder(), name);
+    (void)snprintf(path, sizeof(paths[0]), "%s/%s", fake_directory(), name);
     FILE *file = fopen(path, "wb");
     ASSERT(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
     return path;

@@ -56,7 +56,7 @@ void fake_run_fini(struct fake_run *run);
 /* Without an agent: asking one fails the test. */
 #define FAKE_RUN_ALONE(...) fake_run_list(NULL, 0, (const char *const[]){__VA_ARGS__, NULL})
 
-/* cli_transport_make on a script of its own, for tests of the client itself. */
+/* cli_transport_factory on a script of its own, for tests of the client itself. */
 void fake_script(const struct fake_exchange *script, size_t script_count);
 int fake_transport_make(uv_loop_t *loop, const struct cli_server *server,
                         struct cli_transport *ret_transport, struct error *error);
@@ -66,7 +66,7 @@ void fake_script_end(void);
 
 /* A file with this text, in a folder made for the test; its path. */
 const char *fake_file(const char *name, const char *text);
-const char *fake_folder(void);
+const char *fake_directory(void);
 
 #define EXPECT_HAS(text, part)                                                                     \
     ck_assert_msg(strstr((text), (part)) != NULL, "expected \"%s\" in:\n%s", (part), (text))

@@ -147,7 +147,7 @@ START_TEST(test_help_fits_a_terminal)
 }
 END_TEST
 
-START_TEST(test_colour_only_where_it_is_wanted)
+START_TEST(test_color_only_where_it_is_wanted)
 {
     fake_terminal = true;
     struct fake_run run = FAKE_RUN_ALONE("help", "get");
@@ -194,7 +194,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_use, 0, sizeof(uses) / sizeof(uses[0]));
     tcase_add_test(tcase, test_help_is_on_stdout_when_asked_for);
     tcase_add_test(tcase, test_help_fits_a_terminal);
-    tcase_add_test(tcase, test_colour_only_where_it_is_wanted);
+    tcase_add_test(tcase, test_color_only_where_it_is_wanted);
     tcase_add_test(tcase, test_server_from_the_environment);
     tcase_add_test(tcase, test_completion_knows_commands_options_and_kinds);
     suite_add_tcase(suite, tcase);

@@ -34,7 +34,7 @@ START_TEST(test_apply)
 }
 END_TEST
 
-START_TEST(test_apply_stops_at_a_refusal)
+START_TEST(test_apply_stops_at_a_rejection)
 {
     static const struct fake_exchange script[] = {
         {.request = PATCH(PODS "/a"), .status = 201, .headers = "Shoal-Result: created\r\n"},
@@ -84,7 +84,7 @@ static const struct {
      "bad.yaml:7:5: spec.containers[0].imagee: "},
 };
 
-START_TEST(test_apply_refuses_what_is_wrong)
+START_TEST(test_apply_rejects_what_is_wrong)
 {
     const char *good = fake_file("good.yaml", POD_YAML("good"));
     const char *path = fake_file("bad.yaml", bad[_i].text);
@@ -101,13 +101,13 @@ START_TEST(test_apply_refuses_what_is_wrong)
 }
 END_TEST
 
-START_TEST(test_apply_of_folders)
+START_TEST(test_apply_of_directories)
 {
     static const struct fake_exchange script[] = {
         {.request = PATCH(PODS "/one"), .status = 201},
         {.request = PATCH(PODS "/two"), .status = 201},
     };
-    struct fake_run run = FAKE_RUN_ALONE("apply", "-f", fake_folder());
+    struct fake_run run = FAKE_RUN_ALONE("apply", "-f", fake_directory());
     EXPECT_HAS(run.err, "has no *.yaml, *.yml or *.json files");
     fake_run_fini(&run);
     (void)fake_file("2.yml", POD_YAML("two"));
@@ -115,11 +115,11 @@ START_TEST(test_apply_of_folders)
                               "\"one\"},\"spec\":{\"containers\":[{\"name\":\"a\",\"image\":"
                               "\"x:1\"}]}}");
     (void)fake_file("README.md", "not: [a manifest");
-    run = FAKE_RUN(script, "apply", "-f", fake_folder());
+    run = FAKE_RUN(script, "apply", "-f", fake_directory());
     ck_assert_int_eq(run.code, 0);
     fake_run_fini(&run);
     (void)fake_file("3.yaml", POD_YAML("two"));
-    run = FAKE_RUN_ALONE("apply", "-f", fake_folder());
+    run = FAKE_RUN_ALONE("apply", "-f", fake_directory());
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(run.err, "3.yaml:1:1: pod/two is also in ");
     fake_run_fini(&run);
@@ -276,10 +276,10 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 30);
     tcase_add_test(tcase, test_apply);
-    tcase_add_test(tcase, test_apply_stops_at_a_refusal);
+    tcase_add_test(tcase, test_apply_stops_at_a_rejection);
     tcase_add_test(tcase, test_apply_dry_run);
-    tcase_add_loop_test(tcase, test_apply_refuses_what_is_wrong, 0, sizeof(bad) / sizeof(bad[0]));
-    tcase_add_test(tcase, test_apply_of_folders);
+    tcase_add_loop_test(tcase, test_apply_rejects_what_is_wrong, 0, sizeof(bad) / sizeof(bad[0]));
+    tcase_add_test(tcase, test_apply_of_directories);
     tcase_add_test(tcase, test_apply_of_what_is_no_manifest);
     tcase_add_test(tcase, test_delete_waits_for_the_pods);
     tcase_add_test(tcase, test_delete_does_not_wait_for_ever);

@@ -252,14 +252,14 @@ START_TEST(test_uploads)
 }
 END_TEST
 
-START_TEST(test_an_upload_that_is_refused_early_stops)
+START_TEST(test_an_upload_that_is_rejected_early_stops)
 {
-    static const struct fake_exchange refusal = {
+    static const struct fake_exchange rejection = {
         .request = "POST /up", .status = 507, .body = "{\"message\":\"disk full\"}", .early = true};
     struct error error = ERROR_INIT;
     struct client_response response;
     struct source source = {.left_bytes = (size_t)1 << 30};
-    ck_assert_int_eq(upload(&refusal, &source, (uint64_t)1 << 30, &response, &error), 0);
+    ck_assert_int_eq(upload(&rejection, &source, (uint64_t)1 << 30, &response, &error), 0);
     ck_assert_int_eq(client_response_check(&response, &error), -1);
     ck_assert_str_eq(error.message, "disk full");
     ck_assert_uint_gt(source.left_bytes, (size_t)1 << 29);
@@ -292,7 +292,7 @@ int main(void)
     tcase_add_test(tcase, test_enough_is_no_failure_and_the_next_connection_is_new);
     tcase_add_test(tcase, test_the_body_of_a_failure_does_not_go_to_on_body);
     tcase_add_test(tcase, test_uploads);
-    tcase_add_test(tcase, test_an_upload_that_is_refused_early_stops);
+    tcase_add_test(tcase, test_an_upload_that_is_rejected_early_stops);
     tcase_add_test(tcase, test_an_upload_whose_source_fails);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -9,40 +9,40 @@
 #define KEY    "11111111111111111111111111111111"
 #define COOKIE "22222222222222222222222222222222"
 
-static enum gate_verdict judge(const char *key, const char *target, const char *host,
+static enum auth_verdict judge(const char *key, const char *target, const char *host,
                                const char *more)
 {
     char text[1024];
-    struct http_head head;
+    struct http1_head head;
     unsigned status = 0;
     int chars =
         snprintf(text, sizeof(text), "GET %s HTTP/1.1\r\nHost: %s\r\n%s\r\n", target, host, more);
     const struct bytes input = {(const uint8_t *)text, (size_t)chars};
-    ck_assert_int_eq(http_read_request(input, &head, &status), HTTP_COMPLETE);
-    return gate_judge(&head, key, COOKIE, 8600);
+    ck_assert_int_eq(http1_read_request(input, &head, &status), HTTP1_COMPLETE);
+    return dashboard_authenticate(&head, key, COOKIE, 8600);
 }
 
 static const struct {
     const char *key, *target, *host, *more;
-    enum gate_verdict verdict;
+    enum auth_verdict verdict;
 } cases[] = {
-    {KEY, "/?key=" KEY, "localhost:8600", "", GATE_ENTER},
-    {KEY, "/?key=" KEY, "127.0.0.1:8600", "", GATE_ENTER},
-    {"", "/?key=" KEY, "localhost:8600", "", GATE_STRANGE}, /* used */
-    {"", "/?key=", "localhost:8600", "", GATE_STRANGE},
-    {KEY, "/?key=" COOKIE, "localhost:8600", "", GATE_STRANGE},
-    {KEY, "/", "localhost:8600", "", GATE_STRANGE},
-    {"", "/", "localhost:8600", "Cookie: shoal-8600=" COOKIE "\r\n", GATE_OPEN},
-    {"", "/", "localhost:8600", "Cookie: a=b; shoal-8600=" COOKIE "; c=d\r\n", GATE_OPEN},
-    {"", "/", "localhost:8600", "Cookie: shoal-8600=" KEY "\r\n", GATE_STRANGE},
-    {"", "/", "localhost:8600", "Cookie: shoal-8601=" COOKIE "\r\n", GATE_STRANGE},
+    {KEY, "/?key=" KEY, "localhost:8600", "", AUTH_LOGIN},
+    {KEY, "/?key=" KEY, "127.0.0.1:8600", "", AUTH_LOGIN},
+    {"", "/?key=" KEY, "localhost:8600", "", AUTH_REJECTED}, /* used */
+    {"", "/?key=", "localhost:8600", "", AUTH_REJECTED},
+    {KEY, "/?key=" COOKIE, "localhost:8600", "", AUTH_REJECTED},
+    {KEY, "/", "localhost:8600", "", AUTH_REJECTED},
+    {"", "/", "localhost:8600", "Cookie: shoal-8600=" COOKIE "\r\n", AUTH_ACCEPTED},
+    {"", "/", "localhost:8600", "Cookie: a=b; shoal-8600=" COOKIE "; c=d\r\n", AUTH_ACCEPTED},
+    {"", "/", "localhost:8600", "Cookie: shoal-8600=" KEY "\r\n", AUTH_REJECTED},
+    {"", "/", "localhost:8600", "Cookie: shoal-8601=" COOKIE "\r\n", AUTH_REJECTED},
     /* A name that leads here by trick, and another page in the same browser. */
-    {"", "/", "evil.example:8600", "Cookie: shoal-8600=" COOKIE "\r\n", GATE_STRANGE},
+    {"", "/", "evil.example:8600", "Cookie: shoal-8600=" COOKIE "\r\n", AUTH_REJECTED},
     {"", "/", "localhost:8600",
-     "Cookie: shoal-8600=" COOKIE "\r\nOrigin: http://localhost:8600\r\n", GATE_OPEN},
+     "Cookie: shoal-8600=" COOKIE "\r\nOrigin: http://localhost:8600\r\n", AUTH_ACCEPTED},
     {"", "/", "localhost:8600", "Cookie: shoal-8600=" COOKIE "\r\nOrigin: http://localhost:80\r\n",
-     GATE_STRANGE},
-    {"", "/", "localhost:8600", "Cookie: shoal-8600=" COOKIE "\r\nOrigin: null\r\n", GATE_STRANGE},
+     AUTH_REJECTED},
+    {"", "/", "localhost:8600", "Cookie: shoal-8600=" COOKIE "\r\nOrigin: null\r\n", AUTH_REJECTED},
 };
 
 START_TEST(only_its_own_page_may_ask)

@@ -530,7 +530,7 @@ START_TEST(test_image_load)
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(run.err, "web.tar: this is no archive\n");
     fake_run_fini(&run);
-    run = FAKE_RUN_ALONE("image", "load", fake_folder());
+    run = FAKE_RUN_ALONE("image", "load", fake_directory());
     EXPECT_HAS(run.err, "is a directory; send it as an archive: tar -C ");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("image", "load", "/does/not/exist");
@@ -593,7 +593,7 @@ START_TEST(test_image_save)
     };
     char path[4096];
     char archive[8192] = "";
-    (void)snprintf(path, sizeof(path), "%s/web.tar", fake_folder());
+    (void)snprintf(path, sizeof(path), "%s/web.tar", fake_directory());
     struct fake_run run = FAKE_RUN(script, "image", "save", "web", "-o", path);
     ck_assert_int_eq(run.code, _i);
     FILE *file = fopen(path, "rbe");

@@ -116,7 +116,7 @@ START_TEST(test_state)
     ck_assert_uint_eq(state.containers_count, cases[_i].containers);
     ck_assert_int_eq(state.restarts, cases[_i].restarts);
     ck_assert_str_eq(state.restarted, cases[_i].restarted);
-    ck_assert_int_eq(state.well, cases[_i].well);
+    ck_assert_int_eq(state.healthy, cases[_i].well);
     ck_assert_int_eq(state.done, cases[_i].done);
     ck_assert_str_eq(pod_state_message(pod), cases[_i].message);
     json_decref(pod);

@@ -44,8 +44,8 @@ static const struct {
 
 START_TEST(test_durations)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
-    ck_assert_str_eq(when_format_duration(durations[_i].ms, text), durations[_i].text);
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    ck_assert_str_eq(duration_format(durations[_i].ms, text), durations[_i].text);
 }
 END_TEST
 
@@ -76,7 +76,7 @@ START_TEST(test_typed_durations)
 {
     struct error error = ERROR_INIT;
     uint64_t ms = 77;
-    int result = when_parse_duration(typed[_i].text, &ms, &error);
+    int result = duration_parse(typed[_i].text, &ms, &error);
     ck_assert_int_eq(result, typed[_i].ms == UINT64_MAX ? -1 : 0);
     ck_assert_uint_eq(ms, typed[_i].ms == UINT64_MAX ? 77 : typed[_i].ms);
 }
@@ -100,17 +100,18 @@ static const struct {
 START_TEST(test_times)
 {
     wall_ms_t wall_ms = 0;
-    ck_assert_int_eq(when_parse(times[_i].text, &wall_ms), times[_i].wall_ms != 0);
+    ck_assert_int_eq(timestamp_parse(times[_i].text, &wall_ms), times[_i].wall_ms != 0);
     ck_assert_uint_eq(wall_ms, times[_i].wall_ms);
 }
 END_TEST
 
 START_TEST(test_ages)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
-    ck_assert_str_eq(when_format_age("1970-01-01T00:00:10Z", 15000, text), "5s");
-    ck_assert_str_eq(when_format_age("1970-01-01T00:00:10Z", 9000, text), "0s"); /* clocks differ */
-    ck_assert_str_eq(when_format_age("", 9000, text), "<unknown>");
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    ck_assert_str_eq(timestamp_format_age("1970-01-01T00:00:10Z", 15000, text), "5s");
+    ck_assert_str_eq(timestamp_format_age("1970-01-01T00:00:10Z", 9000, text),
+                     "0s"); /* clocks differ */
+    ck_assert_str_eq(timestamp_format_age("", 9000, text), "<unknown>");
 }
 END_TEST
 
@@ -122,8 +123,8 @@ static const struct {
 
 START_TEST(test_cores)
 {
-    char text[SPEC_AMOUNT_TEXT_BYTES_MAX];
-    ck_assert_str_eq(spec_amount_cores(cores[_i].milli, text), cores[_i].text);
+    char text[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    ck_assert_str_eq(model_amount_cores(cores[_i].milli, text), cores[_i].text);
 }
 END_TEST
 
@@ -140,8 +141,8 @@ static const struct {
 
 START_TEST(test_sizes)
 {
-    char text[SPEC_AMOUNT_TEXT_BYTES_MAX];
-    ck_assert_str_eq(spec_amount_bytes(sizes[_i].bytes, text), sizes[_i].text);
+    char text[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    ck_assert_str_eq(model_amount_bytes(sizes[_i].bytes, text), sizes[_i].text);
 }
 END_TEST
 
@@ -158,9 +159,9 @@ static const struct {
 
 START_TEST(test_used)
 {
-    char text[2 * SPEC_AMOUNT_TEXT_BYTES_MAX];
+    char text[2 * MODEL_AMOUNT_TEXT_BYTES_MAX];
     uint64_t percent = 7;
-    (void)spec_amount_used(used[_i].resource, used[_i].used, used[_i].whole, text, &percent);
+    (void)model_amount_used(used[_i].resource, used[_i].used, used[_i].whole, text, &percent);
     ck_assert_str_eq(text, used[_i].text);
     ck_assert_uint_eq(percent, used[_i].percent);
 }
@@ -186,11 +187,11 @@ START_TEST(test_fields)
 }
 END_TEST
 
-static char *print_table(struct table *table, bool colour, bool headers)
+static char *print_table(struct table *table, bool color, bool headers)
 {
     char *text = NULL;
     size_t size_bytes = 0;
-    struct cli cli = {.io = {.out = open_memstream(&text, &size_bytes), .colour = colour}};
+    struct cli cli = {.io = {.out = open_memstream(&text, &size_bytes), .color = color}};
     table_print(table, &cli, headers);
     (void)fclose(cli.io.out);
     return text;

@@ -17,7 +17,7 @@
 #define USER(name, phase)                                                                          \
     "{\"metadata\":{\"name\":\"" name "\",\"namespace\":\"default\"},\"spec\":{\"volumes\":[{"     \
     "\"persistentVolumeClaim\":{\"claimName\":\"db\"}}]},\"status\":{\"phase\":\"" phase "\"}}"
-#define MACHINES                                                                                   \
+#define NODES                                                                                      \
     "{\"items\":[{\"node\":\"m1\",\"volumes\":[],\"discarded\":[{\"name\":\"pvc-0\",\"claim\":"    \
     "\"persistentvolumeclaims/default/old\",\"bytes\":1048576,\"incomplete\":true,\"since\":"      \
     "\"2026-01-31T11:00:00Z\"},{\"name\":\"pvc-9\",\"claim\":"                                     \
@@ -26,14 +26,14 @@
     "\"persistentvolumeclaims/default/db\",\"bytes\":2097152,\"incomplete\":false}],"              \
     "\"discarded\":[]}]}"
 
-START_TEST(claims_are_joined_with_machines_and_pods)
+START_TEST(claims_are_joined_with_nodes_and_pods)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET " CLAIMS, .status = 200, .body = LIST(CLAIM "," PENDING)},
         {.request = "GET " PODS,
          .status = 200,
          .body = LIST(USER("db-0", "Running") "," USER("load", "Succeeded"))},
-        {.request = "GET /shoal/v1/volumes", .status = 200, .body = MACHINES}};
+        {.request = "GET /shoal/v1/volumes", .status = 200, .body = NODES}};
     struct fake_run run = FAKE_RUN(script, "volume", "list");
     ck_assert_int_eq(run.code, 0);
     ck_assert_str_eq(run.out, "PVC   NODE   SIZE   USED   USED BY   COPY OF\n"
@@ -47,7 +47,7 @@ START_TEST(claims_are_joined_with_machines_and_pods)
 END_TEST
 
 /* A user of one namespace sees the claims, but no machine's disk. */
-START_TEST(machines_may_be_forbidden)
+START_TEST(nodes_may_be_forbidden)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET " CLAIMS, .status = 200, .body = LIST(CLAIM)},
@@ -203,7 +203,7 @@ START_TEST(leave_moves_volumes_to_where_their_pods_can_run)
 END_TEST
 
 /* Nobody would start it again. */
-START_TEST(move_refuses_to_end_a_pod_for_good)
+START_TEST(move_rejects_to_end_a_pod_for_good)
 {
     static const struct fake_exchange script[] = {
         PLANNED,
@@ -272,8 +272,8 @@ int main(void)
 {
     Suite *suite = suite_create("cli volume");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, claims_are_joined_with_machines_and_pods);
-    tcase_add_test(tcase, machines_may_be_forbidden);
+    tcase_add_test(tcase, claims_are_joined_with_nodes_and_pods);
+    tcase_add_test(tcase, nodes_may_be_forbidden);
     tcase_add_test(tcase, move_stops_the_pods_and_copies);
     tcase_add_test(tcase, move_that_fails_is_taken_back);
     tcase_add_test(tcase, move_waits_for_a_busy_target);
@@ -281,7 +281,7 @@ int main(void)
     tcase_add_loop_test(tcase, move_that_cannot_start_writes_nothing, 0,
                         sizeof(obstacles) / sizeof(obstacles[0]));
     tcase_add_test(tcase, leave_moves_volumes_to_where_their_pods_can_run);
-    tcase_add_test(tcase, move_refuses_to_end_a_pod_for_good);
+    tcase_add_test(tcase, move_rejects_to_end_a_pod_for_good);
     tcase_add_test(tcase, a_copy_that_fails_is_taken_back);
     tcase_add_test(tcase, an_ambiguous_volume_is_not_deleted);
     tcase_add_test(tcase, a_volume_is_deleted_out_of_reach_of_tenants);

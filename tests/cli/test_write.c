@@ -6,9 +6,9 @@
 #include "objects.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
-#define CONFIG(version, colour)                                                                    \
+#define CONFIG(version, color)                                                                     \
     "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"c\",\"namespace\":"    \
-    "\"default\",\"resourceVersion\":\"" version "\"},\"data\":{\"a\":\"1\",\"colour\":\"" colour  \
+    "\"default\",\"resourceVersion\":\"" version "\"},\"data\":{\"a\":\"1\",\"colour\":\"" color   \
     "\"}}"
 #define MANIFEST                                                                                   \
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\ndata: {a: '1', colour: red}\n"
@@ -44,14 +44,14 @@ START_TEST(test_diff_of_what_is_equal_or_fails)
 {
     static const struct fake_exchange equal[] = {{.status = 200, .body = CONFIG("7", "red")},
                                                  {.status = 200, .body = CONFIG("8", "red")}};
-    static const struct fake_exchange refused[] = {
+    static const struct fake_exchange rejected[] = {
         {.status = 404}, {.status = 422, .body = "{\"message\":\"it cannot\"}"}};
     fake_input = MANIFEST;
     struct fake_run run = FAKE_RUN(equal, "diff", "-f", "-");
     ck_assert_int_eq(run.code, 0);
     ck_assert_str_eq(run.out, "");
     fake_run_fini(&run);
-    run = FAKE_RUN(refused, "diff", "-f", "-");
+    run = FAKE_RUN(rejected, "diff", "-f", "-");
     ck_assert_int_eq(run.code, 2);
     EXPECT_HAS(run.err, "stdin:1: it cannot");
     fake_run_fini(&run);
@@ -99,11 +99,11 @@ START_TEST(test_edit)
     ck_assert_str_eq(run.err, "");
     ck_assert_str_eq(run.out, "configmap/c edited\n");
     fake_run_fini(&run);
-    static const struct fake_exchange refused[] = {
+    static const struct fake_exchange rejected[] = {
         {.status = 200, .body = CONFIG("1", "blue")},
         {.status = 409, .body = "{\"message\":\"it was changed\"}"},
     };
-    run = FAKE_RUN(refused, "edit", "configmap", "c");
+    run = FAKE_RUN(rejected, "edit", "configmap", "c");
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(run.err, "configmap/c: not changed: it was changed");
     fake_run_fini(&run);

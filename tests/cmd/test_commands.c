@@ -33,7 +33,7 @@ static struct run run_list(const char *const *arguments)
     static const struct cli_command *const commands[] = {&command_agent, &command_token,
                                                          &command_sim, NULL};
     static const struct cli_program program = {
-        .version = "9.9", .commands = commands, .transport_make = transport_make};
+        .version = "9.9", .commands = commands, .transport_factory = transport_create};
     struct run run = {.code = -1};
     size_t out_bytes = 0;
     size_t err_bytes = 0;
@@ -70,17 +70,17 @@ static void expect(struct run run, int code, const char *out, const char *err)
 
 START_TEST(test_token)
 {
-    char folder[] = "/tmp/shoal-token-XXXXXX";
+    char directory[] = "/tmp/shoal-token-XXXXXX";
     char path[64];
     struct error error = ERROR_INIT;
     struct seal_cluster cluster, seen;
-    ASSERT(mkdtemp(folder) != NULL && seal_init(&error) == 0);
-    (void)snprintf(path, sizeof(path), "%s/key", folder);
-    expect(RUN("token", "--data-dir", folder), 1, "", "no agent has run here yet");
+    ASSERT(mkdtemp(directory) != NULL && seal_init(&error) == 0);
+    (void)snprintf(path, sizeof(path), "%s/key", directory);
+    expect(RUN("token", "--data-dir", directory), 1, "", "no agent has run here yet");
     seal_random_cluster(&cluster);
     ASSERT(net_key_file_write(path, &cluster, &error) == 0);
     uint64_t now_wall_s = (uint64_t)time(NULL);
-    struct run run = RUN("token", "--data-dir", folder, "--ttl", "15m");
+    struct run run = RUN("token", "--data-dir", directory, "--ttl", "15m");
     ck_assert_int_eq(run.code, 0);
     ck_assert_int_eq(seal_token_parse(run.out, &seen, &error), 0);
     ck_assert_mem_eq(seen.id, cluster.id, sizeof(seen.id));
@@ -89,14 +89,14 @@ START_TEST(test_token)
     ck_assert_uint_le(seen.token_expires_wall_s, (uint64_t)time(NULL) + 900);
     free(run.out);
     free(run.err);
-    expect(RUN("token", "--data-dir", folder, "--ttl", "0s"), 1, "", "expected a whole number");
-    expect(RUN("token", "--data-dir", folder, "--ttl", "367d"), 1, "", "at most 366d");
-    expect(RUN("token", "--data-dir", folder, "--ttl", "-1h"), 1, "", "expected a whole number");
+    expect(RUN("token", "--data-dir", directory, "--ttl", "0s"), 1, "", "expected a whole number");
+    expect(RUN("token", "--data-dir", directory, "--ttl", "367d"), 1, "", "at most 366d");
+    expect(RUN("token", "--data-dir", directory, "--ttl", "-1h"), 1, "", "expected a whole number");
     FILE *file = fopen(path, "w");
     ASSERT(file != NULL && fputs("garbage", file) >= 0 && fclose(file) == 0);
-    expect(RUN("token", "--data-dir", folder), 1, "", path);
+    expect(RUN("token", "--data-dir", directory), 1, "", path);
     (void)unlink(path);
-    (void)rmdir(folder);
+    (void)rmdir(directory);
     seal_cluster_fini(&cluster);
 }
 END_TEST

@@ -17,14 +17,14 @@
 #define LARGE_BYTES ((size_t)3 << 20)
 
 static uv_loop_t loop;
-static char folder[64];
+static char directory[64];
 
 /* ---- the other end: echoes what it hears, then ends */
 
 struct echo {
     uv_pipe_t listener, peer;
     bool peer_open;
-    bool refuse; /* answers once and hangs up without reading on */
+    bool reject; /* answers once and hangs up without reading on */
 };
 
 struct echo_write {
@@ -74,7 +74,7 @@ static void on_heard(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *bu
     struct echo *echo = stream->data;
     if (size_bytes < 0) {
         close_peer(echo);
-    } else if (echo->refuse) {
+    } else if (echo->reject) {
         (void)uv_read_stop(stream);
         say(stream, "no", 2);
         ASSERT(uv_shutdown(MEM_NEW(uv_shutdown_t), stream, on_echo_shut) == 0);
@@ -150,7 +150,7 @@ static void talk(struct mine *mine, const char *address, const char *token_file)
         .context = mine, .on_data = on_data, .on_writable = on_writable, .on_closed = on_closed};
     const struct cli_server server = {.address = address, .token_file = token_file};
     mine->right = true;
-    ck_assert_msg(transport_make(&loop, &server, &mine->transport, &error) == 0, "%s",
+    ck_assert_msg(transport_create(&loop, &server, &mine->transport, &error) == 0, "%s",
                   error.message);
     ck_assert_int_eq(
         mine->transport.open(mine->transport.context, &callbacks, &mine->stream, &error), 0);
@@ -164,15 +164,15 @@ static void setup(void)
 {
     struct error error = ERROR_INIT;
     ASSERT(uv_loop_init(&loop) == 0 && seal_init(&error) == 0);
-    (void)snprintf(folder, sizeof(folder), "/tmp/shoal-cmd-XXXXXX");
-    ASSERT(mkdtemp(folder) != NULL);
+    (void)snprintf(directory, sizeof(directory), "/tmp/shoal-cmd-XXXXXX");
+    ASSERT(mkdtemp(directory) != NULL);
 }
 
 static void teardown(void)
 {
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
-    ck_assert_int_eq(rmdir(folder), 0);
+    ck_assert_int_eq(rmdir(directory), 0);
 }
 
 static void listen_at(struct echo *echo, const char *path)
@@ -186,7 +186,7 @@ static void listen_at(struct echo *echo, const char *path)
 static const char *path_of(const char *name, const char *prefix)
 {
     static char text[128];
-    (void)snprintf(text, sizeof(text), "%s%s/%s", prefix, folder, name);
+    (void)snprintf(text, sizeof(text), "%s%s/%s", prefix, directory, name);
     return text;
 }
 
@@ -194,7 +194,7 @@ static const char *path_of(const char *name, const char *prefix)
 
 START_TEST(test_unix_carries_much_both_ways)
 {
-    struct echo echo = {.refuse = false};
+    struct echo echo = {.reject = false};
     struct mine mine = {.to_write_bytes = LARGE_BYTES, .wanted_bytes = LARGE_BYTES};
     listen_at(&echo, path_of("s", ""));
     talk(&mine, path_of("s", "unix:"), NULL);
@@ -207,9 +207,9 @@ START_TEST(test_unix_carries_much_both_ways)
 END_TEST
 
 /* The agent refuses in the middle of an upload: its answer still arrives. */
-START_TEST(test_unix_answer_before_the_end_of_the_question)
+START_TEST(test_unix_response_before_the_end_of_the_question)
 {
-    struct echo echo = {.refuse = true};
+    struct echo echo = {.reject = true};
     struct mine mine = {.to_write_bytes = LARGE_BYTES, .right = true};
     listen_at(&echo, path_of("s", ""));
     talk(&mine, path_of("s", "unix:"), NULL);
@@ -256,7 +256,7 @@ START_TEST(test_bad_addresses)
     struct error error = ERROR_INIT;
     struct cli_transport transport;
     const struct cli_server server = {.address = bad_addresses[_i].address};
-    ck_assert_int_eq(transport_make(&loop, &server, &transport, &error), -1);
+    ck_assert_int_eq(transport_create(&loop, &server, &transport, &error), -1);
     ck_assert_int_eq(error.code, ERROR_INVALID);
     ck_assert_msg(strstr(error.message, bad_addresses[_i].says) != NULL, "%s", error.message);
 }
@@ -356,7 +356,7 @@ START_TEST(test_tunnel_token_file_must_be_private)
     seal_random_cluster(&cluster);
     write_token(server.token_file, &cluster);
     ASSERT(chmod(server.token_file, 0644) == 0);
-    ck_assert_int_eq(transport_make(&loop, &server, &transport, &error), -1);
+    ck_assert_int_eq(transport_create(&loop, &server, &transport, &error), -1);
     ck_assert_int_eq(error.code, ERROR_DENIED);
     ck_assert_ptr_nonnull(strstr(error.message, "chmod 600"));
     ASSERT(unlink(server.token_file) == 0);
@@ -371,7 +371,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 30);
     tcase_add_test(tcase, test_unix_carries_much_both_ways);
-    tcase_add_test(tcase, test_unix_answer_before_the_end_of_the_question);
+    tcase_add_test(tcase, test_unix_response_before_the_end_of_the_question);
     tcase_add_test(tcase, test_unix_nobody_there);
     tcase_add_loop_test(tcase, test_bad_addresses, 0,
                         sizeof(bad_addresses) / sizeof(bad_addresses[0]));

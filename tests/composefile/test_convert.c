@@ -29,7 +29,7 @@ static void resolve(void *context, const char *path, struct buf *ret_path)
     buf_printf(ret_path, "/project/%s", path);
 }
 
-static int read_files(void *context, const char *path, bool *ret_folder, json_t **ret_files,
+static int read_files(void *context, const char *path, bool *ret_directory, json_t **ret_files,
                       struct error *error)
 {
     static const struct {
@@ -50,14 +50,14 @@ static int read_files(void *context, const char *path, bool *ret_folder, json_t 
         base64_encode((struct bytes){(const uint8_t *)files[i].content, strlen(files[i].content)},
                       &encoded);
         *ret_files = json_pack("{s:s}", files[i].name, buf_text(&encoded));
-        *ret_folder = strcmp(path, "./conf.d") == 0;
+        *ret_directory = strcmp(path, "./conf.d") == 0;
         buf_fini(&encoded);
         return 0;
     }
     return error_set(error, ERROR_NOT_FOUND, "there is no %s", path);
 }
 
-static void say(void *context, bool note, struct spec_position position, const char *path,
+static void say(void *context, bool note, struct model_position position, const char *path,
                 const char *message)
 {
     (void)context;
@@ -71,8 +71,8 @@ static json_t *convert(const char *text)
     static const char *const profiles[] = {"debug"};
     const struct composefile_options options = {
         .project = "shop", .profiles = profiles, .profiles_count = 1};
-    const struct composefile_world world = {
-        .variable = variable, .resolve = resolve, .read = read_files, .say = say};
+    const struct composefile_io world = {
+        .variable = variable, .resolve = resolve, .read = read_files, .report = say};
     json_t *objects = NULL;
     buf_clear(&said);
     int result = composefile_convert(text, strlen(text), &options, &world, &objects);
@@ -83,16 +83,16 @@ static json_t *convert(const char *text)
 static void assert_applies(json_t *objects)
 {
     for (size_t i = 0; i < json_array_size(objects); i++) {
-        struct spec_object object = {.canonical = NULL};
-        struct spec_issues issues;
+        struct model_object object = {.canonical = NULL};
+        struct model_issues issues;
         json_t *json = json_deep_copy(json_array_get(objects, i));
-        int result = spec_load_json(json, NULL, &object, &issues);
+        int result = model_load_json(json, NULL, &object, &issues);
         ck_assert_msg(result == 0, "%s %s: %s: %s", field_text(json, "kind"),
                       field_text(json, "metadata.name"),
                       issues.count > 0 ? issues.items[0].path : "",
                       issues.count > 0 ? issues.items[0].message : "");
-        spec_object_fini(&object);
-        spec_issues_fini(&issues);
+        model_object_fini(&object);
+        model_issues_fini(&issues);
         json_decref(json);
     }
 }
@@ -121,7 +121,7 @@ START_TEST(shop)
     ck_assert_msg(objects != NULL, "%s", buf_text(&said));
     assert_applies(objects);
     for (size_t i = 0; i < json_array_size(objects); i++)
-        ck_assert_int_eq(spec_yaml_write(json_array_get(objects, i), &made, &error), 0);
+        ck_assert_int_eq(model_yaml_write(json_array_get(objects, i), &made, &error), 0);
     buf_printf(&made, "---\n# %s", "What it says:\n");
     buf_append_text(&made, buf_text(&said));
     if (getenv("COMPOSEFILE_GOLDEN_UPDATE") != NULL) {
@@ -144,7 +144,7 @@ END_TEST
 static const struct {
     const char *text;
     const char *said; /* a part of it; "" when nothing may be said */
-    bool refused;
+    bool rejected;
 } cases[] = {
     {"services: [a]", "a `services:` map", true},
     {"image: nginx", "unknown field", true},
@@ -195,7 +195,7 @@ static const struct {
 START_TEST(fields)
 {
     json_t *objects = convert(cases[_i].text);
-    ck_assert_msg((objects == NULL) == cases[_i].refused, "%s%s", cases[_i].text, buf_text(&said));
+    ck_assert_msg((objects == NULL) == cases[_i].rejected, "%s%s", cases[_i].text, buf_text(&said));
     if (cases[_i].said[0] == '\0')
         ck_assert_str_eq(buf_text(&said), "");
     ck_assert_msg(strstr(buf_text(&said), cases[_i].said) != NULL, "%s%s", cases[_i].text,

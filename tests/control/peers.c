@@ -144,10 +144,10 @@ void peers_pass(uint64_t ms)
 
 void peers_apply(const char *key, const char *text)
 {
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     static uint8_t made_count;
-    int result = spec_load(text, strlen(text), NULL, NULL, &objects, &issues);
+    int result = model_load(text, strlen(text), NULL, NULL, &objects, &issues);
     ck_assert_msg(result == 0, "%s: %s", issues.count > 0 ? issues.items[0].path : "",
                   issues.count > 0 ? issues.items[0].message : "");
     const struct control_write write = {
@@ -155,8 +155,8 @@ void peers_apply(const char *key, const char *text)
         .body = {(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes},
         .uid = {7, ++made_count}};
     (void)peers_write(&peers[0], &write);
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
 }
 
 void peers_delete(const char *key)
@@ -167,22 +167,22 @@ void peers_delete(const char *key)
 /* Takes `more`. */
 static void write_progress(const char *job_key, json_t *more)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
     const struct store_object *job = store_object(peers[0].store, job_key);
     ck_assert_msg(job != NULL, "there is no %s", job_key);
-    ck_assert(spec_key_parse(job_key, &key));
-    json_t *owner = spec_owner_reference(&key, job->uid);
+    ck_assert(model_key_parse(job_key, &key));
+    json_t *owner = model_owner_reference(&key, job->uid);
     struct control_write write = {.uid = {8}};
     memcpy(write.uid + 1, job->uid, sizeof(write.uid) - 1);
-    spec_progress_key(&key, SPEC_KIND_JOBPROGRESS, job->uid);
+    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, job->uid);
     json_t *json =
         json_pack("{s:s, s:I, s:s, s:{s:s, s:s, s:[o]}}", "apiVersion", "shoal.dev/v1", "ended",
                   (json_int_t)peers_now().wall_ms, "kind", "JobProgress", "metadata", "name",
                   key.name, "namespace", "default", "ownerReferences", owner);
     (void)json_object_update(json, more);
     char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
-    write.key = spec_key_format(&key, text);
+    write.key = model_key_format(&key, text);
     write.body = (struct bytes){(const uint8_t *)body, strlen(body)};
     (void)peers_write(&peers[0], &write);
     free(body);

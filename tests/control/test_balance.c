@@ -91,11 +91,11 @@ static bool offers_are_lost(const struct world *seen, size_t to, const struct wi
     (void)to;
     if (message->type != WIRE_MESSAGE_OFFER)
         return false;
-    world.judged += !message->as.offer.balances;
+    world.judged += !message->as.offer.rebalance;
     return true;
 }
 
-START_TEST(what_the_new_machine_does_not_take_stays)
+START_TEST(what_the_new_node_does_not_take_stays)
 {
     given_an_empty_node(NULL, NULL, 5000);
     world.is_lost = offers_are_lost;
@@ -106,7 +106,7 @@ START_TEST(what_the_new_machine_does_not_take_stays)
 END_TEST
 
 /* Four fit a machine. */
-START_TEST(what_packs_fills_one_machine_after_another)
+START_TEST(what_packs_fills_one_node_after_another)
 {
     uint32_t used = 0, full = 0;
     world_apply(&world, 0,
@@ -131,8 +131,8 @@ int main(void)
     tcase_add_loop_test(tcase, who_comes_back_gets_its_share_and_nobody_stops_first, 0, 2);
     tcase_add_test(tcase, who_was_drained_gets_its_share_again);
     tcase_add_loop_test(tcase, what_shall_stay_or_has_data_stays, 0, 2);
-    tcase_add_test(tcase, what_the_new_machine_does_not_take_stays);
-    tcase_add_test(tcase, what_packs_fills_one_machine_after_another);
+    tcase_add_test(tcase, what_the_new_node_does_not_take_stays);
+    tcase_add_test(tcase, what_packs_fills_one_node_after_another);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

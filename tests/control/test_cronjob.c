@@ -53,22 +53,22 @@ static void expect_jobs(const char *expected)
     ck_assert_str_eq(jobs_at(&peers[1]), expected);
 }
 
-static void job_key(uint64_t minute, char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
+static void job_key(uint64_t minute, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    (void)snprintf(ret_key, SPEC_KEY_TEXT_BYTES_MAX, "jobs.batch/default/c-%llu",
+    (void)snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, "jobs.batch/default/c-%llu",
                    (unsigned long long)(PEERS_WALL_0 / MINUTE + minute));
 }
 
 static void end_job(uint64_t minute, const char *result)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     job_key(minute, text);
     peers_end_job(text, result, "");
 }
 
 static void delete_job(uint64_t minute)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     job_key(minute, text);
     peers_delete(text);
 }
@@ -82,7 +82,7 @@ START_TEST(each_time_has_one_job)
     expect_jobs("");
     peers_pass(7 * MINUTE);
     expect_jobs("5 10");
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     job_key(5, key);
     const struct store_object *job = store_object(peers[1].store, key);
     char *body = mem_strndup((const char *)job->body.data, job->body.size_bytes);
@@ -113,7 +113,7 @@ START_TEST(both_sides_of_a_partition_make_the_same_job)
     peers_join();
     peers_pass(MINUTE);
     expect_jobs("5 10");
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     job_key(5, key);
     ck_assert_mem_eq(store_object(peers[0].store, key)->uid, store_object(peers[1].store, key)->uid,
                      16);

@@ -154,8 +154,8 @@ END_TEST
 
 START_TEST(labels_that_no_longer_match_stop_the_pod)
 {
-    static struct wire_pair label = {.name = {(const uint8_t *)"disk", 4},
-                                     .value = {(const uint8_t *)"fast", 4}};
+    static struct wire_label label = {.name = {(const uint8_t *)"disk", 4},
+                                      .value = {(const uint8_t *)"fast", 4}};
     for (size_t i = 1; i < 4; i++) {
         world.nodes[i].record.labels = &label;
         world.nodes[i].record.labels_count = 1;

@@ -8,24 +8,24 @@
 #define SLOTS 4
 #define NOW   UINT64_C(1000000)
 
-static struct slot_claims slots[SLOTS];
-static struct slot_wish wishes[SLOTS];
-static struct spec_workload spec;
+static struct slot_assignments slots[SLOTS];
+static struct slot_action wishes[SLOTS];
+static struct model_workload spec;
 static struct workload_view view;
 
 static void setup(void)
 {
     memset(slots, 0, sizeof(slots));
-    spec = (struct spec_workload){.name = "train",
-                                  .namespace_name = "default",
-                                  .replicas = SLOTS,
-                                  .run = {.parallelism = 2,
-                                          .completions = SLOTS,
-                                          .indexed = true,
-                                          .retries = 6,
-                                          .retries_per_index = UINT32_MAX,
-                                          .failed_indexes_max = UINT32_MAX,
-                                          .ttl_seconds = -1}};
+    spec = (struct model_workload){.name = "train",
+                                   .namespace_name = "default",
+                                   .replicas = SLOTS,
+                                   .run = {.parallelism = 2,
+                                           .completions = SLOTS,
+                                           .indexed = true,
+                                           .retries = 6,
+                                           .retries_per_index = UINT32_MAX,
+                                           .failed_indexes_max = UINT32_MAX,
+                                           .ttl_seconds = -1}};
     view = (struct workload_view){.spec = &spec,
                                   .slots = slots,
                                   .slots_count = SLOTS,

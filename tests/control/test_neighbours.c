@@ -113,7 +113,7 @@ START_TEST(pods_go_where_those_are_that_they_must_be_near)
 }
 END_TEST
 
-START_TEST(what_prefers_is_heeded_and_refuses_nothing)
+START_TEST(what_prefers_is_heeded_and_rejects_nothing)
 {
     world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 1});
     world_run(&world, 500);
@@ -233,7 +233,7 @@ int main(void)
     tcase_add_test(tcase, pods_that_must_be_apart_are);
     tcase_add_loop_test(tcase, one_rule_keeps_both_apart, 0, 2);
     tcase_add_test(tcase, pods_go_where_those_are_that_they_must_be_near);
-    tcase_add_loop_test(tcase, what_prefers_is_heeded_and_refuses_nothing, 0, 2);
+    tcase_add_loop_test(tcase, what_prefers_is_heeded_and_rejects_nothing, 0, 2);
     tcase_add_test(tcase, a_spread_that_is_broken_mends);
     tcase_add_loop_test(tcase, pods_that_met_by_accident_part, 0, 2);
     tcase_add_test(tcase, a_rollout_replaces_a_pod_that_was_to_move);

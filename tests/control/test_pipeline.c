@@ -34,7 +34,7 @@ static void apply(const char *steps)
 
 static void end_step(const char *step, const char *result, const char *message)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(key, sizeof(key), JOBS "r-%s", step);
     peers_end_job(key, result, message);
     peers_pass(SECOND);
@@ -59,7 +59,7 @@ static void expect_jobs(const char *expected)
 
 static void expect_in(const char *job, const char *text)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(key, sizeof(key), JOBS "%s", job);
     const struct store_object *object = store_object(peers[1].store, key);
     ck_assert_ptr_nonnull(object);
@@ -70,11 +70,11 @@ static void expect_in(const char *job, const char *text)
 
 static json_t *status_at(const struct peer *peer)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    ck_assert(spec_key_parse(KEY, &key));
-    spec_progress_key(&key, SPEC_KIND_PIPELINERUNPROGRESS, store_object(peer->store, KEY)->uid);
-    const struct store_object *object = store_object(peer->store, spec_key_format(&key, text));
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    ck_assert(model_key_parse(KEY, &key));
+    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, store_object(peer->store, KEY)->uid);
+    const struct store_object *object = store_object(peer->store, model_key_format(&key, text));
     ck_assert_ptr_nonnull(object);
     json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
     json_t *status = json_incref(json_object_get(json, "status"));
@@ -128,10 +128,10 @@ START_TEST(one_node_looks_after_a_run_and_its_jobs)
     for (size_t i = 0; i < 7; i++)
         members[i] = (struct control_member){.node = i + 1};
     apply(STEP("a", "", "a") "," STEP("b", "", "b") "," STEP("c", "", "c"));
-    uint64_t node = task_first_node(&view, store_object(peers[0].store, KEY));
-    ck_assert_uint_eq(task_first_node(&view, store_object(peers[0].store, JOBS "r-a")), node);
-    ck_assert_uint_eq(task_first_node(&view, store_object(peers[0].store, JOBS "r-b")), node);
-    ck_assert_uint_eq(task_first_node(&view, store_object(peers[0].store, JOBS "r-c")), node);
+    uint64_t node = object_coordinator(&view, store_object(peers[0].store, KEY));
+    ck_assert_uint_eq(object_coordinator(&view, store_object(peers[0].store, JOBS "r-a")), node);
+    ck_assert_uint_eq(object_coordinator(&view, store_object(peers[0].store, JOBS "r-b")), node);
+    ck_assert_uint_eq(object_coordinator(&view, store_object(peers[0].store, JOBS "r-c")), node);
 }
 END_TEST
 
@@ -230,12 +230,13 @@ END_TEST
 
 START_TEST(a_status_of_somebody_who_knew_less_is_put_right)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     apply(STEP("a", "", "a"));
-    ck_assert(spec_key_parse(KEY, &key));
-    spec_progress_key(&key, SPEC_KIND_PIPELINERUNPROGRESS, store_object(peers[0].store, KEY)->uid);
-    const struct store_object *status = store_object(peers[0].store, spec_key_format(&key, text));
+    ck_assert(model_key_parse(KEY, &key));
+    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS,
+                       store_object(peers[0].store, KEY)->uid);
+    const struct store_object *status = store_object(peers[0].store, model_key_format(&key, text));
     char *body = mem_strndup((const char *)status->body.data, status->body.size_bytes);
     end_step("a", "Complete", "");
     expect_status("Succeeded: ; a Succeeded ()");
@@ -354,11 +355,11 @@ static json_t *owners_of(const char *key)
 START_TEST(files_go_with_the_last_run_that_has_them)
 {
     static const char body[] = "{\"image\":\"i\",\"metadata\":{\"namespace\":\"default\"}}";
-    char name[SPEC_FILES_IMAGE_BYTES_MAX], key[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key parts;
-    spec_files_image("default", DIGEST, name);
-    spec_loaded_image_key(name, &parts);
-    (void)spec_key_format(&parts, key);
+    char name[MODEL_FILES_IMAGE_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key parts;
+    model_files_image("default", DIGEST, name);
+    model_loaded_image_key(name, &parts);
+    (void)model_key_format(&parts, key);
     (void)peers_write(&peers[0],
                       &(struct control_write){
                           .key = key, .body = {(const uint8_t *)body, strlen(body)}, .uid = {9}});
@@ -421,7 +422,7 @@ static void expect_runs(const char *expected)
 
 START_TEST(a_schedule_starts_runs)
 {
-    char job[SPEC_KEY_TEXT_BYTES_MAX];
+    char job[MODEL_KEY_TEXT_BYTES_MAX];
     peers_apply("pipelines.shoal.dev/default/p",
                 "{apiVersion: shoal.dev/v1, kind: Pipeline, metadata: {name: p}, spec: {schedule: "
                 "'*/5 * * * *', concurrencyPolicy: Forbid, successfulRunsHistoryLimit: 1, "

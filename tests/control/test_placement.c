@@ -50,9 +50,9 @@ static uint32_t most_together(int count)
     return most;
 }
 
-/* One machine is larger and emptier than the others. Mutation: place_chain() ignores `replicas`; it
- * then gets nearly all. */
-START_TEST(replicas_go_to_different_machines_when_placed_and_when_healed)
+/* One machine is larger and emptier than the others. Mutation: place_sort_preference_list() ignores
+ * `replicas`; it then gets nearly all. */
+START_TEST(replicas_go_to_different_nodes_when_placed_and_when_healed)
 {
     const struct wire_resources large = {
         .cpu_milli = 64000, .memory_bytes = (uint64_t)64 << 30, .pods = 50};
@@ -103,7 +103,7 @@ static void ask_why(size_t node, uint32_t ordinal, char *ret_why, size_t why_byt
                       why_bytes_max);
 }
 
-START_TEST(the_ledger_is_the_limit_and_the_rest_waits)
+START_TEST(the_allocator_is_the_limit_and_the_rest_waits)
 {
     char why[256];
     world_apply(&world, 0, &(struct world_spec){.replicas = 6, .image = 1, .cpu = "3"});
@@ -140,7 +140,8 @@ START_TEST(who_declined_is_asked_again_however_often_one_looks)
     for (uint32_t look = 0; look < 12; look++) {
         world_run(&world, 5000);
         for (size_t i = 0; i < 4; i++)
-            control_claims_changed(world.nodes[i].control, world.workload_uid, 1000 + world.now_ms);
+            control_assignments_changed(world.nodes[i].control, world.workload_uid,
+                                        1000 + world.now_ms);
         for (uint32_t i = 0; i < 5; i++) {
             ask_why(3, i, why, sizeof(why));
             waiting += strstr(why, "available: not enough cpu") != NULL;
@@ -196,7 +197,7 @@ static bool spec_is_there(size_t node)
  */
 START_TEST(few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had)
 {
-    const uint32_t crowd = SPECS_RESTING_MAX;
+    const uint32_t crowd = SPECS_IDLE_MAX;
     world_apply(&world, 0, &(struct world_spec){.replicas = 12, .image = 1});
     world_run(&world, 12000); /* longer than the write proposes */
     world_crowd(&world, 0, crowd - 1, 0);
@@ -206,7 +207,7 @@ START_TEST(few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had)
     world_run(&world, 1000);
     for (size_t i = 0; i < 4; i++) {
         ck_assert(!spec_is_there(i));
-        ck_assert_uint_eq(world.nodes[i].control->resting_count, SPECS_RESTING_MAX);
+        ck_assert_uint_eq(world.nodes[i].control->idle_count, SPECS_IDLE_MAX);
     }
     /* Why a slot waits takes a spec. */
     char why[256];
@@ -227,21 +228,21 @@ START_TEST(few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had)
 END_TEST
 
 /* When machines without processor to spare are taken for dead, thousands of workloads wait, and are
- * looked at at each death. Seen to fail when specs of all but SPECS_RESTING_MAX go. */
+ * looked at at each death. Seen to fail when specs of all but SPECS_IDLE_MAX go. */
 START_TEST(what_waits_keeps_its_spec_however_many_wait)
 {
-    const uint32_t crowd = SPECS_RESTING_MAX + 50;
+    const uint32_t crowd = SPECS_IDLE_MAX + 50;
     world_crowd(&world, 0, crowd, 1);
     world_run(&world, 1000);
     uint32_t with_spec = 0;
     for (uint32_t i = 1; i <= crowd; i++)
         with_spec += world_crowd_workload(&world, 1, i)->spec != NULL;
     ck_assert_uint_eq(with_spec, crowd);
-    ck_assert_uint_eq(world.nodes[1].control->resting_count, 0);
+    ck_assert_uint_eq(world.nodes[1].control->idle_count, 0);
     /* Nothing is left to do: all rest. */
     world_crowd(&world, 0, crowd, 0);
     world_run(&world, 1000);
-    ck_assert_uint_eq(world.nodes[1].control->resting_count, SPECS_RESTING_MAX);
+    ck_assert_uint_eq(world.nodes[1].control->idle_count, SPECS_IDLE_MAX);
 }
 END_TEST
 
@@ -269,9 +270,9 @@ START_TEST(a_pod_with_clients_goes_on_until_they_know)
     world_run(&world, 500);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
     for (size_t i = 0; i < 3; i++) {
-        const struct wire_claim *claim = world_claim_of_slot(&world, i, 1, &holder);
+        const struct wire_assignment *claim = world_claim_of_slot(&world, i, 1, &holder);
         ck_assert_ptr_nonnull(claim);
-        ck_assert_int_eq(claim->state, WIRE_CLAIM_STATE_STOPPING);
+        ck_assert_int_eq(claim->state, WIRE_ASSIGNMENT_STATE_STOPPING);
         ck_assert(!claim->ready && claim->ready_wall_ms != 0);
     }
     world_run(&world, 1000);
@@ -325,7 +326,7 @@ START_TEST(a_pod_that_ended_is_replaced)
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 3, .image = 1});
     world_run(&world, 500);
-    const struct wire_claim *claim = world_claim_of_slot(&world, 0, 1, &holder);
+    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 1, &holder);
     ck_assert_ptr_nonnull(claim);
     world_pod_lost(&world, holder, claim->pod_uid);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
@@ -336,7 +337,7 @@ START_TEST(a_pod_that_ended_is_replaced)
 END_TEST
 
 /* An evicted pod of a deployment stays for a while, and another node runs the slot; a Pod is not
- * replaced. Mutation: slot_outlives() is always false. */
+ * replaced. Mutation: slot_is_released() is always false. */
 START_TEST(an_evicted_pod_is_replaced_elsewhere_and_stays_to_be_seen)
 {
     size_t first = 0;
@@ -344,7 +345,7 @@ START_TEST(an_evicted_pod_is_replaced_elsewhere_and_stays_to_be_seen)
     uint8_t uid[16];
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
     world_run(&world, 500);
-    const struct wire_claim *claim = world_claim_of_slot(&world, 0, 0, &first);
+    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &first);
     ck_assert_ptr_nonnull(claim);
     memcpy(uid, claim->pod_uid, sizeof(uid));
     world_pod_failed(&world, first, uid);
@@ -352,13 +353,13 @@ START_TEST(an_evicted_pod_is_replaced_elsewhere_and_stays_to_be_seen)
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
     ck_assert_ptr_nonnull(world_claim_of_slot(&world, 1, 0, &second));
     ck_assert_uint_ne(first, second);
-    claim = store_claim(world.nodes[1].store, first + 1, uid);
-    ck_assert(claim != NULL && claim->state == WIRE_CLAIM_STATE_FAILED);
+    claim = store_assignment(world.nodes[1].store, first + 1, uid);
+    ck_assert(claim != NULL && claim->state == WIRE_ASSIGNMENT_STATE_FAILED);
     ck_assert_uint_eq(world_allocated(&world, first).pods, 0);
     ck_assert_uint_eq(world.pods_started, 2);
     world_delete(&world, 0);
     world_run(&world, 1000);
-    ck_assert_ptr_null(store_claim(world.nodes[1].store, first + 1, uid));
+    ck_assert_ptr_null(store_assignment(world.nodes[1].store, first + 1, uid));
 }
 END_TEST
 
@@ -375,18 +376,18 @@ START_TEST(a_node_under_pressure_takes_no_new_pods)
     ask_why(2, 3, why, sizeof(why));
     ck_assert_msg(strstr(why, "its disk is full") != NULL, "%s", why);
     world.pressure[1] = NULL;
-    control_room_made(world.nodes[1].control, world.now_ms);
+    control_capacity_freed(world.nodes[1].control, world.now_ms);
     world_run(&world, 2000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 4);
 }
 END_TEST
 
 /* No node can start it: the pods stay, and the slots move ever more seldom. Mutation: in
- * refusal_move(), the pause is a thousandth. */
+ * rejection_move(), the pause is a thousandth. */
 START_TEST(what_no_node_can_start_costs_next_to_nothing)
 {
     char why[256];
-    world.refused_at[1] = 0xff;
+    world.rejected_at[1] = 0xff;
     world_apply(&world, 0, &(struct world_spec){.replicas = 2, .image = 1});
     world_run(&world, 25000);
     ck_assert_uint_eq(world.pods_started, 2);
@@ -402,10 +403,10 @@ START_TEST(what_no_node_can_start_costs_next_to_nothing)
 }
 END_TEST
 
-/* Mutation: refusal_move() does nothing. */
+/* Mutation: rejection_move() does nothing. */
 START_TEST(what_one_node_can_start_gets_there)
 {
-    world.refused_at[1] = 0xff & ~(1U << _i);
+    world.rejected_at[1] = 0xff & ~(1U << _i);
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
     world_run(&world, 250000);
     ck_assert_uint_eq(world_count(&world, 1, (size_t)_i).ready, 1);
@@ -526,9 +527,8 @@ START_TEST(surplus_yields_to_a_ready_winner)
     world_run(&world, 500);
     world.lost_news[3] = true; /* node 4 hears nothing and is thought dead */
     for (size_t i = 0; i < 3; i++) {
-        store_set_node_void(world.nodes[i].store, 4, 1);
-        control_holder_changed(world.nodes[i].control, world.nodes[i].store, 4,
-                               1000 + world.now_ms);
+        store_set_node_stale(world.nodes[i].store, 4, 1);
+        control_node_changed(world.nodes[i].control, world.nodes[i].store, 4, 1000 + world.now_ms);
         control_members_changed(world.nodes[i].control, 1000 + world.now_ms);
     }
     world_run(&world, 3000);
@@ -537,8 +537,9 @@ START_TEST(surplus_yields_to_a_ready_winner)
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 8 + extra);
     world.lost_news[3] = false;
     for (size_t i = 0; i < 3; i++) {
-        store_set_node_void(world.nodes[i].store, 4, 0);
-        control_claims_changed(world.nodes[i].control, world.workload_uid, 1000 + world.now_ms);
+        store_set_node_stale(world.nodes[i].store, 4, 0);
+        control_assignments_changed(world.nodes[i].control, world.workload_uid,
+                                    1000 + world.now_ms);
     }
     world_watch(&world);
     world_run(&world, 2000);
@@ -548,21 +549,21 @@ START_TEST(surplus_yields_to_a_ready_winner)
 END_TEST
 
 /* What the holder's heirs hold, once it is dead: the index of the first that has a pod. */
-static size_t first_heir(void)
+static size_t first_successor(void)
 {
-    size_t heir = SIZE_MAX;
-    while (heir == SIZE_MAX) {
+    size_t successor = SIZE_MAX;
+    while (successor == SIZE_MAX) {
         world_run(&world, 1);
         for (size_t i = 0; i < world.nodes_count; i++)
             if (world.nodes[i].on && world_count(&world, 1, i).pods > 0)
-                heir = i;
+                successor = i;
     }
-    return heir;
+    return successor;
 }
 
 /* The second heir's disk takes its time, it has not heard of the first, and its clock is behind, so
  * that its claim seems to be the older one. It hears before it starts. Mutation: a claim that has
- * started is no better (held_better); then a second pod starts and the first is stopped. */
+ * started is no better (pod_info_is_better); then a second pod starts and the first is stopped. */
 START_TEST(what_runs_does_not_give_way_to_what_does_not)
 {
     size_t holder = 0;
@@ -573,7 +574,7 @@ START_TEST(what_runs_does_not_give_way_to_what_does_not)
     for (size_t i = 0; i < world.nodes_count; i++)
         world.lost_news[i] = true;
     world_kill(&world, holder);
-    size_t first = first_heir();
+    size_t first = first_successor();
     for (size_t i = 0; i < world.nodes_count; i++) {
         world.disk_stuck[i] = i != first;
         world.nodes[i].behind_ms = i != first ? 10000 : 0;
@@ -607,7 +608,7 @@ START_TEST(made_names_are_host_names_however_long_the_workload_s_name_is)
     static const uint8_t uid[16] = {0};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct buf name = BUF_INIT;
-        const struct spec_workload spec = {.name = rows[i].name};
+        const struct model_workload spec = {.name = rows[i].name};
         rows[i].controller->name_pod(&spec, 0, uid, &name);
         ck_assert_str_eq(buf_text(&name), rows[i].made);
         buf_fini(&name);
@@ -622,9 +623,9 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, offers_fill_every_slot_once);
     tcase_add_test(tcase, a_second_look_starts_nothing);
-    tcase_add_loop_test(tcase, replicas_go_to_different_machines_when_placed_and_when_healed, 0, 4);
+    tcase_add_loop_test(tcase, replicas_go_to_different_nodes_when_placed_and_when_healed, 0, 4);
     tcase_add_test(tcase, two_deaths_at_once_leave_no_two_replicas_together);
-    tcase_add_test(tcase, the_ledger_is_the_limit_and_the_rest_waits);
+    tcase_add_test(tcase, the_allocator_is_the_limit_and_the_rest_waits);
     tcase_add_test(tcase, who_declined_is_asked_again_however_often_one_looks);
     tcase_add_test(tcase, a_death_moves_only_its_own_slots);
     tcase_add_test(tcase, what_has_all_its_pods_is_not_looked_at_for_each_member);

@@ -61,8 +61,8 @@ END_TEST
 
 /* Its pod had ended just before: the vacant slot of a paused workload gets again what it had, and
  * only the disk knows that (docs/adr/0027). A deleted workload leaves nothing there. The simulator
- * found a slot that went back. Mutations: past_keep(), or control_remember(), does nothing;
- * pasts_forget() does nothing. */
+ * found a slot that went back. Mutations: history_persist(), or control_restore_history(), does
+ * nothing; history_delete() does nothing. */
 START_TEST(what_a_slot_ran_last_is_known_after_a_restart)
 {
     const struct wire_resources small = {.cpu_milli = 100, .memory_bytes = 1 << 20, .pods = 50};
@@ -73,7 +73,7 @@ START_TEST(what_a_slot_ran_last_is_known_after_a_restart)
     spec.cpu = "1";
     world_apply(&world, 0, &spec);
     world_run(&world, 500);
-    const struct wire_claim *claim = world_claim_of_slot(&world, 0, 0, &holder);
+    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &holder);
     ck_assert_ptr_nonnull(claim);
     ck_assert_uint_eq(holder, 0);
     spec.image = 2;
@@ -163,7 +163,7 @@ START_TEST(of_two_resumed_claims_of_a_slot_the_older_never_starts)
         ck_assert_uint_eq(world_count(&world, 1, holder).pods, 0);
         ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
         size_t at = 0;
-        const struct wire_claim *claim = world_claim_of_slot(&world, holder, 0, &at);
+        const struct wire_assignment *claim = world_claim_of_slot(&world, holder, 0, &at);
         ck_assert_ptr_nonnull(claim);
         world_pod_lost(&world, at, claim->pod_uid);
     }
@@ -174,7 +174,7 @@ END_TEST
 START_TEST(a_resumed_claim_yields_to_the_current_template_elsewhere)
 {
     size_t holder = 0;
-    size_t heir = 0;
+    size_t successor = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .strategy = SURGE_1});
     world_run(&world, 500);
     ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
@@ -183,8 +183,8 @@ START_TEST(a_resumed_claim_yields_to_the_current_template_elsewhere)
     world_apply(&world, (holder + 1) % 3,
                 &(struct world_spec){.replicas = 1, .image = 2, .strategy = SURGE_1});
     world_run(&world, 3000);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, (holder + 1) % 3, 0, &heir));
-    ck_assert_uint_eq(world_count(&world, 2, heir).pods, 1);
+    ck_assert_ptr_nonnull(world_claim_of_slot(&world, (holder + 1) % 3, 0, &successor));
+    ck_assert_uint_eq(world_count(&world, 2, successor).pods, 1);
     uint32_t started = world.pods_started;
     world_restart(&world, holder, false, NULL);
     world_run(&world, 15000);
@@ -220,12 +220,12 @@ START_TEST(a_claim_that_no_longer_fits_is_released)
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .cpu = "1"});
     world_run(&world, 500);
-    const struct wire_claim *claim = world_claim_of_slot(&world, 0, 0, &holder);
+    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &holder);
     uint8_t uid[16];
     memcpy(uid, claim->pod_uid, sizeof(uid));
     size_t shrunk = holder;
     world_restart(&world, shrunk, false, &less);
-    ck_assert_ptr_null(store_claim(world.nodes[shrunk].store, shrunk + 1, uid));
+    ck_assert_ptr_null(store_assignment(world.nodes[shrunk].store, shrunk + 1, uid));
     ck_assert_uint_eq(world.claims_erased, 1);
     world_run(&world, 20000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
@@ -251,7 +251,7 @@ START_TEST(claims_carry_devices)
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
     uint32_t with_devices = 0;
     for (uint32_t i = 0; i < 3; i++) {
-        const struct wire_claim *claim = world_claim_of_slot(&world, 0, i, &holder);
+        const struct wire_assignment *claim = world_claim_of_slot(&world, 0, i, &holder);
         with_devices += claim != NULL && claim->requests.devices_count == 1 &&
                         claim->requests.devices[0].count == 1;
     }

@@ -55,7 +55,7 @@ START_TEST(stays_within_surge_and_unavailable)
 END_TEST
 
 /* Two of them never fit on one node. Without offer_elsewhere() the rollout stands still; without
- * declines_take_back() each slot waits DECLINE_HOLD_MS for the node that the one before it left. */
+ * declines_retract() each slot waits DECLINE_HOLD_MS for the node that the one before it left. */
 START_TEST(without_room_beside_the_new_pod_starts_elsewhere)
 {
     world.grace_ms = 200;
@@ -105,7 +105,7 @@ END_TEST
 
 /* Its other pods go, so that there is room beside the old pod after all, before news comes of the
  * one that was made elsewhere. Found by the simulator. Mutation: rollout_advance() does not ask
- * offer_is_out(). */
+ * offer_is_outstanding(). */
 START_TEST(room_that_comes_while_an_offer_is_out_makes_no_second_pod)
 {
     struct world_spec spec = {.replicas = 11, .image = 1, .cpu = "1300m", .strategy = SURGE_1};
@@ -132,9 +132,9 @@ END_TEST
 static bool is_end(const struct world *unused, size_t to, const struct wire_message *message)
 {
     (void)unused, (void)to;
-    return message->type == WIRE_MESSAGE_CLAIM &&
-           (message->as.claim.state == WIRE_CLAIM_STATE_STOPPING ||
-            message->as.claim.state == WIRE_CLAIM_STATE_RELEASED);
+    return message->type == WIRE_MESSAGE_ASSIGNMENT &&
+           (message->as.assignment.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+            message->as.assignment.state == WIRE_ASSIGNMENT_STATE_RELEASED);
 }
 
 /* Each claim is a record of its own, and the one of the old pod's end may be the one that is lost.
@@ -154,8 +154,8 @@ static bool is_of_later_slots_elsewhere(const struct world *unused, size_t to,
                                         const struct wire_message *message)
 {
     (void)unused;
-    return to == world.judged && message->type == WIRE_MESSAGE_CLAIM &&
-           message->as.claim.slot.ordinal >= 1;
+    return to == world.judged && message->type == WIRE_MESSAGE_ASSIGNMENT &&
+           message->as.assignment.slot.ordinal >= 1;
 }
 
 /* A pod of image 2 on a node that had none of image 1. */
@@ -173,7 +173,7 @@ static struct world_pod *pod_beside_none(void)
  * not hear of that, so its old pod stops once the first slot is done. The third holder, of whom it
  * does not hear either, may not do so at the same moment, though it knows of the new pod. Found by
  * the simulator (8 nodes, seed 60106). Mutations: in rollout_advance(), serving_before does not
- * count a slot with a current pod; offer_is_out() is not asked. */
+ * count a slot with a current pod; offer_is_outstanding() is not asked. */
 START_TEST(an_old_pod_whose_holder_may_not_know_of_the_new_one_may_stop_just_now)
 {
     struct world_spec spec = {.replicas = 3, .image = 1, .cpu = "2500m", .strategy = SURGE_2};
@@ -264,7 +264,7 @@ START_TEST(counts_what_is_missing_already)
 {
     size_t holder = 0;
     given_ten_ready(UNAVAILABLE_1);
-    const struct wire_claim *claim = world_claim_of_slot(&world, 0, 9, &holder);
+    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 9, &holder);
     world.broken[2] = true; /* what replaces it never becomes Ready */
     world_pod_lost(&world, holder, claim->pod_uid);
     world_watch(&world);
@@ -318,12 +318,12 @@ END_TEST
 
 /* Of the versions with the old template the newest is meant: a pod of it may have run on this node
  * before, and the generation of a slot never falls. Found by the simulator (8 nodes, seed 81212).
- * Mutation: claim_vacancy() asks version_of(). */
+ * Mutation: assign_vacant_slot() asks version_of(). */
 START_TEST(what_is_healed_with_the_old_template_is_of_its_newest_version)
 {
     size_t holders[10], holder = 0;
     given_ten_ready(SURGE_1);
-    const struct wire_claim *claim = world_claim_of_slot(&world, 0, 0, &holders[0]);
+    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &holders[0]);
     ck_assert_ptr_nonnull(claim);
     uint64_t first_generation = claim->object_generation;
     uint32_t healed_count = 0;

@@ -18,11 +18,11 @@ static void teardown(void)
 
 /* Bit i: member i has a pod, or one that is Ready, of that image (-1: any). */
 struct members {
-    const struct wire_claim *claims[WORLD_PODS_MAX];
+    const struct wire_assignment *claims[WORLD_PODS_MAX];
     uint32_t there, ready;
 };
 
-static bool note_member(void *context, const struct wire_claim *claim)
+static bool note_member(void *context, const struct wire_assignment *claim)
 {
     struct members *members = context;
     ck_assert_uint_lt(claim->slot.ordinal, 32);
@@ -38,7 +38,7 @@ static struct members members(void)
     size_t at = 0;
     while (!world.nodes[at].on)
         at++;
-    store_each_claim_of(world.nodes[at].store, world.workload_uid, note_member, &members);
+    store_each_assignment_of(world.nodes[at].store, world.workload_uid, note_member, &members);
     return members;
 }
 
@@ -133,7 +133,7 @@ START_TEST(an_update_goes_as_far_as_users_say)
     ck_assert_uint_eq(world.ready_min, updates[_i].ready_min);
     /* A member that is made anew has the template that it should have. */
     size_t holder = 0;
-    const struct wire_claim *claim = world_claim_of_slot(&world, 0, 0, &holder);
+    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &holder);
     world_pod_lost(&world, holder, claim->pod_uid);
     world_run(&world, 5);
     await(0xf, 3000);
@@ -143,7 +143,7 @@ START_TEST(an_update_goes_as_far_as_users_say)
 END_TEST
 
 /* Mutation: lease_allows says yes. */
-START_TEST(the_heir_waits_until_the_name_is_free)
+START_TEST(the_successor_waits_until_the_name_is_free)
 {
     char why[512];
     size_t holder = 0;
@@ -212,7 +212,7 @@ int main(void)
     tcase_add_test(tcase, names_begin_where_users_say);
     tcase_add_test(tcase, an_update_goes_from_the_last_to_the_first);
     tcase_add_loop_test(tcase, an_update_goes_as_far_as_users_say, 0, 3);
-    tcase_add_test(tcase, the_heir_waits_until_the_name_is_free);
+    tcase_add_test(tcase, the_successor_waits_until_the_name_is_free);
     tcase_add_test(tcase, a_member_of_an_earlier_version_keeps_its_lease_when_the_agent_restarts);
     tcase_add_test(tcase, without_a_majority_a_member_ends_in_time);
     suite_add_tcase(suite, tcase);

@@ -23,7 +23,7 @@ static bool holds(const struct world_lease *lease, struct bytes holder)
 void voters_ask(struct world *world, struct control *control, boot_ms_t now_boot_ms,
                 const struct control_lease_request *request)
 {
-    struct control_lease_answer answer = {.ticket = request->ticket};
+    struct control_lease_response response = {.ticket = request->ticket};
     struct world_lease *lease = lease_of(world, request->name);
     bool is_free = lease->holder[0] == '\0' || world->now_ms > lease->until_ms;
     if (!world->no_majority && request->verb == CONTROL_LEASE_RELEASE) {
@@ -33,13 +33,13 @@ void voters_ask(struct world *world, struct control *control, boot_ms_t now_boot
         memcpy(lease->holder, request->holder.data, request->holder.size_bytes);
         lease->holder[request->holder.size_bytes] = '\0';
         lease->until_ms = world->now_ms + request->duration_ms;
-        answer.outcome = CONTROL_LEASE_GRANTED;
-        answer.token = 1;
-        answer.until_boot_ms = now_boot_ms + request->duration_ms;
+        response.outcome = CONTROL_LEASE_GRANTED;
+        response.token = 1;
+        response.until_boot_ms = now_boot_ms + request->duration_ms;
     } else if (!world->no_majority) {
-        answer.outcome = CONTROL_LEASE_TAKEN;
-        answer.holder = (struct bytes){(const uint8_t *)lease->holder, strlen(lease->holder)};
+        response.outcome = CONTROL_LEASE_TAKEN;
+        response.holder = (struct bytes){(const uint8_t *)lease->holder, strlen(lease->holder)};
     }
-    if (answer.ticket != 0)
-        control_leased(control, &answer, now_boot_ms);
+    if (response.ticket != 0)
+        control_on_lease_response(control, &response, now_boot_ms);
 }

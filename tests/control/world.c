@@ -67,7 +67,7 @@ static void spread(struct port *port, const struct store_change *change)
 {
     struct buf payload = BUF_INIT;
     for (size_t i = 0; i < change->persists_count; i++)
-        port->world->claims_erased += change->persists[i].table == EFFECT_TABLE_CLAIM &&
+        port->world->claims_erased += change->persists[i].table == EFFECT_TABLE_ASSIGNMENT &&
                                       change->persists[i].payload.size_bytes == 0;
     store_put_record(port->node->store, change, &payload);
     for (size_t i = 0; i < port->world->nodes_count && payload.size_bytes > 0; i++) {
@@ -90,8 +90,8 @@ static bool drop_object(void *context, const struct control_write *write)
     return true;
 }
 
-static uint64_t publish_claim(void *context, struct wire_claim *claim, const uint64_t *tell_first,
-                              size_t tell_first_count)
+static uint64_t publish_claim(void *context, struct wire_assignment *claim,
+                              const uint64_t *tell_first, size_t tell_first_count)
 {
     struct port *port = context;
     struct store_change change;
@@ -99,13 +99,14 @@ static uint64_t publish_claim(void *context, struct wire_claim *claim, const uin
     (void)tell_first;
     (void)tell_first_count;
     memcpy(uid, claim->slot.workload_uid, sizeof(uid));
-    (void)store_write_claim(port->node->store, instant_of(port->world), claim, &change);
+    (void)store_write_assignment(port->node->store, instant_of(port->world), claim, &change);
     spread(port, &change);
-    control_claims_changed(port->node->control, uid, instant_of(port->world).boot_ms);
+    control_assignments_changed(port->node->control, uid, instant_of(port->world).boot_ms);
     return write_to_disk(port->world, port->node);
 }
 
-static void keep_past(void *context, const struct wire_slot *slot, const struct wire_claim *past)
+static void keep_past(void *context, const struct wire_slot *slot,
+                      const struct wire_assignment *past)
 {
     struct port *port = context;
     ck_assert_uint_lt(slot->ordinal, WORLD_PASTS_MAX);
@@ -113,7 +114,7 @@ static void keep_past(void *context, const struct wire_slot *slot, const struct 
     buf_fini(kept);
     *kept = (struct buf)BUF_INIT;
     if (past != NULL)
-        wire_claim_encode(past, kept);
+        wire_assignment_encode(past, kept);
 }
 
 static void publish_decline(void *context, struct wire_decline *decline)
@@ -128,7 +129,7 @@ static void publish_status(void *context, const struct wire_resources *allocated
 {
     struct port *port = context;
     struct store_change change;
-    struct wire_node_status status = {.allocated = *allocated, .claims_complete = true};
+    struct wire_node_status status = {.allocated = *allocated, .assignments_complete = true};
     (void)store_write_node_status(port->node->store, instant_of(port->world), &status, &change);
     spread(port, &change);
 }
@@ -166,18 +167,18 @@ static struct control_output output_of(struct port *port)
     return (struct control_output){
         .context = port,
         .effects = &port->node->effects,
-        .publish_claim = publish_claim,
+        .publish_assignment = publish_claim,
         .write_object = drop_object,
-        .keep_past = keep_past,
+        .persist_history = keep_past,
         .publish_decline = publish_decline,
-        .ask_lease = ask_lease,
+        .request_lease = ask_lease,
         .withdraw = withdraw,
         .publish_status = publish_status,
         .send_offers = send_offers,
     };
 }
 
-static bool has_clients(void *context, const struct wire_claim *claim)
+static bool has_clients(void *context, const struct wire_assignment *claim)
 {
     const struct world *world = context;
     (void)claim;
@@ -283,9 +284,9 @@ void world_kill(struct world *world, size_t index)
     for (size_t i = 0; i < world->nodes_count; i++) {
         if (!world->nodes[i].on)
             continue;
-        store_set_node_void(world->nodes[i].store, dead->id, generation);
-        control_holder_changed(world->nodes[i].control, world->nodes[i].store, dead->id,
-                               instant_of(world).boot_ms);
+        store_set_node_stale(world->nodes[i].store, dead->id, generation);
+        control_node_changed(world->nodes[i].control, world->nodes[i].store, dead->id,
+                             instant_of(world).boot_ms);
         control_members_changed(world->nodes[i].control, instant_of(world).boot_ms);
     }
 }
@@ -295,12 +296,12 @@ struct disk {
     size_t count, capacity;
 };
 
-static bool keep_claim(void *context, const struct wire_claim *claim)
+static bool keep_claim(void *context, const struct wire_assignment *claim)
 {
     struct disk *disk = context;
     MEM_GROW(disk->claims, disk->count, disk->capacity);
     disk->claims[disk->count] = (struct buf)BUF_INIT;
-    wire_claim_encode(claim, &disk->claims[disk->count++]);
+    wire_assignment_encode(claim, &disk->claims[disk->count++]);
     return true;
 }
 
@@ -319,13 +320,14 @@ static bool copy_version(void *context, const struct store_object *object)
     return true;
 }
 
-static bool copy_claim(void *context, const struct wire_claim *claim)
+static bool copy_claim(void *context, const struct wire_assignment *claim)
 {
     struct world_node *node = context;
     struct store_change change;
     if (claim->node != node->id)
-        (void)store_put_claim(node->store, (struct instant){.boot_ms = BOOT_0, .wall_ms = WALL_0},
-                              claim, STORE_REMOTE, &change);
+        (void)store_put_assignment(node->store,
+                                   (struct instant){.boot_ms = BOOT_0, .wall_ms = WALL_0}, claim,
+                                   STORE_REMOTE, &change);
     return true;
 }
 
@@ -335,11 +337,11 @@ static void remember_pasts(struct world_node *node, const struct control_view *v
     for (size_t i = 0; i < WORLD_PASTS_MAX; i++) {
         const struct bytes encoded = {node->pasts[i].data, node->pasts[i].size_bytes};
         struct wire_arena arena;
-        struct wire_claim past;
+        struct wire_assignment past;
         wire_arena_init(&arena, 1 << 20);
         if (encoded.size_bytes > 0) {
-            ck_assert_int_eq(wire_claim_decode(encoded, &arena, &past), WIRE_OK);
-            control_remember(node->control, view, &past, output);
+            ck_assert_int_eq(wire_assignment_decode(encoded, &arena, &past), WIRE_OK);
+            control_restore_history(node->control, view, &past, output);
         }
         wire_arena_fini(&arena);
     }
@@ -366,17 +368,17 @@ void world_restart(struct world *world, size_t index, bool adopt,
     struct world_node *peer = &world->nodes[index == 0 ? 1 : 0];
     struct disk disk = {.claims = NULL};
     struct wire_resources own = node->record.capacity;
-    store_each_claim_of_node(peer->store, node->id, keep_claim, &disk);
+    store_each_assignment_of_node(peer->store, node->id, keep_claim, &disk);
     if (node->on)
         node_stop(node);
     node_start(node, capacity != NULL ? capacity : &own);
     store_each_object(peer->store, "", copy_version, node);
     store_each_version(peer->store, world->workload_key, copy_version, node);
-    store_each_claim(peer->store, copy_claim, node);
+    store_each_assignment(peer->store, copy_claim, node);
     copy_statuses(world, peer, node);
     for (size_t i = 0; i < world->nodes_count; i++)
         if (world->nodes[i].on)
-            store_set_node_void(world->nodes[i].store, node->id, 0);
+            store_set_node_stale(world->nodes[i].store, node->id, 0);
     struct port port = {.world = world, .node = node};
     struct control_output output = output_of(&port);
     struct control_view view = view_of(world, node);
@@ -385,10 +387,10 @@ void world_restart(struct world *world, size_t index, bool adopt,
     remember_pasts(node, &view, &output);
     for (size_t i = 0; i < disk.count; i++) {
         struct wire_arena arena;
-        struct wire_claim claim;
+        struct wire_assignment claim;
         wire_arena_init(&arena, 1 << 20);
         struct bytes encoded = {disk.claims[i].data, disk.claims[i].size_bytes};
-        ck_assert_int_eq(wire_claim_decode(encoded, &arena, &claim), WIRE_OK);
+        ck_assert_int_eq(wire_assignment_decode(encoded, &arena, &claim), WIRE_OK);
         if (adopt)
             control_adopt(node->control, &view, &claim, &claim, &claim, &output);
         else
@@ -431,10 +433,11 @@ static void write_body(const char *name, const struct world_spec *spec, struct b
 static void write_object(struct world *world, size_t at, const char *key, uint32_t new_uid,
                          const struct buf *text, uint8_t ret_uid[static 16])
 {
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     struct world_node *node = &world->nodes[at];
-    ck_assert_int_eq(spec_load(buf_text(text), text->size_bytes, NULL, NULL, &objects, &issues), 0);
+    ck_assert_int_eq(model_load(buf_text(text), text->size_bytes, NULL, NULL, &objects, &issues),
+                     0);
     struct store_request request = {
         .verb = STORE_APPLY,
         .key = key,
@@ -451,8 +454,8 @@ static void write_object(struct world *world, size_t at, const char *key, uint32
     spread(&port, &change);
     control_object_changed(node->control, ret_uid, key, instant_of(world).boot_ms);
     control_submitted(node->control, ret_uid, instant_of(world).boot_ms);
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
 }
 
 static void apply(struct world *world, size_t at, const char *key, uint32_t new_uid,
@@ -571,14 +574,14 @@ void world_delete_pod(struct world *world, size_t at)
 void world_label(struct world *world, size_t per_zone)
 {
     static char names[WORLD_NODES_MAX][2][4];
-    static struct wire_pair labels[WORLD_NODES_MAX][2];
+    static struct wire_label labels[WORLD_NODES_MAX][2];
     for (size_t i = 0; i < world->nodes_count; i++) {
         snprintf(names[i][0], sizeof(names[i][0]), "n%zu", i);
         snprintf(names[i][1], sizeof(names[i][1]), "z%zu", per_zone > 0 ? i / per_zone : 0);
-        labels[i][0] = (struct wire_pair){.name = bytes_of("kubernetes.io/hostname"),
-                                          .value = bytes_of(names[i][0])};
-        labels[i][1] = (struct wire_pair){.name = bytes_of("topology.kubernetes.io/zone"),
-                                          .value = bytes_of(names[i][1])};
+        labels[i][0] = (struct wire_label){.name = bytes_of("kubernetes.io/hostname"),
+                                           .value = bytes_of(names[i][0])};
+        labels[i][1] = (struct wire_label){.name = bytes_of("topology.kubernetes.io/zone"),
+                                           .value = bytes_of(names[i][1])};
         world->nodes[i].record.labels = labels[i];
         world->nodes[i].record.labels_count = per_zone > 0 ? 2 : 1;
     }
@@ -595,8 +598,8 @@ void world_repel(struct world *world, size_t index)
     world->nodes[index].record.taints_count = 1;
     world->nodes[index].record.unschedulable = true;
     for (size_t i = 0; i < world->nodes_count; i++)
-        control_holder_changed(world->nodes[i].control, world->nodes[i].store,
-                               world->nodes[index].id, instant_of(world).boot_ms);
+        control_node_changed(world->nodes[i].control, world->nodes[i].store, world->nodes[index].id,
+                             instant_of(world).boot_ms);
 }
 
 void world_cordon(struct world *world, size_t index, bool cordoned)
@@ -654,16 +657,16 @@ static void take_effects(struct world *world, struct world_node *node)
 }
 
 static void say_status(struct world *world, struct world_node *node, const uint8_t uid[static 16],
-                       enum wire_claim_state state, bool ready, bool refused)
+                       enum wire_assignment_state state, bool ready, bool rejected)
 {
     struct port port = {.world = world, .node = node};
     struct control_output output = output_of(&port);
     struct control_view view = view_of(world, node);
-    struct wire_claim status = {.state = state, .ready = ready};
-    if (refused)
+    struct wire_assignment status = {.state = state, .ready = ready};
+    if (rejected)
         status.message = bytes_of("no such command");
     memcpy(status.pod_uid, uid, sizeof(status.pod_uid));
-    control_pod_status(node->control, &view, &status, refused, &output);
+    control_pod_status(node->control, &view, &status, rejected, &output);
 }
 
 void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[static 16])
@@ -673,7 +676,7 @@ void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[sta
     memcpy(uid, pod_uid, sizeof(uid));
     ck_assert_ptr_nonnull(pod);
     pod_clear(pod);
-    say_status(world, &world->nodes[index], uid, WIRE_CLAIM_STATE_RELEASED, false, false);
+    say_status(world, &world->nodes[index], uid, WIRE_ASSIGNMENT_STATE_RELEASED, false, false);
     take_effects(world, &world->nodes[index]);
 }
 
@@ -685,19 +688,19 @@ void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[s
     ck_assert_ptr_nonnull(pod);
     pod->finished = true;
     pod->ready = false;
-    say_status(world, &world->nodes[index], uid, WIRE_CLAIM_STATE_FAILED, false, false);
+    say_status(world, &world->nodes[index], uid, WIRE_ASSIGNMENT_STATE_FAILED, false, false);
     take_effects(world, &world->nodes[index]);
 }
 
 /* The node cannot start the pod: it says so once. */
-static bool is_refused(struct world *world, struct world_node *node, struct world_pod *pod)
+static bool is_rejected(struct world *world, struct world_node *node, struct world_pod *pod)
 {
-    bool refused = (world->refused_at[pod->image] >> (node - world->nodes) & 1) != 0;
-    if (pod->stopping || !refused)
+    bool rejected = (world->rejected_at[pod->image] >> (node - world->nodes) & 1) != 0;
+    if (pod->stopping || !rejected)
         return false;
-    if (!pod->refused)
-        say_status(world, node, pod->uid, WIRE_CLAIM_STATE_WAITING, false, true);
-    pod->refused = true;
+    if (!pod->rejected)
+        say_status(world, node, pod->uid, WIRE_ASSIGNMENT_STATE_WAITING, false, true);
+    pod->rejected = true;
     return true;
 }
 
@@ -707,16 +710,16 @@ static void run_pods(struct world *world, struct world_node *node)
         struct world_pod *pod = &node->pods[i];
         if (!pod->there || pod->ready || (pod->finished && !pod->stopping) ||
             pod->due_ms > world->now_ms || (!pod->stopping && world->broken[pod->image]) ||
-            is_refused(world, node, pod))
+            is_rejected(world, node, pod))
             continue;
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
         pod->ready = !pod->stopping;
-        enum wire_claim_state state =
-            pod->ready ? WIRE_CLAIM_STATE_RUNNING : WIRE_CLAIM_STATE_RELEASED;
+        enum wire_assignment_state state =
+            pod->ready ? WIRE_ASSIGNMENT_STATE_RUNNING : WIRE_ASSIGNMENT_STATE_RELEASED;
         if (pod->stopping)
             pod_clear(pod);
-        say_status(world, node, uid, state, state == WIRE_CLAIM_STATE_RUNNING, false);
+        say_status(world, node, uid, state, state == WIRE_ASSIGNMENT_STATE_RUNNING, false);
         take_effects(world, node);
     }
 }
@@ -758,11 +761,11 @@ static void deliver(struct world *world, struct world_node *node, struct bytes p
         (void)store_apply(node->store, instant_of(world), STORE_REMOTE, &message, &change);
         if (message.type == WIRE_MESSAGE_OBJECT && change.visible)
             object_changed(node, &message.as.object, now_boot_ms);
-        else if (message.type == WIRE_MESSAGE_CLAIM)
-            control_claim_came(node->control, &message.as.claim, now_boot_ms);
+        else if (message.type == WIRE_MESSAGE_ASSIGNMENT)
+            control_assignment_received(node->control, &message.as.assignment, now_boot_ms);
         else if (message.type == WIRE_MESSAGE_DECLINE)
-            control_claims_changed(node->control, message.as.decline.slot.workload_uid,
-                                   now_boot_ms);
+            control_assignments_changed(node->control, message.as.decline.slot.workload_uid,
+                                        now_boot_ms);
     }
     wire_arena_fini(&arena);
 }
@@ -850,35 +853,35 @@ struct slot_search {
     uint8_t pod_uid[16];
 };
 
-static bool note_holder(void *context, const struct store_claim_brief *claim)
+static bool note_holder(void *context, const struct store_assignment_brief *claim)
 {
     struct slot_search *search = context;
-    if (claim->state == WIRE_CLAIM_STATE_FAILED)
+    if (claim->state == WIRE_ASSIGNMENT_STATE_FAILED)
         return true;
     search->node = claim->node;
     memcpy(search->pod_uid, claim->pod_uid, sizeof(search->pod_uid));
     return false;
 }
 
-const struct wire_claim *world_claim_of_slot(const struct world *world, size_t at, uint32_t ordinal,
-                                             size_t *ret_index)
+const struct wire_assignment *world_claim_of_slot(const struct world *world, size_t at,
+                                                  uint32_t ordinal, size_t *ret_index)
 {
     const struct store *store = world->nodes[at].store;
     struct slot_search search = {.node = 0};
     struct wire_slot slot = {.ordinal = ordinal};
     memcpy(slot.workload_uid, world->workload_uid, sizeof(slot.workload_uid));
-    store_each_claim_brief_of_slot(store, &slot, note_holder, &search);
+    store_each_assignment_brief_of_slot(store, &slot, note_holder, &search);
     if (search.node == 0)
         return NULL;
     *ret_index = (size_t)search.node - 1;
-    return store_claim(store, search.node, search.pod_uid);
+    return store_assignment(store, search.node, search.pod_uid);
 }
 
 struct wire_resources world_allocated(const struct world *world, size_t index)
 {
     struct wire_resources allocated;
     struct wire_device_count devices[PLACE_DEVICES_MAX];
-    place_ledger_allocated(control_ledger(world->nodes[index].control), &allocated, devices);
+    place_allocator_allocated(control_allocator(world->nodes[index].control), &allocated, devices);
     allocated.devices = NULL;
     return allocated;
 }

@@ -23,7 +23,7 @@
 #define WORLD_LEASES_MAX   16
 
 struct world_pod {
-    bool there, ready, stopping, finished, refused;
+    bool there, ready, stopping, finished, rejected;
     uint8_t uid[16];
     int image; /* the number in "image": "i:NUMBER" of the body that it was started with */
     struct buf tag;
@@ -66,7 +66,7 @@ struct world {
     size_t packets_count, packets_capacity;
     bool broken[WORLD_BROKEN_MAX]; /* pods of i:NUMBER never become Ready */
     /* Pods of i:NUMBER cannot be started on these nodes: bit i is node i. */
-    uint32_t refused_at[WORLD_BROKEN_MAX];
+    uint32_t rejected_at[WORLD_BROKEN_MAX];
     bool disk_stuck[WORLD_NODES_MAX];
     struct world_lease leases[WORLD_LEASES_MAX];
     bool no_majority;                      /* the voters for leases do not answer */
@@ -144,8 +144,8 @@ struct world_count {
 /* Pods that run image `image` (-1: any), on the node `index` (SIZE_MAX: all). */
 struct world_count world_count(const struct world *world, int image, size_t index);
 /* Ready pods of the slot; its holder's index in *ret_index. */
-const struct wire_claim *world_claim_of_slot(const struct world *world, size_t at, uint32_t ordinal,
-                                             size_t *ret_index);
+const struct wire_assignment *world_claim_of_slot(const struct world *world, size_t at,
+                                                  uint32_t ordinal, size_t *ret_index);
 /* Like the runtime: the pod of this claim ended (for good, or it could not start). */
 void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[static 16]);
 /* It was evicted: all its containers ended for good, and it is still there. */

@@ -15,7 +15,7 @@
 
 static char root[64];
 
-static void make_folders(char *path)
+static void make_directories(char *path)
 {
     for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
@@ -28,7 +28,7 @@ static void put(const char *path, const char *text)
 {
     char full[512];
     (void)snprintf(full, sizeof(full), "%s%s", root, path);
-    make_folders(full);
+    make_directories(full);
     FILE *file = fopen(full, "w");
     ck_assert_ptr_nonnull(file);
     ck_assert(fputs(text, file) >= 0);
@@ -39,7 +39,7 @@ static void put_link(const char *path, const char *to)
 {
     char full[512];
     (void)snprintf(full, sizeof(full), "%s%s", root, path);
-    make_folders(full);
+    make_directories(full);
     ck_assert_int_eq(symlink(to, full), 0);
 }
 
@@ -99,7 +99,7 @@ START_TEST(nothing_is_there)
     struct device_table table;
     device_table_find(root, &table);
     ck_assert_uint_eq(table.kinds_count, 0);
-    ck_assert_str_eq(buf_text(&table.troubles), "");
+    ck_assert_str_eq(buf_text(&table.problems), "");
     device_table_fini(&table);
 }
 END_TEST
@@ -111,7 +111,7 @@ START_TEST(the_drivers_gpus_are_found)
     device_table_find(root, &table);
     const struct device_kind *gpus = device_table_get(&table, "nvidia.com/gpu");
     ck_assert_ptr_nonnull(gpus);
-    ck_assert_str_eq(buf_text(&table.troubles), "");
+    ck_assert_str_eq(buf_text(&table.problems), "");
     ck_assert_uint_eq(gpus->count, 2);
     ck_assert_str_eq(gpus->items[0].name, "0000:3b:00.0"); /* its UUID is not known yet */
     ck_assert_str_eq(gpus->items[1].name, "GPU-bbbb");
@@ -145,8 +145,8 @@ START_TEST(what_is_missing_is_said)
     put("/proc/devices", "Character devices:\n195 nvidia-frontend\n");
     device_table_find(root, &table);
     ck_assert_uint_eq(device_table_get(&table, "nvidia.com/gpu")->count, 2);
-    ck_assert_ptr_nonnull(strstr(buf_text(&table.troubles), "modprobe nvidia-uvm"));
-    ck_assert_ptr_nonnull(strstr(buf_text(&table.troubles), "running driver (535.1.2)"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&table.problems), "modprobe nvidia-uvm"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&table.problems), "running driver (535.1.2)"));
     device_table_fini(&table);
 }
 END_TEST
@@ -177,7 +177,7 @@ START_TEST(described_devices_are_found)
         " \"containerEdits\": {\"deviceNodes\": [{\"path\": \"/dev/f2\", \"type\": \"c\","
         " \"major\": 240, \"minor\": 2}]}}]}");
     device_table_find(root, &table);
-    ck_assert_str_eq(buf_text(&table.troubles), "");
+    ck_assert_str_eq(buf_text(&table.problems), "");
     ck_assert_uint_eq(table.kinds_count, 1);
     const struct device_kind *fpgas = device_table_get(&table, "example.com/fpga");
     ck_assert(fpgas != NULL && fpgas->count == 3);
@@ -210,7 +210,7 @@ START_TEST(a_bad_file_costs_only_its_own)
     put("/etc/cdi/good.yaml",
         "kind: example.com/good\ndevices: [{name: a, containerEdits: {env: [A=1]}}]\n");
     device_table_find(root, &table);
-    ck_assert_ptr_nonnull(strstr(buf_text(&table.troubles), "/etc/cdi/bad.yaml: "));
+    ck_assert_ptr_nonnull(strstr(buf_text(&table.problems), "/etc/cdi/bad.yaml: "));
     ck_assert_uint_eq(device_table_get(&table, "example.com/good")->count, 1);
     const struct device_kind *bad = device_table_get(&table, "example.com/x");
     ck_assert(bad == NULL || bad->count == 0);

@@ -46,11 +46,11 @@ static void teardown(void)
 
 static int copy(uint32_t free_percent_min, const atomic_bool *cancelled)
 {
-    return dirtree_copy(&(struct dirtree_copying){.from_fd = from_fd,
-                                                  .to_fd = to_fd,
-                                                  .links_fd = links_fd,
-                                                  .free_percent_min = free_percent_min,
-                                                  .cancelled = cancelled});
+    return dirtree_copy(&(struct dirtree_copy_options){.from_fd = from_fd,
+                                                       .to_fd = to_fd,
+                                                       .links_fd = links_fd,
+                                                       .free_percent_min = free_percent_min,
+                                                       .cancelled = cancelled});
 }
 
 static void write_at(int dir_fd, const char *name, off_t at, const char *text)

@@ -82,11 +82,11 @@ static int receive_tree(size_t size_bytes, uint32_t free_percent_min, uint64_t *
     struct bytes rest = {stream.data, size_bytes};
     ck_assert(dirtree_remove(AT_FDCWD, "to") == 0 && dirtree_remove(AT_FDCWD, "links") == 0);
     ck_assert(mkdir("to", 0700) == 0 && mkdir("links", 0700) == 0);
-    const struct dirtree_receiving receiving = {.read = read_piece,
-                                                .context = &rest,
-                                                .to_fd = open_directory("to"),
-                                                .links_fd = open_directory("links"),
-                                                .free_percent_min = free_percent_min};
+    const struct dirtree_receive_options receiving = {.read = read_piece,
+                                                      .context = &rest,
+                                                      .to_fd = open_directory("to"),
+                                                      .links_fd = open_directory("links"),
+                                                      .free_percent_min = free_percent_min};
     int result = dirtree_receive(&receiving, ret_digest, &error);
     (void)close(receiving.to_fd);
     (void)close(receiving.links_fd);

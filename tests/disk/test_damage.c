@@ -98,7 +98,7 @@ START_TEST(a_page_of_noise_anywhere)
 {
     make_state();
     size_t pages_count = state_bytes() / PAGE_BYTES;
-    size_t refused_count = 0;
+    size_t rejected_count = 0;
     struct prng prng;
     prng_seed(&prng, 1);
     int fd = open(fixture_path("state.mdb"), O_RDWR | O_CLOEXEC);
@@ -113,7 +113,7 @@ START_TEST(a_page_of_noise_anywhere)
         if (disk == NULL) {
             ck_assert_msg(fixture_error.code == ERROR_CORRUPT, "page %zu: %s", page,
                           fixture_error.message);
-            refused_count++;
+            rejected_count++;
         } else {
             ck_assert_msg(is_as_it_was(disk), "page %zu", page); /* a page that was free */
             disk_close(disk);
@@ -121,7 +121,7 @@ START_TEST(a_page_of_noise_anywhere)
         ck_assert_int_eq(pwrite(fd, saved, PAGE_BYTES, (off_t)(page * PAGE_BYTES)), PAGE_BYTES);
     }
     (void)close(fd);
-    ck_assert_uint_gt(refused_count, 20);
+    ck_assert_uint_gt(rejected_count, 20);
     struct disk *disk = fixture_open();
     ck_assert(is_as_it_was(disk));
     disk_close(disk);
@@ -172,9 +172,9 @@ START_TEST(a_newer_or_missing_format)
     set_format((const uint8_t[]){0, 0, 0, DISK_FORMAT + 1}, 4);
     ck_assert_ptr_null(fixture_try_open(0));
     ck_assert_int_eq(fixture_error.code, ERROR_UNSUPPORTED);
-    ck_assert_msg(strstr(fixture_error.message, "newer Shoal (format 3, this version supports 2)") !=
-                      NULL,
-                  "%s", fixture_error.message);
+    ck_assert_msg(
+        strstr(fixture_error.message, "newer Shoal (format 3, this version supports 2)") != NULL,
+        "%s", fixture_error.message);
     set_format((const uint8_t[]){0, 0, 0, 0}, 4);
     must_be_corrupt("format 0");
     set_format((const uint8_t[]){1}, 1);

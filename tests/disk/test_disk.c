@@ -49,11 +49,11 @@ START_TEST(records_come_in_key_order_until_told_to_stop)
 {
     struct disk *disk = fixture_open();
     struct buf text = BUF_INIT;
-    commit_one(disk, DISK_CLAIMS, "c", "3");
-    commit_one(disk, DISK_CLAIMS, "a", "1");
-    commit_one(disk, DISK_CLAIMS, "b", "2");
-    commit_one(disk, DISK_CLAIMS, "d", "4");
-    ck_assert_int_eq(disk_each(disk, DISK_CLAIMS, join_keys, &text, &fixture_error), 0);
+    commit_one(disk, DISK_ASSIGNMENTS, "c", "3");
+    commit_one(disk, DISK_ASSIGNMENTS, "a", "1");
+    commit_one(disk, DISK_ASSIGNMENTS, "b", "2");
+    commit_one(disk, DISK_ASSIGNMENTS, "d", "4");
+    ck_assert_int_eq(disk_each(disk, DISK_ASSIGNMENTS, join_keys, &text, &fixture_error), 0);
     ck_assert_str_eq(buf_text(&text), "a=1 b=2 c=3 ");
     buf_clear(&text);
     ck_assert_int_eq(disk_each(disk, DISK_HISTORY, join_keys, &text, &fixture_error), 0);
@@ -63,7 +63,7 @@ START_TEST(records_come_in_key_order_until_told_to_stop)
 }
 END_TEST
 
-START_TEST(a_batch_beyond_its_limits_is_refused_whole)
+START_TEST(a_batch_beyond_its_limits_is_rejected_whole)
 {
     struct disk *disk = fixture_open();
     uint8_t key[DISK_KEY_BYTES_MAX + 1];
@@ -306,7 +306,7 @@ int main(void)
     tcase_add_test(cases, what_is_committed_survives_reopening);
     tcase_add_test(cases, records_come_in_key_order_until_told_to_stop);
     tcase_add_test(cases, a_waiting_batch_keeps_only_the_changes_that_matter);
-    tcase_add_test(cases, a_batch_beyond_its_limits_is_refused_whole);
+    tcase_add_test(cases, a_batch_beyond_its_limits_is_rejected_whole);
     tcase_add_test(cases, a_directory_has_one_owner);
     tcase_add_test(cases, unusable_directories_are_explained);
     tcase_add_test(cases, a_full_file_is_said_to_be_full_and_goes_on);

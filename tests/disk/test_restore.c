@@ -10,7 +10,7 @@ static void make_backup(void)
     struct disk *disk = fixture_open();
     commit_one(disk, DISK_META, "node-seed", "s");
     commit_one(disk, DISK_OBJECTS, "a", "1");
-    commit_one(disk, DISK_CLAIMS, "c", "1");
+    commit_one(disk, DISK_ASSIGNMENTS, "c", "1");
     ck_assert_int_eq(disk_backup(disk, fixture_path("backup"), &fixture_error), 0);
     commit_one(disk, DISK_OBJECTS, "a", "2");
     disk_close(disk);
@@ -53,11 +53,11 @@ START_TEST(tables_left_out_and_changes)
     make_backup();
     struct disk_batch *changes = disk_batch_new();
     disk_batch_delete(changes, DISK_META, text_bytes("node-seed"));
-    ck_assert_int_eq(restore(true, 1U << DISK_CLAIMS, changes), 0);
+    ck_assert_int_eq(restore(true, 1U << DISK_ASSIGNMENTS, changes), 0);
     disk_batch_free(changes);
     struct disk *disk = fixture_open();
     ck_assert(has(disk, DISK_OBJECTS, "a", "1"));
-    ck_assert_uint_eq(disk_count(disk, DISK_CLAIMS), 0);
+    ck_assert_uint_eq(disk_count(disk, DISK_ASSIGNMENTS), 0);
     ck_assert(has(disk, DISK_META, "node-seed", NULL));
     disk_close(disk);
 }
@@ -137,7 +137,7 @@ static void check_migrated(void)
     struct disk *disk = fixture_open();
     commit_one(disk, DISK_REGISTERS, "r", "1");
     ck_assert(has(disk, DISK_REGISTERS, "r", "1"));
-    ck_assert(has(disk, DISK_CLAIMS, "c", "1"));
+    ck_assert(has(disk, DISK_ASSIGNMENTS, "c", "1"));
     disk_close(disk);
     ck_assert_uint_eq(format_of(fixture_path("state.mdb")), DISK_FORMAT);
 }

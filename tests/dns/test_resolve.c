@@ -154,10 +154,10 @@ static void ask(const char *name, enum dns_type type, bool edns, struct buf *tex
     struct buf packet = BUF_INIT, reply = BUF_INIT;
     struct dns_query query;
     struct dns_plan plan;
-    bool answer;
+    bool response;
     make_query(name, type, edns, &packet);
     ck_assert_int_eq(
-        dns_query_read((struct bytes){packet.data, packet.size_bytes}, &query, &answer),
+        dns_query_read((struct bytes){packet.data, packet.size_bytes}, &query, &response),
         DNS_CODE_OK);
     if (dns_resolve(zone, &domains, &query, query.reply_bytes_max, &reply, &plan))
         render(&reply, text);
@@ -170,7 +170,7 @@ static void ask(const char *name, enum dns_type type, bool edns, struct buf *tex
 static const struct {
     const char *name;
     enum dns_type type;
-    const char *answer;
+    const char *response;
 } questions[] = {
     {"web.shop.svc.cluster.local", DNS_TYPE_A, "0; web.shop.svc.cluster.local A 10.96.0.1"},
     {"WEB.Shop.svc.cluster.local", DNS_TYPE_A, "0; web.shop.svc.cluster.local A 10.96.0.1"},
@@ -223,11 +223,11 @@ static const struct {
     {"db-1.db.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
 };
 
-START_TEST(answers_from_the_zone)
+START_TEST(responses_from_the_zone)
 {
     struct buf text = BUF_INIT;
     ask(questions[_i].name, questions[_i].type, false, &text);
-    ck_assert_str_eq(buf_text(&text), questions[_i].answer);
+    ck_assert_str_eq(buf_text(&text), questions[_i].response);
     buf_fini(&text);
 }
 END_TEST
@@ -259,7 +259,7 @@ START_TEST(removed_names_leave_nothing)
 }
 END_TEST
 
-START_TEST(large_answers_are_truncated)
+START_TEST(large_responses_are_truncated)
 {
     struct buf records = BUF_INIT, text = BUF_INIT;
     struct dns_name many = name_of("many.shop.svc.cluster.local");
@@ -277,8 +277,8 @@ START_TEST(large_answers_are_truncated)
 END_TEST
 
 /* An answer as another server gives it: the query with its flags and records changed. */
-static void make_answer(const char *name, unsigned code, const char *address, unsigned ttl_s,
-                        struct buf *out)
+static void make_response(const char *name, unsigned code, const char *address, unsigned ttl_s,
+                          struct buf *out)
 {
     make_query(name, DNS_TYPE_A, false, out);
     out->data[2] = 0x81;
@@ -298,7 +298,7 @@ static void make_answer(const char *name, unsigned code, const char *address, un
 static const struct {
     const char *name;
     unsigned codes[2];
-    const char *answer;
+    const char *response;
 } followed[] = {
     {"www.example.com", {0}, "0; www.example.com A 1.2.3.4"},
     {"www.example.com", {3}, "3"},
@@ -314,7 +314,7 @@ static const struct {
 
 START_TEST(follows_a_plan)
 {
-    struct buf packet = BUF_INIT, answer = BUF_INIT, reply = BUF_INIT, text = BUF_INIT;
+    struct buf packet = BUF_INIT, response = BUF_INIT, reply = BUF_INIT, text = BUF_INIT;
     struct dns_query query;
     struct dns_plan plan;
     char name[DNS_NAME_TEXT_BYTES_MAX];
@@ -325,16 +325,16 @@ START_TEST(follows_a_plan)
     for (size_t i = 0;; i++) {
         ck_assert_uint_lt(i, 2);
         unsigned code = followed[_i].codes[i];
-        make_answer(dns_name_format(&plan.names[plan.next], name), code,
-                    code == 0 ? "\1\2\3\4" : NULL, 60, &answer);
-        if (dns_resume(&domains, &query, &plan, (struct bytes){answer.data, answer.size_bytes}, 512,
-                       &reply))
+        make_response(dns_name_format(&plan.names[plan.next], name), code,
+                      code == 0 ? "\1\2\3\4" : NULL, 60, &response);
+        if (dns_resume(&domains, &query, &plan, (struct bytes){response.data, response.size_bytes},
+                       512, &reply))
             break;
     }
     render(&reply, &text);
-    ck_assert_str_eq(buf_text(&text), followed[_i].answer);
+    ck_assert_str_eq(buf_text(&text), followed[_i].response);
     buf_fini(&packet);
-    buf_fini(&answer);
+    buf_fini(&response);
     buf_fini(&reply);
     buf_fini(&text);
 }
@@ -343,19 +343,21 @@ END_TEST
 START_TEST(the_cache_forgets_in_time)
 {
     struct dns_cache *cache = dns_cache_new(3);
-    struct buf answer = BUF_INIT, kept = BUF_INIT;
+    struct buf response = BUF_INIT, kept = BUF_INIT;
     struct dns_name name = name_of("www.example.com");
-    make_answer("www.example.com", 0, "\1\2\3\4", 60, &answer);
-    dns_cache_put(cache, &name, DNS_TYPE_A, 1000, (struct bytes){answer.data, answer.size_bytes});
+    make_response("www.example.com", 0, "\1\2\3\4", 60, &response);
+    dns_cache_put(cache, &name, DNS_TYPE_A, 1000,
+                  (struct bytes){response.data, response.size_bytes});
     ck_assert(!dns_cache_get(cache, &name, DNS_TYPE_AAAA, 1000, &kept));
     ck_assert(dns_cache_get(cache, &name, DNS_TYPE_A, 21000, &kept));
     ck_assert_uint_eq(kept.data[kept.size_bytes - 7], 40); /* seconds that are left */
     ck_assert(!dns_cache_get(cache, &name, DNS_TYPE_A, 61000, &kept));
-    make_answer("www.example.com", 2, NULL, 0, &answer);
-    dns_cache_put(cache, &name, DNS_TYPE_A, 1000, (struct bytes){answer.data, answer.size_bytes});
+    make_response("www.example.com", 2, NULL, 0, &response);
+    dns_cache_put(cache, &name, DNS_TYPE_A, 1000,
+                  (struct bytes){response.data, response.size_bytes});
     ck_assert(!dns_cache_get(cache, &name, DNS_TYPE_A, 1000, &kept));
     dns_cache_free(cache);
-    buf_fini(&answer);
+    buf_fini(&response);
     buf_fini(&kept);
 }
 END_TEST
@@ -363,7 +365,7 @@ END_TEST
 START_TEST(the_cache_is_bounded)
 {
     struct dns_cache *cache = dns_cache_new(3);
-    struct buf answer = BUF_INIT, kept = BUF_INIT;
+    struct buf response = BUF_INIT, kept = BUF_INIT;
     char text[40];
     size_t found_count = 0;
     for (int round = 0; round < 2; round++)
@@ -375,13 +377,13 @@ START_TEST(the_cache_is_bounded)
                 buf_clear(&kept);
                 continue;
             }
-            make_answer(text, 0, "\1\2\3\4", 60, &answer);
+            make_response(text, 0, "\1\2\3\4", 60, &response);
             dns_cache_put(cache, &name, DNS_TYPE_A, 0,
-                          (struct bytes){answer.data, answer.size_bytes});
+                          (struct bytes){response.data, response.size_bytes});
         }
     ck_assert_uint_eq(found_count, DNS_CACHE_ANSWERS_MAX);
     dns_cache_free(cache);
-    buf_fini(&answer);
+    buf_fini(&response);
     buf_fini(&kept);
 }
 END_TEST
@@ -409,7 +411,7 @@ START_TEST(follows_a_limited_chain_of_pointers)
                   head[] = {0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, count, 0, 0, 1, 0, 1};
     struct buf packet = BUF_INIT;
     struct dns_query query;
-    bool answer;
+    bool response;
     buf_append(&packet, head, sizeof(head));
     for (size_t i = 0, to = DNS_HEADER_BYTES; i < count; i++) {
         const uint8_t record[12] = {(uint8_t)(0xc0 | to >> 8), (uint8_t)to};
@@ -417,23 +419,23 @@ START_TEST(follows_a_limited_chain_of_pointers)
         buf_append(&packet, record, sizeof(record));
     }
     ck_assert_int_eq(
-        dns_query_read((struct bytes){packet.data, packet.size_bytes}, &query, &answer),
+        dns_query_read((struct bytes){packet.data, packet.size_bytes}, &query, &response),
         _i == 0 ? DNS_CODE_OK : DNS_CODE_MALFORMED);
     buf_fini(&packet);
 }
 END_TEST
 
-START_TEST(refuses_what_is_no_question)
+START_TEST(rejects_what_is_no_question)
 {
     struct dns_query query;
     struct buf reply = BUF_INIT;
-    bool answer;
+    bool response;
     enum dns_code code = dns_query_read(
         (struct bytes){(const uint8_t *)malformed[_i].bytes, malformed[_i].size_bytes}, &query,
-        &answer);
-    ck_assert_int_eq(answer ? (int)code : -1, malformed[_i].code);
-    if (answer) {
-        dns_refuse(&query, code, &reply);
+        &response);
+    ck_assert_int_eq(response ? (int)code : -1, malformed[_i].code);
+    if (response) {
+        dns_reply_error(&query, code, &reply);
         ck_assert_uint_ge(reply.size_bytes, DNS_HEADER_BYTES);
         ck_assert_int_eq(reply.data[3] & 15, malformed[_i].code);
     }
@@ -448,13 +450,13 @@ int main(void)
     Suite *suite = suite_create("dns");
     TCase *tcase = tcase_create("resolve");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, answers_from_the_zone, 0, COUNT(questions));
+    tcase_add_loop_test(tcase, responses_from_the_zone, 0, COUNT(questions));
     tcase_add_loop_test(tcase, follows_a_limited_chain_of_pointers, 0, 2);
     tcase_add_loop_test(tcase, follows_a_plan, 0, COUNT(followed));
-    tcase_add_loop_test(tcase, refuses_what_is_no_question, 0, COUNT(malformed));
+    tcase_add_loop_test(tcase, rejects_what_is_no_question, 0, COUNT(malformed));
     tcase_add_test(tcase, an_alias_of_itself_ends);
     tcase_add_test(tcase, removed_names_leave_nothing);
-    tcase_add_test(tcase, large_answers_are_truncated);
+    tcase_add_test(tcase, large_responses_are_truncated);
     tcase_add_test(tcase, the_cache_forgets_in_time);
     tcase_add_test(tcase, the_cache_is_bounded);
     suite_add_tcase(suite, tcase);

@@ -77,8 +77,8 @@ START_TEST(quotes_stay_in_documents)
 {
     struct buf out = BUF_INIT;
     struct error error = ERROR_INIT;
-    ck_assert_int_eq(
-        dockerfile_expand_document("it's \"$foo\" \\$foo \\n\n", &values, &out, &error), 0);
+    ck_assert_int_eq(dockerfile_expand_heredoc("it's \"$foo\" \\$foo \\n\n", &values, &out, &error),
+                     0);
     ck_assert_str_eq(buf_text(&out), "it's \"bar\" $foo \\n\n");
     buf_fini(&out);
 }

@@ -105,10 +105,10 @@ START_TEST(documents_are_sources)
 {
     const struct dockerfile_instruction *copy =
         only("COPY <<a.txt <<'b.txt' /etc/\n$x\na.txt\n$y\nb.txt");
-    ck_assert_uint_eq(copy->documents_count, 2);
-    ck_assert_str_eq(copy->documents[0].name, "a.txt");
-    ck_assert_str_eq(copy->documents[0].text, "$x\n");
-    ck_assert(!copy->documents[0].is_literal && copy->documents[1].is_literal);
+    ck_assert_uint_eq(copy->heredocs_count, 2);
+    ck_assert_str_eq(copy->heredocs[0].name, "a.txt");
+    ck_assert_str_eq(copy->heredocs[0].text, "$x\n");
+    ck_assert(!copy->heredocs[0].is_literal && copy->heredocs[1].is_literal);
 }
 END_TEST
 

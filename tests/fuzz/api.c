@@ -88,7 +88,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     rig.disk_is_slow = false;
     rig_turn(&rig, 1);
     ASSERT(rig.logs_open_count == 0 && rig.loads_open_count == 0);
-    brain_validate(rig.brain);
+    core_validate(rig.core);
     rig_fini(&rig);
     return 0;
 }

@@ -34,7 +34,7 @@ static const char web[] =
     "artPolicy\":\"Always\",\"terminationGracePeriodSeconds\":30}}}}";
 
 struct game {
-    struct brain *brain;
+    struct core *core;
     struct effects effects;
     struct wire_arena arena;
     struct instant now;
@@ -109,22 +109,22 @@ static void check_effects(struct game *game)
 static void step(struct game *game, const struct event *event)
 {
     effects_clear(&game->effects);
-    brain_step(game->brain, game->now, event, &game->effects);
+    core_step(game->core, game->now, event, &game->effects);
     check_effects(game);
-    brain_validate(game->brain);
+    core_validate(game->core);
 }
 
 static void pass_time(struct game *game, uint64_t ms)
 {
     uint64_t until_boot_ms = game->now.boot_ms + ms;
-    for (int i = 0; i < WAKES_MAX && brain_deadline(game->brain) <= until_boot_ms; i++) {
-        uint64_t deadline_boot_ms = brain_deadline(game->brain);
+    for (int i = 0; i < WAKES_MAX && core_deadline(game->core) <= until_boot_ms; i++) {
+        uint64_t deadline_boot_ms = core_deadline(game->core);
         if (deadline_boot_ms > game->now.boot_ms) {
             game->now.wall_ms += deadline_boot_ms - game->now.boot_ms;
             game->now.boot_ms = deadline_boot_ms;
         }
         step(game, &(struct event){.kind = EVENT_TIMER});
-        ASSERT(brain_deadline(game->brain) > game->now.boot_ms);
+        ASSERT(core_deadline(game->core) > game->now.boot_ms);
     }
     if (until_boot_ms > game->now.boot_ms) {
         game->now.wall_ms += until_boot_ms - game->now.boot_ms;
@@ -145,10 +145,10 @@ static void ask(struct game *game, uint8_t choice, struct bytes body)
 {
     struct event event = {.kind = EVENT_REQUEST};
     event.request.id = ++game->request;
-    event.request.verb = choice & 1 ? BRAIN_DELETE : BRAIN_APPLY;
+    event.request.verb = choice & 1 ? CORE_DELETE : CORE_APPLY;
     event.request.key = choice & 2 ? POD_KEY : WEB_KEY;
     event.request.dry_run = (choice & 4) != 0;
-    event.request.ack = (enum brain_ack)((choice >> 4) % 3);
+    event.request.ack = (enum core_ack)((choice >> 4) % 3);
     event.request.ack_timeout_ms = choice >> 6;
     if ((choice & 1) == 0)
         event.request.body =
@@ -166,9 +166,9 @@ static void report(struct game *game, uint8_t choice, struct bytes text)
         return;
     memcpy(event.pod.pod_uid, game->pods[choice % game->pods_count], 16);
     memcpy(message, text.data, text.size_bytes < 599 ? text.size_bytes : 599);
-    event.pod.state = (enum wire_claim_state)(1 + (choice >> 4) % 7);
-    event.pod.ready = event.pod.state == WIRE_CLAIM_STATE_RUNNING;
-    event.pod.refused = event.pod.state == WIRE_CLAIM_STATE_RELEASED && text.size_bytes > 0;
+    event.pod.state = (enum wire_assignment_state)(1 + (choice >> 4) % 7);
+    event.pod.ready = event.pod.state == WIRE_ASSIGNMENT_STATE_RUNNING;
+    event.pod.refused = event.pod.state == WIRE_ASSIGNMENT_STATE_RELEASED && text.size_bytes > 0;
     event.pod.message = message;
     event.pod.reason = message;
     step(game, &event);
@@ -197,18 +197,18 @@ static struct bytes text_of(const char *text)
 static void roll_uid(const struct game *game, struct dice *dice, const char *key,
                      uint8_t uid[static 16])
 {
-    struct brain_object object;
+    struct core_object object;
     uint8_t choice = roll(dice, 4);
     memset(uid, 0x40 + choice, 16);
-    if (choice < 2 && brain_object(game->brain, key, &object))
+    if (choice < 2 && core_object(game->core, key, &object))
         memcpy(uid, object.uid, 16);
 }
 
 static uint64_t roll_hlc(const struct game *game, struct dice *dice)
 {
-    struct brain_object object;
+    struct core_object object;
     uint8_t choice = roll(dice, 8);
-    if (choice < 4 && brain_object(game->brain, WEB_KEY, &object))
+    if (choice < 4 && core_object(game->core, WEB_KEY, &object))
         return object.version.hlc;
     return (START_MS + (uint64_t)choice * 500) << 16;
 }
@@ -230,8 +230,8 @@ static struct wire_slot roll_slot(const struct game *game, struct dice *dice)
 
 static void put_claim(const struct game *game, struct dice *dice, struct buf *payload)
 {
-    struct wire_claim claim;
-    wire_claim_init(&claim);
+    struct wire_assignment claim;
+    wire_assignment_init(&claim);
     claim.node = 1 + roll(dice, 7);
     claim.node_generation = 99 + roll(dice, 3);
     claim.seq = 1 + roll(dice, 255);
@@ -239,13 +239,13 @@ static void put_claim(const struct game *game, struct dice *dice, struct buf *pa
     claim.slot = roll_slot(game, dice);
     claim.object_generation = roll_hlc(game, dice);
     claim.template_hash = roll(dice, 3);
-    claim.state = (enum wire_claim_state)roll(dice, 8);
-    claim.ready = claim.state == WIRE_CLAIM_STATE_RUNNING && roll(dice, 2);
+    claim.state = (enum wire_assignment_state)roll(dice, 8);
+    claim.ready = claim.state == WIRE_ASSIGNMENT_STATE_RUNNING && roll(dice, 2);
     claim.created_wall_ms = START_MS + roll(dice, 4);
     claim.workload_key = text_of(roll(dice, 4) ? WEB_KEY : "nonsense");
     claim.pod_name = text_of("web-x");
     claim.rank = roll(dice, 3);
-    wire_put_claim(payload, &claim);
+    wire_put_assignment(payload, &claim);
 }
 
 static void put_object(const struct game *game, struct dice *dice, struct buf *payload)
@@ -328,7 +328,7 @@ static void put_other(const struct game *game, struct dice *dice, struct buf *pa
     default:
         status.seq = 1 + roll(dice, 255);
         status.allocated = (struct wire_resources){.cpu_milli = 100u * roll(dice, 30), .pods = 1};
-        status.claims_complete = roll(dice, 2);
+        status.assignments_complete = roll(dice, 2);
         wire_put_node_status(payload, &status);
         return;
     }
@@ -429,34 +429,34 @@ static bool next(struct input *input, uint8_t *operation, uint8_t *choice, struc
 static uint64_t run(struct input input)
 {
     static struct game game;
-    static struct brain_config config;
+    static struct core_config config;
     uint8_t options = input.size_bytes > 0 ? input.data[0] : 0;
     struct bytes bytes;
     uint8_t operation = 0;
     uint8_t choice = 0;
     game = (struct game){.now = {.boot_ms = 5000, .wall_ms = START_MS}};
-    config = (struct brain_config){.self = record_of(1), .seed = options, .joining = options & 1};
+    config = (struct core_config){.self = record_of(1), .seed = options, .joining = options & 1};
     if (options & 2) {
         config.objects_max = 2;
-        config.claims_max = 2;
+        config.assignments_max = 2;
     }
     if (input.size_bytes > 0) {
         input.data++;
         input.size_bytes--;
     }
-    game.brain = brain_new(&config, game.now);
+    game.core = core_new(&config, game.now);
     effects_init(&game.effects);
     wire_arena_init(&game.arena, (size_t)32 << 20);
     /* The disk: whatever is on it is refused or understood. */
     for (int i = 0; i < 8 && (options & 4) != 0 && next(&input, &operation, &choice, &bytes); i++) {
         struct error error = ERROR_INIT;
-        (void)brain_restore(game.brain, (enum effect_table)(operation % 4),
-                            (struct bytes){(const uint8_t *)"", 0}, bytes, &error);
+        (void)core_restore(game.core, (enum effect_table)(operation % 4),
+                           (struct bytes){(const uint8_t *)"", 0}, bytes, &error);
     }
     step(&game, &(struct event){.kind = EVENT_START});
     if ((options & 8) != 0 && next(&input, &operation, &choice, &bytes)) {
         struct event adopted = {.kind = EVENT_POD_ADOPTED, .payload = bytes};
-        adopted.pod.state = WIRE_CLAIM_STATE_RUNNING;
+        adopted.pod.state = WIRE_ASSIGNMENT_STATE_RUNNING;
         adopted.pod.ready = true;
         memcpy(adopted.pod.pod_uid, "0123456789abcdef", 16);
         step(&game, &adopted);
@@ -468,7 +468,7 @@ static uint64_t run(struct input input)
     pass_time(&game, 1000);
     wire_arena_fini(&game.arena);
     effects_fini(&game.effects);
-    brain_free(game.brain);
+    core_free(game.core);
     return game.hash;
 }
 

@@ -28,7 +28,7 @@ static void make_nodes(void)
     for (size_t i = 0; i < NODES_COUNT; i++) {
         senders_pairs[i] = seal_pairs_new(&nodes[i], NODES_COUNT);
         for (size_t j = 0; j < NODES_COUNT; j++)
-            seal_pairs_meet(senders_pairs[i], nodes[j].public_key);
+            seal_pairs_learn(senders_pairs[i], nodes[j].public_key);
     }
     self.id = nodes[SELF].id;
 }
@@ -95,7 +95,7 @@ static enum seal_verdict expected_verdict(const struct plan *plan)
     if (plan->to_id != 0 && plan->to_id != self.id)
         return SEAL_FORGED;
     if (plan->sender.id == self.id)
-        return plan->sender.boot_nonce > self.boot_nonce ? SEAL_TWIN : SEAL_STALE_BOOT;
+        return plan->sender.boot_nonce > self.boot_nonce ? SEAL_DUPLICATE : SEAL_STALE_BOOT;
     return SEAL_OK;
 }
 

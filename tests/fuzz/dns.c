@@ -39,15 +39,15 @@ static void check_reply(const struct buf *reply, size_t bytes_max)
     ASSERT((reply->data[2] & 0x80) != 0);
 }
 
-static void follow(const struct dns_query *query, struct dns_plan *plan, struct bytes answer)
+static void follow(const struct dns_query *query, struct dns_plan *plan, struct bytes response)
 {
     struct dns_cache *cache = dns_cache_new(0);
     struct buf kept = BUF_INIT, reply = BUF_INIT;
-    dns_cache_put(cache, &plan->names[0], query->type, 1000, answer);
+    dns_cache_put(cache, &plan->names[0], query->type, 1000, response);
     if (dns_cache_get(cache, &plan->names[0], query->type, 2500, &kept))
-        ASSERT(kept.size_bytes == answer.size_bytes);
+        ASSERT(kept.size_bytes == response.size_bytes);
     size_t rounds = 0;
-    while (!dns_resume(&domains, query, plan, answer, query->reply_bytes_max, &reply))
+    while (!dns_resume(&domains, query, plan, response, query->reply_bytes_max, &reply))
         ASSERT(++rounds <= DNS_SEARCHES_MAX + 1);
     check_reply(&reply, query->reply_bytes_max);
     buf_fini(&kept);
@@ -61,17 +61,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct dns_query query;
     struct dns_plan plan;
     struct buf reply = BUF_INIT;
-    bool answer;
+    bool response;
     if (zone == NULL)
         open_zone();
     size_t query_bytes = size < 2 ? 0 : (size_t)(data[0] << 8 | data[1]) % 301;
     if (size < 2 + query_bytes)
         return 0;
-    enum dns_code code = dns_query_read((struct bytes){data + 2, query_bytes}, &query, &answer);
-    if (!answer)
+    enum dns_code code = dns_query_read((struct bytes){data + 2, query_bytes}, &query, &response);
+    if (!response)
         return 0;
     if (code != DNS_CODE_OK) {
-        dns_refuse(&query, code, &reply);
+        dns_reply_error(&query, code, &reply);
         check_reply(&reply, DNS_DATAGRAM_BYTES);
     } else if (dns_resolve(zone, &domains, &query, query.reply_bytes_max, &reply, &plan)) {
         check_reply(&reply, query.reply_bytes_max);

@@ -29,8 +29,8 @@ static void check_instruction(const struct dockerfile *dockerfile,
             (void)dockerfile_expand(instruction->words[i], &values, &out, &ignored);
         buf_fini(&out);
     }
-    for (size_t i = 0; i < instruction->documents_count; i++)
-        ASSERT(instruction->documents[i].text != NULL);
+    for (size_t i = 0; i < instruction->heredocs_count; i++)
+        ASSERT(instruction->heredocs[i].text != NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -11,7 +11,7 @@ static enum grpc_health_verdict take(const uint8_t *data, size_t size_bytes, siz
     for (size_t at = 0; at < size_bytes && verdict == GRPC_HEALTH_MORE; at += piece_bytes) {
         size_t left_bytes = size_bytes - at;
         const struct bytes piece = {data + at, left_bytes < piece_bytes ? left_bytes : piece_bytes};
-        verdict = grpc_health_take(&health, piece, &message);
+        verdict = grpc_health_feed(&health, piece, &message);
     }
     return verdict;
 }

@@ -95,7 +95,7 @@ static int entries_of(const char *name)
 
 /* Puts the checksum of every tar header right (POSIX ustar: the sum of the header with the checksum
  * as blanks). */
-static void mend_tar(uint8_t *data, size_t size_bytes)
+static void repair_tar(uint8_t *data, size_t size_bytes)
 {
     for (size_t start = 0; start + 512 <= size_bytes; start += 512) {
         uint8_t *header = data + start;
@@ -197,7 +197,7 @@ static void write_layout(int dir_fd, int blobs_fd, uint8_t *data, size_t size_by
         uint8_t *end = memchr(data, 0x1e, size_bytes);
         size_t section_bytes = end == NULL ? size_bytes : (size_t)(end - data);
         struct buf section = fill_in(data, section_bytes, digests, sizes_bytes, count);
-        mend_tar(section.data, section.size_bytes);
+        repair_tar(section.data, section.size_bytes);
         sizes_bytes[count] = section.size_bytes;
         digest_of(section.data, section.size_bytes, digests[count]);
         bool is_list = section.size_bytes > 0 && section.data[0] == '[';
@@ -250,13 +250,13 @@ static void parse_document(char kind, const char *text, size_t size_bytes)
 {
     struct error error = ERROR_INIT;
     struct image_config config;
-    struct image_texts diff_ids;
+    struct image_strings diff_ids;
     struct manifest manifest;
     struct docker_images images;
     struct index index;
     if (kind == 'c' && config_parse(text, size_bytes, &config, &diff_ids, &error) == 0) {
         config_fini(&config);
-        image_texts_fini(&diff_ids);
+        image_strings_fini(&diff_ids);
     } else if (kind == 'm' && manifest_parse(text, size_bytes, "", &manifest, &error) == 0) {
         manifest_fini(&manifest);
     } else if (kind == 'd' && docker_images_parse(text, size_bytes, &images, &error) == 0) {
@@ -272,19 +272,19 @@ static void parse_document(char kind, const char *text, size_t size_bytes)
 static void unpack_layer(const uint8_t *data, size_t size_bytes)
 {
     struct error error = ERROR_INIT;
-    struct image_texts warnings = {.items = NULL};
+    struct image_strings warnings = {.items = NULL};
     struct layer_info info;
     char digest[IMAGE_DIGEST_BYTES_MAX];
     uint64_t bytes_left = options.limits.unpacked_bytes_max;
     int fd = descriptor_of(data, size_bytes);
     int dir_fd = files_open_dir(root_fd, "layer", 0755);
     digest_of(data, size_bytes, digest);
-    struct layer_folders folders = {.below_count = 0};
-    if (layer_unpack(fd, digest, dir_fd, &folders, &options.limits, &bytes_left, &info, &warnings,
-                     &error) == 0)
+    struct layer_directories directories = {.below_count = 0};
+    if (layer_unpack(fd, digest, dir_fd, &directories, &options.limits, &bytes_left, &info,
+                     &warnings, &error) == 0)
         ASSERT(image_digest_is_valid(info.diff_id));
-    buf_fini(&folders.implied);
-    image_texts_fini(&warnings);
+    buf_fini(&directories.implied);
+    image_strings_fini(&warnings);
     (void)close(dir_fd);
     (void)close(fd);
     ASSERT(entries_of(".") == 2); /* the store and the layer: nothing got out */
@@ -301,7 +301,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     } else if (data[0] == 'S') {
         load_layout(copy, size_bytes - 1);
     } else {
-        mend_tar(copy, size_bytes - 1);
+        repair_tar(copy, size_bytes - 1);
         if (data[0] == 'L')
             unpack_layer(copy, size_bytes - 1);
         else

@@ -152,7 +152,7 @@ static void play_message(struct game *game, const uint8_t *step)
                                                  .accuser = 1 + step[5] / 4 % NODES,
                                                  .accusers = accusers,
                                                  .accusers_count = step[3] / 8 % 4,
-                                                 .refused = (step[5] & 128) != 0,
+                                                 .connection_refused = (step[5] & 128) != 0,
                                                  .age_s = step[4] & 64 ? UINT32_MAX : step[4]};
         break;
     case 5:

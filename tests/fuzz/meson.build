@@ -2,8 +2,8 @@
 #   CC=clang meson setup build-fuzz -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false
 #   fuzz_wire -max_total_time=60 -max_len=65536 NEW_INPUTS_DIR tests/fuzz/corpus/wire
 objects_link_args = []
-foreach function : ['claims_read', 'configs_write', 'gate_authority', 'image_store_find', 'image_store_has', 'image_store_pin',
-                    'machine_capacity', 'nfsservers_find', 'nft_commit', 'podnet_is_port_held', 'runtime_choose_users',
+foreach function : ['pvc_read', 'configs_write', 'api_port_authority', 'image_store_find', 'image_store_has', 'image_store_pin',
+                    'host_capacity', 'nfs_servers_find', 'nft_commit', 'podnet_is_port_held', 'runtime_choose_users',
                     'uv_queue_work', 'uv_timer_start']
   objects_link_args += '-Wl,--wrap=' + function # objects_node.c has the replacements
 endforeach

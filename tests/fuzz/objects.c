@@ -30,30 +30,30 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 #define AS_TABLE        "Accept: application/json;as=Table;v=v1;g=meta.k8s.io\r\n"
 
 uint64_t stage_counts[STAGES_COUNT];
-static uint64_t accepted_counts[SPEC_KINDS_COUNT];
+static uint64_t accepted_counts[MODEL_KINDS_COUNT];
 static bool verbose;
 static struct rig rig;
 
 json_t *steps_parse(const uint8_t *data, size_t size_bytes)
 {
-    struct spec_documents documents;
+    struct model_documents documents;
     struct error error = ERROR_INIT;
-    int result = spec_documents_parse(data, size_bytes, &SPEC_LIMITS_DEFAULT, &documents, &error);
+    int result = model_documents_parse(data, size_bytes, &MODEL_LIMITS_DEFAULT, &documents, &error);
     json_t *steps = json_array();
     if (result < 0)
         return steps;
     for (size_t i = 0; i < documents.count && i < STEPS_MAX; i++)
         if (json_is_object(documents.items[i].json)) /* a copy has no YAML aliases */
             (void)json_array_append_new(steps, json_deep_copy(documents.items[i].json));
-    spec_documents_fini(&documents);
+    model_documents_fini(&documents);
     return steps;
 }
 
-const struct spec_kind_info *step_kind(const json_t *step)
+const struct model_kind_info *step_kind(const json_t *step)
 {
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++)
-        if (strcmp(spec_kind_info((enum spec_kind)kind)->name, field_text(step, "kind")) == 0)
-            return spec_kind_info((enum spec_kind)kind);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++)
+        if (strcmp(model_kind_info((enum model_kind)kind)->name, field_text(step, "kind")) == 0)
+            return model_kind_info((enum model_kind)kind);
     return NULL;
 }
 
@@ -89,26 +89,26 @@ static const char *segment_or(const char *text, const char *fallback)
 {
     size_t count =
         strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._:");
-    return count > 0 && count <= SPEC_NAME_CHARS_MAX && text[count] == '\0' ? text : fallback;
+    return count > 0 && count <= MODEL_NAME_CHARS_MAX && text[count] == '\0' ? text : fallback;
 }
 
 struct target {
-    const struct spec_kind_info *kind;
+    const struct model_kind_info *kind;
     char collection[URL_BYTES_MAX], object[URL_BYTES_MAX];
 };
 
 static bool target_of(const json_t *step, struct target *ret_target)
 {
-    const struct spec_kind_info *kind = step_kind(step);
+    const struct model_kind_info *kind = step_kind(step);
     if (kind == NULL)
         return false;
-    bool former = kind->former != NULL &&
-                  strcmp(kind->former->api_version, field_text(step, "apiVersion")) == 0;
+    bool former = kind->legacy_version != NULL &&
+                  strcmp(kind->legacy_version->api_version, field_text(step, "apiVersion")) == 0;
     const char *namespace_name = segment_or(field_text(step, "metadata.namespace"), "default");
     ret_target->kind = kind;
     (void)snprintf(ret_target->collection, URL_BYTES_MAX, "/%s/%s%s%s/%s",
                    kind->group[0] != '\0' ? "apis" : "api",
-                   former ? kind->former->api_version : kind->api_version,
+                   former ? kind->legacy_version->api_version : kind->api_version,
                    kind->namespaced ? "/namespaces/" : "", kind->namespaced ? namespace_name : "",
                    kind->plural);
     (void)snprintf(ret_target->object, URL_BYTES_MAX, "%s/%s", ret_target->collection,
@@ -260,7 +260,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     pass_time(6000);
     node_sync();
     read_back(steps);
-    brain_validate(rig.brain);
+    core_validate(rig.core);
     node_close();
     rig_fini(&rig);
     json_decref(steps);
@@ -279,8 +279,8 @@ static void report(void)
         (void)fprintf(stderr, "%s: %" PRIu64 "\n", names[i], stage_counts[i]);
         complete = complete && stage_counts[i] > 0;
     }
-    for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
-        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->writable && accepted_counts[i] == 0) {
             (void)fprintf(stderr, "no %s was accepted\n", kind->name);
             complete = false;

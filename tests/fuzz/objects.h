@@ -31,7 +31,7 @@ extern uint64_t stage_counts[STAGES_COUNT];
 /* Returns the steps of an input as a new array, which is empty if the input is not YAML. */
 json_t *steps_parse(const uint8_t *data, size_t size_bytes);
 /* Returns NULL if the step is not an object of a kind that spec/kind.h lists. */
-const struct spec_kind_info *step_kind(const json_t *step);
+const struct model_kind_info *step_kind(const json_t *step);
 
 /* ---- objects_node.c: what an agent builds from the cluster's objects */
 
@@ -67,10 +67,10 @@ static inline size_t below(struct mutation *mutation, size_t bound)
 /* Returns a key of the object, borrowed, or NULL if it has none. */
 const char *random_key(struct mutation *mutation, json_t *object);
 /* Generates a value for the field, or one item if the field is a list or a map. */
-json_t *generate_item(struct mutation *mutation, const struct spec_schema_field *field);
-json_t *generate_field(struct mutation *mutation, const struct spec_schema_field *field);
-json_t *generate_object(struct mutation *mutation, const struct spec_schema_object *schema);
-json_t *generate_string(struct mutation *mutation, const char *key, enum spec_format format);
+json_t *generate_item(struct mutation *mutation, const struct model_schema_field *field);
+json_t *generate_field(struct mutation *mutation, const struct model_schema_field *field);
+json_t *generate_object(struct mutation *mutation, const struct model_schema_object *schema);
+json_t *generate_string(struct mutation *mutation, const char *key, enum model_format format);
 /* Generates a small value of any type. */
 json_t *generate_any(struct mutation *mutation);
 json_t *mutate_string(struct mutation *mutation, const char *text);

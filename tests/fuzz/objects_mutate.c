@@ -88,10 +88,10 @@ static const struct annotation {
 
 struct site {
     json_t *value, *parent;
-    const char *key;                       /* in `parent`; NULL if that is a list */
-    size_t index;                          /* in that list */
-    const struct spec_schema_field *field; /* NULL where there is no schema */
-    bool is_item;                          /* of the field's list or map */
+    const char *key;                        /* in `parent`; NULL if that is a list */
+    size_t index;                           /* in that list */
+    const struct model_schema_field *field; /* NULL where there is no schema */
+    bool is_item;                           /* of the field's list or map */
 };
 
 struct choice {
@@ -99,7 +99,7 @@ struct choice {
     size_t weights_sum;
 };
 
-static const struct spec_schema_object *schema_of(const struct site *site)
+static const struct model_schema_object *schema_of(const struct site *site)
 {
     return site->field != NULL && json_is_object(site->value) ? site->field->object : NULL;
 }
@@ -128,7 +128,7 @@ static void offer(struct mutation *mutation, const struct site *site, struct cho
                              site->field, true},
               choice);
     }
-    const struct spec_schema_object *schema = schema_of(site);
+    const struct model_schema_object *schema = schema_of(site);
     void *at = json_object_iter(site->value);
     for (size_t i = 0; at != NULL && i < 40; i++, at = json_object_iter_next(site->value, at)) {
         const char *key = json_object_iter_key(at);
@@ -136,7 +136,7 @@ static void offer(struct mutation *mutation, const struct site *site, struct cho
             continue;
         offer(mutation,
               &(struct site){json_object_iter_value(at), site->value, key, 0,
-                             schema != NULL ? spec_schema_find(schema, key) : site->field,
+                             schema != NULL ? model_schema_find(schema, key) : site->field,
                              schema == NULL},
               choice);
     }
@@ -144,10 +144,10 @@ static void offer(struct mutation *mutation, const struct site *site, struct cho
 
 /* ---- Changing it */
 
-static void mutate_tree(struct mutation *mutation, const struct spec_schema_object *schema,
+static void mutate_tree(struct mutation *mutation, const struct model_schema_object *schema,
                         json_t *root);
 
-static size_t long_count(struct mutation *mutation, const struct spec_schema_field *field,
+static size_t long_count(struct mutation *mutation, const struct model_schema_field *field,
                          const json_t *item)
 {
     static const size_t counts[] = {2, 5, 9, 17, 33, 33, 65, 129, 250, 1025};
@@ -158,7 +158,7 @@ static size_t long_count(struct mutation *mutation, const struct spec_schema_fie
     return count < fitting ? count : fitting;
 }
 
-static void mutate_list(struct mutation *mutation, const struct spec_schema_field *field,
+static void mutate_list(struct mutation *mutation, const struct model_schema_field *field,
                         json_t *list)
 {
     size_t count = json_array_size(list), index = below(mutation, count);
@@ -177,7 +177,7 @@ static void mutate_list(struct mutation *mutation, const struct spec_schema_fiel
     }
 }
 
-static void add_entries(struct mutation *mutation, const struct spec_schema_field *field,
+static void add_entries(struct mutation *mutation, const struct model_schema_field *field,
                         json_t *map)
 {
     const json_t *old = json_object_get(map, random_key(mutation, map));
@@ -185,7 +185,7 @@ static void add_entries(struct mutation *mutation, const struct spec_schema_fiel
                     : old != NULL && chance(mutation, 50) ? json_deep_copy(old)
                                                           : generate_any(mutation);
     json_t *key =
-        generate_string(mutation, "key", field != NULL ? field->key_format : SPEC_FORMAT_ANY);
+        generate_string(mutation, "key", field != NULL ? field->key_format : MODEL_FORMAT_ANY);
     size_t count = chance(mutation, 25) ? long_count(mutation, field, value) : 1;
     json_t *keys = repeat_item(mutation, key, count);
     for (size_t i = 0; i < json_array_size(keys); i++)
@@ -196,11 +196,11 @@ static void add_entries(struct mutation *mutation, const struct spec_schema_fiel
     json_decref(key);
 }
 
-static void add_field(struct mutation *mutation, const struct spec_schema_object *schema,
+static void add_field(struct mutation *mutation, const struct model_schema_object *schema,
                       json_t *object)
 {
-    const struct spec_schema_field *field = &schema->fields[below(mutation, schema->fields_count)];
-    for (int tries = 0; tries < 2 && (field->support != SPEC_SUPPORTED ||
+    const struct model_schema_field *field = &schema->fields[below(mutation, schema->fields_count)];
+    for (int tries = 0; tries < 2 && (field->support != MODEL_SUPPORTED ||
                                       json_object_get(object, field->name) != NULL);
          tries++)
         field = &schema->fields[below(mutation, schema->fields_count)];
@@ -224,7 +224,7 @@ static json_t *mutate_text(struct mutation *mutation, const char *text)
 /* Returns a new reference. */
 static json_t *replacement_for(struct mutation *mutation, const struct site *site)
 {
-    const struct spec_schema_field *field = site->field;
+    const struct model_schema_field *field = site->field;
     const char *text = json_string_value(site->value);
     if (chance(mutation, field != NULL ? 3 : 50))
         return generate_any(mutation);
@@ -237,10 +237,10 @@ static json_t *replacement_for(struct mutation *mutation, const struct site *sit
 }
 
 /* Changes one value in `root`, which is an object or a list. `schema` may be NULL. */
-static void mutate_tree(struct mutation *mutation, const struct spec_schema_object *schema,
+static void mutate_tree(struct mutation *mutation, const struct model_schema_object *schema,
                         json_t *root)
 {
-    const struct spec_schema_field whole = {.type = SPEC_TYPE_OBJECT, .object = schema};
+    const struct model_schema_field whole = {.type = MODEL_TYPE_OBJECT, .object = schema};
     struct choice choice = {.weights_sum = 0};
     offer(mutation, &(struct site){.value = root, .field = schema != NULL ? &whole : NULL},
           &choice);
@@ -269,10 +269,10 @@ static json_t *child(json_t *object, const char *key)
     return json_object_get(object, key);
 }
 
-static void annotate(struct mutation *mutation, const struct spec_kind_info *kind, json_t *object)
+static void annotate(struct mutation *mutation, const struct model_kind_info *kind, json_t *object)
 {
     const struct annotation *annotation =
-        kind == &spec_kind_ingress
+        kind == &model_kind_ingress
             ? &ingress_annotations[below(mutation, LENGTH(ingress_annotations))]
             : &other_annotations[below(mutation, LENGTH(other_annotations))];
     if (kind->pod_keys != NULL && chance(mutation, 60))
@@ -290,24 +290,24 @@ static void annotate(struct mutation *mutation, const struct spec_kind_info *kin
 
 static bool is_accepted(json_t *step)
 {
-    struct spec_object object;
-    struct spec_issues issues;
+    struct model_object object;
+    struct model_issues issues;
     json_t *document = json_copy(step);
     (void)json_object_del(document, "fuzz");
-    bool accepted = spec_load_json(document, NULL, &object, &issues) == 0;
+    bool accepted = model_load_json(document, NULL, &object, &issues) == 0;
     if (accepted)
-        spec_object_fini(&object);
-    spec_issues_fini(&issues);
+        model_object_fini(&object);
+    model_issues_fini(&issues);
     json_decref(document);
     return accepted;
 }
 
 static json_t *mutated_once(struct mutation *mutation, const json_t *step)
 {
-    const struct spec_kind_info *kind = step_kind(step);
+    const struct model_kind_info *kind = step_kind(step);
     json_t *copy = json_deep_copy(step);
     mutation->budget = OBJECTS_BUDGET;
-    if (kind != NULL && chance(mutation, kind == &spec_kind_ingress ? 30 : 12))
+    if (kind != NULL && chance(mutation, kind == &model_kind_ingress ? 30 : 12))
         annotate(mutation, kind, copy);
     else
         mutate_tree(mutation, kind != NULL ? kind->schema : NULL, copy);
@@ -317,7 +317,7 @@ static json_t *mutated_once(struct mutation *mutation, const json_t *step)
 /* Returns a new reference. */
 static json_t *mutated_step(struct mutation *mutation, const json_t *step)
 {
-    const struct spec_kind_info *kind = step_kind(step);
+    const struct model_kind_info *kind = step_kind(step);
     bool is_whole = kind != NULL && kind->schema != NULL && json_object_get(step, "patch") == NULL;
     int tries = is_whole && chance(mutation, 95) ? TRIES_MAX : 1;
     json_t *changed = mutated_once(mutation, step);
@@ -332,8 +332,8 @@ static json_t *generate_step(struct mutation *mutation)
 {
     static const char *const events[] = {"wait", "succeed", "fail", "evict", "usage"};
     static const int seconds[] = {1, 10, 61, 700, 4000, 90000, 30000000};
-    const struct spec_kind_info *kind =
-        spec_kind_info((enum spec_kind)below(mutation, SPEC_KINDS_COUNT));
+    const struct model_kind_info *kind =
+        model_kind_info((enum model_kind)below(mutation, MODEL_KINDS_COUNT));
     if (kind->schema == NULL || chance(mutation, 50))
         return json_pack("{s:s, s:i, s:s}", "fuzz", events[below(mutation, LENGTH(events))],
                          "seconds", seconds[below(mutation, LENGTH(seconds))], "message", "a=1");

@@ -38,12 +38,12 @@
 static struct {
     struct rig *rig;
     struct agent agent;
-    struct edge_mirror *mirror;
+    struct table_cache *mirror;
     struct dns_zone *zone;
     json_t *running; /* "namespace/name" of each running pod, by pod ID */
     json_t *served;  /* the objects that `mirror` has, as keys */
     struct wire_container_status container;
-    struct brain_pod report;
+    struct core_pod report;
     uint16_t pods_count;
     size_t specs_count;
 } node;
@@ -80,7 +80,7 @@ int __wrap_nft_commit(struct nft *nft, struct nl_sock *socket, struct error *err
 {
     struct error ignored = ERROR_INIT;
     (void)error;
-    if (podnet_is_fences_table(node.agent.podnet, nft->table))
+    if (podnet_is_policy_table(node.agent.podnet, nft->table))
         stage_counts[STAGE_POLICY_RULES]++;
     else if (node.agent.podnet->frontends_count > 1) /* the first leads to the API */
         stage_counts[STAGE_SERVICE_RULES]++;
@@ -95,9 +95,9 @@ bool __wrap_podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, u
     return port == 22;
 }
 
-WRAP(machine_capacity);
-int __wrap_machine_capacity(const struct agent *agent, struct wire_resources *ret_capacity,
-                            struct error *error)
+WRAP(host_capacity);
+int __wrap_host_capacity(const struct agent *agent, struct wire_resources *ret_capacity,
+                         struct error *error)
 {
     (void)agent, (void)error;
     *ret_capacity = (struct wire_resources){
@@ -120,9 +120,9 @@ int __wrap_image_store_find(struct image_store *store, const char *reference,
 {
     struct image *image = MEM_NEW(struct image);
     (void)store, (void)reference, (void)error;
-    image_texts_add(&image->config.env, "PATH=/bin");
-    image_texts_add(&image->config.command, "serve");
-    image_texts_add(&image->lowerdirs, "/var/lib/shoal/layers/1/fs");
+    image_strings_add(&image->config.env, "PATH=/bin");
+    image_strings_add(&image->config.command, "serve");
+    image_strings_add(&image->lowerdirs, "/var/lib/shoal/layers/1/fs");
     image->config.working_dir = mem_strdup("");
     image->config.user = mem_strdup("");
     image->config.stop_signal = mem_strdup("");
@@ -138,25 +138,25 @@ int __wrap_image_store_pin(struct image_store *store, const char *name, const ch
     return 0;
 }
 
-WRAP(claims_read);
-int __wrap_claims_read(struct agent *agent, struct podspec *podspec, struct error *error)
+WRAP(pvc_read);
+int __wrap_pvc_read(struct agent *agent, struct podspec *podspec, struct error *error)
 {
     (void)agent, (void)error;
     podspec->claims = json_object();
     for (size_t i = 0; i < podspec->spec.volumes_count; i++)
-        if (podspec->spec.volumes[i].kind == SPEC_VOLUME_CLAIM)
+        if (podspec->spec.volumes[i].kind == MODEL_VOLUME_CLAIM)
             (void)json_object_set_new(podspec->claims, podspec->spec.volumes[i].claim,
                                       json_string("/var/lib/shoal/volumes/v/data"));
     return 0;
 }
 
-WRAP(nfsservers_find);
-int __wrap_nfsservers_find(struct agent *agent, struct podspec *podspec, struct error *error)
+WRAP(nfs_servers_find);
+int __wrap_nfs_servers_find(struct agent *agent, struct podspec *podspec, struct error *error)
 {
     (void)agent, (void)error;
     podspec->servers = json_object();
     for (size_t i = 0; i < podspec->spec.volumes_count; i++)
-        if (podspec->spec.volumes[i].kind == SPEC_VOLUME_NFS)
+        if (podspec->spec.volumes[i].kind == MODEL_VOLUME_NFS)
             (void)json_object_set_new(podspec->servers, podspec->spec.volumes[i].server,
                                       json_string("192.0.2.1"));
     return 0;
@@ -171,15 +171,15 @@ int __wrap_runtime_choose_users(struct runtime *runtime, const char *pod_id, uin
     return 0;
 }
 
-WRAP(gate_authority);
-bool __wrap_gate_authority(void *context, struct buf *text)
+WRAP(api_port_authority);
+bool __wrap_api_port_authority(void *context, struct buf *text)
 {
     (void)context;
     buf_append_text(text, "UEVN");
     return true;
 }
 
-static int discard_file(void *context, const struct spec_file *file, struct error *error)
+static int discard_file(void *context, const struct model_file *file, struct error *error)
 {
     (void)context, (void)error;
     ASSERT(file->path[0] != '/' && strncmp(file->path, "../", 3) != 0 &&
@@ -192,12 +192,12 @@ int __wrap_configs_write(struct agent *agent, struct agent_pod *pod, struct pods
                          struct error *error)
 {
     const struct podspec *podspec = *built;
-    const struct spec_pod *spec = &podspec->spec;
+    const struct model_pod *spec = &podspec->spec;
     (void)agent, (void)pod;
     for (size_t i = 0; i < spec->volumes_count; i++)
-        if (spec->volumes[i].kind == SPEC_VOLUME_FILES &&
-            spec_config_each_file(&spec->volumes[i], spec, &podspec->facts, discard_file, NULL,
-                                  error) < 0)
+        if (spec->volumes[i].kind == MODEL_VOLUME_FILES &&
+            model_config_each_file(&spec->volumes[i], spec, &podspec->facts, discard_file, NULL,
+                                   error) < 0)
             return -1;
     return 0;
 }
@@ -224,18 +224,18 @@ static void build_pod_spec(const struct effect *effect, char *key)
 }
 
 /* Sets what the rig reports about the next pod. */
-static void describe_pod(enum wire_claim_state state, const char *message)
+static void describe_pod(enum wire_assignment_state state, const char *message)
 {
-    bool runs = state == WIRE_CLAIM_STATE_RUNNING;
+    bool runs = state == WIRE_ASSIGNMENT_STATE_RUNNING;
     node.container = (struct wire_container_status){
         .name = {(const uint8_t *)"main", 4},
         .state = runs ? WIRE_CONTAINER_STATE_RUNNING : WIRE_CONTAINER_STATE_TERMINATED,
         .ready = runs,
         .message = {(const uint8_t *)message, strlen(message)},
-        .exit_code = state == WIRE_CLAIM_STATE_FAILED,
+        .exit_code = state == WIRE_ASSIGNMENT_STATE_FAILED,
         .started_wall_ms = node.rig->now.wall_ms,
         .finished_wall_ms = runs ? 0 : node.rig->now.wall_ms};
-    node.report = (struct brain_pod){
+    node.report = (struct core_pod){
         .state = state, .ready = runs, .containers = &node.container, .containers_count = 1};
     struct address address;
     podnet_address_of(POD_NETWORK + 2U + node.pods_count++, &address);
@@ -255,7 +255,7 @@ static void on_pod_effect(const struct effect *effect)
     (void)json_object_set_new(node.running, id, json_string(key));
     if (node.specs_count++ < POD_SPECS_PER_STEP_MAX)
         build_pod_spec(effect, key);
-    describe_pod(WIRE_CLAIM_STATE_RUNNING, "");
+    describe_pod(WIRE_ASSIGNMENT_STATE_RUNNING, "");
     mem_free(key);
 }
 
@@ -264,7 +264,7 @@ void node_end_pods(bool succeeded, const char *message)
     json_t *ending = node.running;
     node.running = json_object();
     for (void *at = json_object_iter(ending); at != NULL; at = json_object_iter_next(ending, at)) {
-        describe_pod(succeeded ? WIRE_CLAIM_STATE_SUCCEEDED : WIRE_CLAIM_STATE_FAILED,
+        describe_pod(succeeded ? WIRE_ASSIGNMENT_STATE_SUCCEEDED : WIRE_ASSIGNMENT_STATE_FAILED,
                      strlen(message) < RUNTIME_MESSAGE_BYTES_MAX ? message : "");
         pod_id_parse(json_object_iter_key(at), node.rig->pod_uid);
         rig_report(node.rig, &node.report);
@@ -275,15 +275,15 @@ void node_end_pods(bool succeeded, const char *message)
 void node_report_usage(uint32_t cpu_milli, uint32_t memory_kib)
 {
     struct wire_usage usage = {
-        .uses = MEM_NEW_ARRAY(struct wire_pod_use, json_object_size(node.running) + 1)};
+        .usages = MEM_NEW_ARRAY(struct wire_pod_usage, json_object_size(node.running) + 1)};
     for (void *at = json_object_iter(node.running); at != NULL;
          at = json_object_iter_next(node.running, at)) {
-        struct wire_pod_use *use = &usage.uses[usage.uses_count++];
-        *use = (struct wire_pod_use){.cpu_milli = cpu_milli, .memory_kib = memory_kib};
+        struct wire_pod_usage *use = &usage.usages[usage.usages_count++];
+        *use = (struct wire_pod_usage){.cpu_milli = cpu_milli, .memory_kib = memory_kib};
         pod_id_parse(json_object_iter_key(at), use->pod_uid);
     }
     rig_event(node.rig, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
-    mem_free(usage.uses);
+    mem_free(usage.usages);
 }
 
 const char *node_any_pod(void)
@@ -293,20 +293,20 @@ const char *node_any_pod(void)
 
 /* ---- DNS and the ingress proxy. They drop the agent's connection if an entry is malformed. */
 
-static void take_entry(const struct edge_frame *frame)
+static void take_entry(const struct ingress_frame *frame)
 {
     struct dns_name name = {.size_bytes = (uint8_t)frame->key.size_bytes};
-    if (frame->kind == EDGE_NAME) {
+    if (frame->kind == INGRESS_NAME) {
         ASSERT(frame->key.size_bytes <= DNS_NAME_BYTES_MAX);
         memcpy(name.data, frame->key.data, frame->key.size_bytes);
         ASSERT(dns_zone_set(node.zone, &name, frame->value));
         stage_counts[STAGE_DNS_NAME]++;
-    } else if (frame->kind == EDGE_BACKEND) {
+    } else if (frame->kind == INGRESS_BACKEND) {
         ASSERT(http_set_backend(proxy, frame->key, frame->value));
         stage_counts[STAGE_BACKEND]++;
-    } else if (frame->kind == EDGE_ROUTES) {
+    } else if (frame->kind == INGRESS_ROUTES) {
         ASSERT(http_set_routes(proxy, frame->key, frame->value));
-    } else if (frame->kind == EDGE_CERTIFICATE) {
+    } else if (frame->kind == INGRESS_CERTIFICATE) {
         ASSERT(http_set_certificate(proxy, frame->key, frame->value));
     }
 }
@@ -315,15 +315,15 @@ static void take_entry(const struct edge_frame *frame)
 static void serve(const char *object, struct buf *frames)
 {
     struct buf changes = BUF_INIT;
-    struct edge_frame frame;
+    struct ingress_frame frame;
     size_t size_bytes = 0;
-    edge_mirror_mark(node.mirror, object);
-    if (spec_key_kind(object) != &spec_kind_ingress)
-        (void)edge_mirror_admit(node.mirror, object, frames);
-    edge_mirror_set(node.mirror, object, frames, &changes);
+    table_cache_mark(node.mirror, object);
+    if (model_key_kind(object) != &model_kind_ingress)
+        (void)table_cache_admit(node.mirror, object, frames);
+    table_cache_set(node.mirror, object, frames, &changes);
     for (size_t at = 0; at < changes.size_bytes; at += size_bytes) {
-        ASSERT(edge_take((struct bytes){changes.data + at, changes.size_bytes - at}, &frame,
-                         &size_bytes));
+        ASSERT(ingress_take_frame((struct bytes){changes.data + at, changes.size_bytes - at},
+                                  &frame, &size_bytes));
         ASSERT(size_bytes > 0);
         take_entry(&frame);
     }
@@ -332,21 +332,21 @@ static void serve(const char *object, struct buf *frames)
 
 static bool serve_service(void *context, const struct service *service)
 {
-    char object[SPEC_KEY_TEXT_BYTES_MAX];
+    char object[MODEL_KEY_TEXT_BYTES_MAX];
     struct buf frames = BUF_INIT;
     (void)snprintf(object, sizeof(object), "services/%s/%s", service->namespace_name,
                    service->name);
-    edge_entries_of_service(service, true, &frames);
+    table_entries_of_service(service, true, &frames);
     serve(object, &frames);
     return json_object_set_new(context, object, json_null()) == 0;
 }
 
-static bool serve_ingress(void *context, const struct brain_object *object)
+static bool serve_ingress(void *context, const struct core_object *object)
 {
-    struct spec_key key;
+    struct model_key key;
     struct buf frames = BUF_INIT;
-    ASSERT(spec_key_parse(object->key, &key));
-    edge_entries_of_ingress(&node.agent, key.namespace_name, key.name, &frames);
+    ASSERT(model_key_parse(object->key, &key));
+    table_entries_of_ingress(&node.agent, key.namespace_name, key.name, &frames);
     serve(object->key, &frames);
     return json_object_set_new(context, object->key, json_null()) == 0;
 }
@@ -363,20 +363,20 @@ static void settle_proxy(json_t *current)
     json_decref(node.served);
     node.served = current;
     bool changed = proxy->routes_stale;
-    http_settle(proxy);
+    http_commit(proxy);
     stage_counts[STAGE_ROUTE] += changed ? proxy->routes_count : 0;
 }
 
 void node_sync(void)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *current = json_object();
     node.specs_count = 0;
     services_changed(&node.agent);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
-    services_each(brain_services(node.agent.brain), NULL, serve_service, current);
-    brain_each_object(node.agent.brain, spec_key_prefix(&spec_kind_ingress, NULL, prefix),
-                      serve_ingress, current);
+    services_each(core_services(node.agent.core), NULL, serve_service, current);
+    core_each_object(node.agent.core, model_key_prefix(&model_kind_ingress, NULL, prefix),
+                     serve_ingress, current);
     settle_proxy(current);
 }
 
@@ -390,7 +390,7 @@ static struct podnet *new_podnet(void)
                               .watch_fd = -1,
                               .network = POD_NETWORK,
                               .prefix_bits = 16,
-                              .virtual_network = SPEC_API_SERVICE_IP & 0xffff0000,
+                              .virtual_network = MODEL_API_SERVICE_IP & 0xffff0000,
                               .virtual_bits = 16};
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
     return podnet;
@@ -420,13 +420,13 @@ void node_open(struct rig *rig)
                                 .identity.id = RIG_NODE,
                                 .podnet = new_podnet(),
                                 .devices = &no_devices,
-                                .brain = rig->brain,
+                                .core = rig->core,
                                 .api = rig->api,
                                 .listening = true};
     podnet_address_of(0x0a000001, &node.agent.advertise);
     copy_key(WIRE_KEY_PURPOSE_AUTHORITY);
     copy_key(WIRE_KEY_PURPOSE_DATA);
-    node.mirror = edge_mirror_new();
+    node.mirror = table_cache_new();
     node.zone = dns_zone_new(1);
     node.running = json_object();
     rig->on_pod_effect = on_pod_effect;
@@ -446,7 +446,7 @@ void node_close(void)
     services_release(&node.agent);
     policies_release(&node.agent);
     podnet_close(node.agent.podnet);
-    edge_mirror_free(node.mirror);
+    table_cache_free(node.mirror);
     dns_zone_free(node.zone);
     json_decref(node.running);
 }

@@ -118,17 +118,17 @@ static const char *candidate(struct mutation *mutation, const char *key)
     return json_string_value(json_array_get(seen, below(mutation, json_array_size(seen))));
 }
 
-json_t *generate_string(struct mutation *mutation, const char *key, enum spec_format format)
+json_t *generate_string(struct mutation *mutation, const char *key, enum model_format format)
 {
     const char *text = candidate(mutation, key);
-    for (int tries = 0; tries < 100 && !spec_format_fits(format, text); tries++)
+    for (int tries = 0; tries < 100 && !model_format_fits(format, text); tries++)
         text = candidate(mutation, key);
     return chance(mutation, 8) ? mutate_string(mutation, text) : json_string(text);
 }
 
 /* ---- Values of the schema */
 
-static json_t *generate_integer(struct mutation *mutation, const struct spec_schema_field *field)
+static json_t *generate_integer(struct mutation *mutation, const struct model_schema_field *field)
 {
     int64_t number = PICK(mutation, numbers);
     if (field->min == field->max)
@@ -160,40 +160,40 @@ json_t *generate_any(struct mutation *mutation)
     case 7:
         return json_pack("{s:o}", candidate(mutation, "name"), generate_any(mutation));
     default:
-        return generate_string(mutation, "name", SPEC_FORMAT_ANY);
+        return generate_string(mutation, "name", MODEL_FORMAT_ANY);
     }
 }
 
-json_t *generate_item(struct mutation *mutation, const struct spec_schema_field *field)
+json_t *generate_item(struct mutation *mutation, const struct model_schema_field *field)
 {
     size_t values_count = 0;
     while (field->values != NULL && field->values[values_count] != NULL)
         values_count++;
     if (values_count > 0)
         return json_string(field->values[below(mutation, values_count)]);
-    if (field->type == SPEC_TYPE_OBJECT)
+    if (field->type == MODEL_TYPE_OBJECT)
         return generate_object(mutation, field->object);
-    if (field->type == SPEC_TYPE_BOOL)
+    if (field->type == MODEL_TYPE_BOOL)
         return json_boolean(chance(mutation, 60));
-    if (field->type == SPEC_TYPE_QUANTITY)
+    if (field->type == MODEL_TYPE_QUANTITY)
         return json_string(PICK(mutation, quantities));
-    if (field->type == SPEC_TYPE_INT ||
-        (field->type == SPEC_TYPE_INT_OR_STRING && chance(mutation, 50)))
+    if (field->type == MODEL_TYPE_INT ||
+        (field->type == MODEL_TYPE_INT_OR_STRING && chance(mutation, 50)))
         return generate_integer(mutation, field);
-    if (field->type == SPEC_TYPE_ANY)
+    if (field->type == MODEL_TYPE_ANY)
         return generate_any(mutation);
     return generate_string(mutation, field->name, field->format);
 }
 
-json_t *generate_field(struct mutation *mutation, const struct spec_schema_field *field)
+json_t *generate_field(struct mutation *mutation, const struct model_schema_field *field)
 {
-    if (field->shape == SPEC_SHAPE_SINGLE)
+    if (field->shape == MODEL_SHAPE_SINGLE)
         return generate_item(mutation, field);
-    json_t *items = field->shape == SPEC_SHAPE_LIST ? json_array() : json_object();
+    json_t *items = field->shape == MODEL_SHAPE_LIST ? json_array() : json_object();
     for (size_t count = 1 + chance(mutation, 25); count > 0; count--) {
         json_t *item = generate_item(mutation, field);
         json_t *key = generate_string(mutation, "key", field->key_format);
-        if (field->shape == SPEC_SHAPE_LIST)
+        if (field->shape == MODEL_SHAPE_LIST)
             (void)json_array_append_new(items, item);
         else
             (void)json_object_set_new(items, json_string_value(key), item);
@@ -203,13 +203,13 @@ json_t *generate_field(struct mutation *mutation, const struct spec_schema_field
 }
 
 /* Has the required fields and about two others, because each field may get the object rejected. */
-json_t *generate_object(struct mutation *mutation, const struct spec_schema_object *schema)
+json_t *generate_object(struct mutation *mutation, const struct model_schema_object *schema)
 {
     json_t *object = json_object();
     mutation->budget -= mutation->budget > 0;
     for (size_t i = 0; i < schema->fields_count; i++) {
-        const struct spec_schema_field *field = &schema->fields[i];
-        bool wanted = field->support == SPEC_SUPPORTED && mutation->budget > 0 &&
+        const struct model_schema_field *field = &schema->fields[i];
+        bool wanted = field->support == MODEL_SUPPORTED && mutation->budget > 0 &&
                       below(mutation, schema->fields_count + 2) < 2;
         if (field->required || wanted)
             (void)json_object_set_new(object, field->name, generate_field(mutation, field));

@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
 {
     struct buf program = BUF_INIT;
     struct error error = ERROR_INIT;
-    int result = seccomp_own_compile((struct bytes){data, size_bytes}, 0, &program, &error);
+    int result = seccomp_localhost_compile((struct bytes){data, size_bytes}, 0, &program, &error);
     if (result == 0 && (program.size_bytes == 0 || program.size_bytes > SECCOMP_BPF_BYTES_MAX))
         abort();
     if (result < 0 && error.code == ERROR_NONE)

@@ -13,16 +13,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     json_t *document = NULL;
     struct error error = ERROR_INIT;
-    int result = spec_protobuf_read((struct bytes){data, size}, &document, &error);
+    int result = model_protobuf_read((struct bytes){data, size}, &document, &error);
     ASSERT((result == 0) == (document != NULL));
     ASSERT(result == 0 || error.message[0] != '\0');
     if (result != 0)
         return 0;
-    struct spec_object object;
-    struct spec_issues issues;
-    if (spec_load_json(document, NULL, &object, &issues) == 0)
-        spec_object_fini(&object);
-    spec_issues_fini(&issues);
+    struct model_object object;
+    struct model_issues issues;
+    if (model_load_json(document, NULL, &object, &issues) == 0)
+        model_object_fini(&object);
+    model_issues_fini(&issues);
     json_decref(document);
     return 0;
 }

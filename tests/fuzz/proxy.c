@@ -19,18 +19,18 @@ static bool same(struct bytes a, struct bytes b)
 }
 
 /* Returns the size of the body; `piece_bytes` at a time. */
-static size_t measure(const struct http_head *head, struct bytes data, size_t piece_bytes,
+static size_t measure(const struct http1_head *head, struct bytes data, size_t piece_bytes,
                       bool *ret_good)
 {
-    struct http_framing framing;
+    struct http1_framing framing;
     size_t at = 0;
-    http_framing_init(&framing, head);
+    http1_framing_init(&framing, head);
     *ret_good = true;
     while (!framing.done && at < data.size_bytes && *ret_good) {
         size_t taken_bytes = 0;
         size_t size_bytes = data.size_bytes - at < piece_bytes ? data.size_bytes - at : piece_bytes;
         *ret_good =
-            http_framing_take(&framing, (struct bytes){data.data + at, size_bytes}, &taken_bytes);
+            http1_framing_take(&framing, (struct bytes){data.data + at, size_bytes}, &taken_bytes);
         ASSERT(taken_bytes <= size_bytes);
         at += taken_bytes;
     }
@@ -50,8 +50,8 @@ static void normalize(struct bytes target)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct http_client client = {.address = "192.0.2.1", .request_id = "1"};
-    static struct http_head head, again;
+    static const struct http1_client client = {.address = "192.0.2.1", .request_id = "1"};
+    static struct http1_head head, again;
     struct buf out = BUF_INIT;
     unsigned status;
     bool good, good_again;
@@ -60,9 +60,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     bool request = data[0] % 2 == 0;
     struct bytes input = {data + 1, size - 1};
     const struct bytes method = {(const uint8_t *)"GET", 3};
-    enum http_verdict verdict = request ? http_read_request(input, &head, &status)
-                                        : http_read_response(input, method, &head);
-    if (verdict != HTTP_COMPLETE)
+    enum http1_verdict verdict = request ? http1_read_request(input, &head, &status)
+                                         : http1_read_response(input, method, &head);
+    if (verdict != HTTP1_COMPLETE)
         return 0;
     struct bytes rest = {input.data + head.size_bytes, input.size_bytes - head.size_bytes};
     ASSERT(measure(&head, rest, 1, &good) == measure(&head, rest, SIZE_MAX, &good_again));
@@ -70,15 +70,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (request)
         normalize(head.target);
     if (request)
-        http_forward_request(&head, &client, head.target, &out);
+        http1_forward_request(&head, &client, head.target, &out);
     else
-        http_forward_response(&head, head.closes, &out);
+        http1_forward_response(&head, head.closes, &out);
     struct bytes sent = {out.data, out.size_bytes};
     /* Fields of ours may be one too many. */
-    if (head.fields_count + 9 <= HTTP_FIELDS_MAX && sent.size_bytes < HTTP_HEAD_BYTES_MAX) {
-        verdict = request ? http_read_request(sent, &again, &status)
-                          : http_read_response(sent, method, &again);
-        ASSERT(verdict == HTTP_COMPLETE && again.size_bytes == sent.size_bytes);
+    if (head.fields_count + 9 <= HTTP1_FIELDS_MAX && sent.size_bytes < HTTP1_HEAD_BYTES_MAX) {
+        verdict = request ? http1_read_request(sent, &again, &status)
+                          : http1_read_response(sent, method, &again);
+        ASSERT(verdict == HTTP1_COMPLETE && again.size_bytes == sent.size_bytes);
         ASSERT(again.body == head.body && again.body_bytes == head.body_bytes);
         ASSERT(same(again.method, head.method) && same(again.target, head.target));
         ASSERT(same(again.host, head.host) && again.status == head.status);

@@ -22,7 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static bool is_own(const struct wire_message *message)
 {
-    uint64_t node = message->type == WIRE_MESSAGE_CLAIM         ? message->as.claim.node
+    uint64_t node = message->type == WIRE_MESSAGE_ASSIGNMENT    ? message->as.assignment.node
                     : message->type == WIRE_MESSAGE_DECLINE     ? message->as.decline.node
                     : message->type == WIRE_MESSAGE_NODE_STATUS ? message->as.node_status.node
                                                                 : 0;
@@ -40,7 +40,7 @@ static void take(struct store *store, const struct wire_message *message, struct
         return;
     }
     store_apply(store, now, STORE_REMOTE, message, &change);
-    if (change.answer)
+    if (change.response)
         store_put_record(store, &change, stream);
 }
 

@@ -12,9 +12,9 @@
 
 static const struct instant start = {.boot_ms = 1000, .wall_ms = 1000};
 
-static struct gossip *queue_of(size_t rumours_max, size_t bytes_max)
+static struct gossip *queue_of(size_t updates_max, size_t bytes_max)
 {
-    return gossip_new(&(struct gossip_config){.rumours_max = rumours_max, .bytes_max = bytes_max});
+    return gossip_new(&(struct gossip_config){.updates_max = updates_max, .bytes_max = bytes_max});
 }
 
 /* A rumour whose text is its key, padded with dots to `size_bytes`. */
@@ -28,11 +28,11 @@ static enum gossip_verdict say(struct gossip *gossip, enum gossip_class class, u
     buf_append_byte(&message, '>');
     enum gossip_verdict verdict =
         gossip_enqueue(gossip, start,
-                       &(struct gossip_news){.class = class,
-                                             .key = key,
-                                             .variant = variant,
-                                             .origin = origin,
-                                             .message = {message.data, message.size_bytes}});
+                       &(struct gossip_entry){.class = class,
+                                              .key = key,
+                                              .variant = variant,
+                                              .origin = origin,
+                                              .message = {message.data, message.size_bytes}});
     buf_fini(&message);
     gossip_validate(gossip);
     return verdict;
@@ -58,10 +58,10 @@ static size_t queued(const struct gossip *gossip)
 {
     struct gossip_stats stats;
     gossip_stats(gossip, &stats);
-    return stats.rumours_count[0] + stats.rumours_count[1];
+    return stats.updates_count[0] + stats.updates_count[1];
 }
 
-START_TEST(test_a_rumour_is_told_so_often_and_then_forgotten)
+START_TEST(test_a_update_is_told_so_often_and_then_forgotten)
 {
     static const struct {
         enum gossip_class class;
@@ -105,15 +105,15 @@ static struct telling telling_of(enum gossip_class class, uint64_t pause_ms, boo
     struct telling telling = {.full = 0};
     struct gossip_hint hints[100];
     for (uint64_t key = 1; key <= 100; key++, at.boot_ms += pause_ms)
-        (void)gossip_enqueue(
-            gossip, at,
-            &(struct gossip_news){.class = class,
-                                  .key = key,
-                                  .origin = 7,
-                                  .high = 3 * key,
-                                  .low = 5 * key,
-                                  .may_hint = may_hint,
-                                  .message = text_of("some news of someone, in a few words more")});
+        (void)gossip_enqueue(gossip, at,
+                             &(struct gossip_entry){
+                                 .class = class,
+                                 .key = key,
+                                 .origin = 7,
+                                 .high = 3 * key,
+                                 .low = 5 * key,
+                                 .may_hint = may_hint,
+                                 .message = text_of("some news of someone, in a few words more")});
     *ret_storm = gossip_in_storm(gossip, at);
     for (uint64_t key = 1; key <= 100 && comes_again; key++)
         gossip_heard_again(gossip, class, key);
@@ -170,12 +170,12 @@ START_TEST(test_in_a_storm_membership_is_told_in_full)
     struct buf packet = BUF_INIT;
     struct gossip_hint hints[100];
     uint32_t times = 0;
-    const struct gossip_news news = {.class = GOSSIP_SYSTEM,
-                                     .key = 1000,
-                                     .origin = 7,
-                                     .may_hint = true,
-                                     .message =
-                                         text_of("<1000> has something to say about a member")};
+    const struct gossip_entry news = {.class = GOSSIP_SYSTEM,
+                                      .key = 1000,
+                                      .origin = 7,
+                                      .may_hint = true,
+                                      .message =
+                                          text_of("<1000> has something to say about a member")};
     for (uint64_t key = 1; key <= 100; key++)
         say(gossip, GOSSIP_STATE, key, 0, 7, 50);
     ck_assert(gossip_in_storm(gossip, start));
@@ -328,7 +328,7 @@ START_TEST(test_alone_nothing_is_kept_and_limits_hold)
     for (uint64_t key = 1; key <= 1000; key++)
         say(gossip, key % 3 == 0 ? GOSSIP_SYSTEM : GOSSIP_STATE, key, 0, key % 7, 150);
     gossip_stats(gossip, &stats);
-    ck_assert_uint_le(stats.rumours_count[0] + stats.rumours_count[1], 100);
+    ck_assert_uint_le(stats.updates_count[0] + stats.updates_count[1], 100);
     ck_assert_uint_le(stats.bytes[0] + stats.bytes[1], 20000);
     ck_assert_uint_gt(stats.dropped, 800);
     ck_assert(gossip_flush_due(gossip, (struct instant){.boot_ms = 2000}));
@@ -366,7 +366,7 @@ START_TEST(test_at_the_limit_the_most_told_is_dropped)
 }
 END_TEST
 
-START_TEST(test_large_rumours_go_by_stream_once)
+START_TEST(test_large_updates_go_by_stream_once)
 {
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT, large = BUF_INIT;
@@ -447,11 +447,11 @@ static void hear(struct spreading *spreading, size_t node, uint64_t update, size
         buf_append_byte(&message, '.');
     buf_append_byte(&message, '>');
     (void)gossip_enqueue(spreading->queues[node], (struct instant){.boot_ms = spreading->now_ms},
-                         &(struct gossip_news){.class = GOSSIP_STATE,
-                                               .key = update,
-                                               .origin = update % spreading->nodes,
-                                               .may_hint = true,
-                                               .message = {message.data, message.size_bytes}});
+                         &(struct gossip_entry){.class = GOSSIP_STATE,
+                                                .key = update,
+                                                .origin = update % spreading->nodes,
+                                                .may_hint = true,
+                                                .message = {message.data, message.size_bytes}});
     buf_fini(&message);
 }
 
@@ -651,7 +651,7 @@ int main(void)
     Suite *suite = suite_create("gossip");
     TCase *tcase = tcase_create("queue");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, test_a_rumour_is_told_so_often_and_then_forgotten);
+    tcase_add_test(tcase, test_a_update_is_told_so_often_and_then_forgotten);
     tcase_add_test(tcase, test_in_a_storm_state_is_hinted_at);
     tcase_add_test(tcase, test_in_a_storm_membership_is_told_in_full);
     tcase_add_test(tcase, test_newer_takes_the_place_of_older);
@@ -662,7 +662,7 @@ int main(void)
     tcase_add_test(tcase, test_a_chatty_origin_does_not_delay_the_others);
     tcase_add_test(tcase, test_alone_nothing_is_kept_and_limits_hold);
     tcase_add_test(tcase, test_at_the_limit_the_most_told_is_dropped);
-    tcase_add_test(tcase, test_large_rumours_go_by_stream_once);
+    tcase_add_test(tcase, test_large_updates_go_by_stream_once);
     tcase_add_test(tcase, test_flush_times);
     tcase_add_test(tcase, test_one_update_reaches_all_of_sixty_four);
     tcase_add_test(tcase, test_a_storm_of_updates_reaches_nearly_all);

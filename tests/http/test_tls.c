@@ -23,7 +23,7 @@ static int roots_count(void)
     return count;
 }
 
-START_TEST(a_bare_machine_trusts_the_roots_that_are_built_in)
+START_TEST(a_bare_node_trusts_the_roots_that_are_built_in)
 {
     ck_assert_int_eq(unsetenv("SSL_CERT_FILE"), 0);
     int usual = roots_count();
@@ -45,7 +45,7 @@ int main(void)
     }
     Suite *suite = suite_create("http tls");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, a_bare_machine_trusts_the_roots_that_are_built_in);
+    tcase_add_test(tcase, a_bare_node_trusts_the_roots_that_are_built_in);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

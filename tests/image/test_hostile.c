@@ -24,8 +24,8 @@ static struct recipe usual(void)
     return (struct recipe){.layers = &layer, .layers_count = 1, .ref_name = "web:1"};
 }
 
-static void expect_refused(struct image_store *store, const struct buf *data, enum error_code code,
-                           const char *says)
+static void expect_rejected(struct image_store *store, const struct buf *data, enum error_code code,
+                            const char *says)
 {
     struct image_load_result result;
     expect_error(load_bytes(store, data, NULL, &result), code, says);
@@ -36,7 +36,7 @@ static void expect_refused(struct image_store *store, const struct buf *data, en
     image_list_fini(&list);
 }
 
-START_TEST(every_truncation_is_refused)
+START_TEST(every_truncation_is_rejected)
 {
     struct image_store *store = fixture_store();
     for (int kind = 0; kind < 2; kind++) {
@@ -91,11 +91,11 @@ START_TEST(what_is_no_archive_is_called_so)
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct buf data = BUF_INIT;
         buf_append_text(&data, cases[i].text);
-        expect_refused(store, &data, cases[i].code, cases[i].says);
+        expect_rejected(store, &data, cases[i].code, cases[i].says);
         buf_fini(&data);
     }
     struct buf tar = MAKE_TAR(FILE_OF("hello", "world"));
-    expect_refused(store, &tar, ERROR_INVALID, "neither index.json");
+    expect_rejected(store, &tar, ERROR_INVALID, "neither index.json");
     buf_fini(&tar);
     image_store_close(store);
 }
@@ -184,14 +184,14 @@ START_TEST(wrong_digests_and_holes_are_named)
     struct image_store *store = fixture_store();
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct buf tar = altered(cases[i].which, cases[i].from, cases[i].to, cases[i].docker);
-        expect_refused(store, &tar, cases[i].code, cases[i].says);
+        expect_rejected(store, &tar, cases[i].code, cases[i].says);
         buf_fini(&tar);
     }
     image_store_close(store);
 }
 END_TEST
 
-START_TEST(wrong_documents_with_right_digests_are_refused)
+START_TEST(wrong_documents_with_right_digests_are_rejected)
 {
     static const struct {
         struct recipe recipe;
@@ -218,7 +218,7 @@ START_TEST(wrong_documents_with_right_digests_are_refused)
         recipe.layers_count = 1;
         (void)oci_layout(&parcel, &recipe);
         struct buf tar = parcel_tar(&parcel);
-        expect_refused(store, &tar, cases[i].code, cases[i].says);
+        expect_rejected(store, &tar, cases[i].code, cases[i].says);
         parcel_fini(&parcel);
         buf_fini(&tar);
     }
@@ -239,7 +239,7 @@ START_TEST(a_configuration_with_too_many_values_is_not_parsed)
         .settings = buf_text(&settings), .layers = &layer, .layers_count = 1};
     (void)oci_layout(&parcel, &recipe);
     struct buf tar = parcel_tar(&parcel);
-    expect_refused(store, &tar, ERROR_LIMIT, "more than 65536 values");
+    expect_rejected(store, &tar, ERROR_LIMIT, "more than 65536 values");
     parcel_fini(&parcel);
     buf_fini(&tar);
     buf_fini(&settings);
@@ -247,7 +247,7 @@ START_TEST(a_configuration_with_too_many_values_is_not_parsed)
 }
 END_TEST
 
-START_TEST(a_layer_that_lies_about_its_diff_id_is_refused_also_when_stored)
+START_TEST(a_layer_that_lies_about_its_diff_id_is_rejected_also_when_stored)
 {
     /* The right blob digest, but the configuration belongs to another layer. */
     struct image_store *store = fixture_store();
@@ -286,7 +286,7 @@ START_TEST(a_layer_that_lies_about_its_diff_id_is_refused_also_when_stored)
         digest, strlen(text));
     parcel_add(&lie, "index.json", index, strlen(index));
     struct buf tar = parcel_tar(&lie);
-    expect_refused(store, &tar, ERROR_CORRUPT, "the configuration has diff ID");
+    expect_rejected(store, &tar, ERROR_CORRUPT, "the configuration has diff ID");
     must_load(store, parcel_tar(&good));
     expect_error(load_bytes(store, &tar, NULL, &result), ERROR_CORRUPT,
                  "the configuration has diff ID");
@@ -317,7 +317,7 @@ START_TEST(hostile_names_in_the_outer_archive_stay_names)
             ck_assert_int_eq(image_store_remove(store, "web:1", &fixture_error), 0);
             ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);
         } else {
-            expect_refused(store, &tar, ERROR_DENIED, "escapes the archive");
+            expect_rejected(store, &tar, ERROR_DENIED, "escapes the archive");
         }
         ck_assert_int_ne(access("/etc/evil", F_OK), 0);
         ck_assert_int_eq(count_entries(fixture_dir), 1);
@@ -337,7 +337,7 @@ START_TEST(links_in_a_circle_end)
     parcel_add_link(&parcel, "b", "index.json");
     parcel_add_link(&parcel, "manifest.json", "manifest.json");
     struct buf tar = parcel_tar(&parcel);
-    expect_refused(store, &tar, ERROR_INVALID, "neither");
+    expect_rejected(store, &tar, ERROR_INVALID, "neither");
     parcel_fini(&parcel);
     buf_fini(&tar);
     image_store_close(store);
@@ -367,7 +367,7 @@ START_TEST(nested_indexes_end)
     }
     parcel_add(&parcel, "index.json", text, strlen(text));
     struct buf tar = parcel_tar(&parcel);
-    expect_refused(store, &tar, ERROR_LIMIT, "nested deeper");
+    expect_rejected(store, &tar, ERROR_LIMIT, "nested deeper");
     parcel_fini(&parcel);
     buf_fini(&tar);
     image_store_close(store);
@@ -412,8 +412,8 @@ START_TEST(a_hostile_layer_leaves_nothing)
     struct recipe recipe = {.layers = both, .layers_count = 2, .ref_name = "evil:1"};
     (void)oci_layout(&parcel, &recipe);
     struct buf tar = parcel_tar(&parcel);
-    expect_refused(store, &tar, ERROR_DENIED,
-                   "entry \"fine/evil\": its path passes through a file");
+    expect_rejected(store, &tar, ERROR_DENIED,
+                    "entry \"fine/evil\": its path passes through a file");
     parcel_fini(&parcel);
     buf_fini(&tar);
     buf_fini(&both[0]);
@@ -426,11 +426,11 @@ int main(void)
 {
     TCase *cases = tcase_create("hostile");
     tcase_add_checked_fixture(cases, prepare, clean);
-    tcase_add_test(cases, every_truncation_is_refused);
+    tcase_add_test(cases, every_truncation_is_rejected);
     tcase_add_test(cases, what_is_no_archive_is_called_so);
     tcase_add_test(cases, wrong_digests_and_holes_are_named);
-    tcase_add_test(cases, wrong_documents_with_right_digests_are_refused);
-    tcase_add_test(cases, a_layer_that_lies_about_its_diff_id_is_refused_also_when_stored);
+    tcase_add_test(cases, wrong_documents_with_right_digests_are_rejected);
+    tcase_add_test(cases, a_layer_that_lies_about_its_diff_id_is_rejected_also_when_stored);
     tcase_add_test(cases, hostile_names_in_the_outer_archive_stay_names);
     tcase_add_test(cases, a_configuration_with_too_many_values_is_not_parsed);
     tcase_add_test(cases, links_in_a_circle_end);

@@ -13,7 +13,7 @@
 #include "layer.h"
 
 static struct layer_info info;
-static struct image_texts warnings;
+static struct image_strings warnings;
 static struct image_limits limits;
 
 static const struct image_limits usual = {
@@ -37,10 +37,10 @@ static int unpack(struct buf tar)
     int dir_fd = open(fixture_path("fs"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     char digest[IMAGE_DIGEST_BYTES_MAX];
     digest_of(tar.data, tar.size_bytes, digest);
-    struct layer_folders folders = {.below_count = 0};
-    int result = layer_unpack(fd, digest, dir_fd, &folders, &limits, &bytes_left, &info, &warnings,
-                              &fixture_error);
-    buf_fini(&folders.implied);
+    struct layer_directories directories = {.below_count = 0};
+    int result = layer_unpack(fd, digest, dir_fd, &directories, &limits, &bytes_left, &info,
+                              &warnings, &fixture_error);
+    buf_fini(&directories.implied);
     (void)close(dir_fd);
     (void)close(fd);
     buf_fini(&tar);
@@ -89,12 +89,12 @@ static void expect_text(const char *name, const char *wanted)
 static void prepare(void)
 {
     limits = usual;
-    warnings = (struct image_texts){.items = NULL};
+    warnings = (struct image_strings){.items = NULL};
 }
 
 static void clean(void)
 {
-    image_texts_fini(&warnings);
+    image_strings_fini(&warnings);
 }
 
 START_TEST(files_keep_owner_mode_and_time)
@@ -299,7 +299,7 @@ START_TEST(names_outside_ascii_stay_as_they_are)
 END_TEST
 
 /* One bad entry after some good ones. Whatever the verdict, nothing outside may change. */
-START_TEST(hostile_entries_are_refused_or_contained)
+START_TEST(hostile_entries_are_rejected_or_contained)
 {
     static const struct {
         struct entry entries[4];
@@ -426,7 +426,7 @@ START_TEST(a_tree_as_deep_as_allowed_can_be_removed)
 }
 END_TEST
 
-START_TEST(a_truncated_or_damaged_layer_is_refused)
+START_TEST(a_truncated_or_damaged_layer_is_rejected)
 {
     char text[6000];
     memset(text, 't', sizeof(text) - 1);
@@ -490,10 +490,10 @@ int main(void)
     tcase_add_test(cases, devices_and_aufs_leftovers_are_left_out);
     tcase_add_test(cases, attributes_are_filtered);
     tcase_add_test(cases, names_outside_ascii_stay_as_they_are);
-    tcase_add_test(cases, hostile_entries_are_refused_or_contained);
+    tcase_add_test(cases, hostile_entries_are_rejected_or_contained);
     tcase_add_test(cases, limits_are_errors_that_name_the_entry);
     tcase_add_test(cases, a_tree_as_deep_as_allowed_can_be_removed);
-    tcase_add_test(cases, a_truncated_or_damaged_layer_is_refused);
+    tcase_add_test(cases, a_truncated_or_damaged_layer_is_rejected);
     tcase_add_test(cases, a_tar_without_its_end_is_whole_if_its_files_are);
     tcase_add_test(cases, an_empty_tar_is_an_empty_layer);
     return fixture_run(cases, "image-layer");

@@ -392,7 +392,7 @@ START_TEST(the_platform_is_chosen_from_an_index)
 }
 END_TEST
 
-START_TEST(an_image_for_another_machine_is_refused)
+START_TEST(an_image_for_another_node_is_rejected)
 {
     struct image_store *store = fixture_store();
     for (int docker = 0; docker < 2; docker++) {
@@ -613,7 +613,7 @@ int main(void)
     tcase_add_test(cases, names_come_from_the_archive_or_the_option);
     tcase_add_test(cases, an_image_without_a_name_is_kept_under_its_id);
     tcase_add_test(cases, the_platform_is_chosen_from_an_index);
-    tcase_add_test(cases, an_image_for_another_machine_is_refused);
+    tcase_add_test(cases, an_image_for_another_node_is_rejected);
     tcase_add_test(cases, equal_layers_are_stored_once);
     tcase_add_test(cases, layer_blobs_need_not_be_kept);
     tcase_add_test(cases, an_image_without_layers_has_an_empty_directory);

@@ -48,11 +48,11 @@ static void make_upper(void)
     ck_assert_int_eq(setxattr(fixture_path("upper/new"), "trusted.overlay.opaque", "y", 1, 0), 0);
 }
 
-static int make(int *ret_fd, struct image_made_layer *ret_layer)
+static int make(int *ret_fd, struct image_created_layer *ret_layer)
 {
     int dir_fd = open(fixture_path("upper"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     *ret_fd = memfd_create("layer", MFD_CLOEXEC);
-    int result = image_make_layer(dir_fd, *ret_fd, ret_layer, &fixture_error);
+    int result = image_create_layer(dir_fd, *ret_fd, ret_layer, &fixture_error);
     (void)close(dir_fd);
     return result;
 }
@@ -69,7 +69,7 @@ START_TEST(a_tree_survives)
 {
     int fd = -1;
     char value[64];
-    struct image_made_layer layer;
+    struct image_created_layer layer;
     make_upper();
     ck_assert_msg(make(&fd, &layer) == 0, "%s", fixture_error.message);
     ck_assert_int_eq(lseek(fd, 0, SEEK_END), (off_t)layer.size_bytes);
@@ -102,7 +102,7 @@ END_TEST
 START_TEST(the_same_tree_is_the_same_layer)
 {
     int fds[2];
-    struct image_made_layer layers[2];
+    struct image_created_layer layers[2];
     char diff_id[IMAGE_DIGEST_BYTES_MAX];
     const struct image_limits limits = {
         .archive_bytes_max = 1 << 20, .unpacked_bytes_max = 1 << 20, .compression_ratio_max = 1000};
@@ -119,10 +119,10 @@ START_TEST(the_same_tree_is_the_same_layer)
 }
 END_TEST
 
-START_TEST(what_overlayfs_keeps_elsewhere_is_refused)
+START_TEST(what_overlayfs_keeps_elsewhere_is_rejected)
 {
     int fd = -1;
-    struct image_made_layer layer;
+    struct image_created_layer layer;
     make_upper();
     ck_assert_int_eq(setxattr(fixture_path("upper/new"), "trusted.overlay.redirect", "/old", 4, 0),
                      0);
@@ -146,7 +146,7 @@ int main(void)
     TCase *cases = tcase_create("make");
     tcase_add_test(cases, a_tree_survives);
     tcase_add_test(cases, the_same_tree_is_the_same_layer);
-    tcase_add_test(cases, what_overlayfs_keeps_elsewhere_is_refused);
+    tcase_add_test(cases, what_overlayfs_keeps_elsewhere_is_rejected);
     tcase_add_test(cases, other_files_are_no_archives);
     return fixture_run(cases, "image make");
 }

@@ -90,7 +90,7 @@ static void expect_mode(const char *name, mode_t mode, uid_t uid)
 }
 
 /* Folders that the upper layers do not name are what the lower layers say. */
-START_TEST(folders_are_as_the_layers_below_have_them)
+START_TEST(directories_are_as_the_layers_below_have_them)
 {
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
@@ -168,7 +168,7 @@ int main(void)
 {
     TCase *cases = tcase_create("overlay");
     tcase_add_test(cases, the_merged_view_is_what_the_image_means);
-    tcase_add_test(cases, folders_are_as_the_layers_below_have_them);
+    tcase_add_test(cases, directories_are_as_the_layers_below_have_them);
     tcase_add_test(cases, sixty_layers_fit_into_a_mount);
     return fixture_run(cases, "image-overlay");
 }

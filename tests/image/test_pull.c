@@ -14,7 +14,7 @@ enum fault {
     FAULT_BREAKS,  /* after half of what is asked for */
     FAULT_LIES,    /* one byte is another */
     FAULT_TALKS,   /* more than announced */
-    FAULT_REFUSES, /* as a registry that says 404 */
+    FAULT_REJECTS, /* as a registry that says 404 */
 };
 
 static struct {
@@ -67,26 +67,26 @@ static int get_blob(void *context, const struct image_reference *reference, cons
     (void)announced_bytes;
     enum fault fault = next_fault(digest);
     const struct buf *blob = find_blob(digest);
-    if (blob == NULL || fault == FAULT_REFUSES)
+    if (blob == NULL || fault == FAULT_REJECTS)
         return error_set(error, ERROR_NOT_FOUND, "no such blob");
     ck_assert_uint_lt(offset_bytes, blob->size_bytes);
-    struct buf answer = BUF_INIT;
-    buf_append(&answer, blob->data + offset_bytes, blob->size_bytes - offset_bytes);
+    struct buf response = BUF_INIT;
+    buf_append(&response, blob->data + offset_bytes, blob->size_bytes - offset_bytes);
     if (fault == FAULT_BREAKS)
-        answer.size_bytes = answer.size_bytes / 2 + 1;
+        response.size_bytes = response.size_bytes / 2 + 1;
     if (fault == FAULT_LIES)
-        answer.data[answer.size_bytes / 2] ^= 1;
+        response.data[response.size_bytes / 2] ^= 1;
     if (fault == FAULT_TALKS)
-        buf_append_byte(&answer, 'x');
+        buf_append_byte(&response, 'x');
     int result = 0;
-    for (size_t at = 0; result == 0 && at < answer.size_bytes; at += 100) {
-        size_t size_bytes = answer.size_bytes - at < 100 ? answer.size_bytes - at : 100;
-        result = sink->write(sink->context, answer.data + at, size_bytes, error);
+    for (size_t at = 0; result == 0 && at < response.size_bytes; at += 100) {
+        size_t size_bytes = response.size_bytes - at < 100 ? response.size_bytes - at : 100;
+        result = sink->write(sink->context, response.data + at, size_bytes, error);
         pthread_mutex_lock(&registry.lock);
         registry.sent_bytes += size_bytes;
         pthread_mutex_unlock(&registry.lock);
     }
-    buf_fini(&answer);
+    buf_fini(&response);
     if (result == 0 && fault == FAULT_BREAKS)
         return error_set(error, ERROR_UNAVAILABLE, "the connection broke");
     return result;
@@ -181,7 +181,7 @@ static void expect_index(struct image_store *store, const char *digest)
     ck_assert_int_eq(image_store_blob(store, digest, NULL), IMAGE_BLOB_COMPLETE);
 }
 
-START_TEST(an_index_gives_the_image_for_this_machine)
+START_TEST(an_index_gives_the_image_for_this_node)
 {
     struct image_store *store = fixture_store();
     struct buf index = BUF_INIT;
@@ -247,7 +247,7 @@ static const struct {
 } lies[] = {
     {FAULT_LIES, ERROR_CORRUPT, ""}, /* the digest, or what unpacks to nonsense */
     {FAULT_TALKS, ERROR_CORRUPT, "longer than"},
-    {FAULT_REFUSES, ERROR_NOT_FOUND, "no such blob"},
+    {FAULT_REJECTS, ERROR_NOT_FOUND, "no such blob"},
 };
 
 START_TEST(after_a_lie_the_next_try_succeeds)
@@ -272,7 +272,7 @@ START_TEST(what_has_come_is_kept_for_the_next_try_and_can_be_cleaned)
 {
     struct image_store *store = fixture_store();
     publish(PACK_GZIP);
-    set_fault(FAULT_REFUSES, registry.made.layer_blob, 2);
+    set_fault(FAULT_REJECTS, registry.made.layer_blob, 2);
     expect_error(pull(store, NAME), ERROR_NOT_FOUND, "");
     uint64_t before_bytes = registry.sent_bytes;
     expect_error(pull(store, NAME), ERROR_NOT_FOUND, "");
@@ -333,7 +333,7 @@ END_TEST
 START_TEST(a_liar_is_replaced_if_there_is_another)
 {
     const struct image_source members = {
-        .manifest = get_manifest, .blob = get_blob, .doubt = doubt};
+        .manifest = get_manifest, .blob = get_blob, .report_corrupt = doubt};
     for (int of_config = 0; of_config < 2; of_config++) {
         struct image_store *store = fixture_store();
         struct image_progress progress = {.total_bytes = 0};
@@ -394,7 +394,7 @@ int main(void)
 {
     TCase *cases = tcase_create("pull");
     tcase_add_loop_test(cases, an_image_comes_in_every_packing, PACK_PLAIN, PACK_ZSTD + 1);
-    tcase_add_test(cases, an_index_gives_the_image_for_this_machine);
+    tcase_add_test(cases, an_index_gives_the_image_for_this_node);
     tcase_add_test(cases, a_broken_connection_costs_no_byte_twice);
     tcase_add_loop_test(cases, after_a_lie_the_next_try_succeeds, 0, COUNT(lies));
     tcase_add_test(cases, what_has_come_is_kept_for_the_next_try_and_can_be_cleaned);

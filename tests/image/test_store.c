@@ -54,11 +54,11 @@ START_TEST(a_store_survives_being_closed)
     ck_assert_str_eq(image->manifest_digest, made.manifest);
     image_free(image);
     ck_assert_uint_eq(image_store_size_bytes(store), size_bytes);
-    struct image_texts pins;
+    struct image_strings pins;
     image_store_pins(store, &pins);
     ck_assert_uint_eq(pins.count, 1);
     ck_assert_str_eq(pins.items[0], "pod-1");
-    image_texts_fini(&pins);
+    image_strings_fini(&pins);
     char id[IMAGE_DIGEST_BYTES_MAX];
     ck_assert(image_store_pinned(store, "pod-1", id));
     ck_assert_str_eq(id, made.config);
@@ -80,7 +80,7 @@ START_TEST(one_process_at_a_time)
 }
 END_TEST
 
-START_TEST(a_damaged_index_is_refused_and_nothing_deleted)
+START_TEST(a_damaged_index_is_rejected_and_nothing_deleted)
 {
     static const struct {
         const char *text;
@@ -178,16 +178,16 @@ END_TEST
 START_TEST(only_what_nobody_names_is_pruned)
 {
     struct image_store *store = fixture_store();
-    struct image_texts wanted = {.items = NULL};
-    struct image_texts removed = {.items = NULL};
+    struct image_strings wanted = {.items = NULL};
+    struct image_strings removed = {.items = NULL};
     struct made by_digest = load_image(store, "digest:1");
     struct made pinned = load_image(store, "pinned:1");
     (void)load_image(store, "named:1");
     (void)load_image(store, "unwanted:1");
     ck_assert_int_eq(image_store_pin(store, "pod-1", pinned.config, &fixture_error), 0);
-    image_texts_add(&wanted, "docker.io/library/named:1");
-    image_texts_add(&wanted, by_digest.manifest);
-    image_texts_sort(&wanted);
+    image_strings_add(&wanted, "docker.io/library/named:1");
+    image_strings_add(&wanted, by_digest.manifest);
+    image_strings_sort(&wanted);
     /* Nothing has been here for long. */
     ck_assert_int_eq(image_store_prune(store, &wanted, 1000, &removed, NULL, &fixture_error), 0);
     ck_assert_uint_eq(removed.count, 0);
@@ -199,8 +199,8 @@ START_TEST(only_what_nobody_names_is_pruned)
     image_free(must_find(store, "digest:1"));
     image_free(must_find(store, "pinned:1"));
     image_free(must_find(store, "named:1"));
-    image_texts_fini(&wanted);
-    image_texts_fini(&removed);
+    image_strings_fini(&wanted);
+    image_strings_fini(&removed);
     image_store_close(store);
 }
 END_TEST
@@ -260,7 +260,7 @@ START_TEST(pins_outlive_names_and_restarts)
 }
 END_TEST
 
-START_TEST(bad_pins_are_refused)
+START_TEST(bad_pins_are_rejected)
 {
     static const char *const names[] = {"",     ".",   "..",   ".hidden", "a/b",
                                         "../x", "a b", "a\nb", "\xc3\xa4"};
@@ -298,12 +298,12 @@ START_TEST(many_pins_stay_sorted)
         (void)snprintf(name, sizeof(name), "pod-%u", i);
         ck_assert_int_eq(image_store_unpin(store, name, &fixture_error), 0);
     }
-    struct image_texts pins;
+    struct image_strings pins;
     image_store_pins(store, &pins);
     ck_assert_uint_eq(pins.count, 200);
     for (size_t i = 1; i < pins.count; i++)
         ck_assert_int_lt(strcmp(pins.items[i - 1], pins.items[i]), 0);
-    image_texts_fini(&pins);
+    image_strings_fini(&pins);
     image_store_close(store);
 }
 END_TEST
@@ -411,13 +411,13 @@ int main(void)
     TCase *cases = tcase_create("store");
     tcase_add_test(cases, a_store_survives_being_closed);
     tcase_add_test(cases, one_process_at_a_time);
-    tcase_add_test(cases, a_damaged_index_is_refused_and_nothing_deleted);
+    tcase_add_test(cases, a_damaged_index_is_rejected_and_nothing_deleted);
     tcase_add_test(cases, damaged_contents_are_reported_and_a_new_load_heals);
     tcase_add_test(cases, removing_a_name_and_an_image);
     tcase_add_test(cases, only_what_nobody_names_is_pruned);
     tcase_add_test(cases, a_name_moves_to_the_newer_image);
     tcase_add_test(cases, pins_outlive_names_and_restarts);
-    tcase_add_test(cases, bad_pins_are_refused);
+    tcase_add_test(cases, bad_pins_are_rejected);
     tcase_add_test(cases, many_pins_stay_sorted);
     tcase_add_test(cases, debris_is_collected);
     tcase_add_test(cases, threads_may_load_find_pin_and_collect_at_once);

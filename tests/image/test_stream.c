@@ -144,7 +144,7 @@ START_TEST(limits_hold)
 }
 END_TEST
 
-START_TEST(bombs_are_refused_early)
+START_TEST(bombs_are_rejected_early)
 {
     /* 512 MiB of zeros in a few KiB of zstd (ratio above 10,000); gzip cannot do more than 1,032.
      */
@@ -235,7 +235,7 @@ int main(void)
     tcase_add_test(cases, every_truncation_of_compressed_data_is_seen);
     tcase_add_test(cases, damage_is_seen);
     tcase_add_test(cases, limits_hold);
-    tcase_add_test(cases, bombs_are_refused_early);
+    tcase_add_test(cases, bombs_are_rejected_early);
     tcase_add_test(cases, other_compressions_are_named);
     tcase_add_test(cases, a_pipe_that_trickles_is_read_whole);
     return fixture_run(cases, "image-stream");

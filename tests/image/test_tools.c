@@ -76,7 +76,7 @@ static void load_and_expect(const char *file, const char *reference)
     ck_assert_msg(
         image_store_load(store, fixture_path("%s", file), NULL, &result, &fixture_error) == 0,
         "%s: %s", file, fixture_error.message);
-    ck_assert(image_texts_contain(&result.references, reference));
+    ck_assert(image_strings_contain(&result.references, reference));
     image_load_result_fini(&result);
     expect_web(store, reference);
     image_store_close(store);
@@ -105,7 +105,7 @@ START_TEST(skopeo_archives_load)
 }
 END_TEST
 
-START_TEST(truncated_at_every_4_KiB_skopeos_archives_are_refused)
+START_TEST(truncated_at_every_4_KiB_skopeos_archives_are_rejected)
 {
     make_layout();
     shell("cd $D; skopeo --insecure-policy copy -q --tmpdir $D oci:lay:web "
@@ -143,6 +143,6 @@ int main(void)
     TCase *cases = tcase_create("tools");
     tcase_add_test(cases, umoci_layouts_load);
     tcase_add_test(cases, skopeo_archives_load);
-    tcase_add_test(cases, truncated_at_every_4_KiB_skopeos_archives_are_refused);
+    tcase_add_test(cases, truncated_at_every_4_KiB_skopeos_archives_are_rejected);
     return fixture_run(cases, "image-tools");
 }

@@ -57,11 +57,11 @@ static struct bytes bytes_of(const char *text)
 }
 
 /* As control names and numbers them, but the same at each run. */
-static void adopt_one(struct agent *agent, const struct wire_claim *of_all, const char *name,
+static void adopt_one(struct agent *agent, const struct wire_assignment *of_all, const char *name,
                       uint32_t ordinal)
 {
     struct event event = {.kind = EVENT_POD_ADOPTED};
-    struct wire_claim claim = *of_all;
+    struct wire_assignment claim = *of_all;
     struct buf tag = BUF_INIT;
     char pod_name[64];
     claim.slot.ordinal = ordinal;
@@ -73,10 +73,10 @@ static void adopt_one(struct agent *agent, const struct wire_claim *of_all, cons
                    (unsigned long long)claim.template_hash & 0xfffffffffULL,
                    (unsigned)(halves[0] & 0xfffff));
     claim.pod_name = bytes_of(pod_name);
-    wire_claim_encode(&claim, &tag);
+    wire_assignment_encode(&claim, &tag);
     memcpy(event.pod.pod_uid, claim.pod_uid, sizeof(claim.pod_uid));
     event.payload = (struct bytes){tag.data, tag.size_bytes};
-    event.pod.state = WIRE_CLAIM_STATE_RUNNING;
+    event.pod.state = WIRE_ASSIGNMENT_STATE_RUNNING;
     event.pod.ready = true;
     event.pod.ip[10] = event.pod.ip[11] = 0xff;
     event.pod.ip[12] = 10;
@@ -90,15 +90,15 @@ static void adopt_one(struct agent *agent, const struct wire_claim *of_all, cons
 /* False: it is not known here yet. */
 static bool adopt_all_of(struct agent *agent, unsigned number)
 {
-    struct brain_object object;
-    struct spec_workload spec;
+    struct core_object object;
+    struct model_workload spec;
     struct error error = ERROR_INIT;
     char key[64];
     (void)snprintf(key, sizeof(key), KEY_FORMAT, number);
-    if (!brain_object(agent->brain, key, &object) ||
-        spec_workload_decode(object.body, &spec, &error) < 0)
+    if (!core_object(agent->core, key, &object) ||
+        model_workload_decode(object.body, &spec, &error) < 0)
         return false;
-    struct wire_claim claim = {
+    struct wire_assignment claim = {
         .node = agent->identity.id,
         .node_generation = agent->generation,
         .seq = 1, /* the store gives each its own */
@@ -106,7 +106,7 @@ static bool adopt_all_of(struct agent *agent, unsigned number)
         .template_hash = spec.template_hash,
         .created_wall_ms = agent_now().wall_ms,
         .workload_key = bytes_of(key),
-        .state = WIRE_CLAIM_STATE_RUNNING,
+        .state = WIRE_ASSIGNMENT_STATE_RUNNING,
         .has_requests = true,
         .requests = {.cpu_milli = spec.requests.cpu_milli,
                      .memory_bytes = spec.requests.memory_bytes,
@@ -115,7 +115,7 @@ static bool adopt_all_of(struct agent *agent, unsigned number)
     memcpy(claim.slot.workload_uid, object.uid, sizeof(claim.slot.workload_uid));
     for (uint32_t ordinal = 0; ordinal < spec.replicas; ordinal++)
         adopt_one(agent, &claim, spec.name, ordinal);
-    spec_workload_fini(&spec);
+    model_workload_fini(&spec);
     return true;
 }
 
@@ -135,18 +135,18 @@ static void look(uv_timer_t *timer)
 
 /* ---- looking after its own only */
 
-void __real_workload_evaluate(const struct reconcile_context *scene,
-                              struct control_workload *workload);
-void __wrap_workload_evaluate(const struct reconcile_context *scene,
-                              struct control_workload *workload);
+void __real_workload_reconcile(const struct reconcile_context *ctx,
+                               struct control_workload *workload);
+void __wrap_workload_reconcile(const struct reconcile_context *ctx,
+                               struct control_workload *workload);
 
-void __wrap_workload_evaluate(const struct reconcile_context *scene,
-                              struct control_workload *workload)
+void __wrap_workload_reconcile(const struct reconcile_context *ctx,
+                               struct control_workload *workload)
 {
     unsigned number = 0;
     if (load.count == 0 ||
         (sscanf(workload->key, KEY_FORMAT, &number) == 1 && number - load.first < load.count))
-        __real_workload_evaluate(scene, workload);
+        __real_workload_reconcile(ctx, workload);
 }
 
 /* Many on one machine, and no pod has an address. */
@@ -181,7 +181,7 @@ bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_
 
 /* Nor do Services lead anywhere, or names, and nothing is metered. */
 void __wrap_services_open(struct agent *agent);
-void __wrap_edge_open(struct agent *agent);
+void __wrap_ingress_proxy_open(struct agent *agent);
 void __wrap_usage_open(struct agent *agent);
 
 void __wrap_services_open(struct agent *agent)
@@ -189,7 +189,7 @@ void __wrap_services_open(struct agent *agent)
     (void)agent;
 }
 
-void __wrap_edge_open(struct agent *agent)
+void __wrap_ingress_proxy_open(struct agent *agent)
 {
     (void)agent;
 }
@@ -223,18 +223,18 @@ void pods_start(struct agent *agent, const struct effect *effect)
 {
     agent_log(agent, "load: asked to start %.*s, which nothing here should",
               (int)effect->key.size_bytes, (const char *)effect->key.data);
-    struct brain_pod *pod = &agent_defer(agent, EVENT_POD_STATUS)->pod;
+    struct core_pod *pod = &agent_defer(agent, EVENT_POD_STATUS)->pod;
     memcpy(pod->pod_uid, effect->pod_uid, sizeof(pod->pod_uid));
-    pod->state = WIRE_CLAIM_STATE_RUNNING;
+    pod->state = WIRE_ASSIGNMENT_STATE_RUNNING;
     pod->ready = true;
 }
 
 void pods_stop(struct agent *agent, const struct effect *effect)
 {
-    struct brain_pod *pod = &agent_defer(agent, EVENT_POD_STATUS)->pod;
+    struct core_pod *pod = &agent_defer(agent, EVENT_POD_STATUS)->pod;
     agent_log(agent, "load: asked to stop a pod: %s", (const char *)effect->text.data);
     memcpy(pod->pod_uid, effect->pod_uid, sizeof(pod->pod_uid));
-    pod->state = WIRE_CLAIM_STATE_RELEASED;
+    pod->state = WIRE_ASSIGNMENT_STATE_RELEASED;
 }
 
 /* Nothing runs that could run for too long. */
@@ -264,13 +264,13 @@ struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 1
     return NULL;
 }
 
-void pods_tell_again(struct agent *agent, const uint8_t uid[static 16])
+void pods_report_again(struct agent *agent, const uint8_t uid[static 16])
 {
     (void)agent;
     (void)uid;
 }
 
-void pods_tell_progress(struct agent *agent)
+void pods_report_progress(struct agent *agent)
 {
     (void)agent;
 }

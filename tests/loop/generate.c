@@ -49,7 +49,7 @@ static json_t *free_text(struct prng *prng)
     return PICK(prng, texts);
 }
 
-static json_t *formatted_text(struct prng *prng, enum spec_format format)
+static json_t *formatted_text(struct prng *prng, enum model_format format)
 {
     static const char *const subdomains[] = {"a", "web-1", "a.b-c.d", "0"};
     static const char *const qualified[] = {"app", "example.com/app", "a.b_c-D", "A"};
@@ -68,46 +68,46 @@ static json_t *formatted_text(struct prng *prng, enum spec_format format)
     static const char *const percents[] = {"0%", "25%", "100%", "101%"};
     bool extreme = prng_below(prng, 1000) < 3 * EXTREME_PERMILLE;
     switch (format) {
-    case SPEC_FORMAT_LABEL_NAME:
+    case MODEL_FORMAT_LABEL_NAME:
         return repeated("", (char)('a' + prng_below(prng, 26)),
                         extreme ? 63 : 1 + prng_below(prng, 3));
-    case SPEC_FORMAT_SUBDOMAIN:
-    case SPEC_FORMAT_DNS_NAME:
+    case MODEL_FORMAT_SUBDOMAIN:
+    case MODEL_FORMAT_DNS_NAME:
         return extreme ? repeated("", 'a', 253) : PICK(prng, subdomains);
-    case SPEC_FORMAT_QUALIFIED:
-    case SPEC_FORMAT_ANNOTATION:
+    case MODEL_FORMAT_QUALIFIED:
+    case MODEL_FORMAT_ANNOTATION:
         return PICK(prng, qualified);
-    case SPEC_FORMAT_LABEL_VALUE:
+    case MODEL_FORMAT_LABEL_VALUE:
         return extreme ? repeated("", 'a', 63) : PICK(prng, label_values);
-    case SPEC_FORMAT_PORT_NAME:
-    case SPEC_FORMAT_PORT:
+    case MODEL_FORMAT_PORT_NAME:
+    case MODEL_FORMAT_PORT:
         return PICK(prng, port_names);
-    case SPEC_FORMAT_ENV_NAME:
+    case MODEL_FORMAT_ENV_NAME:
         return json_sprintf("V%d", (int)prng_below(prng, 9));
-    case SPEC_FORMAT_IMAGE:
+    case MODEL_FORMAT_IMAGE:
         return PICK(prng, images);
-    case SPEC_FORMAT_PATH:
-    case SPEC_FORMAT_MOUNT_PATH:
+    case MODEL_FORMAT_PATH:
+    case MODEL_FORMAT_MOUNT_PATH:
         return extreme ? repeated("/", 'a', 255 + prng_below(prng, 2)) : PICK(prng, paths);
-    case SPEC_FORMAT_IP:
+    case MODEL_FORMAT_IP:
         return PICK(prng, ips);
-    case SPEC_FORMAT_HEADER_NAME:
+    case MODEL_FORMAT_HEADER_NAME:
         return PICK(prng, header_names);
-    case SPEC_FORMAT_CAPABILITY:
+    case MODEL_FORMAT_CAPABILITY:
         return PICK(prng, capabilities);
-    case SPEC_FORMAT_PERCENT:
+    case MODEL_FORMAT_PERCENT:
         return PICK(prng, percents);
-    case SPEC_FORMAT_CONFIG_KEY:
+    case MODEL_FORMAT_CONFIG_KEY:
         return extreme ? repeated("", 'k', 253) : PICK(prng, config_keys);
-    case SPEC_FORMAT_FILE_PATH:
+    case MODEL_FORMAT_FILE_PATH:
         return PICK(prng, file_paths);
-    case SPEC_FORMAT_BASE64:
-    case SPEC_FORMAT_AMOUNT:
-    case SPEC_FORMAT_RESOURCE:
-    case SPEC_FORMAT_ANY:
-    case SPEC_FORMAT_PATH_SEGMENT:
-    case SPEC_FORMAT_HEADER_VALUE:
-    case SPEC_FORMATS_COUNT:
+    case MODEL_FORMAT_BASE64:
+    case MODEL_FORMAT_AMOUNT:
+    case MODEL_FORMAT_RESOURCE:
+    case MODEL_FORMAT_ANY:
+    case MODEL_FORMAT_PATH_SEGMENT:
+    case MODEL_FORMAT_HEADER_VALUE:
+    case MODEL_FORMATS_COUNT:
         break;
     }
     return free_text(prng);
@@ -154,7 +154,7 @@ static json_t *special_text(struct prng *prng, const char *type, const char *fie
 
 /* --- values --- */
 
-static json_t *integer(struct prng *prng, const struct spec_schema_field *field)
+static json_t *integer(struct prng *prng, const struct model_schema_field *field)
 {
     int64_t min = field->min, max = field->max;
     if (min == 0 && max == 0)
@@ -180,13 +180,13 @@ static json_t *quantity(struct prng *prng)
     return PICK(prng, texts);
 }
 
-static json_t *object(struct prng *prng, const struct spec_schema_object *schema);
+static json_t *object(struct prng *prng, const struct model_schema_object *schema);
 
-static json_t *single(struct prng *prng, const struct spec_schema_object *owner,
-                      const struct spec_schema_field *field)
+static json_t *single(struct prng *prng, const struct model_schema_object *owner,
+                      const struct model_schema_field *field)
 {
     json_t *special =
-        field->type == SPEC_TYPE_STRING ? special_text(prng, owner->name, field->name) : NULL;
+        field->type == MODEL_TYPE_STRING ? special_text(prng, owner->name, field->name) : NULL;
     if (special != NULL)
         return special;
     size_t values_count = 0;
@@ -195,27 +195,27 @@ static json_t *single(struct prng *prng, const struct spec_schema_object *owner,
     if (values_count > 0)
         return pick(prng, field->values, values_count);
     switch (field->type) {
-    case SPEC_TYPE_STRING:
+    case MODEL_TYPE_STRING:
         return formatted_text(prng, field->format);
-    case SPEC_TYPE_BOOL:
+    case MODEL_TYPE_BOOL:
         return json_boolean(chance(prng, 50));
-    case SPEC_TYPE_INT:
+    case MODEL_TYPE_INT:
         return integer(prng, field);
-    case SPEC_TYPE_QUANTITY:
+    case MODEL_TYPE_QUANTITY:
         return quantity(prng);
-    case SPEC_TYPE_INT_OR_STRING:
+    case MODEL_TYPE_INT_OR_STRING:
         return chance(prng, 70) ? json_integer((int64_t)prng_between(prng, 1, 65535))
                                 : formatted_text(prng, field->format);
-    case SPEC_TYPE_OBJECT:
+    case MODEL_TYPE_OBJECT:
         return object(prng, field->object);
-    case SPEC_TYPE_ANY:
+    case MODEL_TYPE_ANY:
         break;
     }
     return json_null();
 }
 
-static json_t *list(struct prng *prng, const struct spec_schema_object *owner,
-                    const struct spec_schema_field *field)
+static json_t *list(struct prng *prng, const struct model_schema_object *owner,
+                    const struct model_schema_field *field)
 {
     size_t count = strcmp(field->name, "sources") == 0 ? 4 : prng_below(prng, 4);
     /* Lists of thousands have a test of their own. */
@@ -230,13 +230,13 @@ static json_t *list(struct prng *prng, const struct spec_schema_object *owner,
     return array;
 }
 
-static json_t *map(struct prng *prng, const struct spec_schema_object *owner,
-                   const struct spec_schema_field *field)
+static json_t *map(struct prng *prng, const struct model_schema_object *owner,
+                   const struct model_schema_field *field)
 {
     static const char *const resources[] = {"cpu", "memory", "ephemeral-storage", "nvidia.com/gpu"};
     json_t *values = json_object();
     for (size_t i = prng_below(prng, 4); i > 0; i--) {
-        json_t *key = field->key_format == SPEC_FORMAT_RESOURCE
+        json_t *key = field->key_format == MODEL_FORMAT_RESOURCE
                           ? PICK(prng, resources)
                           : formatted_text(prng, field->key_format);
         json_object_set_new(values, json_string_value(key), single(prng, owner, field));
@@ -271,20 +271,20 @@ static const struct {
     {"VolumeProjection", {"secret", "configMap", "downwardAPI", "serviceAccountToken"}},
 };
 
-static json_t *object(struct prng *prng, const struct spec_schema_object *schema)
+static json_t *object(struct prng *prng, const struct model_schema_object *schema)
 {
     json_t *made = json_object();
     bool deep = strncmp(schema->name, "DownwardAPI", strlen("DownwardAPI")) == 0 ||
                 strstr(schema->name, "Projection") != NULL;
     for (size_t i = 0; i < schema->fields_count; i++) {
-        const struct spec_schema_field *field = &schema->fields[i];
-        if (field->support != SPEC_SUPPORTED ||
+        const struct model_schema_field *field = &schema->fields[i];
+        if (field->support != MODEL_SUPPORTED ||
             !(field->required || deep || chance(prng, PRESENT_PERCENT)))
             continue;
         json_object_set_new(made, field->name,
-                            field->shape == SPEC_SHAPE_LIST  ? list(prng, schema, field)
-                            : field->shape == SPEC_SHAPE_MAP ? map(prng, schema, field)
-                                                             : single(prng, schema, field));
+                            field->shape == MODEL_SHAPE_LIST  ? list(prng, schema, field)
+                            : field->shape == MODEL_SHAPE_MAP ? map(prng, schema, field)
+                                                              : single(prng, schema, field));
     }
     for (size_t i = 0; i < sizeof(choices) / sizeof(choices[0]); i++)
         if (strcmp(choices[i].type, schema->name) == 0)
@@ -354,7 +354,7 @@ static void settle_pod(struct prng *prng, json_t *spec)
 static json_t *pod_of(json_t *document)
 {
     const char *kind = json_string_value(json_object_get(document, "kind"));
-    for (const char *const *key = spec_kind_find(kind)->pod_keys; *key != NULL; key++)
+    for (const char *const *key = model_kind_find(kind)->pod_keys; *key != NULL; key++)
         document = json_object_get(document, *key);
     return document;
 }
@@ -388,9 +388,9 @@ static void complete(json_t *document)
                                   "a"));
 }
 
-json_t *generate_document(struct prng *prng, enum spec_kind kind)
+json_t *generate_document(struct prng *prng, enum model_kind kind)
 {
-    const struct spec_kind_info *info = spec_kind_info(kind);
+    const struct model_kind_info *info = model_kind_info(kind);
     json_t *document = object(prng, info->schema);
     json_object_set_new(document, "apiVersion", json_string(info->api_version));
     json_object_set_new(document, "kind", json_string(info->name));
@@ -455,7 +455,7 @@ static void remove_at(json_t *document, const char *path)
         remove_numbers(parent); /* one of them does not go with a default */
 }
 
-void generate_mend(json_t *document, const struct spec_issues *issues)
+void generate_repair(json_t *document, const struct model_issues *issues)
 {
     /* From the last to the first, so that indexes stay right. */
     for (size_t i = issues->count; i > 0; i--)

@@ -21,10 +21,10 @@ static struct image *make_image(void)
     struct image *image = MEM_NEW(struct image);
     static const char *const env[] = {"PATH=/bin", "V1=of the image", "=odd", "odd"};
     for (size_t i = 0; i < 4; i++)
-        image_texts_add(&image->config.env, env[i]);
-    image_texts_add(&image->config.entrypoint, "/entry");
-    image_texts_add(&image->config.command, "serve");
-    image_texts_add(&image->lowerdirs, "/var/lib/shoal/layers/1/fs");
+        image_strings_add(&image->config.env, env[i]);
+    image_strings_add(&image->config.entrypoint, "/entry");
+    image_strings_add(&image->config.command, "serve");
+    image_strings_add(&image->lowerdirs, "/var/lib/shoal/layers/1/fs");
     image->config.working_dir = mem_strdup("");
     image->config.user = mem_strdup("");
     image->config.stop_signal = mem_strdup("");
@@ -47,11 +47,11 @@ static void check_codec(const struct runtime_pod *pod, const char *canonical)
     buf_fini(&encoded);
 }
 
-static void check_runs(const struct spec_object *object)
+static void check_runs(const struct model_object *object)
 {
     static const uint8_t uid[16] = {0x5a};
     static const uint8_t tag[] = {1, 2, 3};
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     snprintf(key, sizeof(key), "%s/%s", object->key.namespace_name, object->key.name);
     const struct podspec_place place = {.uid = uid,
                                         .key = key,
@@ -73,13 +73,13 @@ static void check_runs(const struct spec_object *object)
     podspec->claims = json_object();
     podspec->servers = json_object();
     for (size_t i = 0; i < podspec->spec.volumes_count; i++)
-        if (podspec->spec.volumes[i].kind == SPEC_VOLUME_CLAIM)
+        if (podspec->spec.volumes[i].kind == MODEL_VOLUME_CLAIM)
             json_object_set_new(podspec->claims, podspec->spec.volumes[i].claim,
                                 json_string("/var/lib/shoal/volumes/v/data"));
-        else if (podspec->spec.volumes[i].kind == SPEC_VOLUME_NFS)
+        else if (podspec->spec.volumes[i].kind == MODEL_VOLUME_NFS)
             json_object_set_new(podspec->servers, podspec->spec.volumes[i].server,
                                 json_string("192.0.2.1"));
-        else if (podspec->spec.volumes[i].kind == SPEC_VOLUME_IMAGE)
+        else if (podspec->spec.volumes[i].kind == MODEL_VOLUME_IMAGE)
             podspec->volume_images[i] = make_image();
     int result = podspec_translate(podspec, &place, &error);
     ck_assert_msg(result == 0, "not translated: %s\n%.3000s", error.message, object->canonical);
@@ -92,10 +92,10 @@ static void check_runs(const struct spec_object *object)
 
 /* ---- which fields were in an accepted document */
 
-static void note_fields(const struct spec_schema_object *schema, const json_t *json, json_t *seen)
+static void note_fields(const struct model_schema_object *schema, const json_t *json, json_t *seen)
 {
     for (size_t i = 0; i < schema->fields_count; i++) {
-        const struct spec_schema_field *field = &schema->fields[i];
+        const struct model_schema_field *field = &schema->fields[i];
         const json_t *value = json_object_get(json, field->name);
         char name[256];
         if (value == NULL)
@@ -104,7 +104,7 @@ static void note_fields(const struct spec_schema_object *schema, const json_t *j
         json_object_set_new(seen, name, json_true());
         if (field->object == NULL)
             continue;
-        if (field->shape == SPEC_SHAPE_SINGLE)
+        if (field->shape == MODEL_SHAPE_SINGLE)
             note_fields(field->object, value, seen);
         for (size_t j = 0; j < json_array_size(value); j++)
             note_fields(field->object, json_array_get(value, j), seen);
@@ -112,21 +112,21 @@ static void note_fields(const struct spec_schema_object *schema, const json_t *j
 }
 
 /* An object of which every field is ignored or refused stays empty, and so is left out. */
-static bool stays_empty(const struct spec_schema_object *schema)
+static bool stays_empty(const struct model_schema_object *schema)
 {
     for (size_t i = 0; schema != NULL && i < schema->fields_count; i++)
-        if (schema->fields[i].support == SPEC_SUPPORTED)
+        if (schema->fields[i].support == MODEL_SUPPORTED)
             return false;
     return schema != NULL;
 }
 
-static void check_all_seen(const struct spec_schema_object *schema, const json_t *seen)
+static void check_all_seen(const struct model_schema_object *schema, const json_t *seen)
 {
     for (size_t i = 0; i < schema->fields_count; i++) {
-        const struct spec_schema_field *field = &schema->fields[i];
+        const struct model_schema_field *field = &schema->fields[i];
         char name[256];
         snprintf(name, sizeof(name), "%s.%s", schema->name, field->name);
-        if (field->support != SPEC_SUPPORTED || stays_empty(field->object))
+        if (field->support != MODEL_SUPPORTED || stays_empty(field->object))
             continue;
         if (strncmp(field->name, "dataSource", strlen("dataSource")) == 0)
             continue; /* of claims alone, not of volumes that end with a pod */
@@ -140,28 +140,28 @@ static void check_all_seen(const struct spec_schema_object *schema, const json_t
 static bool try_document(json_t *document, json_t *seen)
 {
     for (int mends = 0; mends < MENDS_MAX; mends++) {
-        struct spec_object object;
-        struct spec_issues issues;
-        bool accepted = spec_load_json(document, NULL, &object, &issues) == 0;
+        struct model_object object;
+        struct model_issues issues;
+        bool accepted = model_load_json(document, NULL, &object, &issues) == 0;
         if (accepted) {
             check_runs(&object);
             json_t *canonical = json_loadb(object.canonical, object.size_bytes, 0, NULL);
-            note_fields(spec_kind_info(object.key.kind)->schema, canonical, seen);
+            note_fields(model_kind_info(object.key.kind)->schema, canonical, seen);
             json_decref(canonical);
-            spec_object_fini(&object);
+            model_object_fini(&object);
         } else {
-            generate_mend(document, &issues);
+            generate_repair(document, &issues);
         }
-        spec_issues_fini(&issues);
+        model_issues_fini(&issues);
         if (accepted)
             return true;
     }
     return false;
 }
 
-START_TEST(what_is_accepted_is_not_refused_by_the_runtime)
+START_TEST(what_is_accepted_is_not_rejected_by_the_runtime)
 {
-    static const enum spec_kind kinds[] = {SPEC_KIND_POD, SPEC_KIND_DEPLOYMENT};
+    static const enum model_kind kinds[] = {MODEL_KIND_POD, MODEL_KIND_DEPLOYMENT};
     json_t *seen = json_object();
     int accepted_count = 0;
     for (uint64_t seed = 0; seed < DOCUMENTS_COUNT; seed++) {
@@ -173,8 +173,8 @@ START_TEST(what_is_accepted_is_not_refused_by_the_runtime)
     }
     /* A generator whose documents are all refused would prove nothing. */
     ck_assert_int_gt(accepted_count, DOCUMENTS_COUNT * 3 / 4);
-    check_all_seen(spec_kind_pod.schema, seen);
-    check_all_seen(spec_kind_deployment.schema, seen);
+    check_all_seen(model_kind_pod.schema, seen);
+    check_all_seen(model_kind_deployment.schema, seen);
     json_decref(seen);
 }
 END_TEST
@@ -204,13 +204,13 @@ START_TEST(the_longest_lists_run)
                   "containers", "name", "c", "image", "a", "env", env, "volumeMounts", mounts,
                   "command", many(_i == 1 ? POD_ARGUMENTS_MAX : 1, "a"), "args",
                   many(_i == 2 ? POD_ARGUMENTS_MAX : 1, ""));
-    struct spec_object object;
-    struct spec_issues issues;
-    int loaded = spec_load_json(document, NULL, &object, &issues);
+    struct model_object object;
+    struct model_issues issues;
+    int loaded = model_load_json(document, NULL, &object, &issues);
     ck_assert_msg(loaded == 0, "%s: %s", issues.items[0].path, issues.items[0].message);
     check_runs(&object);
-    spec_object_fini(&object);
-    spec_issues_fini(&issues);
+    model_object_fini(&object);
+    model_issues_fini(&issues);
     json_decref(document);
 }
 END_TEST
@@ -220,7 +220,7 @@ int main(void)
     Suite *suite = suite_create("loop/accepted");
     TCase *tcase = tcase_create("accepted");
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, what_is_accepted_is_not_refused_by_the_runtime);
+    tcase_add_test(tcase, what_is_accepted_is_not_rejected_by_the_runtime);
     tcase_add_loop_test(tcase, the_longest_lists_run, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

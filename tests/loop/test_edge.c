@@ -16,27 +16,28 @@
 
 static const char *const servers[] = {"10.0.0.53"}, *const searches[] = {"corp.example"};
 static const struct {
-    struct spec_dns dns;
+    struct model_dns dns;
     const char *text;
 } resolvers[] = {
-    {{.policy = SPEC_DNS_CLUSTER, .options = ""},
+    {{.policy = MODEL_DNS_CLUSTER, .options = ""},
      "search shop.svc.cluster.local svc.cluster.local cluster.local\n"
      "nameserver 10.128.0.1\noptions ndots:5\n"},
-    {{.policy = SPEC_DNS_CLUSTER,
+    {{.policy = MODEL_DNS_CLUSTER,
       .options = "ndots:2 edns0",
       .servers = {servers, 1},
       .searches = {searches, 1}},
      "search shop.svc.cluster.local svc.cluster.local cluster.local corp.example\n"
      "nameserver 10.128.0.1\nnameserver 10.0.0.53\noptions ndots:5\noptions ndots:2 edns0\n"},
-    {{.policy = SPEC_DNS_NONE, .options = "", .servers = {servers, 1}}, "\nnameserver 10.0.0.53\n"},
-    {{.policy = SPEC_DNS_MACHINE, .options = ""}, NULL},
+    {{.policy = MODEL_DNS_NONE, .options = "", .servers = {servers, 1}},
+     "\nnameserver 10.0.0.53\n"},
+    {{.policy = MODEL_DNS_HOST, .options = ""}, NULL},
 };
 
 START_TEST(writes_resolv_conf)
 {
     struct arena arena;
     arena_init(&arena, 4096);
-    const char *text = resolver_text(&resolvers[_i].dns, "shop", "10.128.0.1", &arena);
+    const char *text = resolv_conf_build(&resolvers[_i].dns, "shop", "10.128.0.1", &arena);
     if (resolvers[_i].text == NULL)
         ck_assert_ptr_null(text);
     else
@@ -50,13 +51,13 @@ END_TEST
 /* "A 10.1.2.3", one a line, for each frame. */
 static void describe(const struct buf *frames, struct buf *text)
 {
-    struct edge_frame frame;
+    struct ingress_frame frame;
     size_t size_bytes;
     for (size_t at = 0; at < frames->size_bytes; at += size_bytes) {
-        ck_assert(edge_take((struct bytes){frames->data + at, frames->size_bytes - at}, &frame,
-                            &size_bytes));
+        ck_assert(ingress_take_frame((struct bytes){frames->data + at, frames->size_bytes - at},
+                                     &frame, &size_bytes));
         ck_assert_uint_gt(size_bytes, 0);
-        if (frame.kind == EDGE_BACKEND) {
+        if (frame.kind == INGRESS_BACKEND) {
             buf_printf(text, "%.*s %zu\n", (int)frame.key.size_bytes, (const char *)frame.key.data,
                        frame.value.size_bytes / 7);
             continue;
@@ -76,15 +77,15 @@ static void describe(const struct buf *frames, struct buf *text)
 static void expect_entries(const struct service *service, bool backends, const char *expected)
 {
     struct buf frames = BUF_INIT, text = BUF_INIT;
-    edge_entries_of_service(service, backends, &frames);
+    table_entries_of_service(service, backends, &frames);
     describe(&frames, &text);
     ck_assert_str_eq(buf_text(&text), expected);
     buf_fini(&frames);
     buf_fini(&text);
 }
 
-static struct spec_service_port ports[] = {
-    {.name = "http", .protocol = SPEC_PROTOCOL_TCP, .port = 80}};
+static struct model_service_port ports[] = {
+    {.name = "http", .protocol = MODEL_PROTOCOL_TCP, .port = 80}};
 static const uint16_t pod_ports[] = {8080};
 static const struct service_endpoint endpoints[] = {
     {.ip = IP(10, 1, 0, 2), .hostname = "db-0", .serving = true, .ready = true, .ports = pod_ports},
@@ -98,7 +99,7 @@ static const struct service_endpoint endpoints[] = {
 
 START_TEST(names_pods_of_a_headless_service)
 {
-    const struct spec_service spec = {.headless = true, .ports = ports, .ports_count = 1};
+    const struct model_service spec = {.headless = true, .ports = ports, .ports_count = 1};
     const struct service service = {.spec = &spec,
                                     .namespace_name = "shop",
                                     .name = "db",
@@ -118,7 +119,7 @@ END_TEST
 
 START_TEST(names_the_address_of_a_service)
 {
-    const struct spec_service spec = {.ports = ports, .ports_count = 1};
+    const struct model_service spec = {.ports = ports, .ports_count = 1};
     struct service service = {.spec = &spec,
                               .namespace_name = "shop",
                               .name = "web",
@@ -141,15 +142,15 @@ END_TEST
 /* TCP and UDP of one number are one server. A port that the pod lacks is none. */
 START_TEST(names_each_server_once)
 {
-    static const struct spec_service_port unnamed[] = {
-        {.name = "", .protocol = SPEC_PROTOCOL_TCP, .port = 53},
-        {.name = "", .protocol = SPEC_PROTOCOL_UDP, .port = 53},
+    static const struct model_service_port unnamed[] = {
+        {.name = "", .protocol = MODEL_PROTOCOL_TCP, .port = 53},
+        {.name = "", .protocol = MODEL_PROTOCOL_UDP, .port = 53},
         {.name = "", .port = 80},
         {.name = "", .port = 81}};
     static const uint16_t numbers[] = {5353, 5353, 0, 8081};
     const struct service_endpoint pod = {
         .ip = IP(10, 1, 0, 2), .hostname = "db-0", .ready = true, .ports = numbers};
-    const struct spec_service spec = {.headless = true, .ports = unnamed, .ports_count = 4};
+    const struct model_service spec = {.headless = true, .ports = unnamed, .ports_count = 4};
     const struct service service = {.spec = &spec,
                                     .namespace_name = "shop",
                                     .name = "db",
@@ -167,7 +168,7 @@ START_TEST(pods_with_one_hostname_share_its_entry)
     const struct service_endpoint pods[] = {
         {.ip = IP(10, 1, 0, 3), .hostname = "db-0", .ready = true},
         {.ip = IP(10, 1, 0, 2), .hostname = "db-0", .ready = true}};
-    const struct spec_service spec = {.headless = true};
+    const struct model_service spec = {.headless = true};
     const struct service service = {.spec = &spec,
                                     .namespace_name = "shop",
                                     .name = "db",
@@ -185,8 +186,8 @@ END_TEST
 
 static void put(struct buf *frames, const char *key, const char *value)
 {
-    edge_put(frames, EDGE_BACKEND, (struct bytes){(const uint8_t *)key, strlen(key)},
-             (struct bytes){(const uint8_t *)value, strlen(value)});
+    ingress_put_frame(frames, INGRESS_BACKEND, (struct bytes){(const uint8_t *)key, strlen(key)},
+                      (struct bytes){(const uint8_t *)value, strlen(value)});
 }
 
 static void expect_same(const struct buf *a, const struct buf *b)
@@ -197,21 +198,21 @@ static void expect_same(const struct buf *a, const struct buf *b)
 
 START_TEST(mirror_tells_changes_and_repeats_all)
 {
-    struct edge_mirror *mirror = edge_mirror_new();
+    struct table_cache *mirror = table_cache_new();
     struct buf frames = BUF_INIT, changes = BUF_INIT, expected = BUF_INIT;
-    edge_mirror_mark(mirror, "s/a");
-    edge_mirror_mark(mirror, "s/a");
-    ck_assert_str_eq(edge_mirror_marked(mirror), "s/a");
+    table_cache_mark(mirror, "s/a");
+    table_cache_mark(mirror, "s/a");
+    ck_assert_str_eq(table_cache_marked(mirror), "s/a");
     put(&frames, "one", "1");
     put(&frames, "two", "2");
     put(&frames, "three", "3");
-    edge_mirror_set(mirror, "s/a", &frames, &changes);
-    ck_assert_ptr_null(edge_mirror_marked(mirror));
+    table_cache_set(mirror, "s/a", &frames, &changes);
+    ck_assert_ptr_null(table_cache_marked(mirror));
     buf_clear(&changes);
-    edge_mirror_mark(mirror, "s/a");
+    table_cache_mark(mirror, "s/a");
     put(&frames, "one", "1");
     put(&frames, "two", "4");
-    edge_mirror_set(mirror, "s/a", &frames, &changes);
+    table_cache_set(mirror, "s/a", &frames, &changes);
     put(&expected, "two", "4");
     put(&expected, "three", "");
     expect_same(&changes, &expected);
@@ -220,27 +221,27 @@ START_TEST(mirror_tells_changes_and_repeats_all)
     buf_clear(&expected);
     put(&expected, "one", "1");
     put(&expected, "two", "4");
-    edge_mirror_rewind(mirror);
-    while (edge_mirror_repeat(mirror, &changes))
+    table_cache_rewind(mirror);
+    while (table_cache_next(mirror, &changes))
         continue;
     expect_same(&changes, &expected);
     buf_fini(&changes);
     buf_fini(&expected);
-    edge_mirror_free(mirror);
+    table_cache_free(mirror);
 }
 END_TEST
 
 /* Gives the object `mib` MiB of frames. Returns true if they fit the budget. */
-static bool set_large(struct edge_mirror *mirror, const char *object, uint8_t mib)
+static bool set_large(struct table_cache *mirror, const char *object, uint8_t mib)
 {
     static const uint8_t value[(1 << 20) - 100];
     struct buf frames = BUF_INIT, changes = BUF_INIT;
     for (uint8_t i = 0; i < mib; i++)
-        edge_put(&frames, EDGE_BACKEND, (struct bytes){&i, 1},
-                 (struct bytes){value, sizeof(value)});
-    edge_mirror_mark(mirror, object);
-    bool fits = edge_mirror_admit(mirror, object, &frames);
-    edge_mirror_set(mirror, object, &frames, &changes);
+        ingress_put_frame(&frames, INGRESS_BACKEND, (struct bytes){&i, 1},
+                          (struct bytes){value, sizeof(value)});
+    table_cache_mark(mirror, object);
+    bool fits = table_cache_admit(mirror, object, &frames);
+    table_cache_set(mirror, object, &frames, &changes);
     ck_assert(fits || changes.size_bytes == 0);
     buf_fini(&changes);
     return fits;
@@ -248,15 +249,15 @@ static bool set_large(struct edge_mirror *mirror, const char *object, uint8_t mi
 
 START_TEST(each_namespace_has_a_budget_in_the_mirror)
 {
-    struct edge_mirror *mirror = edge_mirror_new();
+    struct table_cache *mirror = table_cache_new();
     ck_assert(set_large(mirror, "s/a/one", 15));
     ck_assert(!set_large(mirror, "s/a/two", 2));
     ck_assert(set_large(mirror, "s/b/one", 2));
-    ck_assert_ptr_null(edge_mirror_marked(mirror));
+    ck_assert_ptr_null(table_cache_marked(mirror));
     ck_assert(set_large(mirror, "s/a/one", 0));
-    ck_assert_str_eq(edge_mirror_marked(mirror), "s/a/two");
+    ck_assert_str_eq(table_cache_marked(mirror), "s/a/two");
     ck_assert(set_large(mirror, "s/a/two", 2));
-    edge_mirror_free(mirror);
+    table_cache_free(mirror);
 }
 END_TEST
 
@@ -277,10 +278,10 @@ static void expect_pointer(struct buf *frames, const char *expected)
 }
 
 /* Gives the headless Service `name` one pod at 10.1.0.2; none if `hostname` is NULL. */
-static void set_headless(struct edge_mirror *mirror, const char *name, const char *hostname,
+static void set_headless(struct table_cache *mirror, const char *name, const char *hostname,
                          struct buf *changes)
 {
-    const struct spec_service spec = {.headless = true};
+    const struct model_service spec = {.headless = true};
     const struct service_endpoint pod = {
         .ip = IP(10, 1, 0, 2), .hostname = hostname, .ready = true};
     const struct service service = {.spec = &spec,
@@ -289,22 +290,22 @@ static void set_headless(struct edge_mirror *mirror, const char *name, const cha
                                     .endpoints = &pod,
                                     .endpoints_count = hostname != NULL};
     struct buf frames = BUF_INIT;
-    edge_entries_of_service(&service, false, &frames);
-    edge_mirror_mark(mirror, name);
-    edge_mirror_set(mirror, name, &frames, changes);
+    table_entries_of_service(&service, false, &frames);
+    table_cache_mark(mirror, name);
+    table_cache_set(mirror, name, &frames, changes);
 }
 
 START_TEST(services_share_the_reverse_name_of_a_pod)
 {
     static const char hostname[] = " 12/32\n"; /* db-0.db.shop... */
     static const char dashed[] = " 12/39\n";   /* 10-1-0-2.peers.shop... */
-    struct edge_mirror *mirror = edge_mirror_new();
+    struct table_cache *mirror = table_cache_new();
     struct buf changes = BUF_INIT;
     set_headless(mirror, "db", "db-0", &changes);
     set_headless(mirror, "peers", "", &changes);
     expect_pointer(&changes, hostname);
-    edge_mirror_rewind(mirror);
-    while (edge_mirror_repeat(mirror, &changes))
+    table_cache_rewind(mirror);
+    while (table_cache_next(mirror, &changes))
         continue;
     expect_pointer(&changes, hostname);
     set_headless(mirror, "db", NULL, &changes);
@@ -314,23 +315,23 @@ START_TEST(services_share_the_reverse_name_of_a_pod)
     set_headless(mirror, "peers", "", &changes);
     expect_pointer(&changes, dashed);
     buf_fini(&changes);
-    edge_mirror_free(mirror);
+    table_cache_free(mirror);
 }
 END_TEST
 
 /* ---- counts of requests */
 
-static void tell_counts(struct edge_counts *counts, uint64_t good_count, uint64_t failed_count)
+static void tell_counts(struct request_counts *counts, uint64_t good_count, uint64_t failed_count)
 {
     static const char key[] = "default/canary * / default/web:80";
     struct buf value = BUF_INIT, frame = BUF_INIT;
-    for (size_t i = 0; i < EDGE_CODES_COUNT; i++)
-        edge_put_u64(&value, i == 2 ? good_count : i == 5 ? failed_count : 0);
-    for (size_t i = 0; i < EDGE_BUCKETS_COUNT + 2; i++)
-        edge_put_u64(&value, 0);
-    edge_put(&frame, EDGE_COUNTS, (struct bytes){(const uint8_t *)key, strlen(key)},
-             (struct bytes){value.data, value.size_bytes});
-    ck_assert(edge_counts_take(counts, frame.data, frame.size_bytes));
+    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
+        ingress_put_u64(&value, i == 2 ? good_count : i == 5 ? failed_count : 0);
+    for (size_t i = 0; i < INGRESS_BUCKETS_COUNT + 2; i++)
+        ingress_put_u64(&value, 0);
+    ingress_put_frame(&frame, INGRESS_COUNTS, (struct bytes){(const uint8_t *)key, strlen(key)},
+                      (struct bytes){value.data, value.size_bytes});
+    ck_assert(request_counts_parse(counts, frame.data, frame.size_bytes));
     buf_fini(&value);
     buf_fini(&frame);
 }
@@ -360,15 +361,15 @@ START_TEST(judges_the_last_requests)
         {1050, 900, false, 0, 0}, {1060, 902, false, 62, 2}, {1100, 903, false, 103, 3},
         {1110, 904, true, 11, 1}, {1120, 905, false, 11, 1},
     };
-    struct edge_counts *counts = edge_counts_new();
+    struct request_counts *counts = request_counts_new();
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         struct judgement judgement = {.too_many = steps[i].too_many};
         tell_counts(counts, steps[i].good_count, steps[i].failed_count);
-        edge_counts_judge(counts, judge, &judgement);
+        request_counts_check_canaries(counts, judge, &judgement);
         ck_assert_uint_eq(judgement.requests_count, steps[i].asked_count);
         ck_assert_uint_eq(judgement.failed_count, steps[i].asked_failed_count);
     }
-    edge_counts_free(counts);
+    request_counts_free(counts);
 }
 END_TEST
 

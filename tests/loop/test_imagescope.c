@@ -29,12 +29,12 @@ START_TEST(pipeline_files_belong_to_their_namespace)
     struct error error = ERROR_INIT;
     struct image image = {.id = NULL};
     for (size_t i = 0; i < 2 && images[_i].names[i] != NULL; i++)
-        image_texts_add(&image.references, images[_i].names[i]);
-    ck_assert_int_eq(imagescope_check(&image, "shop", &error) == 0, images[_i].allowed);
+        image_strings_add(&image.references, images[_i].names[i]);
+    ck_assert_int_eq(image_scope_check(&image, "shop", &error) == 0, images[_i].allowed);
     if (image.references.count == 1)
-        ck_assert_int_eq(imagescope_check_name(images[_i].names[0], "shop", &error) == 0,
+        ck_assert_int_eq(image_scope_check_name(images[_i].names[0], "shop", &error) == 0,
                          images[_i].allowed);
-    image_texts_fini(&image.references);
+    image_strings_fini(&image.references);
 }
 END_TEST
 
@@ -47,24 +47,24 @@ START_TEST(a_private_image_is_for_the_namespaces_that_pulled_it)
     ck_assert_ptr_nonnull(mkdtemp(dir));
     (void)snprintf(path, sizeof(path), "%s/images", dir);
     ck_assert_int_eq(image_store_open(path, &store, &error), 0);
-    ck_assert(imagescope_is_granted(dir, &image, ""));
-    ck_assert_int_eq(imagescope_grant(dir, store, &image, "shop/a,shop/b", &error), 0);
-    ck_assert_int_eq(imagescope_grant(dir, store, &image, "lab/a", &error), 0);
-    ck_assert(imagescope_is_granted(dir, &image, "shop/c"));
-    ck_assert(imagescope_is_granted(dir, &image, "lab/a"));
-    ck_assert(!imagescope_is_granted(dir, &image, "sho/a"));
-    ck_assert(!imagescope_is_granted(dir, &image, "shop2/a"));
-    ck_assert(!imagescope_is_granted(dir, &image, ""));
+    ck_assert(image_scope_is_granted(dir, &image, ""));
+    ck_assert_int_eq(image_scope_grant(dir, store, &image, "shop/a,shop/b", &error), 0);
+    ck_assert_int_eq(image_scope_grant(dir, store, &image, "lab/a", &error), 0);
+    ck_assert(image_scope_is_granted(dir, &image, "shop/c"));
+    ck_assert(image_scope_is_granted(dir, &image, "lab/a"));
+    ck_assert(!image_scope_is_granted(dir, &image, "sho/a"));
+    ck_assert(!image_scope_is_granted(dir, &image, "shop2/a"));
+    ck_assert(!image_scope_is_granted(dir, &image, ""));
     /* An administrator has loaded the same image. */
-    ck_assert(imagescope_is_granted(dir, &(struct image_known){.id = "sha256:" HEX64}, ""));
+    ck_assert(image_scope_is_granted(dir, &(struct image_known){.id = "sha256:" HEX64}, ""));
     /* The registry gives it to a pod without secrets. */
-    ck_assert_int_eq(imagescope_grant(dir, store, &image, "", &error), 0);
-    ck_assert(imagescope_is_granted(dir, &image, "shop2/a"));
+    ck_assert_int_eq(image_scope_grant(dir, store, &image, "", &error), 0);
+    ck_assert(image_scope_is_granted(dir, &image, "shop2/a"));
     /* The record of an image that is not in the store goes with the next grant. */
     const struct image_known next = {.id = "sha256:" HEX16 HEX16 HEX16 "ffffffffffffffff"};
-    ck_assert_int_eq(imagescope_grant(dir, store, &image, "shop/a", &error), 0);
-    ck_assert_int_eq(imagescope_grant(dir, store, &next, "shop/a", &error), 0);
-    ck_assert(imagescope_is_granted(dir, &image, ""));
+    ck_assert_int_eq(image_scope_grant(dir, store, &image, "shop/a", &error), 0);
+    ck_assert_int_eq(image_scope_grant(dir, store, &next, "shop/a", &error), 0);
+    ck_assert(image_scope_is_granted(dir, &image, ""));
     image_store_close(store);
     int tmp_fd = open("/tmp", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     ck_assert_int_eq(dirtree_remove(tmp_fd, dir + sizeof("/tmp")), 0);

@@ -51,7 +51,7 @@ static void add_config(struct podspec *podspec, int count, const char *value)
         json_object_set_new(data, key, json_string(value));
     }
     podspec->configs = json_object();
-    spec_config_put(podspec->configs, "configmaps/m", map);
+    model_config_put(podspec->configs, "configmaps/m", map);
     podspec->facts.configs = podspec->configs;
     json_decref(map);
 }
@@ -81,7 +81,7 @@ static void check_too_large(struct podspec *podspec, int env_count, const char *
         for (int i = 0; i < env_count; i++) {
             char variable[4096];
             (void)snprintf(variable, sizeof(variable), "V%d%.4000s=", i, letters(4000));
-            image_texts_add(&image->config.env, variable);
+            image_strings_add(&image->config.env, variable);
         }
     }
     ck_assert_int_eq(podspec_translate(podspec, &place, &error), -1);
@@ -137,7 +137,7 @@ START_TEST(one_config_map_mounted_many_times)
         make_pod(json_object(), 1, repeat(volume, rows[_i].volumes_count), NULL);
     add_config(podspec, rows[_i].keys_count, letters(rows[_i].value_bytes));
     bool is_large = false;
-    ck_assert_int_eq(configfiles_check(&podspec->spec, &podspec->facts, &is_large, &error),
+    ck_assert_int_eq(config_files_check(&podspec->spec, &podspec->facts, &is_large, &error),
                      rows[_i].result);
     ck_assert(rows[_i].result < 0 || is_large);
     podspec_free(podspec);
@@ -146,10 +146,10 @@ END_TEST
 
 START_TEST(a_token_is_not_an_object)
 {
-    struct spec_key key;
-    const struct spec_pod pod = {.namespace_name = "n"};
-    ck_assert(!spec_config_object(&pod, "tokens/3600/vault", &key));
-    ck_assert(spec_config_object(&pod, "secrets/db", &key));
+    struct model_key key;
+    const struct model_pod pod = {.namespace_name = "n"};
+    ck_assert(!model_config_object(&pod, "tokens/3600/vault", &key));
+    ck_assert(model_config_object(&pod, "secrets/db", &key));
 }
 END_TEST
 
@@ -170,9 +170,9 @@ START_TEST(a_malformed_files_annotation)
 {
     struct pulls_wait wait = {.reason = ""};
     struct podspec *podspec = make_pod(json_object(), 1, NULL, malformed[_i]);
-    ck_assert(!stepfiles_are_there(NULL, NULL, &podspec->spec, &wait));
+    ck_assert(!step_files_are_available(NULL, NULL, &podspec->spec, &wait));
     ck_assert_str_eq(wait.reason, "CreateContainerConfigError");
-    ck_assert_int_eq(stepfiles_add(NULL, NULL, podspec, &error), -1);
+    ck_assert_int_eq(step_files_add(NULL, NULL, podspec, &error), -1);
     podspec_free(podspec);
 }
 END_TEST

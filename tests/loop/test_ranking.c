@@ -56,7 +56,7 @@ START_TEST(only_members_that_can_run_it_are_asked)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const struct ranking ranking = {.architecture = cases[i].wanted};
         const char *label = cases[i].label != NULL ? cases[i].label : "linux";
-        struct wire_pair labels[] = {
+        struct wire_label labels[] = {
             {.name = {(const uint8_t *)"disk", 4}, .value = {(const uint8_t *)"ssd", 3}},
             {.name = {(const uint8_t *)"kubernetes.io/arch", 18},
              .value = {(const uint8_t *)label, strlen(label)}},

@@ -137,14 +137,14 @@ static int walk_measure(int tree_fd)
 
 static int walk_hand_over(int tree_fd)
 {
-    return dirtree_hand_over(tree_fd, getegid());
+    return dirtree_set_group(tree_fd, getegid());
 }
 
 static int walk_copy(int tree_fd)
 {
-    const struct dirtree_copying copying = {.from_fd = tree_fd,
-                                            .to_fd = open_directory(AT_FDCWD, "to"),
-                                            .links_fd = open_directory(AT_FDCWD, "links")};
+    const struct dirtree_copy_options copying = {.from_fd = tree_fd,
+                                                 .to_fd = open_directory(AT_FDCWD, "to"),
+                                                 .links_fd = open_directory(AT_FDCWD, "links")};
     int result = dirtree_copy(&copying);
     (void)close(copying.to_fd);
     (void)close(copying.links_fd);
@@ -156,7 +156,7 @@ static void ignore_note(void *user, const char *text)
     (void)user, (void)text;
 }
 
-static const struct tarball_notes notes = {.say = ignore_note};
+static const struct tarball_notes notes = {.warn = ignore_note};
 
 static pthread_t start_on_small_stack(void *(*run)(void *context), void *context)
 {
@@ -215,10 +215,11 @@ static int read_piece(void *context, struct bytes *ret_piece, struct error *igno
 static int unpack_volume(int in_fd)
 {
     uint64_t sent = 0, stored = 0;
-    const struct dirtree_receiving receiving = {.read = read_piece,
-                                                .context = &in_fd,
-                                                .to_fd = open_directory(AT_FDCWD, "to"),
-                                                .links_fd = open_directory(AT_FDCWD, "links")};
+    const struct dirtree_receive_options receiving = {.read = read_piece,
+                                                      .context = &in_fd,
+                                                      .to_fd = open_directory(AT_FDCWD, "to"),
+                                                      .links_fd =
+                                                          open_directory(AT_FDCWD, "links")};
     bool same = dirtree_receive(&receiving, &sent, &error) == 0 &&
                 dirtree_digest(receiving.to_fd, NULL, &stored, &error) == 0 && sent == stored;
     (void)close(receiving.to_fd);
@@ -248,11 +249,11 @@ static int walk_layer(int tree_fd)
 
 static int walk_step_files(int tree_fd)
 {
-    struct image_made_layer layer;
+    struct image_created_layer layer;
     int fd = open("layer", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    bool kept = stepfiles_prepare(AT_FDCWD, "tree", &error) == 0 &&
-                image_make_layer(tree_fd, fd, &layer, &error) == 0 && lseek(fd, 0, SEEK_SET) == 0 &&
-                unpack_layer(fd) == 0;
+    bool kept = step_files_prepare(AT_FDCWD, "tree", &error) == 0 &&
+                image_create_layer(tree_fd, fd, &layer, &error) == 0 &&
+                lseek(fd, 0, SEEK_SET) == 0 && unpack_layer(fd) == 0;
     (void)close(fd);
     return kept ? 0 : -1;
 }

@@ -128,7 +128,7 @@ static void note_evictable(struct cluster *cluster, struct host *host, uint64_t 
             host->evictable_ms[i] = cluster->now_ms;
 }
 
-static void send_with_rumours(struct cluster *cluster, size_t from,
+static void send_with_updates(struct cluster *cluster, size_t from,
                               const struct member_output_item *item)
 {
     struct host *host = &cluster->hosts[from];
@@ -147,7 +147,7 @@ static void carry_out(struct cluster *cluster, size_t from, const struct member_
     struct host *host = &cluster->hosts[from];
     switch (item->kind) {
     case MEMBER_SEND_DATAGRAM:
-        send_with_rumours(cluster, from, item);
+        send_with_updates(cluster, from, item);
         break;
     case MEMBER_SEND_STREAM:
         network_stream(cluster, from, item->node, &item->address, item->payload);
@@ -157,11 +157,11 @@ static void carry_out(struct cluster *cluster, size_t from, const struct member_
         break;
     case MEMBER_BROADCAST:
         (void)gossip_enqueue(host->gossip, cluster_instant(cluster),
-                             &(struct gossip_news){.class = GOSSIP_SYSTEM,
-                                                   .key = item->key,
-                                                   .variant = item->variant,
-                                                   .origin = item->node,
-                                                   .message = item->payload});
+                             &(struct gossip_entry){.class = GOSSIP_SYSTEM,
+                                                    .key = item->key,
+                                                    .variant = item->variant,
+                                                    .origin = item->node,
+                                                    .message = item->payload});
         break;
     case MEMBER_CHANGED:
         note_change(cluster, host, item);
@@ -169,8 +169,8 @@ static void carry_out(struct cluster *cluster, size_t from, const struct member_
     case MEMBER_EVICTABLE:
         note_evictable(cluster, host, item->node);
         break;
-    case MEMBER_HOLDING:
-        host->holdings_count += item->holding;
+    case MEMBER_HEALING_PAUSED:
+        host->holdings_count += item->paused;
         break;
     case MEMBER_SYNC_WITH:
         host->syncs_count++;
@@ -193,7 +193,7 @@ static void carry_out(struct cluster *cluster, size_t from, const struct member_
     }
 }
 
-static void flush_rumours(struct cluster *cluster, size_t from)
+static void flush_updates(struct cluster *cluster, size_t from)
 {
     struct host *host = &cluster->hosts[from];
     struct member_view targets[MEMBER_PICK_MAX];
@@ -238,7 +238,7 @@ static void settle(struct cluster *cluster, size_t at)
         if (host->output.items[i].kind != MEMBER_BROADCAST)
             carry_out(cluster, at, &host->output.items[i]);
     member_output_clear(&host->output);
-    flush_rumours(cluster, at);
+    flush_updates(cluster, at);
     bool small = cluster->hosts_count <= 8;
     if (small || cluster->steps_count++ % 61 == 0) {
         member_validate(host->table);
@@ -268,7 +268,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     for (size_t i = 0; i < cluster->seeds_count; i++)
         config.seeds[config.seeds_count++] = cluster->hosts[i].address;
     host->table = member_table_new(&config, cluster_instant(cluster));
-    host->gossip = gossip_new(&(struct gossip_config){.rumours_max = 0});
+    host->gossip = gossip_new(&(struct gossip_config){.updates_max = 0});
     wire_arena_init(&arena, ARENA_BYTES_MAX);
     for (size_t i = 0; i < host->disk_count; i++) {
         struct wire_member record;
@@ -331,7 +331,7 @@ static void take_event(struct cluster *cluster, struct event *event)
         deliver_payload(cluster, event, MEMBER_VIA_STREAM);
         break;
     case EVENT_UNREACHABLE:
-        member_unreachable(host->table, now, &event->address, event->refused, &host->output);
+        member_unreachable(host->table, now, &event->address, event->rejected, &host->output);
         break;
     case EVENT_WATCH_LOST:
         member_watch_lost(host->table, now, event->to_id, &host->output);

@@ -21,7 +21,7 @@ struct event {
     size_t from, to; /* hosts; an unreachable comes to `to` about `from` */
     uint64_t from_id, to_id;
     struct address address;
-    bool refused;
+    bool rejected;
     struct buf payload;
 };
 

@@ -120,7 +120,7 @@ void network_datagram(struct cluster *cluster, size_t from, uint64_t to_id,
         if (cluster->hosts[to].mute_errors || cluster->blocked[to][from])
             return;
         event.kind = EVENT_UNREACHABLE;
-        event.refused = true;
+        event.rejected = true;
         event.to = from;
         event.address = *address;
         network_push(cluster, event);
@@ -148,9 +148,9 @@ void network_stream(struct cluster *cluster, size_t from, uint64_t to_id,
         to = event.to = host_of_id(cluster, to_id);
     bool open = to != SIZE_MAX && !cluster->blocked[from][to] && !cluster->blocked[to][from] &&
                 cluster->hosts[to].up;
-    bool refused = open && (cluster->hosts[to].table == NULL ||
-                            (to_id != 0 && cluster->hosts[to].id != to_id));
-    if (!open || refused) {
+    bool rejected = open && (cluster->hosts[to].table == NULL ||
+                             (to_id != 0 && cluster->hosts[to].id != to_id));
+    if (!open || rejected) {
         event.kind = EVENT_STREAM_FAILED;
         event.to = from;
         event.from_id = to_id;

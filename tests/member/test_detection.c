@@ -110,7 +110,7 @@ END_TEST
 
 /* The process is gone and its host says so: no window is waited for (4.6). Nobody watches it by a
  * connection here (test_watch). */
-static uint64_t refused_death_ms(size_t members, uint64_t seed, uint64_t *ret_first_ms)
+static uint64_t rejected_death_ms(size_t members, uint64_t seed, uint64_t *ret_first_ms)
 {
     struct cluster *cluster = cluster_of_joined(members, seed);
     size_t victim = prng_below(&cluster->prng, members);
@@ -136,7 +136,7 @@ static uint64_t refused_death_ms(size_t members, uint64_t seed, uint64_t *ret_fi
 
 /* Anybody's probe finds it: two a second reach each member, whatever the size, so now and then it
  * takes a second until the first. From there it is some 200 ms. */
-START_TEST(test_death_that_the_host_answers_for)
+START_TEST(test_death_that_the_host_responses_for)
 {
     static const size_t sizes[] = {3, 5, 32, 64};
     for (size_t s = 0; s < sizeof(sizes) / sizeof(sizes[0]); s++) {
@@ -144,7 +144,7 @@ START_TEST(test_death_that_the_host_answers_for)
         size_t trials = sizes[s] <= 5 ? 40 : 10;
         char what[80];
         for (size_t i = 0; i < trials; i++)
-            all[i] = refused_death_ms(sizes[s], 77 * sizes[s] + i, &first[i]);
+            all[i] = rejected_death_ms(sizes[s], 77 * sizes[s] + i, &first[i]);
         (void)snprintf(what, sizeof(what), "N=%zu refused: death -> first holds it dead", sizes[s]);
         (void)print_spread(what, first, trials);
         (void)snprintf(what, sizeof(what), "N=%zu refused: death -> all hold it dead", sizes[s]);
@@ -199,7 +199,7 @@ int main(void)
     tcase_add_test(tcase, test_silent_death_of_one_of_five);
     tcase_add_test(tcase, test_silent_death_of_one_of_five_at_ten_percent_loss);
     tcase_add_test(tcase, test_silent_death_in_other_sizes);
-    tcase_add_test(tcase, test_death_that_the_host_answers_for);
+    tcase_add_test(tcase, test_death_that_the_host_responses_for);
     tcase_add_test(tcase, test_a_round_is_not_left_out_when_a_probe_has_failed);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");

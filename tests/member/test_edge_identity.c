@@ -79,7 +79,7 @@ START_TEST(test_stale_accusation_changes_nothing_and_its_author_is_corrected)
 }
 END_TEST
 
-/* Fails without: stranger_note in accuse_receive (the accusation that cites a newer incarnation
+/* Fails without: unknown_node_note in accuse_receive (the accusation that cites a newer incarnation
  * than we know is kept until that record comes), or without the contact in take_newer (what others
  * say does not resurrect). */
 START_TEST(test_dead_at_10_over_dead_at_1_then_late_alive_at_2)
@@ -111,7 +111,7 @@ START_TEST(test_dead_at_10_over_dead_at_1_then_late_alive_at_2)
 }
 END_TEST
 
-/* Fails without: stranger_note in accuse_receive. */
+/* Fails without: unknown_node_note in accuse_receive. */
 START_TEST(test_accusation_of_an_unknown_node_is_kept_and_the_node_asked_for)
 {
     struct cluster *cluster = cluster_new(3, 4);
@@ -143,8 +143,8 @@ START_TEST(test_accusation_of_an_unknown_node_is_kept_and_the_node_asked_for)
 }
 END_TEST
 
-/* Fails without: `never_said` in self_accused (the liar would drive the incarnation up), or without
- * the step to a new generation in advance() (self.c). */
+/* Fails without: `never_published` in self_accused (the liar would drive the incarnation up), or
+ * without the step to a new generation in advance() (self.c). */
 START_TEST(test_incarnation_can_be_neither_poisoned_nor_wrapped)
 {
     struct cluster *cluster = cluster_of_joined(4, 5);
@@ -152,7 +152,7 @@ START_TEST(test_incarnation_can_be_neither_poisoned_nor_wrapped)
     struct wire_message poison =
         accusation(cluster, 0, 1, record.generation, 3000000000u, WIRE_MEMBER_STATUS_SUSPECT);
     uint32_t before = cluster_view(cluster, 0, 0).record->incarnation;
-    ck_assert_int_eq(cluster_deliver(cluster, 1, 0, MEMBER_VIA_DATAGRAM, &poison), MEMBER_REFUSED);
+    ck_assert_int_eq(cluster_deliver(cluster, 1, 0, MEMBER_VIA_DATAGRAM, &poison), MEMBER_REJECTED);
     ck_assert_uint_eq(cluster_view(cluster, 0, 0).record->incarnation, before);
     /* A forged record with the largest incarnation has reached everybody. */
     record.incarnation = 4000000000u;
@@ -294,7 +294,7 @@ START_TEST(test_same_id_new_address_is_followed)
 END_TEST
 
 /* A cloned disk: the older process stops and says why, the younger stays. Fails without:
- * look_for_twin and self_twin (self.c). */
+ * probe_duplicate and self_duplicate (self.c). */
 START_TEST(test_one_key_on_two_hosts_stops_the_older)
 {
     struct cluster *cluster = cluster_of_joined(5, 10);
@@ -337,7 +337,7 @@ START_TEST(test_lost_leave_ends_as_a_death)
 }
 END_TEST
 
-/* Fails without: return_from_leave raising the incarnation (table.c), and `said_gone` (self.c),
+/* Fails without: return_from_leave raising the incarnation (table.c), and `marked_left` (self.c),
  * which does it too when somebody tells us that we left. */
 START_TEST(test_leave_is_not_a_failure_and_rejoin_in_the_same_process_works)
 {
@@ -439,10 +439,10 @@ END_TEST
 START_TEST(test_record_larger_than_a_datagram)
 {
     static uint8_t text[300];
-    struct wire_pair labels[20];
+    struct wire_label labels[20];
     memset(text, 'x', sizeof(text));
     for (size_t i = 0; i < 20; i++)
-        labels[i] = (struct wire_pair){.name = {text, 100 + i}, .value = {text, 150}};
+        labels[i] = (struct wire_label){.name = {text, 100 + i}, .value = {text, 150}};
     struct cluster *cluster = cluster_new(4, 16);
     cluster->hosts[3].config.labels = labels;
     cluster->hosts[3].config.labels_count = 20;

@@ -61,11 +61,11 @@ START_TEST(test_three_members_lose_two)
     ck_assert_uint_ne(cluster_wait_status_everywhere(cluster, 2, MEMBER_DEAD, 20000), NEVER_MS);
     ck_assert(!member_is_evictable(cluster->hosts[0].table, cluster->hosts[1].id));
     ck_assert(!member_is_evictable(cluster->hosts[0].table, cluster->hosts[2].id));
-    ck_assert(member_is_holding(cluster->hosts[0].table));
+    ck_assert(member_is_healing_paused(cluster->hosts[0].table));
     uint64_t held_ms = cluster_wait_evictable_everywhere(cluster, 1, 20000);
     ck_assert_uint_ge(held_ms, 9900);
     ck_assert_uint_le(held_ms, 10100);
-    ck_assert(!member_is_holding(cluster->hosts[0].table));
+    ck_assert(!member_is_healing_paused(cluster->hosts[0].table));
     cluster_free(cluster);
 }
 END_TEST
@@ -197,7 +197,7 @@ START_TEST(test_link_between_two_members_is_cut)
 END_TEST
 
 /* It sends and nobody reaches it: its work cannot be reached either. It is dead for all, and does
- * not oscillate (Rapid's lesson). Fails without: the exception for the dead in alive_sign
+ * not oscillate (Rapid's lesson). Fails without: the exception for the dead in note_alive
  * (receive.c). */
 START_TEST(test_deaf_member_is_found_and_does_not_oscillate)
 {
@@ -271,7 +271,7 @@ START_TEST(test_lying_observer_evicts_nobody)
                                                  .accuser = cluster->hosts[5].id,
                                                  .accusers = accusers,
                                                  .accusers_count = 5,
-                                                 .refused = true};
+                                                 .connection_refused = true};
             cluster_inject(cluster, 5, (i + 1 + (size_t)round % 4) % 5, &lie);
         }
         cluster_run(cluster, 200);
@@ -388,7 +388,7 @@ static size_t lost_subject;
 static size_t lost_target;
 
 /* Loses every datagram that would tell the target about the subject. */
-static bool lose_rumour(struct cluster *cluster, size_t from, size_t to, struct bytes payload)
+static bool lose_update(struct cluster *cluster, size_t from, size_t to, struct bytes payload)
 {
     struct wire_arena arena;
     bool found = false;
@@ -411,12 +411,12 @@ static bool lose_rumour(struct cluster *cluster, size_t from, size_t to, struct 
 
 /* The last of many that start together is not heard of by one of them. memberlist: 63-85 s in 3 of
  * 6 runs, waiting for a push-pull. Fails without: exchange_compare. */
-START_TEST(test_mass_join_losing_one_rumour)
+START_TEST(test_mass_join_losing_one_update)
 {
     struct cluster *cluster = cluster_new(32, 14);
     lost_subject = 17;
     lost_target = 5;
-    cluster->on_datagram = lose_rumour;
+    cluster->on_datagram = lose_update;
     for (size_t i = 0; i < 32; i++)
         if (i != lost_subject)
             cluster_start(cluster, i);
@@ -433,7 +433,7 @@ START_TEST(test_last_copy_lost_at_five)
     struct cluster *cluster = cluster_of_joined(5, 15);
     lost_subject = 4;
     lost_target = 1;
-    cluster->on_datagram = lose_rumour;
+    cluster->on_datagram = lose_update;
     cluster_block(cluster, 4, 1, true); /* nor by itself */
     struct wire_member record = cluster_record(cluster, 4);
     record.unschedulable = true;
@@ -460,7 +460,7 @@ END_TEST
 
 /* <= 1 s when the host answers for the agent that is gone. Fails without: is_refused_by_enough
  * (suspect.c). */
-START_TEST(test_refused_by_the_host_skips_the_window)
+START_TEST(test_rejected_by_the_host_skips_the_window)
 {
     static const size_t sizes[] = {2, 3, 5, 48};
     for (size_t i = 0; i < 4; i++) {
@@ -482,17 +482,17 @@ END_TEST
 
 /* A member that never answers is not alive because others say so. Fails without: contact_open in
  * take_new. */
-START_TEST(test_no_ghosts)
+START_TEST(test_no_tombstones)
 {
     struct cluster *cluster = cluster_new(5, 16);
     for (size_t i = 0; i < 4; i++)
         cluster_start(cluster, i);
     cluster_run(cluster, 3000);
     cluster_kill_host(cluster, 4);
-    struct wire_message ghost = {.type = WIRE_MESSAGE_MEMBER};
-    ghost.as.member = cluster_record(cluster, 4);
+    struct wire_message tombstone = {.type = WIRE_MESSAGE_MEMBER};
+    tombstone.as.member = cluster_record(cluster, 4);
     for (size_t i = 0; i < 4; i++)
-        (void)cluster_deliver(cluster, (i + 1) % 4, i, MEMBER_VIA_DATAGRAM, &ghost);
+        (void)cluster_deliver(cluster, (i + 1) % 4, i, MEMBER_VIA_DATAGRAM, &tombstone);
     cluster_run(cluster, 60000);
     ck_assert_uint_eq(cluster_count_changes(cluster, 4, MEMBER_ALIVE), 0);
     ck_assert(cluster_sees(cluster, 0, 4, MEMBER_DEAD)); /* in the end */
@@ -565,11 +565,11 @@ int main(void)
     tcase_add_test(tcase, test_partition_longer_than_dead_memory_heals);
     tcase_add_test(tcase, test_full_restart_with_every_peer_down_at_the_first_try);
     tcase_add_test(tcase, test_unflushed_snapshot);
-    tcase_add_test(tcase, test_mass_join_losing_one_rumour);
+    tcase_add_test(tcase, test_mass_join_losing_one_update);
     tcase_add_test(tcase, test_last_copy_lost_at_five);
     tcase_add_test(tcase, test_mass_start_of_sixty_four);
-    tcase_add_test(tcase, test_refused_by_the_host_skips_the_window);
-    tcase_add_test(tcase, test_no_ghosts);
+    tcase_add_test(tcase, test_rejected_by_the_host_skips_the_window);
+    tcase_add_test(tcase, test_no_tombstones);
     tcase_add_test(tcase, test_the_distance_of_any_two_is_estimated);
     tcase_add_test(tcase, test_limit_of_members);
     suite_add_tcase(suite, tcase);

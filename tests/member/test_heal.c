@@ -55,7 +55,7 @@ static struct cluster *given_dead_to_the_first(struct wire_member *ret_record)
     return cluster;
 }
 
-/* Mutation: hasten_contact() leaves alone what is under way, news or not. */
+/* Mutation: contact_now() leaves alone what is under way, news or not. */
 START_TEST(test_news_of_a_dead_one_is_followed_at_once)
 {
     struct wire_member record;
@@ -73,7 +73,7 @@ START_TEST(test_news_of_a_dead_one_is_followed_at_once)
 END_TEST
 
 /* Who sends its renewed record itself need not be asked. Mutation: take_equal() without
- * change_back(). */
+ * change_revived(). */
 START_TEST(test_a_dead_one_that_sends_what_others_told_is_back)
 {
     struct wire_member record;
@@ -113,7 +113,7 @@ START_TEST(test_a_dead_one_can_die_again_before_we_met)
 END_TEST
 
 /* It died, came back in a new generation, and the first to tell was another: it is said, and kept
- * on the disk, like any restart. Mutation: change_back() always says refuted. */
+ * on the disk, like any restart. Mutation: change_revived() always says refuted. */
 START_TEST(test_a_restart_told_by_others_is_one)
 {
     struct cluster *cluster = cluster_of_joined(3, 3);

@@ -61,7 +61,7 @@ static void break_something(struct cluster *cluster)
     }
 }
 
-static void mend_everything(struct cluster *cluster)
+static void repair_everything(struct cluster *cluster)
 {
     cluster_heal(cluster);
     cluster->latency_max_ms = 1;
@@ -84,7 +84,7 @@ START_TEST(test_after_any_faults_all_agree)
             break_something(cluster);
             cluster_run(cluster, prng_below(&cluster->prng, 2000));
         }
-        mend_everything(cluster);
+        repair_everything(cluster);
         uint64_t took_ms = cluster_wait_agreed(cluster, 60000);
         ck_assert_msg(took_ms != NEVER_MS, "seed %llu: no agreement", (unsigned long long)seed);
         worst_ms = took_ms > worst_ms ? took_ms : worst_ms;

@@ -199,7 +199,7 @@ START_TEST(test_a_peer_is_made_when_it_is_needed)
     ck_assert_uint_eq(entry_peer_known(entry).heard_boot_ms, 5000);
     ck_assert_ptr_null(entry->peer);
     entry_peer(entry)->srtt_us = 7;
-    ck_assert_uint_eq(entry_peer_known(entry).answered_boot_ms, 5000);
+    ck_assert_uint_eq(entry_peer_known(entry).responded_boot_ms, 5000);
     ck_assert_uint_eq(entry_peer_known(entry).srtt_us, 7);
     entry_forget_peer(entry);
     ck_assert_uint_eq(entry_peer_known(entry).srtt_us, 0);
@@ -241,7 +241,7 @@ START_TEST(test_record_is_a_deep_copy)
 {
     char text[] = "zone-b";
     struct bytes bytes = {(const uint8_t *)text, strlen(text)};
-    struct wire_pair labels[] = {{.name = bytes, .value = bytes}};
+    struct wire_label labels[] = {{.name = bytes, .value = bytes}};
     struct wire_taint taints[] = {{.name = bytes, .effect = bytes}};
     struct wire_device_count devices[] = {{.name = bytes, .count = 2}};
     struct wire_member value = {.node = 1, .generation = 1, .name = bytes, .zone = bytes};
@@ -270,25 +270,25 @@ START_TEST(test_records_that_make_no_sense)
     struct wire_member good = {.node = 1, .generation = 1};
     good.name = (struct bytes){(const uint8_t *)"a", 1};
     good.address = (struct wire_address){.ip = {[10] = 0xff, [11] = 0xff, [15] = 1}, .port = 1};
-    ck_assert(record_makes_sense(&good));
+    ck_assert(record_is_valid(&good));
     struct wire_member bad = good;
     bad.status = WIRE_MEMBER_STATUS_SUSPECT;
-    ck_assert(!record_makes_sense(&bad));
+    ck_assert(!record_is_valid(&bad));
     bad = good;
     bad.name.size_bytes = 0;
-    ck_assert(!record_makes_sense(&bad));
+    ck_assert(!record_is_valid(&bad));
     bad = good;
     bad.address.port = 0;
-    ck_assert(!record_makes_sense(&bad));
+    ck_assert(!record_is_valid(&bad));
     bad = good;
     bad.address.ip[15] = 0; /* ::ffff:0.0.0.0 */
-    ck_assert(!record_makes_sense(&bad));
+    ck_assert(!record_is_valid(&bad));
     bad = good;
     memset(bad.address.ip, 0, sizeof(bad.address.ip));
-    ck_assert(!record_makes_sense(&bad));
+    ck_assert(!record_is_valid(&bad));
     bad = good;
     bad.node = 0;
-    ck_assert(!record_makes_sense(&bad));
+    ck_assert(!record_is_valid(&bad));
 }
 END_TEST
 

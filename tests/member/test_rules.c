@@ -62,7 +62,7 @@ START_TEST(test_left_outranks_alive_of_the_same_age)
 END_TEST
 
 /* Others say that it is back after its good-bye: it is asked, and is alive when it answers. */
-START_TEST(test_who_left_is_back_when_it_answers)
+START_TEST(test_who_left_is_back_when_it_responses)
 {
     struct cluster *cluster = cluster_of_joined(3, 3);
     cluster_leave(cluster, 2);
@@ -83,7 +83,7 @@ START_TEST(test_who_left_is_back_when_it_answers)
 END_TEST
 
 /* 3.2: what no member can say of itself. */
-START_TEST(test_records_that_make_no_sense_are_refused)
+START_TEST(test_records_that_make_no_sense_are_rejected)
 {
     struct cluster *cluster = cluster_of_joined(2, 4);
     struct wire_member good = cluster_record(cluster, 1);
@@ -100,7 +100,7 @@ START_TEST(test_records_that_make_no_sense_are_refused)
             memset(bad.address.ip, 0, sizeof(bad.address.ip));
         else
             memset(&bad.address.ip[12], 0, 4);
-        ck_assert_int_eq(cluster_tell(cluster, 1, 0, &bad), MEMBER_REFUSED);
+        ck_assert_int_eq(cluster_tell(cluster, 1, 0, &bad), MEMBER_REJECTED);
     }
     struct wire_message object = {.type = WIRE_MESSAGE_WANT};
     ck_assert_int_eq(cluster_deliver(cluster, 1, 0, MEMBER_VIA_DATAGRAM, &object),
@@ -117,10 +117,10 @@ START_TEST(test_accusations_that_do_not_count)
                                 .generation = cluster->hosts[3].generation,
                                 .accuser = cluster->hosts[1].id,
                                 .status = WIRE_MEMBER_STATUS_ALIVE};
-    ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_REFUSED);
+    ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_REJECTED);
     value.status = WIRE_MEMBER_STATUS_SUSPECT;
     value.accuser = value.subject;
-    ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_REFUSED);
+    ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_REJECTED);
     value.accuser = cluster->hosts[0].id; /* in our own name */
     ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_STALE);
     value.accuser = 0x77; /* nobody */
@@ -144,7 +144,7 @@ END_TEST
 
 /* 3.4, 4.9: a larger generation of ourselves at another address that nobody answers from was our
  * own past: we go on above it. */
-START_TEST(test_a_twin_that_does_not_answer_was_our_past)
+START_TEST(test_a_twin_that_does_not_response_was_our_past)
 {
     struct cluster *cluster = cluster_of_joined(3, 6);
     struct wire_member past = cluster_record(cluster, 0);
@@ -321,10 +321,10 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, test_of_two_records_of_one_age_all_keep_the_same);
     tcase_add_test(tcase, test_left_outranks_alive_of_the_same_age);
-    tcase_add_test(tcase, test_who_left_is_back_when_it_answers);
-    tcase_add_test(tcase, test_records_that_make_no_sense_are_refused);
+    tcase_add_test(tcase, test_who_left_is_back_when_it_responses);
+    tcase_add_test(tcase, test_records_that_make_no_sense_are_rejected);
     tcase_add_test(tcase, test_accusations_that_do_not_count);
-    tcase_add_test(tcase, test_a_twin_that_does_not_answer_was_our_past);
+    tcase_add_test(tcase, test_a_twin_that_does_not_response_was_our_past);
     tcase_add_test(tcase, test_what_the_disk_holds);
     tcase_add_test(tcase, test_nothing_happens_before_the_start);
     tcase_add_test(tcase, test_new_seeds_are_tried_at_once);

@@ -42,8 +42,8 @@ static void begin_forgery(struct cluster *cluster, size_t observer, size_t subje
 }
 
 /* Refused from whomever it seems to come, by whatever way, without a trace. */
-static void assert_refused(struct cluster *cluster, size_t observer, size_t subject,
-                           const struct forgery *forgery)
+static void assert_rejected(struct cluster *cluster, size_t observer, size_t subject,
+                            const struct forgery *forgery)
 {
     struct wire_member before = *cluster_view(cluster, observer, subject).record;
     uint64_t generation = before.generation;
@@ -82,8 +82,8 @@ START_TEST(test_every_record_in_every_view_is_signed_by_its_subject)
 {
     struct cluster *cluster = cluster_of_signed(5, 1);
     struct wire_member record = cluster_record(cluster, 3);
-    struct wire_pair label = {.name = {(const uint8_t *)"disk", 4},
-                              .value = {(const uint8_t *)"fast", 4}};
+    struct wire_label label = {.name = {(const uint8_t *)"disk", 4},
+                               .value = {(const uint8_t *)"fast", 4}};
     assert_all_authentic(cluster);
     record.labels = &label;
     record.labels_count = 1;
@@ -111,21 +111,21 @@ START_TEST(test_records_of_others_cannot_be_forged)
     struct forgery forgery;
     begin_forgery(cluster, 2, 0, &forgery);
     struct wire_member *record = &forgery.message.as.member;
-    assert_refused(cluster, 2, 0, &forgery); /* the signature of an earlier incarnation */
+    assert_rejected(cluster, 2, 0, &forgery); /* the signature of an earlier incarnation */
     record->signature = (struct bytes){.data = NULL};
-    assert_refused(cluster, 2, 0, &forgery);
+    assert_rejected(cluster, 2, 0, &forgery);
     sign_as(cluster, LIAR, &forgery); /* the subject's public key, the liar's signature */
-    assert_refused(cluster, 2, 0, &forgery);
+    assert_rejected(cluster, 2, 0, &forgery);
     record->public_key = cluster_view(cluster, 2, LIAR).record->public_key;
     sign_as(cluster, LIAR, &forgery); /* a good signature of another node's key */
-    assert_refused(cluster, 2, 0, &forgery);
+    assert_rejected(cluster, 2, 0, &forgery);
     record->public_key = (struct bytes){.data = NULL};
     sign_as(cluster, LIAR, &forgery);
-    assert_refused(cluster, 2, 0, &forgery);
+    assert_rejected(cluster, 2, 0, &forgery);
     begin_forgery(cluster, 2, 0, &forgery);
     sign_as(cluster, 0, &forgery);
     forgery.signature[7] ^= 1;
-    assert_refused(cluster, 2, 0, &forgery);
+    assert_rejected(cluster, 2, 0, &forgery);
     forgery.signature[7] ^= 1;
     ck_assert_int_eq(cluster_deliver(cluster, LIAR, 2, MEMBER_VIA_DATAGRAM, &forgery.message),
                      MEMBER_OK);
@@ -156,7 +156,7 @@ START_TEST(test_no_field_of_a_record_can_be_changed_on_the_way)
         } else if (field == 7) {
             record->zone = taint.name;
         }
-        assert_refused(cluster, 2, 0, &forgery);
+        assert_rejected(cluster, 2, 0, &forgery);
     }
     cluster_free(cluster);
 }
@@ -171,15 +171,15 @@ START_TEST(test_huge_counters_in_our_name_do_not_move_us)
     begin_forgery(cluster, 0, 0, &forgery);
     forgery.message.as.member.incarnation = 4000000000u;
     sign_as(cluster, LIAR, &forgery);
-    assert_refused(cluster, 0, 0, &forgery);
-    assert_refused(cluster, 3, 0, &forgery);
+    assert_rejected(cluster, 0, 0, &forgery);
+    assert_rejected(cluster, 3, 0, &forgery);
     forgery.message.as.member.generation = UINT64_MAX - 1;
     sign_as(cluster, LIAR, &forgery);
-    assert_refused(cluster, 0, 0, &forgery);
-    assert_refused(cluster, 3, 0, &forgery);
+    assert_rejected(cluster, 0, 0, &forgery);
+    assert_rejected(cluster, 3, 0, &forgery);
     forgery.message.as.member.address.port = 9;
     sign_as(cluster, LIAR, &forgery);
-    assert_refused(cluster, 0, 0, &forgery);
+    assert_rejected(cluster, 0, 0, &forgery);
     cluster_run(cluster, 10000);
     ck_assert_str_eq(cluster->hosts[0].fatal, "");
     ck_assert(cluster_is_agreed(cluster));
@@ -253,7 +253,7 @@ START_TEST(test_a_member_that_accuses_everybody_kills_nobody)
                 .generation = record.generation,
                 .incarnation = record.incarnation,
                 .status = round % 2 == 0 ? WIRE_MEMBER_STATUS_SUSPECT : WIRE_MEMBER_STATUS_DEAD,
-                .refused = round % 3 == 0};
+                .connection_refused = round % 3 == 0};
             for (size_t accuser = 0; accuser < 8; accuser++) {
                 message.as.accuse.accuser = cluster->hosts[accuser].id;
                 for (size_t to = 0; to < 8; to++)
@@ -277,14 +277,15 @@ END_TEST
 /* ---- a twin */
 
 /* Whoever holds the cluster's key can seal a datagram under our id and a later boot. Only a record
- * that our own key signed shows that it is on another host. Fails without: twin_signed (self.c). */
+ * that our own key signed shows that it is on another host. Fails without: duplicate_signed
+ * (self.c). */
 START_TEST(test_only_a_signed_record_of_a_twin_stops_a_member)
 {
     struct cluster *cluster = cluster_of_signed(3, 7);
     struct host *host = &cluster->hosts[0];
     struct forgery forgery;
-    member_twin(host->table, cluster_instant(cluster), &cluster->hosts[LIAR].address,
-                &host->output);
+    member_duplicate_seen(host->table, cluster_instant(cluster), &cluster->hosts[LIAR].address,
+                          &host->output);
     cluster_run(cluster, 5000);
     ck_assert_str_eq(host->fatal, "");
     begin_forgery(cluster, 0, 0, &forgery);
@@ -293,15 +294,15 @@ START_TEST(test_only_a_signed_record_of_a_twin_stops_a_member)
     sign_as(cluster, LIAR, &forgery);
     ck_assert_int_eq(cluster_deliver(cluster, LIAR, 0, MEMBER_VIA_DATAGRAM, &forgery.message),
                      MEMBER_FORGED);
-    member_twin(host->table, cluster_instant(cluster), &cluster->hosts[LIAR].address,
-                &host->output);
+    member_duplicate_seen(host->table, cluster_instant(cluster), &cluster->hosts[LIAR].address,
+                          &host->output);
     cluster_run(cluster, 5000);
     ck_assert_str_eq(host->fatal, "");
     sign_as(cluster, 0, &forgery);
     ck_assert_int_eq(cluster_deliver(cluster, 2, 0, MEMBER_VIA_DATAGRAM, &forgery.message),
                      MEMBER_OK);
-    member_twin(host->table, cluster_instant(cluster), &cluster->hosts[LIAR].address,
-                &host->output);
+    member_duplicate_seen(host->table, cluster_instant(cluster), &cluster->hosts[LIAR].address,
+                          &host->output);
     cluster_run(cluster, 1000);
     ck_assert_ptr_nonnull(strstr(host->fatal, "its own data directory"));
     cluster_free(cluster);
@@ -312,7 +313,7 @@ END_TEST
 
 /* Whoever is asked to ping the subject says at once that it answered, with its signature of a
  * question that was asked before. */
-static bool answer_for_it(struct cluster *cluster, size_t from, size_t to, struct bytes payload)
+static bool response_for_it(struct cluster *cluster, size_t from, size_t to, struct bytes payload)
 {
     static const uint8_t other_question[] = "answer";
     struct wire_arena arena;
@@ -344,10 +345,10 @@ static bool answer_for_it(struct cluster *cluster, size_t from, size_t to, struc
 }
 
 /* Fails without: is_proven in take_relayed (receive.c). */
-START_TEST(test_nobody_answers_for_the_dead)
+START_TEST(test_nobody_responses_for_the_dead)
 {
     struct cluster *cluster = cluster_of_signed(5, 6);
-    cluster->on_datagram = answer_for_it;
+    cluster->on_datagram = response_for_it;
     cluster_kill_host(cluster, SUBJECT);
     uint64_t took_ms = cluster_wait_status_everywhere(cluster, SUBJECT, MEMBER_DEAD, 10000);
     ck_assert_uint_ne(took_ms, NEVER_MS);
@@ -355,7 +356,7 @@ START_TEST(test_nobody_answers_for_the_dead)
 }
 END_TEST
 
-/* Fails without: prove_answer (receive.c). */
+/* Fails without: sign_ack (receive.c). */
 START_TEST(test_relays_prove_that_it_answered)
 {
     struct cluster *cluster = cluster_of_signed(5, 7);
@@ -383,7 +384,7 @@ int main(void)
     tcase_add_test(tcase, test_a_record_is_verified_once_however_often_it_comes);
     tcase_add_test(tcase, test_a_member_that_accuses_everybody_kills_nobody);
     tcase_add_test(tcase, test_only_a_signed_record_of_a_twin_stops_a_member);
-    tcase_add_test(tcase, test_nobody_answers_for_the_dead);
+    tcase_add_test(tcase, test_nobody_responses_for_the_dead);
     tcase_add_test(tcase, test_relays_prove_that_it_answered);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

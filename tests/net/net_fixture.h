@@ -208,7 +208,7 @@ static inline void node_open(struct node *node, uint8_t cluster, const struct ne
         .on_stream_failed = node_on_stream_failed,
         .on_watch_lost = node_on_watch_lost,
         .on_tunnel = node_on_tunnel,
-        .on_twin = node_on_twin,
+        .on_duplicate_identity = node_on_twin,
     };
     ck_assert_int_eq(seal_init(&fixture_error), 0);
     if (node->identity.id == 0)

@@ -53,7 +53,7 @@ static inline void rogue_open(struct rogue *rogue, const struct address *to,
 {
     struct seal_handshake handshake;
     uint8_t wire[SEAL_HANDSHAKE_OUT_BYTES_MAX];
-    uint8_t answer[SEAL_HANDSHAKE_ANSWER_BYTES];
+    uint8_t response[SEAL_HANDSHAKE_RESPONSE_BYTES];
     size_t used_bytes = 0;
     size_t out_bytes = 0;
     rogue->fd = raw_connect(to);
@@ -66,8 +66,8 @@ static inline void rogue_open(struct rogue *rogue, const struct address *to,
                                            .is_client = is_client};
     seal_handshake_init_initiator(&handshake, &config, (const uint8_t[32]){0x70}, wire);
     ck_assert(rogue_write(rogue, wire, SEAL_HANDSHAKE_HELLO_BYTES));
-    ck_assert(rogue_read(rogue, answer, sizeof(answer)));
-    struct bytes in = {answer, sizeof(answer)};
+    ck_assert(rogue_read(rogue, response, sizeof(response)));
+    struct bytes in = {response, sizeof(response)};
     ck_assert_int_eq(seal_handshake_feed(&handshake, in, &used_bytes, wire, &out_bytes), SEAL_OK);
     ck_assert(rogue_write(rogue, wire, out_bytes));
     seal_handshake_stream(&handshake, &rogue->stream);

@@ -71,27 +71,27 @@ START_TEST(strangers_are_counted_and_ignored)
     const struct net_stats *stats = stats_of(&bob);
 
     send_text(&carol, bob.identity.id, &bob.address, "other cluster");
-    run_until(stats->datagrams_refused[SEAL_FORGED] == 1);
+    run_until(stats->datagrams_rejected[SEAL_FORGED] == 1);
     send_text(&alice, carol.identity.id, &bob.address, "for another");
-    run_until(stats->datagrams_refused[SEAL_FORGED] == 2);
+    run_until(stats->datagrams_rejected[SEAL_FORGED] == 2);
     raw_send(raw, &bob.address, "short", 5);
-    run_until(stats->datagrams_refused[SEAL_TOO_SHORT] == 1);
+    run_until(stats->datagrams_rejected[SEAL_TOO_SHORT] == 1);
     raw_send(raw, &bob.address, "", 0);
-    run_until(stats->datagrams_refused[SEAL_TOO_SHORT] == 2);
+    run_until(stats->datagrams_rejected[SEAL_TOO_SHORT] == 2);
     uint8_t large[4000] = {SEAL_DATAGRAM_VERSION};
     raw_send(raw, &bob.address, large, sizeof(large));
-    run_until(stats->datagrams_refused[SEAL_TOO_LONG] == 1);
-    uint64_t refused_count = 0;
+    run_until(stats->datagrams_rejected[SEAL_TOO_LONG] == 1);
+    uint64_t rejected_count = 0;
     for (size_t i = 1; i <= 100; i++) {
         uint8_t noise[200];
         seal_random_bytes(noise, sizeof(noise));
         raw_send(raw, &bob.address, noise, i * 2);
     }
-    while (refused_count < 105) {
+    while (rejected_count < 105) {
         (void)uv_run(&fixture_loop, UV_RUN_ONCE);
-        refused_count = 0;
+        rejected_count = 0;
         for (int verdict = 0; verdict < SEAL_VERDICTS_COUNT; verdict++)
-            refused_count += stats->datagrams_refused[verdict];
+            rejected_count += stats->datagrams_rejected[verdict];
     }
     ck_assert_uint_eq(bob.datagrams_count, 0);
     ck_assert_uint_eq(stats_of(&bob)->senders_count, 0);
@@ -113,18 +113,18 @@ START_TEST(captured_packets_do_no_harm)
     ck_assert_int_gt(size_bytes, 0);
 
     raw_send(middle, &alice.address, packet, (size_t)size_bytes);
-    run_until(stats_of(&alice)->datagrams_refused[SEAL_OWN_PACKET] == 1);
+    run_until(stats_of(&alice)->datagrams_rejected[SEAL_OWN_PACKET] == 1);
     raw_send(middle, &bob.address, packet, (size_t)size_bytes - 1);
-    run_until(stats_of(&bob)->datagrams_refused[SEAL_FORGED] == 1);
+    run_until(stats_of(&bob)->datagrams_rejected[SEAL_FORGED] == 1);
     packet[size_bytes - 1] ^= 1;
     raw_send(middle, &bob.address, packet, (size_t)size_bytes);
-    run_until(stats_of(&bob)->datagrams_refused[SEAL_FORGED] == 2);
+    run_until(stats_of(&bob)->datagrams_rejected[SEAL_FORGED] == 2);
     packet[size_bytes - 1] ^= 1;
     raw_send(middle, &bob.address, packet, (size_t)size_bytes);
     run_until(bob.datagrams_count == 1);
     for (unsigned i = 1; i <= 3; i++) {
         raw_send(middle, &bob.address, packet, (size_t)size_bytes);
-        run_until(stats_of(&bob)->datagrams_refused[SEAL_REPLAYED] == i);
+        run_until(stats_of(&bob)->datagrams_rejected[SEAL_REPLAYED] == i);
     }
 
     node_close(&alice);
@@ -132,7 +132,7 @@ START_TEST(captured_packets_do_no_harm)
     send_text(&alice, bob.identity.id, &bob.address, "reborn");
     run_until(bob.datagrams_count == 2);
     raw_send(middle, &bob.address, packet, (size_t)size_bytes);
-    run_until(stats_of(&bob)->datagrams_refused[SEAL_STALE_BOOT] == 1);
+    run_until(stats_of(&bob)->datagrams_rejected[SEAL_STALE_BOOT] == 1);
     ck_assert_uint_eq(bob.datagrams_count, 2);
     ck_assert_uint_eq(alice.datagrams_count, 0);
     (void)close(middle);
@@ -140,7 +140,7 @@ START_TEST(captured_packets_do_no_harm)
 }
 END_TEST
 
-START_TEST(a_second_machine_with_our_key_is_noticed)
+START_TEST(a_second_node_with_our_key_is_noticed)
 {
     struct node twin = {.net = NULL};
     node_open(&alice, 1, NULL);
@@ -149,14 +149,14 @@ START_TEST(a_second_machine_with_our_key_is_noticed)
     send_text(&twin, 0, &alice.address, "join");
     run_until(alice.twins_count == 1);
     send_text(&alice, 0, &twin.address, "join");
-    run_until(stats_of(&twin)->datagrams_refused[SEAL_STALE_BOOT] == 1);
+    run_until(stats_of(&twin)->datagrams_rejected[SEAL_STALE_BOOT] == 1);
     ck_assert_uint_eq(twin.twins_count, 0);
     node_close(&twin);
     node_close(&alice);
 }
 END_TEST
 
-START_TEST(a_refused_datagram_is_told_and_disturbs_no_other)
+START_TEST(a_rejected_datagram_is_told_and_disturbs_no_other)
 {
     open_both();
     struct address nobody;
@@ -240,7 +240,7 @@ START_TEST(who_is_introduced_can_be_answered)
     node_close(&bob);
     node_open(&bob, 1, NULL);
     send_text(&alice, bob.identity.id, &bob.address, "are you there?");
-    run_until(stats_of(&bob)->datagrams_refused[SEAL_UNKNOWN_SENDER] == 1);
+    run_until(stats_of(&bob)->datagrams_rejected[SEAL_UNKNOWN_SENDER] == 1);
     bob.knows_nobody = false;
     send_text(&alice, bob.identity.id, &bob.address, "are you there?");
     run_until(bob.datagrams_count == 3);
@@ -257,7 +257,7 @@ START_TEST(a_rotated_key_takes_effect_at_once)
     ck_assert_int_eq(seal_cluster_use_key(&with_second, 2, &fixture_error), 0);
     net_set_cluster(alice.net, &with_second);
     send_text(&alice, bob.identity.id, &bob.address, "too early");
-    run_until(stats_of(&bob)->datagrams_refused[SEAL_UNKNOWN_KEY] == 1);
+    run_until(stats_of(&bob)->datagrams_rejected[SEAL_UNKNOWN_KEY] == 1);
     net_set_cluster(bob.net, &with_second);
     send_text(&alice, bob.identity.id, &bob.address, "now");
     run_until(bob.datagrams_count == 1);
@@ -291,8 +291,8 @@ int main(void)
     tcase_add_test(cases, bursts_arrive);
     tcase_add_test(cases, strangers_are_counted_and_ignored);
     tcase_add_test(cases, captured_packets_do_no_harm);
-    tcase_add_test(cases, a_second_machine_with_our_key_is_noticed);
-    tcase_add_test(cases, a_refused_datagram_is_told_and_disturbs_no_other);
+    tcase_add_test(cases, a_second_node_with_our_key_is_noticed);
+    tcase_add_test(cases, a_rejected_datagram_is_told_and_disturbs_no_other);
     tcase_add_test(cases, an_address_that_cannot_be_reached_is_told_at_once);
     tcase_add_test(cases, one_dual_stack_socket_serves_both_families);
     tcase_add_test(cases, who_is_introduced_can_be_answered);

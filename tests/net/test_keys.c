@@ -116,8 +116,8 @@ static void open_guest(struct node *guest, struct node *member, int64_t good_for
         seal_random_identity(&guest->identity);
     seal_token_format(&member->cluster, (uint64_t)(time(NULL) + good_for_s), text);
     ck_assert_int_eq(seal_token_parse(text, &guest->cluster, &fixture_error), 0);
-    ck_assert_int_eq(net_open_guest(&fixture_loop, &guest->cluster, &guest->identity, &callbacks,
-                                    &guest->net, &fixture_error),
+    ck_assert_int_eq(net_open_joiner(&fixture_loop, &guest->cluster, &guest->identity, &callbacks,
+                                     &guest->net, &fixture_error),
                      0);
 }
 
@@ -142,9 +142,10 @@ START_TEST(test_a_guest_gets_in_while_its_token_is_good)
     open_guest(&guest, &bob, -1);
     ask(&guest, &bob);
     run_until(guest.failures_count == 1);
-    ck_assert_uint_eq(stats_of(&bob)->streams_refused[SEAL_EXPIRED], 1);
+    ck_assert_uint_eq(stats_of(&bob)->streams_rejected[SEAL_EXPIRED], 1);
     ck_assert_int_eq(guest.failed_error.code, ERROR_DENIED);
-    ck_assert_ptr_nonnull(strstr(guest.failed_error.message, "run `shoal token` on a cluster node"));
+    ck_assert_ptr_nonnull(
+        strstr(guest.failed_error.message, "run `shoal token` on a cluster node"));
     ck_assert_uint_eq(bob.messages_count, 1);
     node_close(&guest);
     node_close(&bob);
@@ -154,17 +155,17 @@ END_TEST
 /* ---- banned nodes */
 
 /* Fails without: the calls of admits in udp.c and connection_read.c. */
-START_TEST(test_what_a_banned_node_sends_is_refused_and_counted)
+START_TEST(test_what_a_banned_node_sends_is_rejected_and_counted)
 {
     node_open(&alice, 1, NULL);
     node_open(&bob, 1, NULL);
     bob.not_admitted = alice.identity.id;
     send_datagram(&alice, &bob, "let me in");
-    run_until(stats_of(&bob)->datagrams_refused[SEAL_BANNED] == 1);
+    run_until(stats_of(&bob)->datagrams_rejected[SEAL_BANNED] == 1);
     send_text(&alice, &bob, "let me in");
-    run_until(stats_of(&bob)->streams_refused[SEAL_BANNED] == 1 && alice.failures_count == 1);
+    run_until(stats_of(&bob)->streams_rejected[SEAL_BANNED] == 1 && alice.failures_count == 1);
     send_text(&bob, &alice, "nor do we talk to it");
-    run_until(stats_of(&bob)->streams_refused[SEAL_BANNED] == 2);
+    run_until(stats_of(&bob)->streams_rejected[SEAL_BANNED] == 2);
     ck_assert_uint_eq(bob.datagrams_count + bob.messages_count + alice.messages_count, 0);
     node_close(&alice);
     node_close(&bob);
@@ -224,18 +225,18 @@ static void record(struct capture *capture, const char *text, uint64_t to_id)
     capture->count++;
 }
 
-static uint64_t refused(struct node *node, enum seal_verdict verdict)
+static uint64_t rejected(struct node *node, enum seal_verdict verdict)
 {
-    return stats_of(node)->datagrams_refused[verdict];
+    return stats_of(node)->datagrams_rejected[verdict];
 }
 
 static void play_all(struct capture *capture, struct node *to, enum seal_verdict verdict,
                      size_t cut_bytes)
 {
-    uint64_t before = refused(to, verdict);
+    uint64_t before = rejected(to, verdict);
     for (size_t i = 0; i < capture->count; i++)
         play(capture, i, capture->sizes[i] - cut_bytes, to);
-    run_until(refused(to, verdict) == before + capture->count);
+    run_until(rejected(to, verdict) == before + capture->count);
 }
 
 /* anchors.md: replay of every captured packet. To bob, who has seen them; to carol, to whom they
@@ -322,7 +323,7 @@ int main(void)
     tcase_add_test(cases, test_the_key_of_a_packet_is_told_and_an_unknown_one_too);
     tcase_add_test(cases, test_a_removed_key_ends_the_streams_that_it_opened);
     tcase_add_test(cases, test_a_guest_gets_in_while_its_token_is_good);
-    tcase_add_test(cases, test_what_a_banned_node_sends_is_refused_and_counted);
+    tcase_add_test(cases, test_what_a_banned_node_sends_is_rejected_and_counted);
     tcase_add_test(cases, test_a_session_played_again_changes_nothing);
     tcase_add_test(cases, test_a_packet_to_anyone_is_taken_once_by_each);
     return fixture_run(cases, "net-keys");

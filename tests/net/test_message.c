@@ -105,7 +105,7 @@ START_TEST(failures_are_told_once_with_their_reason)
     send_text(&alice, carol.identity.id, &carol.address, "another cluster");
     run_until(alice.failures_count == 2);
     ck_assert_int_eq(alice.failed_error.code, ERROR_DENIED);
-    ck_assert_uint_eq(stats_of(&carol)->streams_refused[SEAL_FORGED], 1);
+    ck_assert_uint_eq(stats_of(&carol)->streams_rejected[SEAL_FORGED], 1);
     ck_assert_uint_eq(carol.messages_count, 0);
 
     send_text(&alice, 12345, &bob.address, "for somebody else");
@@ -274,7 +274,7 @@ START_TEST(a_subnet_is_shut_out)
     ck_assert_int_eq(address_parse("127.0.9.0", 0, &subnet, &fixture_error), 0);
     ck_assert_int_eq(address_parse("127.0.10.1", 0, &outside, &fixture_error), 0);
     open_both(NULL);
-    ck_assert_int_eq(net_shut_out(bob.net, &subnet, 24, &fixture_error), 0);
+    ck_assert_int_eq(net_block_subnet(bob.net, &subnet, 24, &fixture_error), 0);
     ck_assert_int_eq(bind(stream, (struct sockaddr *)&name, sizeof(name)), 0);
     ck_assert_int_eq(bind(datagram, (struct sockaddr *)&name, sizeof(name)), 0);
     struct sockaddr_in to = raw_name(&bob.address);
@@ -305,11 +305,11 @@ START_TEST(noise_on_the_stream_port_is_counted_and_closed)
     };
     open_both(NULL);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        uint64_t before = stats_of(&bob)->streams_refused[cases[i].verdict];
+        uint64_t before = stats_of(&bob)->streams_rejected[cases[i].verdict];
         int fd = raw_connect(&bob.address);
         ck_assert_int_eq(write(fd, cases[i].bytes, cases[i].size_bytes),
                          (ssize_t)cases[i].size_bytes);
-        run_until(stats_of(&bob)->streams_refused[cases[i].verdict] == before + 1);
+        run_until(stats_of(&bob)->streams_rejected[cases[i].verdict] == before + 1);
         char reply = 0;
         ck_assert_int_le(read(fd, &reply, 1), 0); /* not one byte of answer */
         (void)close(fd);
@@ -318,7 +318,7 @@ START_TEST(noise_on_the_stream_port_is_counted_and_closed)
 }
 END_TEST
 
-START_TEST(too_many_connections_are_refused_on_both_sides)
+START_TEST(too_many_connections_are_rejected_on_both_sides)
 {
     struct node crowd[4] = {{.net = NULL}};
     struct net_config small = {.connections_max = 2};
@@ -344,14 +344,14 @@ END_TEST
 
 /* A command holds the token and no node: it may open tunnels, and its messages are not taken for a
  * brain's. */
-START_TEST(a_client_cannot_speak_as_a_brain)
+START_TEST(a_client_cannot_speak_as_a_core)
 {
     struct node client = {.net = NULL};
     node_open(&bob, 1, NULL);
     struct seal_cluster cluster = fixture_cluster(1);
     ck_assert_int_eq(net_open_client(&fixture_loop, &cluster, &client.net, &fixture_error), 0);
     send_text(&client, bob.identity.id, &bob.address, "I am a node");
-    run_until(stats_of(&bob)->streams_refused[SEAL_BAD_FLAGS] == 1);
+    run_until(stats_of(&bob)->streams_rejected[SEAL_BAD_FLAGS] == 1);
     ck_assert_uint_eq(bob.messages_count, 0);
     node_close(&client);
     node_close(&bob);
@@ -368,12 +368,12 @@ START_TEST(a_member_who_breaks_the_rules_is_cut_off)
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_END, 100));
     run_until(bob.messages_count == 1); /* it is a member */
     ck_assert(rogue_write(&rogue, (const uint8_t *)"\0\1 noise instead of a frame", 27));
-    run_until(stats->streams_refused[SEAL_FORGED] == 1);
+    run_until(stats->streams_rejected[SEAL_FORGED] == 1);
     rogue_sees_the_end(&rogue);
 
     rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP, false);
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_FIN, 5));
-    run_until(stats->streams_refused[SEAL_BAD_FLAGS] == 1);
+    run_until(stats->streams_rejected[SEAL_BAD_FLAGS] == 1);
     rogue_sees_the_end(&rogue);
 
     /* A message without end: cut off at the limit, and the memory is given back. */
@@ -382,7 +382,7 @@ START_TEST(a_member_who_breaks_the_rules_is_cut_off)
     while (sent_bytes < 4 * NET_MESSAGE_BYTES_MAX &&
            rogue_chunk(&rogue, SEAL_CHUNK_PART, SEAL_CHUNK_PLAIN_BYTES_MAX))
         sent_bytes += SEAL_CHUNK_PLAIN_BYTES_MAX;
-    run_until(stats->streams_refused[SEAL_TOO_LONG] == 1);
+    run_until(stats->streams_rejected[SEAL_TOO_LONG] == 1);
     rogue_sees_the_end(&rogue);
 
     /* Vanishes in the middle of a message: it is never delivered. */
@@ -413,8 +413,8 @@ int main(void)
     tcase_add_test(cases, half_hellos_neither_stay_nor_keep_others_out);
     tcase_add_test(cases, a_subnet_is_shut_out);
     tcase_add_test(cases, noise_on_the_stream_port_is_counted_and_closed);
-    tcase_add_test(cases, too_many_connections_are_refused_on_both_sides);
-    tcase_add_test(cases, a_client_cannot_speak_as_a_brain);
+    tcase_add_test(cases, too_many_connections_are_rejected_on_both_sides);
+    tcase_add_test(cases, a_client_cannot_speak_as_a_core);
     tcase_add_test(cases, a_member_who_breaks_the_rules_is_cut_off);
     return fixture_run(cases, "net-message");
 }

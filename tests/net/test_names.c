@@ -8,7 +8,7 @@
 #include "net/resolve.h"
 #include "net_fixture.h"
 
-#define NO_ANSWER 0xff
+#define NO_RESPONSE 0xff
 
 static uv_udp_t server;
 static uint8_t server_rcode;
@@ -57,7 +57,7 @@ static void on_question(uv_udp_t *udp, ssize_t size_bytes, const uv_buf_t *buffe
     if (size_bytes < 17 || from == NULL)
         return;
     questions_count++;
-    if (server_rcode == NO_ANSWER)
+    if (server_rcode == NO_RESPONSE)
         return;
     uint8_t reply[600];
     size_t reply_bytes = (size_t)size_bytes;
@@ -95,8 +95,8 @@ static size_t found_count;
 static struct address found[NET_RESOLVE_ADDRESSES_MAX];
 static struct error found_error;
 
-static void on_answer(void *context, const struct address *addresses, size_t addresses_count,
-                      const struct error *error)
+static void on_response(void *context, const struct address *addresses, size_t addresses_count,
+                        const struct error *error)
 {
     (void)context;
     calls_count++;
@@ -109,7 +109,7 @@ static void on_answer(void *context, const struct address *addresses, size_t add
 static void ask(const char *text)
 {
     calls_count = 0;
-    (void)net_resolve(&fixture_loop, text, 7600, on_answer, NULL);
+    (void)net_resolve(&fixture_loop, text, 7600, on_response, NULL);
     run_until(calls_count == 1);
 }
 
@@ -147,13 +147,14 @@ START_TEST(a_name_server_that_is_not_there_or_silent)
     ask("any.example");
     ck_assert_int_ne(found_error.code, ERROR_NONE);
     ck_assert_ptr_nonnull(strstr(found_error.message, "any.example"));
-    open_server(NO_ANSWER);
+    open_server(NO_RESPONSE);
     ask("any.example");
     ck_assert_int_eq(found_error.code, ERROR_TIMEOUT);
     ck_assert_uint_gt(questions_count, 1);
     /* In the middle of asking. */
     unsigned before_count = questions_count;
-    struct net_resolve *resolve = net_resolve(&fixture_loop, "any.example", 7600, on_answer, NULL);
+    struct net_resolve *resolve =
+        net_resolve(&fixture_loop, "any.example", 7600, on_response, NULL);
     run_until(questions_count > before_count);
     net_resolve_cancel(resolve);
     uv_close((uv_handle_t *)&server, NULL);

@@ -70,7 +70,7 @@ START_TEST(a_written_key_file_is_read_again_and_replaced)
 }
 END_TEST
 
-START_TEST(a_file_that_others_can_read_is_refused_with_the_remedy)
+START_TEST(a_file_that_others_can_read_is_rejected_with_the_remedy)
 {
     static const mode_t modes[] = {0640, 0604, 0660, 0644, 0601};
     struct seal_cluster again;
@@ -113,7 +113,7 @@ int main(void)
     tcase_add_checked_fixture(cases, setup, teardown);
     tcase_add_test(cases, a_token_is_read_from_its_file);
     tcase_add_test(cases, a_written_key_file_is_read_again_and_replaced);
-    tcase_add_test(cases, a_file_that_others_can_read_is_refused_with_the_remedy);
+    tcase_add_test(cases, a_file_that_others_can_read_is_rejected_with_the_remedy);
     tcase_add_test(cases, other_files_are_explained);
     return fixture_run(cases, "net-token-file");
 }

@@ -91,10 +91,10 @@ START_TEST(nothing_may_come_on_it_and_a_command_has_none)
     rogue_open(&rogue, &bob.address, SEAL_PURPOSE_WATCH, false);
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_END, 10));
     rogue_sees_the_end(&rogue);
-    ck_assert_uint_eq(stats_of(&bob)->streams_refused[SEAL_BAD_FLAGS], 1);
+    ck_assert_uint_eq(stats_of(&bob)->streams_rejected[SEAL_BAD_FLAGS], 1);
     rogue_open(&client, &bob.address, SEAL_PURPOSE_WATCH, true);
     rogue_sees_the_end(&client);
-    ck_assert_uint_eq(stats_of(&bob)->streams_refused[SEAL_BAD_FLAGS], 2);
+    ck_assert_uint_eq(stats_of(&bob)->streams_rejected[SEAL_BAD_FLAGS], 2);
     ck_assert_uint_eq(bob.messages_count, 0);
     node_close(&bob);
 }

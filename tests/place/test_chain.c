@@ -113,7 +113,7 @@ START_TEST(chains_are_those_of_the_protocol)
         for (uint64_t i = 0; i < 5; i++) /* given in any order */
             chain[(i * 3) % 5] =
                 (struct place_candidate){.node = 0x1111 * (i + 1), .weight = 1000 * (i + 1)};
-        place_chain(uid, ordinal, chain, 5);
+        place_sort_preference_list(uid, ordinal, chain, 5);
         for (size_t i = 0; i < 5; i++)
             ck_assert_uint_eq(chain[i].node, expected[ordinal][i]);
     }
@@ -126,7 +126,7 @@ START_TEST(ties_go_to_the_smaller_id)
     struct place_candidate chain[64];
     for (size_t i = 0; i < 64; i++)
         chain[i] = (struct place_candidate){.node = 1000 - i, .weight = 1};
-    place_chain(uid, 3, chain, 64);
+    place_sort_preference_list(uid, 3, chain, 64);
     size_t ties_count = 0;
     for (size_t i = 1; i < 64; i++) {
         ck_assert_uint_ge(chain[i - 1].score, chain[i].score);
@@ -142,8 +142,8 @@ END_TEST
 START_TEST(short_chains)
 {
     struct place_candidate one = {.node = 7, .weight = 1000};
-    place_chain(uid, 0, NULL, 0);
-    place_chain(uid, 0, &one, 1);
+    place_sort_preference_list(uid, 0, NULL, 0);
+    place_sort_preference_list(uid, 0, &one, 1);
     ck_assert_uint_eq(one.score, place_score(uid, 0, 7, 1000));
 }
 END_TEST
@@ -192,7 +192,7 @@ START_TEST(leadership_is_proportional_to_weight)
         uint8_t workload[16];
         uint32_t ordinal = 0;
         slot_of(slot, workload, &ordinal);
-        place_chain(workload, ordinal, chain, fill(chain, NODES));
+        place_sort_preference_list(workload, ordinal, chain, fill(chain, NODES));
         for (size_t i = 0; i < NODES; i++)
             led[i] += chain[0].node == node_of(i);
     }
@@ -217,9 +217,9 @@ START_TEST(a_node_that_leaves_changes_nothing_else)
         uint32_t ordinal = 0;
         size_t leaver = slot % NODES;
         slot_of(slot, workload, &ordinal);
-        place_chain(workload, ordinal, all, fill(all, NODES));
+        place_sort_preference_list(workload, ordinal, all, fill(all, NODES));
         size_t rest_count = fill(rest, leaver);
-        place_chain(workload, ordinal, rest, rest_count);
+        place_sort_preference_list(workload, ordinal, rest, rest_count);
         for (size_t i = 0, j = 0; i < NODES; i++)
             if (all[i].node != node_of(leaver))
                 ck_assert_uint_eq(all[i].node, rest[j++].node);
@@ -242,8 +242,8 @@ START_TEST(more_weight_only_attracts)
         size_t count = fill(before, NODES);
         memcpy(after, before, sizeof(after));
         after[grown].weight *= 2;
-        place_chain(workload, ordinal, before, count);
-        place_chain(workload, ordinal, after, count);
+        place_sort_preference_list(workload, ordinal, before, count);
+        place_sort_preference_list(workload, ordinal, after, count);
         ck_assert(after[0].node == before[0].node || after[0].node == node_of(grown));
     }
 }

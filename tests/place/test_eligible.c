@@ -10,7 +10,7 @@
         (const uint8_t *)(text), sizeof(text) - 1                                                  \
     }
 
-static struct wire_pair labels[] = {
+static struct wire_label labels[] = {
     {.name = BYTES("disk"), .value = BYTES("ssd")},
     {.name = BYTES("zone"), .value = BYTES("a")},
     {.name = BYTES("empty"), .value = BYTES("")},
@@ -34,17 +34,17 @@ static struct wire_device_count devices[] = {{.name = BYTES("example.com/fpga"),
 
 #define PAIRS(...)                                                                                 \
     {                                                                                              \
-        .items = (const struct spec_pair[]){__VA_ARGS__},                                          \
-        .count = sizeof((const struct spec_pair[]){__VA_ARGS__}) / sizeof(struct spec_pair)        \
+        .items = (const struct model_pair[]){__VA_ARGS__},                                         \
+        .count = sizeof((const struct model_pair[]){__VA_ARGS__}) / sizeof(struct model_pair)      \
     }
 #define TOLERATIONS(...)                                                                           \
-    .tolerations = (const struct spec_toleration[]){__VA_ARGS__},                                  \
+    .tolerations = (const struct model_toleration[]){__VA_ARGS__},                                 \
     .tolerations_count =                                                                           \
-        sizeof((const struct spec_toleration[]){__VA_ARGS__}) / sizeof(struct spec_toleration)
+        sizeof((const struct model_toleration[]){__VA_ARGS__}) / sizeof(struct model_toleration)
 #define EXTENDED(...)                                                                              \
-    .requests = {.extended = (const struct spec_resource[]){__VA_ARGS__},                          \
-                 .extended_count = sizeof((const struct spec_resource[]){__VA_ARGS__}) /           \
-                                   sizeof(struct spec_resource)}
+    .requests = {.extended = (const struct model_resource[]){__VA_ARGS__},                         \
+                 .extended_count = sizeof((const struct model_resource[]){__VA_ARGS__}) /          \
+                                   sizeof(struct model_resource)}
 #define EXISTS(k)                                                                                  \
     {                                                                                              \
         .key = (k), .value = "", .exists = true                                                    \
@@ -64,7 +64,7 @@ struct node {
 /* The node: 4 cores, 1,000 bytes of memory, 2,000 of disk, 10 pods, one fpga, two gpus. */
 static const struct {
     const char *name;
-    struct spec_workload workload;
+    struct model_workload workload;
     struct node node;
     enum place_verdict verdict;
     bool avoided;
@@ -158,14 +158,14 @@ static const struct {
     {"NoSchedule, another effect tolerated",
      {.node_name = "",
       TOLERATIONS(
-          {.key = "dedicated", .value = "", .exists = true, .effect = SPEC_TAINT_NO_EXECUTE})},
+          {.key = "dedicated", .value = "", .exists = true, .effect = MODEL_TAINT_NO_EXECUTE})},
      {"n1", false, hard, 1},
      PLACE_TAINT,
      false},
     {"NoExecute, that effect tolerated",
      {.node_name = "",
       TOLERATIONS(
-          {.key = "dedicated", .value = "", .exists = true, .effect = SPEC_TAINT_NO_EXECUTE})},
+          {.key = "dedicated", .value = "", .exists = true, .effect = MODEL_TAINT_NO_EXECUTE})},
      {"n1", false, executing, 1},
      PLACE_ELIGIBLE,
      false},
@@ -254,34 +254,34 @@ END_TEST
 
 /* One requirement of nodeAffinity each. */
 static const struct {
-    struct spec_node_requirement requirement;
+    struct model_node_requirement requirement;
     bool holds;
 } requirements[] = {
 #define VALUES(...)                                                                                \
     (const char *const[]){__VA_ARGS__}, sizeof((const char *const[]){__VA_ARGS__}) / sizeof(char *)
-    {{"disk", SPEC_NODE_IN, VALUES("hdd", "ssd"), 0}, true},
-    {{"disk", SPEC_NODE_IN, VALUES("hdd"), 0}, false},
-    {{"none", SPEC_NODE_IN, VALUES(""), 0}, false},
-    {{"disk", SPEC_NODE_NOT_IN, VALUES("ssd"), 0}, false},
-    {{"none", SPEC_NODE_NOT_IN, VALUES("ssd"), 0}, true},
-    {{"empty", SPEC_NODE_EXISTS, NULL, 0, 0}, true},
-    {{"none", SPEC_NODE_EXISTS, NULL, 0, 0}, false},
-    {{"none", SPEC_NODE_DOES_NOT_EXIST, NULL, 0, 0}, true},
-    {{"cores", SPEC_NODE_GREATER, VALUES("7"), 7}, true},
-    {{"cores", SPEC_NODE_GREATER, VALUES("8"), 8}, false},
-    {{"cores", SPEC_NODE_LESS, VALUES("10"), 10}, true},
-    {{"disk", SPEC_NODE_LESS, VALUES("10"), 10}, false},
-    {{"none", SPEC_NODE_LESS, VALUES("10"), 10}, false},
+    {{"disk", MODEL_NODE_IN, VALUES("hdd", "ssd"), 0}, true},
+    {{"disk", MODEL_NODE_IN, VALUES("hdd"), 0}, false},
+    {{"none", MODEL_NODE_IN, VALUES(""), 0}, false},
+    {{"disk", MODEL_NODE_NOT_IN, VALUES("ssd"), 0}, false},
+    {{"none", MODEL_NODE_NOT_IN, VALUES("ssd"), 0}, true},
+    {{"empty", MODEL_NODE_EXISTS, NULL, 0, 0}, true},
+    {{"none", MODEL_NODE_EXISTS, NULL, 0, 0}, false},
+    {{"none", MODEL_NODE_DOES_NOT_EXIST, NULL, 0, 0}, true},
+    {{"cores", MODEL_NODE_GREATER, VALUES("7"), 7}, true},
+    {{"cores", MODEL_NODE_GREATER, VALUES("8"), 8}, false},
+    {{"cores", MODEL_NODE_LESS, VALUES("10"), 10}, true},
+    {{"disk", MODEL_NODE_LESS, VALUES("10"), 10}, false},
+    {{"none", MODEL_NODE_LESS, VALUES("10"), 10}, false},
 };
 
 /* All requirements of a term, one of the terms. */
 START_TEST(affinity_looks_at_labels)
 {
     struct wire_member member = member_of(&(const struct node){.name = "n1"});
-    const struct spec_node_requirement both[] = {{"zone", SPEC_NODE_IN, VALUES("a"), 0},
-                                                 requirements[_i].requirement};
-    const struct spec_node_term terms[] = {{NULL, 0}, {both, 2}};
-    const struct spec_workload workload = {
+    const struct model_node_requirement both[] = {{"zone", MODEL_NODE_IN, VALUES("a"), 0},
+                                                  requirements[_i].requirement};
+    const struct model_node_term terms[] = {{NULL, 0}, {both, 2}};
+    const struct model_workload workload = {
         .node_name = "", .node_terms = terms, .node_terms_count = 2};
     ck_assert_int_eq(place_eligible(&workload, &member),
                      requirements[_i].holds ? PLACE_ELIGIBLE : PLACE_AFFINITY);
@@ -291,14 +291,14 @@ END_TEST
 START_TEST(a_node_for_no_pods_takes_none)
 {
     struct wire_member member = member_of(&(const struct node){.name = "n1"});
-    struct spec_workload workload = {.node_name = ""};
+    struct model_workload workload = {.node_name = ""};
     member.capacity.pods = 0;
     ck_assert_int_eq(place_eligible(&workload, &member), PLACE_TOO_SMALL);
 }
 END_TEST
 
 static const struct {
-    struct spec_requests requests;
+    struct model_requests requests;
     const char *reason;
 } shortages[] = {
     {{.cpu_milli = 900000}, "not enough cpu: the pod requests 900, the node has 4"},
@@ -312,7 +312,7 @@ START_TEST(a_shortage_names_the_resource_and_the_figures)
 {
     char reason[PLACE_REASON_BYTES];
     struct wire_member member = member_of(&(const struct node){.name = "n1"});
-    struct spec_workload workload = {.node_name = "", .requests = shortages[_i].requests};
+    struct model_workload workload = {.node_name = "", .requests = shortages[_i].requests};
     ck_assert_int_eq(place_explain(&workload, &member, reason), PLACE_TOO_SMALL);
     ck_assert_str_eq(reason, shortages[_i].reason);
 }

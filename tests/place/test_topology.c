@@ -6,7 +6,7 @@
 #include "place/topology.h"
 
 /* Nodes 0 and 1 are in zone a, 2 in b, 3 in c; 4 is in none. */
-static struct wire_pair zones[] = {
+static struct wire_label zones[] = {
     {.name = {(const uint8_t *)"zone", 4}, .value = {(const uint8_t *)"a", 1}},
     {.name = {(const uint8_t *)"zone", 4}, .value = {(const uint8_t *)"a", 1}},
     {.name = {(const uint8_t *)"zone", 4}, .value = {(const uint8_t *)"b", 1}},
@@ -31,7 +31,7 @@ static void given(const char *pods, const char *counted)
 }
 
 /* One '1' for each node where the next pod may run. */
-static const char *allowed(const struct spec_pod_rule *rule, bool counts_itself)
+static const char *allowed(const struct model_pod_rule *rule, bool counts_itself)
 {
     static char text[NODES_COUNT + 1];
     for (size_t i = 0; i < NODES_COUNT; i++)
@@ -40,15 +40,15 @@ static const char *allowed(const struct spec_pod_rule *rule, bool counts_itself)
     return text;
 }
 
-static const struct spec_pod_rule apart = {
-    .kind = SPEC_RULE_APART, .required = true, .topology_key = "zone"};
-static const struct spec_pod_rule near = {
-    .kind = SPEC_RULE_NEAR, .required = true, .topology_key = "zone"};
-static const struct spec_pod_rule spread = {.kind = SPEC_RULE_SPREAD,
-                                            .required = true,
-                                            .topology_key = "zone",
-                                            .skew_max = 1,
-                                            .domains_min = 1};
+static const struct model_pod_rule apart = {
+    .kind = MODEL_RULE_ANTI_AFFINITY, .required = true, .topology_key = "zone"};
+static const struct model_pod_rule near = {
+    .kind = MODEL_RULE_AFFINITY, .required = true, .topology_key = "zone"};
+static const struct model_pod_rule spread = {.kind = MODEL_RULE_SPREAD,
+                                             .required = true,
+                                             .topology_key = "zone",
+                                             .skew_max = 1,
+                                             .domains_min = 1};
 
 /* Mutation: counts of the node instead of its domain; node 1 is then allowed. */
 START_TEST(apart_means_the_domain_and_a_node_without_one_is_apart)
@@ -73,7 +73,7 @@ END_TEST
 
 START_TEST(spread_keeps_the_skew)
 {
-    struct spec_pod_rule rule = spread;
+    struct model_pod_rule rule = spread;
     given("10000", ALL);
     ck_assert_str_eq(allowed(&rule, true), "00110");
     given("11110", ALL);
@@ -95,12 +95,12 @@ END_TEST
 START_TEST(preferences_forbid_nothing_and_are_worth_their_weight)
 {
     static const struct {
-        enum spec_pod_rule_kind kind;
+        enum model_pod_rule_kind kind;
         int64_t points[NODES_COUNT];
-    } cases[] = {{SPEC_RULE_NEAR, {30, 30, 10, 0, 0}},
-                 {SPEC_RULE_APART, {-30, -30, -10, 0, 0}},
-                 {SPEC_RULE_SPREAD, {-30, -30, -10, 0, -50}}};
-    const struct spec_pod_rule rule = {
+    } cases[] = {{MODEL_RULE_AFFINITY, {30, 30, 10, 0, 0}},
+                 {MODEL_RULE_ANTI_AFFINITY, {-30, -30, -10, 0, 0}},
+                 {MODEL_RULE_SPREAD, {-30, -30, -10, 0, -50}}};
+    const struct model_pod_rule rule = {
         .kind = cases[_i].kind, .weight = 10, .topology_key = "zone", .skew_max = 1};
     given("21100", ALL);
     for (size_t i = 0; i < NODES_COUNT; i++) {

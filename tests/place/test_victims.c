@@ -29,7 +29,7 @@ START_TEST(the_least_important_go_and_no_more)
 {
     const struct victims_case *test = &cases[_i];
     struct place_occupant occupants[8] = {{.amounts = {0}}};
-    struct place_price price;
+    struct place_cost price;
     const uint64_t room = ROOM;
     size_t count = 0;
     char victims[9] = "";
@@ -47,7 +47,7 @@ START_TEST(the_least_important_go_and_no_more)
         return;
     for (uint8_t uid = 0; uid < count; uid++)
         for (size_t i = 0; i < count; i++)
-            if (occupants[i].pod_uid[0] == uid && occupants[i].goes)
+            if (occupants[i].pod_uid[0] == uid && occupants[i].is_victim)
                 victims[strlen(victims)] = (char)('0' + uid);
     ck_assert_str_eq(victims, test->victims);
     ck_assert_uint_eq(price.count, strlen(victims));

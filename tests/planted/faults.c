@@ -11,9 +11,9 @@
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
 WRAP(route);
-WRAP(workload_evaluate);
-WRAP(spec_workload_decode);
-WRAP(spec_network_policy_decode);
+WRAP(workload_reconcile);
+WRAP(model_workload_decode);
+WRAP(model_network_policy_decode);
 WRAP(podspec_new);
 WRAP(usage_open);
 
@@ -47,28 +47,28 @@ static void fail_in_core(struct bytes body)
         continue;
 }
 
-int __wrap_spec_workload_decode(struct bytes body, struct spec_workload *ret, struct error *error)
+int __wrap_model_workload_decode(struct bytes body, struct model_workload *ret, struct error *error)
 {
     ASSERT(!contains(body, "planted-in-request"));
     fail_in_core(body);
-    return __real_spec_workload_decode(body, ret, error);
+    return __real_model_workload_decode(body, ret, error);
 }
 
 /* The node that took the write has decoded it during the request, and meets it again here. */
-void __wrap_workload_evaluate(const struct reconcile_context *scene,
-                              struct control_workload *workload)
+void __wrap_workload_reconcile(const struct reconcile_context *ctx,
+                               struct control_workload *workload)
 {
-    const struct store_object *object = store_object(scene->view->store, workload->key);
+    const struct store_object *object = store_object(ctx->view->store, workload->key);
     if (object != NULL)
         fail_in_core(object->body);
-    __real_workload_evaluate(scene, workload);
+    __real_workload_reconcile(ctx, workload);
 }
 
-int __wrap_spec_network_policy_decode(struct bytes body, struct spec_network_policy *ret,
-                                      struct error *error)
+int __wrap_model_network_policy_decode(struct bytes body, struct model_network_policy *ret,
+                                       struct error *error)
 {
     ASSERT(!has(body, "planted-assertion"));
-    return __real_spec_network_policy_decode(body, ret, error);
+    return __real_model_network_policy_decode(body, ret, error);
 }
 
 struct podspec *__wrap_podspec_new(struct bytes body, struct error *error)
@@ -80,7 +80,7 @@ struct podspec *__wrap_podspec_new(struct bytes body, struct error *error)
 /* A crash that is attributed to no object, so that only safe mode helps. */
 void __wrap_usage_open(struct agent *agent)
 {
-    struct brain_object object;
-    ASSERT(!brain_object(agent->brain, "configmaps/default/planted-unattributed", &object));
+    struct core_object object;
+    ASSERT(!core_object(agent->core, "configmaps/default/planted-unattributed", &object));
     __real_usage_open(agent);
 }

@@ -1,7 +1,7 @@
 # The agent with faults that objects can trigger, for tests/cluster/42-quarantine.sh. The linker puts them in, so the
 # product has no hook for them.
 planted_args = static_exe ? ['-static-pie'] : []
-foreach symbol : ['route', 'workload_evaluate', 'spec_workload_decode', 'spec_network_policy_decode', 'podspec_new', 'usage_open']
+foreach symbol : ['route', 'workload_reconcile', 'model_workload_decode', 'model_network_policy_decode', 'podspec_new', 'usage_open']
   planted_args += '-Wl,--wrap=' + symbol
 endforeach
 executable('shoal-planted', 'faults.c', files('../../src/cmd/main.c'), include_directories: include_directories('../../src/loop', '../../src/api', '../../src/control'),

@@ -93,7 +93,7 @@ static struct sockaddr_in socket_address(const struct address *address, uint16_t
     return to;
 }
 
-#define ANSWER_MS_MAX 5000
+#define RESPONSE_MS_MAX 5000
 
 /* A test that waits in vain fails by itself. */
 static void limit_waiting(int fd, unsigned limit_ms)
@@ -114,7 +114,7 @@ int place_listen(int place, const struct address *address, int type, uint16_t po
     ck_assert_int_eq(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof(reuse)), 0);
     ck_assert_msg(bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0, "%s", strerror(errno));
     ck_assert(type != SOCK_STREAM || listen(fd, 4) == 0);
-    limit_waiting(fd, ANSWER_MS_MAX);
+    limit_waiting(fd, RESPONSE_MS_MAX);
     leave_for(own_fd);
     return fd;
 }
@@ -136,7 +136,7 @@ int place_stream(int place, const struct address *address, uint16_t port)
     struct sockaddr_in to = socket_address(address, port);
     place_enter(place);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    limit_waiting(fd, ANSWER_MS_MAX);
+    limit_waiting(fd, RESPONSE_MS_MAX);
     ck_assert_msg(connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0, "%s", strerror(errno));
     leave_for(own_fd);
     return fd;
@@ -170,7 +170,7 @@ static int connect_within(int place, const struct address *address, uint16_t por
 
 int place_connect(int place, const struct address *address, uint16_t port)
 {
-    return connect_within(place, address, port, ANSWER_MS_MAX);
+    return connect_within(place, address, port, RESPONSE_MS_MAX);
 }
 
 bool place_is_cut_off(int place, const struct address *address, uint16_t port)

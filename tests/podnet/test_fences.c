@@ -44,7 +44,7 @@ static void set_up(struct scene *scene)
     place_listen(scene->world, &scene->world_address, SOCK_STREAM, 80);
     place_enter(scene->node);
     scene->network = place_network("10.77.2.0/24");
-    ck_assert_msg(podnet_settle(scene->network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(scene->network, &error) == 0, "%s", error.message);
     for (int i = 0; i < PODS_COUNT; i++)
         attach(scene, i);
 }
@@ -62,7 +62,7 @@ static void install(struct scene *scene, struct podnet_tenant *tenants, size_t t
     const struct podnet_policies policies = {
         tenants, tenants_count, sets, sets_count, {scene->ips, PODS_COUNT}};
     place_enter(scene->node);
-    ck_assert_msg(podnet_set_fences(scene->network, &policies, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_set_policies(scene->network, &policies, &error) == 0, "%s", error.message);
     ck_assert_int_eq(system("nft list ruleset >/dev/null"), 0);
 }
 
@@ -70,8 +70,9 @@ static void install(struct scene *scene, struct podnet_tenant *tenants, size_t t
 static void fence(struct scene *scene, bool outbound, const struct number_set *sets)
 {
     const struct podnet_grant grant = {0, 1, IPPROTO_TCP};
-    const struct podnet_fence fence = {outbound, {&scene->ips[SERVER], 1}, &grant, sets != NULL};
-    struct podnet_tenant tenant = {.pods = fence.pods, .fences = &fence, .fences_count = 1};
+    const struct podnet_policy_rule fence = {
+        outbound, {&scene->ips[SERVER], 1}, &grant, sets != NULL};
+    struct podnet_tenant tenant = {.pods = fence.pods, .rules = &fence, .rules_count = 1};
     install(scene, &tenant, 1, sets, sets != NULL ? 2 : 0);
     ck_assert(!tenant.rejected);
 }
@@ -98,7 +99,7 @@ START_TEST(only_what_is_granted_comes_in)
     ck_assert(reaches(&scene, SERVER, &scene.addresses[STRANGER], 80));
     ck_assert(reaches(&scene, STRANGER, &scene.addresses[FRIEND], 81));
     ck_assert_int_eq(write(open, "x", 1), 1); /* what was open goes on */
-    ck_assert_int_eq(podnet_set_fences(scene.network, NULL, &error), 0);
+    ck_assert_int_eq(podnet_set_policies(scene.network, NULL, &error), 0);
     ck_assert(reaches(&scene, STRANGER, server, 81));
     ck_assert_int_ne(system("nft list tables | grep -q policies"), 0);
     tear_down(&scene);
@@ -166,11 +167,11 @@ START_TEST(a_failing_tenant_is_isolated_alone)
     const struct number_range overlapping[] = {{0, 100}, {50, 60}, {55, 200}}, http = {80, 80};
     const struct number_set sets[] = {{overlapping, 3}, {&http, 1}};
     const struct podnet_grant bad = {0, PODNET_ANY, 0}, good = {PODNET_ANY, 1, IPPROTO_TCP};
-    const struct podnet_fence fences[] = {{false, {&scene.ips[STRANGER], 1}, &bad, 1},
-                                          {false, {&scene.ips[SERVER], 1}, &good, 1}};
+    const struct podnet_policy_rule fences[] = {{false, {&scene.ips[STRANGER], 1}, &bad, 1},
+                                                {false, {&scene.ips[SERVER], 1}, &good, 1}};
     struct podnet_tenant tenants[] = {
-        {.pods = fences[0].pods, .isolated = _i == 0, .fences = &fences[0], .fences_count = 1},
-        {.pods = fences[1].pods, .fences = &fences[1], .fences_count = 1}};
+        {.pods = fences[0].pods, .isolated = _i == 0, .rules = &fences[0], .rules_count = 1},
+        {.pods = fences[1].pods, .rules = &fences[1], .rules_count = 1}};
     install(&scene, tenants, 2, sets, 2);
     ck_assert(tenants[0].rejected == (_i == 1) && !tenants[1].rejected);
     ck_assert(!reaches(&scene, STRANGER, &scene.addresses[FRIEND], 80));

@@ -53,8 +53,8 @@ static void set_up(struct scene *scene, int type)
     place_attach(scene->world_network, scene->node, 1, NULL, 0, &scene->node_address);
     place_enter(scene->node);
     scene->network = place_network("10.77.2.0/24");
-    ck_assert_msg(podnet_settle(scene->network, &error) == 0, "%s", error.message);
-    ck_assert_msg(podnet_settle_frontends(scene->network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(scene->network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync_frontends(scene->network, &error) == 0, "%s", error.message);
     place_attach(scene->network, scene->client, 2, NULL, 0, &scene->client_address);
     for (unsigned i = 0; i < PODS_COUNT; i++) {
         scene->pods[i] = place_new();
@@ -152,7 +152,7 @@ START_TEST(nobody_behind_an_address_is_told_at_once)
     ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), ECONNREFUSED);
     ck_assert_int_eq(place_connect(scene.node, &scene.virtual_address, 8000), ECONNREFUSED);
     /* It does not count as a pod that cannot reach other machines. */
-    ck_assert_ptr_null(podnet_trouble(scene.network));
+    ck_assert_ptr_null(podnet_problem(scene.network));
     frontend = virtual_port(&scene, PODS_COUNT);
     set(&scene, 1, &frontend);
     ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), 0);
@@ -163,7 +163,7 @@ START_TEST(nobody_behind_an_address_is_told_at_once)
 }
 END_TEST
 
-START_TEST(a_port_of_the_machine)
+START_TEST(a_port_of_the_node)
 {
     struct scene scene;
     struct address peer;
@@ -172,7 +172,7 @@ START_TEST(a_port_of_the_machine)
     frontend.ip = 0;
     frontend.port = 30080;
     set(&scene, 1, &frontend);
-    ck_assert(!frontend.refused);
+    ck_assert(!frontend.rejected);
     ck_assert_int_eq(place_connect(scene.world, &scene.node_address, 30080), 0);
     place_accept(scene.listeners[0], &peer);
     peer.port = 0;
@@ -183,14 +183,14 @@ START_TEST(a_port_of_the_machine)
     int own = place_listen(scene.node, &scene.node_address, SOCK_STREAM, 30081);
     frontend.port = 30081;
     set(&scene, 1, &frontend);
-    ck_assert(frontend.refused);
+    ck_assert(frontend.rejected);
     ck_assert_int_eq(place_connect(scene.world, &scene.node_address, 30081), 0);
     place_accept(own, &peer);
     tear_down(&scene);
 }
 END_TEST
 
-START_TEST(a_port_can_be_for_the_machine_and_its_pods_only)
+START_TEST(a_port_can_be_for_the_node_and_its_pods_only)
 {
     struct scene scene;
     set_up(&scene, SOCK_STREAM);
@@ -211,7 +211,7 @@ START_TEST(a_port_can_be_for_the_machine_and_its_pods_only)
 END_TEST
 
 /* The world asks at a port of the node for somebody who is in the world as well. */
-START_TEST(who_is_no_pod_answers_by_the_way_the_question_came)
+START_TEST(who_is_no_pod_responses_by_the_way_the_question_came)
 {
     struct scene scene;
     struct address server, peer;
@@ -265,10 +265,10 @@ START_TEST(the_table_of_an_earlier_agent_stands_until_the_new_one_knows)
     struct podnet *earlier = scene.network;
     place_enter(scene.node);
     scene.network = place_network("10.77.2.0/24");
-    ck_assert_msg(podnet_settle(scene.network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(scene.network, &error) == 0, "%s", error.message);
     set(&scene, 1, NULL);
     (void)share_of_first(&scene, scene.client, &scene.virtual_address, 8000, 1);
-    ck_assert_msg(podnet_settle_frontends(scene.network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync_frontends(scene.network, &error) == 0, "%s", error.message);
     ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), ECONNREFUSED);
     podnet_close(earlier);
     tear_down(&scene);
@@ -279,13 +279,13 @@ START_TEST(what_is_removed_is_made_again)
 {
     struct scene scene;
     struct error error = ERROR_INIT;
-    struct podnet_news news;
+    struct podnet_changes news;
     set_up(&scene, SOCK_STREAM);
     struct podnet_frontend frontend = virtual_port(&scene, 1);
     set(&scene, 1, &frontend);
-    ck_assert_int_eq(podnet_attend(scene.network, &news, &error), 0);
+    ck_assert_int_eq(podnet_reconcile(scene.network, &news, &error), 0);
     ck_assert_int_eq(system("nft flush ruleset && ip route flush 10.96.0.0/16"), 0);
-    ck_assert_int_eq(podnet_attend(scene.network, &news, &error), 0);
+    ck_assert_int_eq(podnet_reconcile(scene.network, &news, &error), 0);
     ck_assert(news.repaired);
     (void)share_of_first(&scene, scene.client, &scene.virtual_address, 8000, 1);
     (void)share_of_first(&scene, scene.node, &scene.virtual_address, 8000, 1);
@@ -343,7 +343,7 @@ START_TEST(port_53_is_shared_with_the_name_server_of_the_pods)
     frontend.protocol = type == SOCK_STREAM ? IPPROTO_TCP : IPPROTO_UDP;
     frontend.port = 53;
     set(&scene, 1, &frontend);
-    ck_assert(!frontend.refused);
+    ck_assert(!frontend.rejected);
     if (type == SOCK_STREAM) {
         (void)share_of_first(&scene, scene.world, &scene.node_address, 53, 1);
         ck_assert_int_eq(place_connect(scene.client, &gateway, 53), 0);
@@ -356,7 +356,7 @@ START_TEST(port_53_is_shared_with_the_name_server_of_the_pods)
     set(&scene, 1, NULL);
     (void)place_listen(scene.node, &scene.node_address, type, 53);
     set(&scene, 1, &frontend);
-    ck_assert(frontend.refused);
+    ck_assert(frontend.rejected);
     tear_down(&scene);
 }
 END_TEST
@@ -372,8 +372,8 @@ START_TEST(the_name_server_keeps_its_port_when_the_gateway_moves)
     struct address gateway;
     place_enter(scene.node);
     scene.network = place_network("10.77.2.0/24");
-    ck_assert_msg(podnet_settle(scene.network, &error) == 0, "%s", error.message);
-    ck_assert_msg(podnet_settle_frontends(scene.network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(scene.network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync_frontends(scene.network, &error) == 0, "%s", error.message);
     set(&scene, 1, &frontend);
     ck_assert_msg(podnet_move(scene.network, &subnet, 24, &error) == 0, "%s", error.message);
     place_attach(scene.network, scene.client, 2, NULL, 0, &scene.client_address);
@@ -392,9 +392,9 @@ int main(void)
     tcase_add_test(tcase, connections_are_spread_over_backends);
     tcase_add_test(tcase, a_client_can_keep_its_backend);
     tcase_add_test(tcase, nobody_behind_an_address_is_told_at_once);
-    tcase_add_test(tcase, a_port_of_the_machine);
-    tcase_add_test(tcase, a_port_can_be_for_the_machine_and_its_pods_only);
-    tcase_add_test(tcase, who_is_no_pod_answers_by_the_way_the_question_came);
+    tcase_add_test(tcase, a_port_of_the_node);
+    tcase_add_test(tcase, a_port_can_be_for_the_node_and_its_pods_only);
+    tcase_add_test(tcase, who_is_no_pod_responses_by_the_way_the_question_came);
     tcase_add_test(tcase, an_address_goes_from_one_owner_to_another);
     tcase_add_test(tcase, the_table_of_an_earlier_agent_stands_until_the_new_one_knows);
     tcase_add_test(tcase, what_is_removed_is_made_again);

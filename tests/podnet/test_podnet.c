@@ -152,9 +152,9 @@ START_TEST(what_is_no_bridge_is_left_alone)
 }
 END_TEST
 
-static struct podnet_node make_node(const struct address *machine, const char *cidr)
+static struct podnet_node make_node(const struct address *host, const char *cidr)
 {
-    struct podnet_node node = {.machine = *machine};
+    struct podnet_node node = {.node = *host};
     struct error error = ERROR_INIT;
     if (cidr != NULL)
         ck_assert_int_eq(podnet_parse_cidr(cidr, &node.subnet, &node.prefix_bits, &error), 0);
@@ -185,7 +185,7 @@ START_TEST(routes_are_set_replaced_and_removed)
     ck_assert_msg(podnet_set_nodes(podnet, nodes, 2, &error) == 0, "%s", error.message);
     ck_assert_uint_eq(count_routes("00044D0A\t02034D0A"), 1);
     ck_assert_uint_eq(count_routes("00054D0A\t03034D0A"), 1);
-    nodes[0].machine = two;
+    nodes[0].node = two;
     ck_assert_msg(podnet_set_nodes(podnet, nodes, 1, &error) == 0, "%s", error.message);
     ck_assert_uint_eq(count_routes("00044D0A\t03034D0A"), 1);
     ck_assert_uint_eq(count_routes("00054D0A"), 0);
@@ -213,7 +213,7 @@ START_TEST(routes_of_an_earlier_agent_stay_until_the_network_is_settled)
     ck_assert_uint_eq(count_routes("00044D0A\t02034D0A"), 1);
     ck_assert_uint_eq(count_routes("00054D0A\t03034D0A"), 1);
     ck_assert_msg(podnet_set_nodes(podnet, nodes, 1, &error) == 0, "%s", error.message);
-    ck_assert_msg(podnet_settle(podnet, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(podnet, &error) == 0, "%s", error.message);
     ck_assert_uint_eq(count_routes("00044D0A\t02034D0A"), 1);
     ck_assert_uint_eq(count_routes("00054D0A"), 0);
     podnet_close(podnet);
@@ -246,7 +246,7 @@ START_TEST(an_empty_network_moves)
     uint8_t bits;
     enter_new();
     struct podnet *podnet = place_network("10.77.3.0/24");
-    ck_assert_int_eq(podnet_settle(podnet, &error), 0);
+    ck_assert_int_eq(podnet_sync(podnet, &error), 0);
     ck_assert_int_eq(podnet_parse_cidr("10.77.8.0/24", &subnet, &bits, &error), 0);
     ck_assert(!podnet_is_routed(&subnet, bits));
     ck_assert_msg(podnet_move(podnet, &subnet, bits, &error) == 0, "%s", error.message);

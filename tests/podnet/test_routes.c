@@ -21,7 +21,7 @@ static void change_route(const char *verb, const char *route)
     run(command);
 }
 
-static void enter_machine(void)
+static void enter_node(void)
 {
     place_enter(place_new());
     run("ip link add lan type veth peer name cable && ip link set cable up && "
@@ -33,26 +33,26 @@ static void enter_machine(void)
 static struct podnet *start(void)
 {
     struct error error = ERROR_INIT;
-    struct podnet_node peer = {.machine.ip = {[10] = 0xff, 0xff, 10, 77, 0, 12}};
+    struct podnet_node peer = {.node.ip = {[10] = 0xff, 0xff, 10, 77, 0, 12}};
     struct podnet *podnet = place_network(OWN_SUBNET);
     ck_assert_int_eq(podnet_parse_cidr(PEER_SUBNET, &peer.subnet, &peer.prefix_bits, &error), 0);
     ck_assert_msg(podnet_set_nodes(podnet, &peer, 1, &error) == 0, "%s", error.message);
-    ck_assert_msg(podnet_settle(podnet, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(podnet, &error) == 0, "%s", error.message);
     return podnet;
 }
 
 static const char *overlap_of(struct podnet *podnet)
 {
-    static struct podnet_news news;
+    static struct podnet_changes news;
     struct error error = ERROR_INIT;
-    ck_assert_msg(podnet_attend(podnet, &news, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_reconcile(podnet, &news, &error) == 0, "%s", error.message);
     return news.overlap;
 }
 
 static const char *const same_subnets[] = {OWN_SUBNET, PEER_SUBNET, PLACE_VIRTUALS};
 
 /* The second half of the runs has the metric that NetworkManager gives. */
-START_TEST(a_route_of_the_machine_is_never_replaced)
+START_TEST(a_route_of_the_node_is_never_replaced)
 {
     char route[100], is_used[200];
     const char *subnet = same_subnets[_i % 3];
@@ -60,7 +60,7 @@ START_TEST(a_route_of_the_machine_is_never_replaced)
     (void)snprintf(route, sizeof(route), "%s via 10.77.0.9 metric %d", subnet, _i / 3 * 100);
     (void)snprintf(is_used, sizeof(is_used), "ip route get %.*s | grep -q 'via 10.77.0.9 '",
                    (int)strcspn(subnet, "/"), subnet);
-    enter_machine();
+    enter_node();
     change_route("add", route);
     struct podnet *podnet = start();
     run(is_used);
@@ -73,7 +73,7 @@ END_TEST
 
 START_TEST(a_route_of_an_older_version_does_not_hide_the_new_one)
 {
-    enter_machine();
+    enter_node();
     podnet_close(start());
     change_route("add", PEER_SUBNET " via 10.77.0.99 protocol 83 src 10.200.1.1");
     struct podnet *podnet = start();
@@ -102,7 +102,7 @@ static const struct {
 
 START_TEST(an_overlap_is_reported_while_the_route_is_there)
 {
-    enter_machine();
+    enter_node();
     struct podnet *podnet = start();
     ck_assert_str_eq(overlap_of(podnet), "");
     change_route("add", overlaps[_i].route);
@@ -128,12 +128,12 @@ static const struct {
     {OWN_SUBNET, ""}, /* the agent starts again */
 };
 
-START_TEST(pods_get_no_subnet_that_the_machine_uses)
+START_TEST(pods_get_no_subnet_that_the_node_uses)
 {
     struct address subnet;
     uint8_t prefix_bits;
     struct error error = ERROR_INIT;
-    enter_machine();
+    enter_node();
     change_route("add", "10.5.0.0/16 via 10.77.0.1");
     podnet_close(start());
     ck_assert_int_eq(podnet_parse_cidr(choices[_i].subnet, &subnet, &prefix_bits, &error), 0);
@@ -148,11 +148,11 @@ int main(void)
     Suite *suite = suite_create("podnet_routes");
     TCase *tcase = tcase_create("routes");
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, a_route_of_the_machine_is_never_replaced, 0, 6);
+    tcase_add_loop_test(tcase, a_route_of_the_node_is_never_replaced, 0, 6);
     tcase_add_test(tcase, a_route_of_an_older_version_does_not_hide_the_new_one);
     tcase_add_loop_test(tcase, an_overlap_is_reported_while_the_route_is_there, 0,
                         (int)(sizeof(overlaps) / sizeof(overlaps[0])));
-    tcase_add_loop_test(tcase, pods_get_no_subnet_that_the_machine_uses, 0,
+    tcase_add_loop_test(tcase, pods_get_no_subnet_that_the_node_uses, 0,
                         (int)(sizeof(choices) / sizeof(choices[0])));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

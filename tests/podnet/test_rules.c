@@ -34,7 +34,7 @@ static void set_up(struct scene *scene, const struct podnet_port *ports, size_t 
     podnet_gateway(scene->world_network, &scene->world_address);
     place_enter(scene->node);
     scene->network = place_network("10.77.2.0/24");
-    ck_assert_msg(podnet_settle(scene->network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(scene->network, &error) == 0, "%s", error.message);
     place_attach(scene->network, scene->pod, 2, ports, ports_count, &scene->pod_address);
     place_attach(scene->network, scene->other, 3, NULL, 0, &scene->other_address);
 }
@@ -87,13 +87,13 @@ START_TEST(pods_see_each_other_as_they_are)
 END_TEST
 
 /* A neighbour adds a route to the pods: only members of the cluster get through. */
-START_TEST(a_neighbour_does_not_reach_pods)
+START_TEST(a_neighbor_does_not_reach_pods)
 {
     struct scene scene;
     struct error error = ERROR_INIT;
     set_up(&scene, NULL, 0);
-    struct podnet_node route = {.machine = scene.node_address};
-    const struct podnet_node member = {.machine = scene.world_address};
+    struct podnet_node route = {.node = scene.node_address};
+    const struct podnet_node member = {.node = scene.world_address};
     place_listen(scene.pod, &scene.pod_address, SOCK_STREAM, 80);
     place_enter(scene.world);
     ck_assert_int_eq(podnet_parse_cidr("10.77.2.0/24", &route.subnet, &route.prefix_bits, &error),
@@ -114,8 +114,8 @@ START_TEST(pods_do_not_reach_the_agents_of_other_nodes)
     struct scene scene;
     struct error error = ERROR_INIT;
     set_up(&scene, NULL, 0);
-    struct podnet_node member = {.machine = scene.world_address};
-    member.machine.port = 443;
+    struct podnet_node member = {.node = scene.world_address};
+    member.node.port = 443;
     /* The default port is closed on any address, and a custom one on the node's. */
     ck_assert(place_is_cut_off(scene.pod, &scene.world_address, PODNET_GOSSIP_PORT));
     ck_assert(!place_is_cut_off(scene.pod, &scene.world_address, 443));
@@ -225,7 +225,7 @@ START_TEST(a_port_of_one_address)
 }
 END_TEST
 
-START_TEST(the_machine_keeps_its_own_ports)
+START_TEST(the_node_keeps_its_own_ports)
 {
     static const int types[] = {SOCK_STREAM, SOCK_DGRAM};
     struct scene scene;
@@ -256,17 +256,17 @@ START_TEST(a_firewall_that_drops_is_noticed)
     set_up(&scene, NULL, 0);
     place_listen(scene.world, &scene.world_address, SOCK_STREAM, 80);
     ck_assert_int_eq(place_connect(scene.pod, &scene.world_address, 80), 0);
-    ck_assert_ptr_null(podnet_trouble(scene.network));
+    ck_assert_ptr_null(podnet_problem(scene.network));
     ck_assert_int_eq(system("nft 'add table ip filter; add chain ip filter FORWARD "
                             "{ type filter hook forward priority filter; policy drop; }'"),
                      0);
     for (int i = 0; i < 3; i++)
         ck_assert(place_is_cut_off(scene.pod, &scene.world_address, 80));
-    ck_assert_ptr_nonnull(podnet_trouble(scene.network));
-    ck_assert_ptr_nonnull(podnet_trouble(scene.network));
+    ck_assert_ptr_nonnull(podnet_problem(scene.network));
+    ck_assert_ptr_nonnull(podnet_problem(scene.network));
     ck_assert_int_eq(system("nft delete table ip filter"), 0);
     ck_assert_int_eq(place_connect(scene.pod, &scene.world_address, 80), 0);
-    ck_assert_ptr_null(podnet_trouble(scene.network));
+    ck_assert_ptr_null(podnet_problem(scene.network));
     tear_down(&scene);
 }
 END_TEST
@@ -324,11 +324,11 @@ int main(void)
     tcase_add_test(tcase, the_world_sees_the_node);
     tcase_add_test(tcase, nothing_leaves_from_a_port_of_the_cluster);
     tcase_add_test(tcase, pods_see_each_other_as_they_are);
-    tcase_add_test(tcase, a_neighbour_does_not_reach_pods);
+    tcase_add_test(tcase, a_neighbor_does_not_reach_pods);
     tcase_add_test(tcase, pods_do_not_reach_the_agents_of_other_nodes);
     tcase_add_test(tcase, a_published_port_leads_to_the_pod);
     tcase_add_test(tcase, a_port_of_one_address);
-    tcase_add_test(tcase, the_machine_keeps_its_own_ports);
+    tcase_add_test(tcase, the_node_keeps_its_own_ports);
     tcase_add_test(tcase, a_firewall_that_drops_is_noticed);
     tcase_add_test(tcase, udp_clients_follow_the_port);
     tcase_add_test(tcase, the_node_ignores_routers_among_pods);

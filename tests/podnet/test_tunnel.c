@@ -23,12 +23,12 @@
 struct side {
     int place, pod;
     struct podnet *network;
-    struct address machine, pod_address;
+    struct address node, pod_address;
 };
 
 static struct podnet_node node_of(const struct side *side, const char *cidr, bool may_tunnel)
 {
-    struct podnet_node node = {.machine = side->machine, .may_tunnel = may_tunnel};
+    struct podnet_node node = {.node = side->node, .may_tunnel = may_tunnel};
     struct error error = ERROR_INIT;
     ck_assert_int_eq(podnet_parse_cidr(cidr, &node.subnet, &node.prefix_bits, &error), 0);
     return node;
@@ -40,11 +40,11 @@ static void set_up(int between, struct podnet *router, unsigned number, const ch
     struct error error = ERROR_INIT;
     side->place = place_new();
     place_enter(between);
-    place_attach(router, side->place, number, NULL, 0, &side->machine);
+    place_attach(router, side->place, number, NULL, 0, &side->node);
     place_unguard();
     place_enter(side->place);
     side->network = place_network(cidr);
-    ck_assert_msg(podnet_settle(side->network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(side->network, &error) == 0, "%s", error.message);
     side->pod = place_new();
     place_attach(side->network, side->pod, 10 + number, NULL, 0, &side->pod_address);
 }
@@ -79,21 +79,21 @@ START_TEST(pods_behind_a_router_reach_each_other)
 {
     struct side one, two;
     struct error error = ERROR_INIT;
-    enum podnet_way way;
+    enum podnet_path way;
     int between = place_new();
     place_enter(between);
     struct podnet *router = place_network("10.77.9.0/24");
-    ck_assert_msg(podnet_settle(router, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(router, &error) == 0, "%s", error.message);
     set_up(between, router, 1, "10.77.1.0/24", &one);
     set_up(between, router, 2, "10.77.2.0/24", &two);
     struct podnet_node to_one = node_of(&one, "10.77.1.0/24", false);
     struct podnet_node to_two = node_of(&two, "10.77.2.0/24", false);
     place_enter(one.place);
     ck_assert_int_eq(podnet_set_nodes(one.network, &to_two, 1, &error), 0);
-    ck_assert(podnet_way(one.network, &two.machine, &way) && way == PODNET_WAY_NONE);
+    ck_assert(podnet_path(one.network, &two.node, &way) && way == PODNET_PATH_NONE);
     to_one.may_tunnel = to_two.may_tunnel = true;
     ck_assert_msg(podnet_set_nodes(one.network, &to_two, 1, &error) == 0, "%s", error.message);
-    ck_assert(podnet_way(one.network, &two.machine, &way) && way == PODNET_WAY_VXLAN);
+    ck_assert(podnet_path(one.network, &two.node, &way) && way == PODNET_PATH_VXLAN);
     place_enter(two.place);
     ck_assert_msg(podnet_set_nodes(two.network, &to_one, 1, &error) == 0, "%s", error.message);
     transfer(&one, &two);
@@ -109,12 +109,12 @@ static void tell(const struct side *side, const struct side *other, const char *
 {
     struct podnet_node node = node_of(other, cidr, true);
     struct error error = ERROR_INIT;
-    enum podnet_way way;
+    enum podnet_path way;
     place_enter(other->place);
     ck_assert(podnet_key(other->network, node.key));
     place_enter(side->place);
     ck_assert_msg(podnet_set_nodes(side->network, &node, 1, &error) == 0, "%s", error.message);
-    ck_assert(podnet_way(side->network, &other->machine, &way) && way == PODNET_WAY_WIREGUARD);
+    ck_assert(podnet_path(side->network, &other->node, &way) && way == PODNET_PATH_WIREGUARD);
 }
 
 static void restart(struct side *side, const char *cidr)
@@ -125,7 +125,7 @@ static void restart(struct side *side, const char *cidr)
     podnet_close(side->network);
     side->network = place_network(cidr);
     podnet_adopt(side->network, &pod, &side->pod_address);
-    ck_assert_msg(podnet_settle(side->network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(side->network, &error) == 0, "%s", error.message);
 }
 
 START_TEST(wireguard_outlives_agents_devices_and_keys)
@@ -134,11 +134,11 @@ START_TEST(wireguard_outlives_agents_devices_and_keys)
     uint8_t key[PODNET_KEY_BYTES], again[PODNET_KEY_BYTES];
     struct side one, two;
     struct error error = ERROR_INIT;
-    struct podnet_news news;
+    struct podnet_changes news;
     int between = place_new();
     place_enter(between);
     struct podnet *router = place_network("10.77.9.0/24");
-    ck_assert_msg(podnet_settle(router, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(router, &error) == 0, "%s", error.message);
     set_up(between, router, 1, cidr_one, &one);
     set_up(between, router, 2, cidr_two, &two);
     tell(&one, &two, cidr_two);
@@ -156,9 +156,9 @@ START_TEST(wireguard_outlives_agents_devices_and_keys)
 
     /* So has a device that is made in place of one that somebody removed. */
     place_enter(one.place);
-    ck_assert_int_eq(podnet_attend(one.network, &news, &error), 0);
+    ck_assert_int_eq(podnet_reconcile(one.network, &news, &error), 0);
     ck_assert_int_eq(system("ip link delete wgshoal0"), 0);
-    ck_assert_msg(podnet_attend(one.network, &news, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_reconcile(one.network, &news, &error) == 0, "%s", error.message);
     transfer(&one, &two);
     transfer(&two, &one);
 
@@ -197,21 +197,21 @@ static void connect_directly(struct side *one, struct side *two)
     ck_assert_int_eq(system("ip address add 10.99.0.1/30 dev cable0; ip link set cable0 up"), 0);
     place_enter(two->place);
     ck_assert_int_eq(system("ip address add 10.99.0.2/30 dev cable0; ip link set cable0 up"), 0);
-    ck_assert_int_eq(address_parse("10.99.0.1", 0, &one->machine, &error), 0);
-    ck_assert_int_eq(address_parse("10.99.0.2", 0, &two->machine, &error), 0);
+    ck_assert_int_eq(address_parse("10.99.0.1", 0, &one->node, &error), 0);
+    ck_assert_int_eq(address_parse("10.99.0.2", 0, &two->node, &error), 0);
 }
 
-static enum podnet_way way_with(const struct side *side, const struct side *other, const char *cidr,
-                                bool encrypts, bool has_key)
+static enum podnet_path way_with(const struct side *side, const struct side *other,
+                                 const char *cidr, bool encrypts, bool has_key)
 {
     struct podnet_node node = node_of(other, cidr, true);
     struct error error = ERROR_INIT;
-    enum podnet_way way;
+    enum podnet_path way;
     node.encrypts = encrypts;
     place_enter(side->place);
     ck_assert(!has_key || podnet_key(other->network, node.key));
     ck_assert_msg(podnet_set_nodes(side->network, &node, 1, &error) == 0, "%s", error.message);
-    ck_assert(podnet_way(side->network, &other->machine, &way));
+    ck_assert(podnet_path(side->network, &other->node, &way));
     return way;
 }
 
@@ -223,14 +223,14 @@ START_TEST(who_asks_for_encryption_gets_it_on_one_link)
     int between = place_new();
     place_enter(between);
     struct podnet *router = place_network("10.77.9.0/24");
-    ck_assert_msg(podnet_settle(router, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync(router, &error) == 0, "%s", error.message);
     set_up(between, router, 1, cidr_one, &one);
     set_up(between, router, 2, cidr_two, &two);
     connect_directly(&one, &two);
-    ck_assert_int_eq(way_with(&one, &two, cidr_two, false, true), PODNET_WAY_LINK);
-    ck_assert_int_eq(way_with(&one, &two, cidr_two, true, false), PODNET_WAY_NONE);
-    ck_assert_int_eq(way_with(&one, &two, cidr_two, true, true), PODNET_WAY_WIREGUARD);
-    ck_assert_int_eq(way_with(&two, &one, cidr_one, true, true), PODNET_WAY_WIREGUARD);
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, false, true), PODNET_PATH_LINK);
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, true, false), PODNET_PATH_NONE);
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, true, true), PODNET_PATH_WIREGUARD);
+    ck_assert_int_eq(way_with(&two, &one, cidr_one, true, true), PODNET_PATH_WIREGUARD);
     transfer(&one, &two);
     transfer(&two, &one);
     tear_down(router, &one, &two);
@@ -266,13 +266,13 @@ START_TEST(a_service_does_not_lend_the_gateway_address)
                                        .backends_count = 1};
     const struct podnet_owner owner = {.frontends = &frontend, .frontends_count = 1};
     ck_assert_int_eq(podnet_set_frontends(one.network, &owner, 1, &error), 0);
-    ck_assert_int_eq(podnet_settle_frontends(one.network, &error), 0);
+    ck_assert_int_eq(podnet_sync_frontends(one.network, &error), 0);
     podnet_gateway(one.network, &gateway);
     int listener = place_listen(two.pod, &two.pod_address, SOCK_STREAM, 80);
-    ck_assert_int_eq(place_connect(one.pod, &one.machine, 30080), 0);
+    ck_assert_int_eq(place_connect(one.pod, &one.node, 30080), 0);
     place_accept(listener, &peer);
     ck_assert_mem_eq(peer.ip, one.pod_address.ip, sizeof(peer.ip));
-    ck_assert_int_eq(place_connect(between, &one.machine, 30080), 0);
+    ck_assert_int_eq(place_connect(between, &one.node, 30080), 0);
     place_accept(listener, &peer);
     ck_assert_mem_ne(peer.ip, gateway.ip, sizeof(peer.ip));
     tear_down(router, &one, &two);

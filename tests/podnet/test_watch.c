@@ -30,11 +30,11 @@ static bool is_news(const struct podnet *podnet)
 /* Until nothing is left to hear. */
 static bool attend(struct podnet *podnet)
 {
-    struct podnet_news news;
+    struct podnet_changes news;
     struct error error = ERROR_INIT;
     bool repaired = false;
     for (int i = 0; i < 20 && is_news(podnet); i++) {
-        ck_assert_msg(podnet_attend(podnet, &news, &error) == 0, "%s", error.message);
+        ck_assert_msg(podnet_reconcile(podnet, &news, &error) == 0, "%s", error.message);
         repaired |= news.repaired;
     }
     ck_assert_msg(!is_news(podnet), "it hears itself for ever");
@@ -72,7 +72,7 @@ START_TEST(what_is_removed_is_made_again)
     podnet_gateway(world_network, &world_address);
     place_enter(node);
     struct podnet *network = place_network("10.77.2.0/24");
-    ck_assert_int_eq(podnet_settle(network, &error), 0);
+    ck_assert_int_eq(podnet_sync(network, &error), 0);
     place_attach(network, pod, 2, ports, 1, &pod_address);
     place_listen(pod, &pod_address, SOCK_STREAM, 80);
     place_listen(world, &world_address, SOCK_STREAM, 80);
@@ -98,8 +98,8 @@ START_TEST(a_large_table_is_made_again_once)
     struct error error = ERROR_INIT;
     place_enter(place_new());
     struct podnet *network = place_network("10.77.2.0/24");
-    ck_assert_int_eq(podnet_settle(network, &error), 0);
-    ck_assert_int_eq(podnet_settle_frontends(network, &error), 0);
+    ck_assert_int_eq(podnet_sync(network, &error), 0);
+    ck_assert_int_eq(podnet_sync_frontends(network, &error), 0);
     for (uint32_t i = 0; i < BACKENDS_COUNT; i++)
         backends[i] = (struct podnet_backend){.ip = 0x0a4d0202 + i, .port = 80};
     for (uint32_t i = 0; i < FRONTENDS_COUNT; i++)

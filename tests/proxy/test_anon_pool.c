@@ -53,7 +53,7 @@ END_TEST
 START_TEST(silent_connections_go_before_one_in_its_handshake)
 {
     (void)arrive(&client, "192.0.2.1");
-    client.has_greeted = true;
+    client.sent_hello = true;
     for (size_t i = 0; i < 4 * WEIGHT_MAX; i++)
         ck_assert_ptr_ne(arrive(&members[i], "192.0.2.1"), &client);
 }
@@ -65,7 +65,7 @@ START_TEST(a_new_connection_has_time_to_begin_its_handshake)
         if (i == 2 * WEIGHT_MAX - WEIGHT_MAX / 3)
             (void)arrive(&client, "192.0.2.1");
         ck_assert_ptr_ne(arrive(&members[i], "192.0.2.1"), &client);
-        members[i].has_greeted = true;
+        members[i].sent_hello = true;
     }
 }
 END_TEST

@@ -62,24 +62,24 @@ static const struct {
 
 START_TEST(reads_requests)
 {
-    struct http_head head;
+    struct http1_head head;
     unsigned status = 0;
-    enum http_verdict verdict = http_read_request(bytes_of(requests[_i].text), &head, &status);
-    unsigned result = verdict == HTTP_MORE ? 1 : verdict == HTTP_REFUSED ? status : 0;
+    enum http1_verdict verdict = http1_read_request(bytes_of(requests[_i].text), &head, &status);
+    unsigned result = verdict == HTTP1_MORE ? 1 : verdict == HTTP1_REJECTED ? status : 0;
     ck_assert_msg(result == requests[_i].status, "%s: %u", requests[_i].text, result);
 }
 END_TEST
 
-START_TEST(refuses_endless_heads)
+START_TEST(rejects_endless_heads)
 {
     struct buf text = BUF_INIT;
-    struct http_head head;
+    struct http1_head head;
     unsigned status;
     buf_append_text(&text, "GET / HTTP/1.1\r\nHost: a\r\n");
-    while (text.size_bytes <= HTTP_HEAD_BYTES_MAX)
+    while (text.size_bytes <= HTTP1_HEAD_BYTES_MAX)
         buf_append_text(&text, "X-Padding: 0123456789012345678901234567890123456789\r\n");
-    ck_assert_int_eq(http_read_request((struct bytes){text.data, text.size_bytes}, &head, &status),
-                     HTTP_REFUSED);
+    ck_assert_int_eq(http1_read_request((struct bytes){text.data, text.size_bytes}, &head, &status),
+                     HTTP1_REJECTED);
     ck_assert_uint_eq(status, 431);
     buf_fini(&text);
 }
@@ -106,17 +106,17 @@ static const struct {
 
 START_TEST(finds_the_end_of_chunks)
 {
-    const struct http_head head = {.body = HTTP_BODY_CHUNKED};
+    const struct http1_head head = {.body = HTTP1_BODY_CHUNKED};
     size_t size_bytes = strlen(chunked[_i].text);
     /* In one piece and byte by byte. */
     for (size_t piece = size_bytes; piece > 0; piece = piece == 1 ? 0 : 1) {
-        struct http_framing framing;
+        struct http1_framing framing;
         int total = 0;
-        http_framing_init(&framing, &head);
+        http1_framing_init(&framing, &head);
         for (size_t at = 0; at < size_bytes && !framing.done && total >= 0; at += piece) {
             size_t taken;
             struct bytes data = {(const uint8_t *)chunked[_i].text + at, piece};
-            total = http_framing_take(&framing, data, &taken) ? total + (int)taken : -1;
+            total = http1_framing_take(&framing, data, &taken) ? total + (int)taken : -1;
         }
         ck_assert_int_eq(total < 0 || framing.done ? total : -2, chunked[_i].size_bytes);
     }
@@ -127,15 +127,15 @@ END_TEST
 START_TEST(takes_chunks_apart)
 {
     static const char text[] = "5\r\nhello\r\n1\r\n!\r\n0\r\ngrpc-status: 0\r\na: b\r\n\r\nnext";
-    const struct http_head head = {.body = HTTP_BODY_CHUNKED};
+    const struct http1_head head = {.body = HTTP1_BODY_CHUNKED};
     for (size_t piece = sizeof(text) - 1; piece > 0; piece = piece == 1 ? 0 : 1) {
-        struct http_framing framing;
+        struct http1_framing framing;
         struct buf body = BUF_INIT, trailers = BUF_INIT;
-        http_framing_init(&framing, &head);
+        http1_framing_init(&framing, &head);
         for (size_t at = 0, taken; !framing.done; at += taken)
-            ck_assert(http_framing_decode(&framing,
-                                          (struct bytes){(const uint8_t *)text + at, piece}, &body,
-                                          &trailers, &taken));
+            ck_assert(http1_framing_decode(&framing,
+                                           (struct bytes){(const uint8_t *)text + at, piece}, &body,
+                                           &trailers, &taken));
         ck_assert_str_eq(buf_text(&body), "hello!");
         ck_assert_str_eq(buf_text(&trailers), "grpc-status: 0\r\na: b\r\n");
         buf_fini(&body);
@@ -152,13 +152,13 @@ START_TEST(forwards_requests)
         "POST /a?b HTTP/1.1\r\nhost: Shop.example\r\nConnection: close, X-Hop\r\n"
         "X-Hop: 1\r\nX-Forwarded-For: 6.6.6.6\r\nContent-Length: 3\r\n"
         "X_Real_IP: 6.6.6.6\r\nProxy: evil\r\nExpect: 100-continue\r\nCookie: a=b\r\n\r\nabc";
-    const struct http_client client = {.address = "192.0.2.7", .secure = true, .request_id = "1a"};
-    struct http_head head;
+    const struct http1_client client = {.address = "192.0.2.7", .secure = true, .request_id = "1a"};
+    struct http1_head head;
     struct buf out = BUF_INIT;
     unsigned status;
-    ck_assert_int_eq(http_read_request(bytes_of(text), &head, &status), HTTP_COMPLETE);
+    ck_assert_int_eq(http1_read_request(bytes_of(text), &head, &status), HTTP1_COMPLETE);
     ck_assert(head.expects_continue && head.closes);
-    http_forward_request(&head, &client, head.target, &out);
+    http1_forward_request(&head, &client, head.target, &out);
     ck_assert_str_eq(buf_text(&out), "POST /a?b HTTP/1.1\r\nhost: Shop.example\r\nCookie: a=b\r\n"
                                      "X-Forwarded-For: 192.0.2.7\r\nX-Real-IP: 192.0.2.7\r\n"
                                      "X-Forwarded-Proto: https\r\nX-Forwarded-Port: 443\r\n"
@@ -175,19 +175,20 @@ START_TEST(forwards_upgrades)
         "Upgrade: websocket\r\nSec-WebSocket-Key: x\r\n\r\n";
     static const char response[] = "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
                                    "Connection: upgrade\r\n\r\n";
-    const struct http_client client = {.address = "192.0.2.7", .request_id = "1a"};
-    struct http_head head;
+    const struct http1_client client = {.address = "192.0.2.7", .request_id = "1a"};
+    struct http1_head head;
     struct buf out = BUF_INIT;
     unsigned status;
-    ck_assert_int_eq(http_read_request(bytes_of(request), &head, &status), HTTP_COMPLETE);
+    ck_assert_int_eq(http1_read_request(bytes_of(request), &head, &status), HTTP1_COMPLETE);
     ck_assert(head.upgrades);
-    http_forward_request(&head, &client, head.target, &out);
+    http1_forward_request(&head, &client, head.target, &out);
     ck_assert_ptr_nonnull(
         strstr(buf_text(&out), "\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"));
     buf_clear(&out);
-    ck_assert_int_eq(http_read_response(bytes_of(response), bytes_of("GET"), &head), HTTP_COMPLETE);
+    ck_assert_int_eq(http1_read_response(bytes_of(response), bytes_of("GET"), &head),
+                     HTTP1_COMPLETE);
     ck_assert(head.upgrades);
-    http_forward_response(&head, false, &out);
+    http1_forward_response(&head, false, &out);
     ck_assert_str_eq(buf_text(&out), "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n"
                                      "Upgrade: websocket\r\n\r\n");
     buf_fini(&out);
@@ -196,25 +197,25 @@ END_TEST
 
 START_TEST(upgrades_to_no_http2)
 {
-    struct http_head head;
+    struct http1_head head;
     unsigned status;
-    ck_assert_int_eq(http_read_request(bytes_of("GET / HTTP/1.1\r\nHost: a\r\nUpgrade: h2c\r\n"
-                                                "Connection: Upgrade, HTTP2-Settings\r\n\r\n"),
-                                       &head, &status),
-                     HTTP_COMPLETE);
+    ck_assert_int_eq(http1_read_request(bytes_of("GET / HTTP/1.1\r\nHost: a\r\nUpgrade: h2c\r\n"
+                                                 "Connection: Upgrade, HTTP2-Settings\r\n\r\n"),
+                                        &head, &status),
+                     HTTP1_COMPLETE);
     ck_assert(!head.upgrades);
 }
 END_TEST
 
 START_TEST(redirects_to_https)
 {
-    struct http_head head;
+    struct http1_head head;
     struct buf out = BUF_INIT;
     unsigned status;
     ck_assert_int_eq(
-        http_read_request(bytes_of("GET /a?b HTTP/1.1\r\nHost: [::1]:80\r\n\r\n"), &head, &status),
-        HTTP_COMPLETE);
-    http_redirect(&head, true, &out);
+        http1_read_request(bytes_of("GET /a?b HTTP/1.1\r\nHost: [::1]:80\r\n\r\n"), &head, &status),
+        HTTP1_COMPLETE);
+    http1_redirect(&head, true, &out);
     ck_assert_str_eq(buf_text(&out),
                      "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://[::1]/a?b\r\n"
                      "Content-Length: 0\r\nConnection: close\r\n\r\n");
@@ -246,27 +247,27 @@ END_TEST
 
 static const struct {
     const char *text, *method;
-    int body; /* enum http_body; -1: refused */
+    int body; /* enum http1_body; -1: refused */
     bool closes;
 } responses[] = {
-    {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", "GET", HTTP_BODY_SIZED, false},
-    {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", "HEAD", HTTP_BODY_NONE, false},
-    {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", "GET", HTTP_BODY_CHUNKED, false},
-    {"HTTP/1.1 200\r\n\r\n", "GET", HTTP_BODY_TO_END, true},
-    {"HTTP/1.0 200 OK\r\nContent-Length: 5\r\n\r\n", "GET", HTTP_BODY_SIZED, true},
-    {"HTTP/1.1 304 Not Modified\r\n\r\n", "GET", HTTP_BODY_NONE, false},
-    {"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n", "GET", HTTP_BODY_NONE, true},
+    {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", "GET", HTTP1_BODY_SIZED, false},
+    {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", "HEAD", HTTP1_BODY_NONE, false},
+    {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", "GET", HTTP1_BODY_CHUNKED, false},
+    {"HTTP/1.1 200\r\n\r\n", "GET", HTTP1_BODY_TO_END, true},
+    {"HTTP/1.0 200 OK\r\nContent-Length: 5\r\n\r\n", "GET", HTTP1_BODY_SIZED, true},
+    {"HTTP/1.1 304 Not Modified\r\n\r\n", "GET", HTTP1_BODY_NONE, false},
+    {"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n", "GET", HTTP1_BODY_NONE, true},
     {"HTTP/1.1 20 OK\r\n\r\n", "GET", -1, false},
     {"SSH-2.0-OpenSSH\r\n\r\n", "GET", -1, false},
 };
 
 START_TEST(reads_responses)
 {
-    struct http_head head;
-    enum http_verdict verdict =
-        http_read_response(bytes_of(responses[_i].text), bytes_of(responses[_i].method), &head);
-    ck_assert_int_eq(verdict == HTTP_COMPLETE ? (int)head.body : -1, responses[_i].body);
-    if (verdict == HTTP_COMPLETE)
+    struct http1_head head;
+    enum http1_verdict verdict =
+        http1_read_response(bytes_of(responses[_i].text), bytes_of(responses[_i].method), &head);
+    ck_assert_int_eq(verdict == HTTP1_COMPLETE ? (int)head.body : -1, responses[_i].body);
+    if (verdict == HTTP1_COMPLETE)
         ck_assert_int_eq(head.closes, responses[_i].closes);
 }
 END_TEST
@@ -398,21 +399,22 @@ static const struct {
     {{"", "", "v", 50, 100, false}, "Cookie: v\r\n", 50, false},
 };
 
-static struct http_head head_with(const char *fields, char text[static 256])
+static struct http1_head head_with(const char *fields, char text[static 256])
 {
-    struct http_head head;
+    struct http1_head head;
     unsigned status;
     (void)snprintf(text, 256, "GET / HTTP/1.1\r\nHost: a\r\n%s\r\n", fields);
-    ck_assert_int_eq(http_read_request(bytes_of(text), &head, &status), HTTP_COMPLETE);
+    ck_assert_int_eq(http1_read_request(bytes_of(text), &head, &status), HTTP1_COMPLETE);
     return head;
 }
 
 START_TEST(chooses_a_version)
 {
     char text[256];
-    struct http_head head = head_with(canary_cases[_i].fields, text);
-    ck_assert_int_eq(canary_takes(&canary_cases[_i].canary, &head, (uint64_t)canary_cases[_i].draw),
-                     canary_cases[_i].taken);
+    struct http1_head head = head_with(canary_cases[_i].fields, text);
+    ck_assert_int_eq(
+        canary_selects(&canary_cases[_i].canary, &head, (uint64_t)canary_cases[_i].draw),
+        canary_cases[_i].taken);
 }
 END_TEST
 
@@ -425,12 +427,12 @@ START_TEST(keeps_users_with_their_version)
     for (int user = 0; user < 1000; user++) {
         char text[256], cookie[64];
         (void)snprintf(cookie, sizeof(cookie), "Cookie: user=%d\r\n", user);
-        struct http_head head = head_with(cookie, text);
+        struct http1_head head = head_with(cookie, text);
         canary.weight = 20;
-        bool taken = canary_takes(&canary, &head, 0);
-        ck_assert_int_eq(canary_takes(&canary, &head, 99), taken);
+        bool taken = canary_selects(&canary, &head, 0);
+        ck_assert_int_eq(canary_selects(&canary, &head, 99), taken);
         canary.weight = 40;
-        ck_assert(!taken || canary_takes(&canary, &head, 99));
+        ck_assert(!taken || canary_selects(&canary, &head, 99));
         users_count += taken;
     }
     ck_assert_int_gt(users_count, 150);
@@ -444,7 +446,7 @@ START_TEST(chooses_the_idlest_pod)
     struct balance_pod *const pods[3] = {&a, &b, &c};
     ck_assert_uint_eq(balance_choose(pods, 3, 10, 0, 0, 5), 1);
     ck_assert_uint_eq(balance_choose(pods, 3, 10, 0, 2, 5), 2);
-    b.rests_until_boot_ms = 9;
+    b.avoid_until_boot_ms = 9;
     c.tried = 4;
     ck_assert_uint_eq(balance_choose(pods, 3, 10, 4, 0, 5), 0);
     a.open_count = 10;
@@ -464,7 +466,7 @@ int main(void)
     tcase_add_loop_test(tcase, reads_responses, 0, COUNT(responses));
     tcase_add_loop_test(tcase, finds_routes, 0, COUNT(wanted));
     tcase_add_loop_test(tcase, normalizes_paths, 0, COUNT(spellings));
-    tcase_add_test(tcase, refuses_endless_heads);
+    tcase_add_test(tcase, rejects_endless_heads);
     tcase_add_test(tcase, forwards_requests);
     tcase_add_test(tcase, forwards_upgrades);
     tcase_add_test(tcase, upgrades_to_no_http2);

@@ -117,7 +117,7 @@ START_TEST(a_promise_outlives_a_restart)
 }
 END_TEST
 
-static bool is_refused(struct group *group, uint64_t epoch, uint64_t counter)
+static bool is_rejected(struct group *group, uint64_t epoch, uint64_t counter)
 {
     struct wire_register_prepare prepare = {.operation = 9,
                                             .epoch = epoch,
@@ -136,18 +136,18 @@ static bool is_refused(struct group *group, uint64_t epoch, uint64_t counter)
     ck_assert_int_eq(
         wire_message_decode(group->queue[before].payload, &group->arena, &message, &consumed_bytes),
         WIRE_OK);
-    return message.type == WIRE_MESSAGE_REGISTER_REFUSE;
+    return message.type == WIRE_MESSAGE_REGISTER_REJECT;
 }
 
 START_TEST(an_acceptor_promises_only_higher_ballots_of_its_epoch)
 {
     struct group *group = group_new(3, 3);
     uint64_t base = UINT64_C(1) << 40;
-    ck_assert(!is_refused(group, 1, base + 7));
-    ck_assert(is_refused(group, 1, base + 7)); /* the same again: a proposer after a crash */
-    ck_assert(is_refused(group, 1, base + 6));
-    ck_assert(!is_refused(group, 1, base + 8));
-    ck_assert(is_refused(group, 2, 2 * base + 1));
+    ck_assert(!is_rejected(group, 1, base + 7));
+    ck_assert(is_rejected(group, 1, base + 7)); /* the same again: a proposer after a crash */
+    ck_assert(is_rejected(group, 1, base + 6));
+    ck_assert(!is_rejected(group, 1, base + 8));
+    ck_assert(is_rejected(group, 2, 2 * base + 1));
     group_free(group);
 }
 END_TEST
@@ -343,7 +343,7 @@ START_TEST(a_late_last_page_ends_no_later_list)
 }
 END_TEST
 
-START_TEST(what_breaks_a_limit_is_refused)
+START_TEST(what_breaks_a_limit_is_rejected)
 {
     struct group *group = group_new(1, 1);
     char large[700];
@@ -550,10 +550,10 @@ START_TEST(any_message_is_survived)
             break;
         }
         case 3: {
-            struct wire_register_refuse refuse = {.operation = prng_next(&prng) | 1,
+            struct wire_register_reject reject = {.operation = prng_next(&prng) | 1,
                                                   .has_promised = true};
-            refuse.promised = ballot;
-            wire_put_register_refuse(&payload, &refuse);
+            reject.promised = ballot;
+            wire_put_register_reject(&payload, &reject);
             break;
         }
         case 4: {
@@ -669,7 +669,7 @@ int main(void)
     tcase_add_test(tcase, replacing_a_lease_renews_takes_or_releases_it);
     tcase_add_test(tcase, a_list_has_all_keys_in_order);
     tcase_add_test(tcase, a_late_last_page_ends_no_later_list);
-    tcase_add_test(tcase, what_breaks_a_limit_is_refused);
+    tcase_add_test(tcase, what_breaks_a_limit_is_rejected);
     tcase_add_test(tcase, a_namespace_cannot_use_up_the_registers);
     tcase_add_test(tcase, clients_leave_operations_for_the_leases_of_pods);
     tcase_add_test(tcase, one_node_founds_and_the_roster_grows);

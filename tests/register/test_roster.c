@@ -18,7 +18,7 @@ static struct register_roster make(const char *voters, const char *next)
 }
 
 static const struct {
-    const char *voters, *next, *answers;
+    const char *voters, *next, *responses;
     bool of_old, met;
 } quorums[] = {
     {"a", "", "a", false, true},
@@ -50,7 +50,7 @@ START_TEST(counts_majorities)
     struct register_quorum quorum;
     uint32_t answered = 0;
     register_quorum_of(&roster, quorums[_i].of_old, &quorum);
-    for (const char *at = quorums[_i].answers; *at != '\0'; at++)
+    for (const char *at = quorums[_i].responses; *at != '\0'; at++)
         answered |= register_quorum_bit(&quorum, (uint64_t)(*at - 'a' + 1));
     ck_assert_int_eq(register_quorum_is_met(&quorum, answered), quorums[_i].met);
 }
@@ -120,7 +120,7 @@ START_TEST(the_newer_roster_wins)
 }
 END_TEST
 
-START_TEST(what_is_no_roster_is_refused)
+START_TEST(what_is_no_roster_is_rejected)
 {
     uint64_t bad[][3] = {{1, 1, 2}, {2, 1, 3}, {0, 1, 2}};
     for (size_t i = 0; i < 3; i++) {
@@ -212,7 +212,7 @@ int main(void)
     tcase_add_loop_test(tcase, counts_majorities, 0, (int)(sizeof(quorums) / sizeof(quorums[0])));
     tcase_add_loop_test(tcase, any_two_quorums_meet, 0, 50);
     tcase_add_test(tcase, the_newer_roster_wins);
-    tcase_add_test(tcase, what_is_no_roster_is_refused);
+    tcase_add_test(tcase, what_is_no_roster_is_rejected);
     tcase_add_loop_test(tcase, plans_who_should_vote, 0, (int)(sizeof(plans) / sizeof(plans[0])));
     tcase_add_test(tcase, zones_get_votes_before_second_ones_do);
     suite_add_tcase(suite, tcase);

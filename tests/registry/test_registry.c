@@ -22,7 +22,7 @@
 struct turn {
     const char *request;     /* a part of it */
     const char *not_request; /* what must not be in it, or NULL */
-    const char *answer;
+    const char *response;
 };
 
 static struct {
@@ -68,12 +68,12 @@ static void take_turn(int fd, const struct turn *turn)
                  (turn->not_request != NULL && strstr(request, turn->not_request) != NULL);
     if (wrong && server.wrong[0] == '\0')
         (void)snprintf(server.wrong, sizeof(server.wrong), "not %s:\n%s", text, request);
-    if (turn->answer == NULL) {
+    if (turn->response == NULL) {
         atomic_store(&cancelled, true);
         (void)recv(fd, text, 1, 0); /* until the client hangs up */
         return;
     }
-    fill_in(turn->answer, text, sizeof(text));
+    fill_in(turn->response, text, sizeof(text));
     (void)send(fd, text, strlen(text), MSG_NOSIGNAL);
 }
 
@@ -237,7 +237,7 @@ END_TEST
 START_TEST(a_part_is_asked_for_and_checked)
 {
     static const struct {
-        const char *answer;
+        const char *response;
         const char *body; /* NULL: refused */
     } rows[] = {
         {"HTTP/1.1 206 Part\r\nContent-Range: bytes 3-5/6\r\n\r\ndef", "def"},
@@ -246,7 +246,7 @@ START_TEST(a_part_is_asked_for_and_checked)
         {"HTTP/1.1 206 Part\r\n\r\ndef", NULL},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
-        const struct turn turn = {"Range: bytes=3-\r\n", NULL, rows[i].answer};
+        const struct turn turn = {"Range: bytes=3-\r\n", NULL, rows[i].response};
         begin(&turn, 1);
         ck_assert_int_eq(ask(NULL, 3), rows[i].body != NULL ? 0 : -1);
         ck_assert_str_eq(buf_text(&got), rows[i].body != NULL ? rows[i].body : "");
@@ -256,10 +256,10 @@ START_TEST(a_part_is_asked_for_and_checked)
 END_TEST
 
 static const struct {
-    const char *answer;
+    const char *response;
     enum error_code code;
     const char *part; /* of the message */
-} refusals[] = {
+} rejections[] = {
     {"HTTP/1.1 404 No\r\n\r\n{\"errors\":[{\"message\":\"manifest \\u001bunknown\"}]}",
      ERROR_NOT_FOUND, "manifest ?unknown"},
     {"HTTP/1.1 403 No\r\n\r\n", ERROR_DENIED, "denied"},
@@ -281,13 +281,13 @@ static const struct {
     {NULL, ERROR_DENIED, "canceled"},
 };
 
-START_TEST(refusals_have_a_reason)
+START_TEST(rejections_have_a_reason)
 {
-    const struct turn turn = {MANIFEST, NULL, refusals[_i].answer};
+    const struct turn turn = {MANIFEST, NULL, rejections[_i].response};
     begin(&turn, 1);
     ck_assert_int_eq(ask(NULL, -1), -1);
-    ck_assert_msg(error.code == refusals[_i].code, "%d: %s", (int)error.code, error.message);
-    ck_assert_msg(strstr(error.message, refusals[_i].part) != NULL, "%s", error.message);
+    ck_assert_msg(error.code == rejections[_i].code, "%d: %s", (int)error.code, error.message);
+    ck_assert_msg(strstr(error.message, rejections[_i].part) != NULL, "%s", error.message);
     end();
 }
 END_TEST
@@ -360,7 +360,7 @@ static const struct {
     {"configs: {'127.0.0.1:%d': {tls: {ca_file: /nowhere}}}\n", "/nowhere"},
 };
 
-START_TEST(a_wrong_configuration_is_refused)
+START_TEST(a_wrong_configuration_is_rejected)
 {
     begin(NULL, 0);
     ck_assert_int_eq(ask(configs[_i].text, -1), -1);
@@ -393,12 +393,12 @@ int main(void)
     tcase_add_test(tcase, a_password_is_shown_when_asked_for_and_not_on_a_redirect);
     tcase_add_test(tcase, each_login_of_a_pod_is_tried);
     tcase_add_test(tcase, a_part_is_asked_for_and_checked);
-    tcase_add_loop_test(tcase, refusals_have_a_reason, 0, COUNT(refusals));
+    tcase_add_loop_test(tcase, rejections_have_a_reason, 0, COUNT(rejections));
     tcase_add_test(tcase, a_wrong_password_is_not_tried_for_ever);
     tcase_add_test(tcase, a_busy_registry_gets_its_pause);
     tcase_add_test(tcase, redirects_in_a_circle_end);
     tcase_add_test(tcase, mirrors_are_asked_first);
-    tcase_add_loop_test(tcase, a_wrong_configuration_is_refused, 0, COUNT(configs));
+    tcase_add_loop_test(tcase, a_wrong_configuration_is_rejected, 0, COUNT(configs));
     tcase_add_loop_test(tcase, a_local_registry_must_be_listed, 0,
                         sizeof(unlisted) / sizeof(unlisted[0]));
     suite_add_tcase(suite, tcase);

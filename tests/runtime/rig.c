@@ -45,7 +45,7 @@ static void make_image(struct rig *rig)
     struct error error;
     for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
         snprintf(path, sizeof(path), "%s/%s", rig->image_dir, dirs[i]);
-        ck_assert_int_eq(fs_make_dirs(path, 0755), 0);
+        ck_assert_int_eq(fs_create_dirs(path, 0755), 0);
     }
     snprintf(path, sizeof(path), "%s/tmp", rig->image_dir);
     chmod(path, 01777);
@@ -85,7 +85,7 @@ void rig_init(struct rig *rig)
     snprintf(rig->image_dir, sizeof(rig->image_dir), "%s/image", rig->dir);
     snprintf(rig->cgroup_parent, sizeof(rig->cgroup_parent), "shoal-test-%d/%d-%u", (int)runner_pid,
              (int)getpid(), number);
-    ck_assert_int_eq(fs_make_dirs(rig->image_dir, 0755), 0);
+    ck_assert_int_eq(fs_create_dirs(rig->image_dir, 0755), 0);
     make_image(rig);
     rig->layers[0] = rig->image_dir;
     rig->config = (struct runtime_config){.loop = &rig->loop,
@@ -93,7 +93,7 @@ void rig_init(struct rig *rig)
                                           .run_dir = rig->run_dir,
                                           .cgroup_parent = rig->cgroup_parent,
                                           .node_name = "rig",
-                                          .usage_look_ms = 100,
+                                          .usage_interval_ms = 100,
                                           .backoff_initial_ms = 100,
                                           .backoff_max_ms = 400};
 }
@@ -289,7 +289,7 @@ static void check_no_mounts(struct rig *rig)
     buf_fini(&mounts);
 }
 
-static void check_keeper_log(struct rig *rig)
+static void check_shim_log(struct rig *rig)
 {
     char path[512];
     struct buf text = BUF_INIT;
@@ -324,7 +324,7 @@ void rig_fini(struct rig *rig)
     check_empty(rig->data_dir, "pods");
     check_empty(rig->data_dir, "trash");
     check_no_mounts(rig);
-    check_keeper_log(rig);
+    check_shim_log(rig);
     ck_assert_int_eq(remove_dir(rig->dir), 0);
 }
 
@@ -517,7 +517,7 @@ char *rig_run(struct rig *rig, const char *script)
     return text;
 }
 
-pid_t rig_keeper_pid(struct rig *rig)
+pid_t rig_shim_pid(struct rig *rig)
 {
     char path[512];
     char line[64] = "";
@@ -593,8 +593,8 @@ static void sweep_all(void)
 
 int rig_main(int argc, char **argv, Suite *(*suite)(void))
 {
-    if (keeper_wanted(argc, argv))
-        return keeper_main(argc, argv);
+    if (shim_wanted(argc, argv))
+        return shim_main(argc, argv);
     runner_pid = getpid();
     SRunner *runner = srunner_create(suite());
     srunner_run_all(runner, CK_ENV);

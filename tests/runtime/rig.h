@@ -97,7 +97,7 @@ char *rig_run(struct rig *rig, const char *script);
 /* Until the log of the pod's container contains `text`. */
 void rig_wait_log(struct rig *rig, unsigned number, const char *text);
 
-pid_t rig_keeper_pid(struct rig *rig);
+pid_t rig_shim_pid(struct rig *rig);
 /* Whether any process is in the rig's cgroups; the keeper's left out. */
 bool rig_has_processes(struct rig *rig);
 

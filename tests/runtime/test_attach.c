@@ -130,7 +130,7 @@ START_TEST(input_once_ends_with_the_first)
     attach(&talk, &rig);
     say(&talk, "one\n");
     hear(&talk, "one\n");
-    runtime_exec_end_input(talk.exec);
+    runtime_exec_close_input(talk.exec);
     rig_wait(&rig, has_ended, &talk, "the container's end");
     ck_assert_str_eq(buf_text(&talk.out), "one\nthat was all\n");
     leave(&talk);

@@ -21,7 +21,7 @@ static void write_profile(const char *name, const char *text)
 {
     char path[300];
     snprintf(path, sizeof(path), "%s/seccomp/folder", rig.data_dir);
-    ck_assert_int_eq(fs_make_dirs(path, 0700), 0);
+    ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
     snprintf(path, sizeof(path), "%s/seccomp/%s", rig.data_dir, name);
     ck_assert_int_eq(fs_write_text(path, text, 0600), 0);
 }
@@ -42,7 +42,7 @@ static void make_spec(struct rig_spec *spec, unsigned number, const char *profil
                       const char *script)
 {
     rig_script(&rig, spec, number, script);
-    spec->containers[0].seccomp = RUNTIME_SECCOMP_OWN;
+    spec->containers[0].seccomp = RUNTIME_SECCOMP_LOCALHOST;
     spec->containers[0].seccomp_profile = profile;
     spec->containers[0].no_new_privs = true;
 }
@@ -133,7 +133,7 @@ START_TEST(a_container_waits_for_its_profile)
 END_TEST
 
 /* Nor does a link lead out of the folder. */
-START_TEST(a_profile_is_a_file_of_the_folder)
+START_TEST(a_profile_is_a_file_of_the_directory)
 {
     struct rig_spec spec;
     char path[300], outside[300];
@@ -157,7 +157,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_program_that_may_gain_rights_has_it_too);
     tcase_add_test(c, who_enters_later_has_the_same);
     tcase_add_test(c, a_container_waits_for_its_profile);
-    tcase_add_loop_test(c, a_profile_is_a_file_of_the_folder, 0, 2);
+    tcase_add_loop_test(c, a_profile_is_a_file_of_the_directory, 0, 2);
     suite_add_tcase(s, c);
     return s;
 }

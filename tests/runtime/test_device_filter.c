@@ -14,7 +14,7 @@
 #include "cgroup/device_filter.h"
 #include "common/fs.h"
 
-static char group[256], below[300], folder[64];
+static char group[256], below[300], cgroup_path[64];
 
 static void set_up(void)
 {
@@ -22,17 +22,17 @@ static void set_up(void)
         access("/sys/fs/cgroup/unified", F_OK) == 0 ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
     snprintf(group, sizeof(group), "%s/shoal-test-%d", mount_point, (int)getpid());
     snprintf(below, sizeof(below), "%s/below", group);
-    snprintf(folder, sizeof(folder), "/tmp/shoal-test-%d", (int)getpid());
+    snprintf(cgroup_path, sizeof(cgroup_path), "/tmp/shoal-test-%d", (int)getpid());
     ck_assert_int_eq(mkdir(group, 0755), 0);
     ck_assert_int_eq(mkdir(below, 0755), 0);
-    ck_assert_int_eq(mkdir(folder, 0755), 0);
+    ck_assert_int_eq(mkdir(cgroup_path, 0755), 0);
 }
 
 static void tear_down(void)
 {
     ck_assert_int_eq(rmdir(below), 0);
     ck_assert_int_eq(rmdir(group), 0);
-    ck_assert_int_eq(rmdir(folder), 0);
+    ck_assert_int_eq(rmdir(cgroup_path), 0);
 }
 
 /* errno of opening a new node of that device in a process of the group; 0: it worked. */
@@ -41,7 +41,7 @@ static int open_in(const char *directory, unsigned major, unsigned minor)
     char procs[400], path[128];
     int status = 0;
     snprintf(procs, sizeof(procs), "%s/cgroup.procs", directory);
-    snprintf(path, sizeof(path), "%s/%u.%u", folder, major, minor);
+    snprintf(path, sizeof(path), "%s/%u.%u", cgroup_path, major, minor);
     pid_t child = fork();
     if (child == 0) {
         if (fs_put_text(procs, "0") < 0 || mknod(path, S_IFCHR | 0666, makedev(major, minor)) < 0)

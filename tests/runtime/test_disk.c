@@ -264,7 +264,7 @@ START_TEST(a_launch_survives_its_encoding)
 {
     static const char *const v1[] = {"/cg/a", "/cg/b"};
     static const struct launch_bind binds[] = {
-        {"/s", NULL, "/t", true, false, true, RUNTIME_SHARING_NONE}};
+        {"/s", NULL, "/t", true, false, true, RUNTIME_PROPAGATION_NONE}};
     static const struct launch_cgroup_mount cgroup_mounts[] = {{"cpu", "cpu"}};
     static const uint8_t bpf[16] = {1};
     struct runtime_pod pod;
@@ -331,19 +331,19 @@ END_TEST
 
 #define ID "0123456789abcdef0123456789abcdef"
 
-static void shelf_file(const char *name, char path[static 512])
+static void pod_store_file(const char *name, char path[static 512])
 {
     snprintf(path, 512, "%s/pods/%s/%s", dir, ID, name);
 }
 
-static int open_shelf(void)
+static int open_pod_store(void)
 {
     char path[512];
     struct error error = ERROR_INIT;
-    int lock = shelf_open(dir, &error);
+    int lock = pod_store_open(dir, &error);
     ck_assert_msg(lock >= 0, "%s", error.message);
-    shelf_file("", path);
-    ck_assert_int_eq(fs_make_dirs(path, 0700), 0);
+    pod_store_file("", path);
+    ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
     return lock;
 }
 
@@ -352,18 +352,18 @@ START_TEST(a_file_is_read_as_written)
     struct buf contents = BUF_INIT;
     struct buf read = BUF_INIT;
     struct error error;
-    close(open_shelf());
+    close(open_pod_store());
     for (size_t size_bytes = 0; size_bytes < 70000; size_bytes = size_bytes * 3 + 1) {
         buf_clear(&contents);
         buf_clear(&read);
         for (size_t i = 0; i < size_bytes; i++)
             buf_append_byte(&contents, (uint8_t)i);
-        ck_assert_int_eq(shelf_write(dir, ID, "pod", &contents, &error), 0);
-        ck_assert_int_eq(shelf_read(dir, ID, "pod", &read, &error), 0);
+        ck_assert_int_eq(pod_store_write(dir, ID, "pod", &contents, &error), 0);
+        ck_assert_int_eq(pod_store_read(dir, ID, "pod", &read, &error), 0);
         ck_assert_uint_eq(read.size_bytes, size_bytes);
         ck_assert(size_bytes == 0 || memcmp(read.data, contents.data, size_bytes) == 0);
     }
-    ck_assert_int_eq(shelf_read(dir, ID, "record", &read, &error), -1);
+    ck_assert_int_eq(pod_store_read(dir, ID, "record", &read, &error), -1);
     ck_assert_int_eq(error.code, ERROR_NOT_FOUND);
     buf_fini(&contents);
     buf_fini(&read);
@@ -376,10 +376,10 @@ START_TEST(every_torn_or_flipped_file_is_noticed)
     struct error error;
     char path[512];
     uint8_t whole[64];
-    close(open_shelf());
+    close(open_pod_store());
     buf_append_text(&contents, "some forty bytes of a description, about");
-    ck_assert_int_eq(shelf_write(dir, ID, "pod", &contents, &error), 0);
-    shelf_file("pod", path);
+    ck_assert_int_eq(pod_store_write(dir, ID, "pod", &contents, &error), 0);
+    pod_store_file("pod", path);
     int fd = open(path, O_RDWR);
     ssize_t size_bytes = read(fd, whole, sizeof(whole));
     ck_assert_int_eq(size_bytes, 64);
@@ -391,7 +391,7 @@ START_TEST(every_torn_or_flipped_file_is_noticed)
             spoiled[i - size_bytes] ^= 0x10;
         ck_assert_int_eq(ftruncate(fd, 0), 0);
         ck_assert_int_ge(pwrite(fd, spoiled, i < size_bytes ? (size_t)i : 64, 0), 0);
-        ck_assert_int_eq(shelf_read(dir, ID, "pod", &got, &error), -1);
+        ck_assert_int_eq(pod_store_read(dir, ID, "pod", &got, &error), -1);
         ck_assert(error.code == ERROR_CORRUPT || error.code == ERROR_UNSUPPORTED);
         ck_assert_uint_eq(got.size_bytes, 0);
         buf_fini(&got);
@@ -407,14 +407,14 @@ START_TEST(a_failed_write_keeps_the_old_file)
     struct buf read = BUF_INIT;
     struct error error;
     char path[512];
-    close(open_shelf());
+    close(open_pod_store());
     buf_append_text(&contents, "old");
-    ck_assert_int_eq(shelf_write(dir, ID, "pod", &contents, &error), 0);
-    shelf_file("pod.new", path);
+    ck_assert_int_eq(pod_store_write(dir, ID, "pod", &contents, &error), 0);
+    pod_store_file("pod.new", path);
     ck_assert_int_eq(mkdir(path, 0700), 0); /* in the way of the temporary file */
     buf_append_text(&contents, " and new");
-    ck_assert_int_eq(shelf_write(dir, ID, "pod", &contents, &error), -1);
-    ck_assert_int_eq(shelf_read(dir, ID, "pod", &read, &error), 0);
+    ck_assert_int_eq(pod_store_write(dir, ID, "pod", &contents, &error), -1);
+    ck_assert_int_eq(pod_store_read(dir, ID, "pod", &read, &error), 0);
     ck_assert_str_eq(buf_text(&read), "old");
     buf_fini(&contents);
     buf_fini(&read);
@@ -432,17 +432,17 @@ START_TEST(discarded_pods_are_gone_at_once)
     unsigned found = 0;
     struct error error;
     char path[512];
-    close(open_shelf());
-    ck_assert_int_eq(shelf_each(dir, count, &found, &error), 0);
+    close(open_pod_store());
+    ck_assert_int_eq(pod_store_each(dir, count, &found, &error), 0);
     ck_assert_uint_eq(found, 1);
-    ck_assert_int_eq(shelf_discard(dir, ID, &error), 0);
-    ck_assert_int_eq(shelf_each(dir, count, &found, &error), 0);
+    ck_assert_int_eq(pod_store_discard(dir, ID, &error), 0);
+    ck_assert_int_eq(pod_store_each(dir, count, &found, &error), 0);
     ck_assert_uint_eq(found, 1);
-    ck_assert_int_eq(shelf_discard(dir, ID, &error), 0);
-    shelf_file("", path);
-    ck_assert_int_eq(fs_make_dirs(path, 0700), 0);
-    ck_assert_int_eq(shelf_discard(dir, ID, &error), 0);
-    ck_assert_int_eq(shelf_empty_trash(dir, 0, &error), 0);
+    ck_assert_int_eq(pod_store_discard(dir, ID, &error), 0);
+    pod_store_file("", path);
+    ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
+    ck_assert_int_eq(pod_store_discard(dir, ID, &error), 0);
+    ck_assert_int_eq(pod_store_empty_trash(dir, 0, &error), 0);
     snprintf(path, sizeof(path), "%s/trash", dir);
     ck_assert_int_eq(rmdir(path), 0);
 }
@@ -451,11 +451,11 @@ END_TEST
 START_TEST(one_agent_at_a_time)
 {
     struct error error;
-    int lock = open_shelf();
-    ck_assert_int_eq(shelf_open(dir, &error), -1);
+    int lock = open_pod_store();
+    ck_assert_int_eq(pod_store_open(dir, &error), -1);
     ck_assert_int_eq(error.code, ERROR_UNAVAILABLE);
     close(lock);
-    lock = shelf_open(dir, &error);
+    lock = pod_store_open(dir, &error);
     ck_assert_int_ge(lock, 0);
     close(lock);
 }
@@ -690,21 +690,21 @@ END_TEST
 START_TEST(a_flood_waits)
 {
     const uint64_t mib = 1 << 20;
-    struct keeper keeper = {.epoll_fd = -1};
+    struct shim shim = {.epoll_fd = -1};
     struct instance instance = {.output = {{.fd = -1}, {.fd = -1}}};
-    uint64_t now_ms = keeper_boot_ms();
-    LIST_INIT(&keeper.flooding);
-    flood_charge(&keeper, &instance, 15 * mib);
-    ck_assert(!instance.is_flooding);
-    flood_charge(&keeper, &instance, 20 * mib);
-    ck_assert(instance.is_flooding);
-    uint64_t due_ms = flood_resume(&keeper, now_ms);
+    uint64_t now_ms = shim_boot_ms();
+    LIST_INIT(&shim.throttled);
+    throttle_charge(&shim, &instance, 15 * mib);
+    ck_assert(!instance.is_throttled);
+    throttle_charge(&shim, &instance, 20 * mib);
+    ck_assert(instance.is_throttled);
+    uint64_t due_ms = throttle_resume(&shim, now_ms);
     ck_assert_uint_ge(due_ms, now_ms + 1000);
     ck_assert_uint_le(due_ms, now_ms + 10000);
-    ck_assert_uint_eq(flood_resume(&keeper, due_ms - 1), due_ms);
-    ck_assert(instance.is_flooding);
-    ck_assert_uint_eq(flood_resume(&keeper, due_ms), UINT64_MAX);
-    ck_assert(!instance.is_flooding);
+    ck_assert_uint_eq(throttle_resume(&shim, due_ms - 1), due_ms);
+    ck_assert(instance.is_throttled);
+    ck_assert_uint_eq(throttle_resume(&shim, due_ms), UINT64_MAX);
+    ck_assert(!instance.is_throttled);
 }
 END_TEST
 

@@ -96,7 +96,7 @@ START_TEST(streams_are_apart)
     begin(&talk, &rig, "cat; echo bad >&2; exit 7", false);
     say(&talk, "one ");
     say(&talk, "two\n");
-    runtime_exec_end_input(talk.exec);
+    runtime_exec_close_input(talk.exec);
     end(&talk, 7, "one two\n", "bad\n");
     begin(&talk, &rig, "kill -9 $$", false);
     end(&talk, 137, "", "");

@@ -438,7 +438,7 @@ static const struct {
     void (*spoil)(struct rig_spec *spec);
     enum error_code code;
     const char *message;
-} refusals[] = {
+} rejections[] = {
     {bad_id, ERROR_INVALID, "hex digits"},
     {upper_case_id, ERROR_INVALID, "hex digits"},
     {name_with_slash, ERROR_INVALID, "not a DNS label"},
@@ -457,16 +457,16 @@ static const struct {
     {sleeping_probe, ERROR_INVALID, "sleep is not valid in probes"},
 };
 
-START_TEST(a_bad_description_is_refused)
+START_TEST(a_bad_description_is_rejected)
 {
     struct rig_spec spec;
     struct error error = ERROR_INIT;
     rig_script(&rig, &spec, 1, "true");
     const char *id = spec.pod.id;
-    refusals[_i].spoil(&spec);
+    rejections[_i].spoil(&spec);
     ck_assert_int_eq(runtime_start_pod(rig.runtime, &spec.pod, &error), -1);
-    ck_assert_int_eq(error.code, refusals[_i].code);
-    ck_assert_msg(strstr(error.message, refusals[_i].message) != NULL, "%s", error.message);
+    ck_assert_int_eq(error.code, rejections[_i].code);
+    ck_assert_msg(strstr(error.message, rejections[_i].message) != NULL, "%s", error.message);
     char *owned;
     memcpy(&owned, &id, sizeof(owned));
     mem_free(owned);
@@ -500,7 +500,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_missing_first_layer_waits);
     tcase_add_loop_test(c, host_paths_are_checked, 0, COUNT(host_paths));
     tcase_add_test(c, a_pod_without_address_waits);
-    tcase_add_loop_test(c, a_bad_description_is_refused, 0, COUNT(refusals));
+    tcase_add_loop_test(c, a_bad_description_is_rejected, 0, COUNT(rejections));
     tcase_add_test(c, one_id_once);
     suite_add_tcase(s, c);
     return s;

@@ -258,9 +258,9 @@ START_TEST(a_killed_agents_pods_are_adopted)
         pids[i] = find_pid(i);
         ck_assert_int_gt(pids[i], 0);
     }
-    pid_t keeper = rig_keeper_pid(&rig);
+    pid_t shim = rig_shim_pid(&rig);
     rig_open(&rig);
-    ck_assert_int_eq(rig_keeper_pid(&rig), keeper);
+    ck_assert_int_eq(rig_shim_pid(&rig), shim);
     for (unsigned i = 1; i <= 3; i++) {
         struct rig_pod *pod = rig_pod(&rig, i);
         ck_assert(pod->adopted);
@@ -409,7 +409,7 @@ START_TEST(a_closed_agent_leaves_its_pods)
 }
 END_TEST
 
-START_TEST(a_keeper_of_another_build_is_reported)
+START_TEST(a_shim_of_another_build_is_reported)
 {
     static char other[sizeof(rig.dir) + 16];
     char command[2 * sizeof(other)];
@@ -422,14 +422,14 @@ START_TEST(a_keeper_of_another_build_is_reported)
     snprintf(other, sizeof(other), "%s/other", rig.dir);
     snprintf(command, sizeof(command), "(cat /proc/%d/exe; echo more) >%s", (int)getpid(), other);
     ck_assert_int_eq(system(command), 0);
-    rig.config.keeper_exe = other;
+    rig.config.shim_exe = other;
     rig_open(&rig);
     ck_assert(rig_pod(&rig, 2)->adopted);
     ck_assert_ptr_nonnull(strstr(rig.problem, "another build"));
 }
 END_TEST
 
-START_TEST(a_second_agent_is_refused)
+START_TEST(a_second_agent_is_rejected)
 {
     struct runtime *second;
     struct error error;
@@ -458,30 +458,30 @@ static bool is_dead(pid_t pid)
     return state == 'Z';
 }
 
-START_TEST(a_killed_keepers_pods_are_started_again)
+START_TEST(a_killed_shims_pods_are_started_again)
 {
     rig_open(&rig);
     start_three();
     pid_t old = rig_pod(&rig, 1)->containers[0].pid;
-    pid_t keeper = rig_keeper_pid(&rig);
-    ck_assert_int_eq(kill(keeper, SIGKILL), 0);
+    pid_t shim = rig_shim_pid(&rig);
+    ck_assert_int_eq(kill(shim, SIGKILL), 0);
     for (unsigned i = 1; i <= 3; i++)
         rig_wait_restarts(&rig, i, 1);
     for (unsigned i = 1; i <= 3; i++) {
         rig_wait_running(&rig, i);
         ck_assert_str_eq(rig_pod(&rig, i)->containers[0].last.reason, "ContainerStatusUnknown");
     }
-    ck_assert_int_ne(rig_keeper_pid(&rig), keeper);
+    ck_assert_int_ne(rig_shim_pid(&rig), shim);
     ck_assert(is_dead(old));
     ck_assert_uint_ge(rig.problems_count, 1);
 }
 END_TEST
 
-START_TEST(keeper_and_agent_killed_at_once)
+START_TEST(shim_and_agent_killed_at_once)
 {
     in_doomed_agent(start_three, "1");
     pid_t old = find_pid(1);
-    kill(rig_keeper_pid(&rig), SIGKILL);
+    kill(rig_shim_pid(&rig), SIGKILL);
     rig_open(&rig);
     for (unsigned i = 1; i <= 3; i++) {
         ck_assert(rig_pod(&rig, i)->adopted);
@@ -531,9 +531,9 @@ START_TEST(policy_decides_after_a_reboot)
         rig_start(&rig, &spec);
         rig_wait_log(&rig, i, "up");
     }
-    pid_t keeper = rig_keeper_pid(&rig);
+    pid_t shim = rig_shim_pid(&rig);
     rig_close(&rig);
-    kill(keeper, SIGKILL);
+    kill(shim, SIGKILL);
     rig_open(&rig);
     ck_assert(rig_pod(&rig, 1)->lost && rig_pod(&rig, 2)->lost);
     rig_wait_phase(&rig, 1, RUNTIME_PHASE_FAILED);
@@ -593,10 +593,10 @@ static Suite *suite(void)
     tcase_add_test(c, a_stop_goes_on_under_the_next_agent);
     tcase_add_loop_test(c, an_agent_killed_during_a_start, 0, 16);
     tcase_add_test(c, a_closed_agent_leaves_its_pods);
-    tcase_add_test(c, a_keeper_of_another_build_is_reported);
-    tcase_add_test(c, a_second_agent_is_refused);
-    tcase_add_test(c, a_killed_keepers_pods_are_started_again);
-    tcase_add_test(c, keeper_and_agent_killed_at_once);
+    tcase_add_test(c, a_shim_of_another_build_is_reported);
+    tcase_add_test(c, a_second_agent_is_rejected);
+    tcase_add_test(c, a_killed_shims_pods_are_started_again);
+    tcase_add_test(c, shim_and_agent_killed_at_once);
     tcase_add_test(c, a_killed_pause_process_restarts_the_pod);
     tcase_add_test(c, policy_decides_after_a_reboot);
     tcase_add_test(c, a_damaged_description_is_put_aside);

@@ -192,7 +192,10 @@ START_TEST(what_cannot_be_read)
         const char *message;
     } cases[] = {
         {"ffffffffffffffffffffffffffffffff", {.tail_lines = -1}, ERROR_NOT_FOUND, "no pod"},
-        {NULL, {.tail_lines = -1, .container = "other"}, ERROR_NOT_FOUND, "choose one of: one, two"},
+        {NULL,
+         {.tail_lines = -1, .container = "other"},
+         ERROR_NOT_FOUND,
+         "choose one of: one, two"},
         {NULL,
          {.tail_lines = -1},
          ERROR_INVALID,

@@ -135,7 +135,7 @@ START_TEST(a_lost_pod_gets_its_address_again)
     rig_start(&rig, &spec);
     wait_ready(1);
     struct address ip = rig_pod(&rig, 1)->status.ip;
-    kill(rig_keeper_pid(&rig), SIGKILL);
+    kill(rig_shim_pid(&rig), SIGKILL);
     uint64_t killed_ns = uv_hrtime();
     rig_wait_restarts(&rig, 1, 1);
     wait_ready(1);

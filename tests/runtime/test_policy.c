@@ -173,7 +173,7 @@ START_TEST(capabilities_are_added_and_dropped)
 }
 END_TEST
 
-START_TEST(unknown_capabilities_are_refused)
+START_TEST(unknown_capabilities_are_rejected)
 {
     static const char *const names[] = {"NET_ADMINN", "", "CAP_", "cap_999",
                                         "a_name_that_is_far_longer_than_any_capability_has"};
@@ -545,7 +545,7 @@ START_TEST(who_fills_the_disk_is_evicted)
         pods[i] = (struct evict_pod){.parts = &parts[i],
                                      .parts_count = 1,
                                      .files_count = pressures[_i].files[i],
-                                     .is_going = i == 0 && pressures[_i].first_goes};
+                                     .is_terminating = i == 0 && pressures[_i].first_goes};
     }
     ck_assert_uint_eq(evict_largest(&disk, pods, 3, why, sizeof(why)), pressures[_i].evicted);
     ck_assert_int_eq(strstr(why, "The node was low on resource: ") != NULL,
@@ -586,27 +586,27 @@ END_TEST
 START_TEST(an_hour_is_remembered)
 {
     struct usage_point points[USAGE_POINTS_MAX];
-    struct hour hour = {.points = NULL};
-    ck_assert_uint_eq(hour_copy(&hour, 0, points), 0);
+    struct history hour = {.points = NULL};
+    ck_assert_uint_eq(history_copy(&hour, 0, points), 0);
     for (uint32_t i = 1; i <= USAGE_POINTS_MAX + 10; i++) {
-        const struct hour_reading reading = {.cpu_milli = i,
-                                             .memory_kib = UINT64_MAX,
-                                             .received_bytes = (uint64_t)i * 30000,
-                                             .sent_bytes = i == 7 ? 0 : 100};
-        hour_add(&hour, (uint64_t)i * 15000, &reading);
+        const struct history_reading reading = {.cpu_milli = i,
+                                                .memory_kib = UINT64_MAX,
+                                                .received_bytes = (uint64_t)i * 30000,
+                                                .sent_bytes = i == 7 ? 0 : 100};
+        history_add(&hour, (uint64_t)i * 15000, &reading);
         if (i == 3) {
-            ck_assert_uint_eq(hour_copy(&hour, 0, points), 3);
+            ck_assert_uint_eq(history_copy(&hour, 0, points), 3);
             ck_assert_uint_eq(points[0].received, 0); /* since when is not known */
             ck_assert_uint_eq(points[1].received, 2000);
         }
     }
-    ck_assert_uint_eq(hour_copy(&hour, 0, points), USAGE_POINTS_MAX);
+    ck_assert_uint_eq(history_copy(&hour, 0, points), USAGE_POINTS_MAX);
     ck_assert_uint_eq(points[0].cpu_milli, 11);
     ck_assert_uint_eq(points[USAGE_POINTS_MAX - 1].cpu_milli, USAGE_POINTS_MAX + 10);
     ck_assert_uint_eq(points[0].memory_kib, UINT32_MAX);
-    ck_assert_uint_eq(hour_copy(&hour, points[USAGE_POINTS_MAX - 3].at_s, points), 2);
+    ck_assert_uint_eq(history_copy(&hour, points[USAGE_POINTS_MAX - 3].at_s, points), 2);
     ck_assert_uint_eq(points[0].cpu_milli, USAGE_POINTS_MAX + 9);
-    hour_fini(&hour);
+    history_fini(&hour);
 }
 END_TEST
 
@@ -665,7 +665,7 @@ int main(void)
     tcase_add_loop_test(tcase, phase_follows_from_the_containers, 0, COUNT(phases));
     tcase_add_loop_test(tcase, an_end_is_named, 0, COUNT(ends));
     tcase_add_loop_test(tcase, capabilities_are_added_and_dropped, 0, COUNT(caps));
-    tcase_add_test(tcase, unknown_capabilities_are_refused);
+    tcase_add_test(tcase, unknown_capabilities_are_rejected);
     tcase_add_loop_test(tcase, users_are_looked_up, 0, COUNT(users));
     tcase_add_test(tcase, an_image_without_users_knows_numbers);
     tcase_add_loop_test(tcase, hostile_user_files_do_no_harm, 0, 50);

@@ -22,7 +22,7 @@
 #endif
 
 #define SYS_ADMIN (UINT64_C(1) << CAP_SYS_ADMIN)
-#define REFUSED   (SECCOMP_RET_ERRNO | EPERM)
+#define REJECTED  (SECCOMP_RET_ERRNO | EPERM)
 #define ALLOWED   SECCOMP_RET_ALLOW
 #define DENY      "'defaultAction':'SCMP_ACT_ERRNO'"
 #define ALLOW(what)                                                                                \
@@ -51,7 +51,7 @@ static const struct {
      {0},
      ALLOWED,
      0},
-    {"{" DENY ",'syscalls':[" ALLOW("'names':['read']") "]}", SYS_write, {0}, REFUSED, 0},
+    {"{" DENY ",'syscalls':[" ALLOW("'names':['read']") "]}", SYS_write, {0}, REJECTED, 0},
     {"{" DENY ",'syscalls':[" ALLOW("'names':['read']") "]}", SYS_execve, {0}, ALLOWED, 0},
     /* errors */
     {"{" DENY ",'defaultErrnoRet':38,'syscalls':[" ALLOW("'names':['read']") "]}",
@@ -78,7 +78,7 @@ static const struct {
                            "{'index':1,'value':9,'op':'SCMP_CMP_GT'}]") "]}",
      SYS_dup3,
      {7, 9},
-     REFUSED,
+     REJECTED,
      0},
     {"{" DENY
      ",'syscalls':[" ALLOW("'names':['dup3'],'args':[{'index':0,'value':7,'op':'SCMP_CMP_EQ'},"
@@ -106,7 +106,7 @@ static const struct {
          "'names':['mount'],'includes':{'caps':['CAP_SYS_ADMIN']}") "]}",
      SYS_mount,
      {0},
-     REFUSED,
+     REJECTED,
      0},
     {"{" DENY ",'syscalls':[" ALLOW("'names':['mount'],'includes':{'caps':['CAP_SYS_ADMIN']}") "]}",
      SYS_mount,
@@ -116,7 +116,7 @@ static const struct {
     {"{" DENY ",'syscalls':[" ALLOW("'names':['mount'],'excludes':{'caps':['CAP_SYS_ADMIN']}") "]}",
      SYS_mount,
      {0},
-     REFUSED,
+     REJECTED,
      SYS_ADMIN},
     {"{" DENY ",'syscalls':[" ALLOW("'names':['mount'],'includes':{'arches':['" ARCHITECTURE
                                     "'],'minKernel':'4.8'},'excludes':{}") "]}",
@@ -127,12 +127,12 @@ static const struct {
     {"{" DENY ",'syscalls':[" ALLOW("'names':['mount'],'includes':{'minKernel':'99.0'}") "]}",
      SYS_mount,
      {0},
-     REFUSED,
+     REJECTED,
      0},
     {"{" DENY ",'syscalls':[" ALLOW("'names':['mount'],'includes':{'arches':['s390x']}") "]}",
      SYS_mount,
      {0},
-     REFUSED,
+     REJECTED,
      0},
 };
 
@@ -145,8 +145,8 @@ START_TEST(profiles_mean_what_they_say)
                                 .arch = NATIVE,
                                 .args = {cases[_i].arguments[0], cases[_i].arguments[1]}};
     struct bytes profile = quoted(cases[_i].profile, text, sizeof(text));
-    ck_assert_msg(seccomp_own_compile(profile, cases[_i].caps, &program, &error) == 0, "%s: %s",
-                  text, error.message);
+    ck_assert_msg(seccomp_localhost_compile(profile, cases[_i].caps, &program, &error) == 0,
+                  "%s: %s", text, error.message);
     const struct sock_filter *filter = (const struct sock_filter *)(const void *)program.data;
     uint32_t result = bpf_run(filter, program.size_bytes / sizeof(*filter), &data);
     ck_assert_msg(result == cases[_i].result, "%s: %x", text, result);
@@ -168,7 +168,8 @@ static const struct {
     {"{" DENY ",'defaultErrnoRet':-1}", "defaultErrnoRet is not a valid errno"},
     {"{" DENY ",'syscals':[]}", "the profile has an unknown key \"syscals\""},
     {"{" DENY "," DENY "}", "line 1: duplicate object key"},
-    {"{" DENY ",'flags':['SECCOMP_FILTER_FLAG_LOG']}", "SECCOMP_FILTER_FLAG_LOG\" is not supported"},
+    {"{" DENY ",'flags':['SECCOMP_FILTER_FLAG_LOG']}",
+     "SECCOMP_FILTER_FLAG_LOG\" is not supported"},
     {"{" DENY ",'flags':'x'}", "flags is not a list"},
     {"{" DENY ",'architectures':[1]}", "architectures must contain only strings"},
     {"{" DENY ",'architectures':[],'archMap':[]}", "has both architectures and archMap"},
@@ -176,7 +177,8 @@ static const struct {
     {"{" DENY ",'syscalls':{}}", "syscalls is not a list"},
     {"{" DENY ",'syscalls':[7]}", "syscalls[0] is not an object"},
     {"{" DENY ",'syscalls':[{'names':['read']}]}", "syscalls[0] has no action"},
-    {"{" DENY ",'syscalls':[{'action':'SCMP_ACT_ALLOW'}]}", "syscalls[0] must have exactly one of name and names"},
+    {"{" DENY ",'syscalls':[{'action':'SCMP_ACT_ALLOW'}]}",
+     "syscalls[0] must have exactly one of name and names"},
     {"{" DENY ",'syscalls':[" ALLOW("'names':['read'],'name':'read'") "]}",
      "syscalls[1] must have exactly one of name and names"},
     {"{" DENY
@@ -196,7 +198,7 @@ START_TEST(a_fault_is_named)
     struct buf program = BUF_INIT;
     struct error error = ERROR_INIT;
     struct bytes profile = quoted(faults[_i].profile, text, sizeof(text));
-    ck_assert_msg(seccomp_own_compile(profile, 0, &program, &error) < 0, "%s is taken", text);
+    ck_assert_msg(seccomp_localhost_compile(profile, 0, &program, &error) < 0, "%s is taken", text);
     ck_assert_int_eq(error.code, ERROR_INVALID);
     ck_assert_msg(strstr(error.message, faults[_i].message) != NULL, "%s: %s", text, error.message);
     buf_fini(&program);

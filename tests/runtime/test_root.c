@@ -146,7 +146,7 @@ START_TEST(the_mode_of_a_new_directory_never_goes_through_a_link)
 {
     struct stat status;
     swap_for = dir; /* by its path on the host, with mode 0700 */
-    ck_assert_int_lt(root_make_dir(root_fd, "sub", 0777), 0);
+    ck_assert_int_lt(root_create_dir(root_fd, "sub", 0777), 0);
     ck_assert_int_eq(stat(dir, &status), 0);
     ck_assert_int_eq(status.st_mode & 07777, 0700);
 }

@@ -324,7 +324,7 @@ START_TEST(a_volume_beyond_its_limit_evicts_the_pod)
     static const struct runtime_mount mounts[] = {{.volume = "scratch", .target = "/data"}};
     char path[512];
     rig_close(&rig);
-    rig.config.disk_look_ms = 50;
+    rig.config.disk_interval_ms = 50;
     rig_open(&rig);
     rig_script(&rig, &spec, 1, "dd if=/dev/zero of=/data/x bs=1M count=3; echo full; sleep 77");
     spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
@@ -387,14 +387,14 @@ START_TEST(usage_is_read)
     ck_assert_uint_gt(found.usage.memory_bytes, 0);
     ck_assert_uint_ge(found.usage.memory_bytes_peak + 1024, found.usage.memory_bytes);
     ck_assert_uint_ge(found.usage.processes_count, 1);
-    ck_assert_uint_gt(runtime_machine_usage(rig.runtime).memory_bytes, 0);
+    ck_assert_uint_gt(runtime_node_usage(rig.runtime).memory_bytes, 0);
 }
 END_TEST
 
 static bool has_hour(struct rig *of, void *user)
 {
     struct usage_point *points = user;
-    return runtime_usage_hour(of->runtime, "default", "pod", 0, points) >= 3 &&
+    return runtime_usage_history(of->runtime, "default", "pod", 0, points) >= 3 &&
            points[2].memory_kib > 0;
 }
 
@@ -403,15 +403,15 @@ START_TEST(the_last_hour_is_kept)
     static struct usage_point points[USAGE_POINTS_MAX];
     struct rig_spec spec;
     rig_close(&rig);
-    rig.config.usage_look_ms = 50;
+    rig.config.usage_interval_ms = 50;
     rig_open(&rig);
     rig_script(&rig, &spec, 1, "sleep 77");
     rig_start(&rig, &spec);
     rig_wait(&rig, has_hour, points, "three readings");
     ck_assert_uint_gt(points[0].at_s, 0);
-    ck_assert_uint_eq(runtime_usage_hour(rig.runtime, "other", "pod", 0, points), 0);
-    ck_assert_uint_eq(runtime_usage_hour(rig.runtime, "default", "pod", UINT32_MAX, points), 0);
-    ck_assert_uint_ge(runtime_usage_hour(rig.runtime, NULL, NULL, 0, points), 1);
+    ck_assert_uint_eq(runtime_usage_history(rig.runtime, "other", "pod", 0, points), 0);
+    ck_assert_uint_eq(runtime_usage_history(rig.runtime, "default", "pod", UINT32_MAX, points), 0);
+    ck_assert_uint_ge(runtime_usage_history(rig.runtime, NULL, NULL, 0, points), 1);
 }
 END_TEST
 

@@ -150,7 +150,7 @@ static void hide_secret(void)
 {
     char path[512];
     snprintf(secret_dir, sizeof(secret_dir), "%s/secret", rig.dir);
-    ck_assert_int_eq(fs_make_dirs(secret_dir, 0777), 0);
+    ck_assert_int_eq(fs_create_dirs(secret_dir, 0777), 0);
     snprintf(path, sizeof(path), "%s/word", secret_dir);
     ck_assert_int_eq(fs_write_text(path, "the secret\n", 0666), 0);
 }
@@ -264,7 +264,7 @@ END_TEST
 
 /* CVE-2019-5736: the program that set the container up is not to be reached, let alone written to,
  * from inside. */
-START_TEST(the_keeper_cannot_be_overwritten)
+START_TEST(the_shim_cannot_be_overwritten)
 {
     static const char *const argv[] = {"/proc/self/exe"};
     struct rig_spec spec;
@@ -276,7 +276,7 @@ START_TEST(the_keeper_cannot_be_overwritten)
     /* It ran the sealed copy in memory with a wrong command line, or nothing. */
     ck_assert_int_ne(rig_pod(&rig, 1)->containers[0].last.exit_code, 0);
     char path[64];
-    snprintf(path, sizeof(path), "/proc/%d/exe", (int)rig_keeper_pid(&rig));
+    snprintf(path, sizeof(path), "/proc/%d/exe", (int)rig_shim_pid(&rig));
     ck_assert_int_lt(open(path, O_WRONLY | O_CLOEXEC), 0);
     char target[256];
     ssize_t length = readlink(path, target, sizeof(target) - 1);
@@ -357,7 +357,7 @@ static Suite *suite(void)
     tcase_add_test(c, no_directory_of_the_node_is_open);
     tcase_add_test(c, links_lead_nowhere_outside);
     tcase_add_test(c, a_sub_path_stays_in_its_volume);
-    tcase_add_test(c, the_keeper_cannot_be_overwritten);
+    tcase_add_test(c, the_shim_cannot_be_overwritten);
     tcase_add_test(c, an_exec_brings_nothing_of_the_node);
     tcase_add_test(c, chroot_does_not_lead_out);
     suite_add_tcase(s, c);

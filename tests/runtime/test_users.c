@@ -22,7 +22,7 @@ static void set_up(void)
     ck_assert_msg(runtime_try_users(rig.data_dir, &error) == 0, "%s", error.message);
     snprintf(host_dir, sizeof(host_dir), "%s/host", rig.dir);
     snprintf(path, sizeof(path), "%s/theirs", host_dir);
-    ck_assert_int_eq(fs_make_dirs(host_dir, 0755), 0);
+    ck_assert_int_eq(fs_create_dirs(host_dir, 0755), 0);
     ck_assert_int_eq(fs_write_text(path, "of user 7\n", 0600), 0);
     ck_assert_int_eq(chown(path, 7, 8), 0);
 }

@@ -20,7 +20,7 @@ static void write_file(const char *layer, const char *name, const char *text, mo
     char path[400];
     snprintf(path, sizeof(path), "%s/%s", layer, name);
     *strrchr(path, '/') = '\0';
-    ck_assert_int_eq(fs_make_dirs(path, 0755), 0);
+    ck_assert_int_eq(fs_create_dirs(path, 0755), 0);
     path[strlen(path)] = '/';
     ck_assert_int_eq(fs_write_text(path, text, mode), 0);
     ck_assert_int_eq(chmod(path, mode), 0);
@@ -110,7 +110,7 @@ START_TEST(a_later_start_has_them_too)
 }
 END_TEST
 
-START_TEST(a_folder_that_an_image_does_not_have_is_said)
+START_TEST(a_directory_that_an_image_does_not_have_is_said)
 {
     static const struct runtime_mount mount = {
         .volume = "model", .target = "/x", .sub_path = "no/such", .read_only = true};
@@ -167,7 +167,7 @@ static char shared_dir[256];
 static void make_shared_dir(unsigned long propagation)
 {
     snprintf(shared_dir, sizeof(shared_dir), "%s/shared", rig.dir);
-    ck_assert_int_eq(fs_make_dirs(shared_dir, 0755), 0);
+    ck_assert_int_eq(fs_create_dirs(shared_dir, 0755), 0);
     ck_assert_int_eq(mount(shared_dir, shared_dir, NULL, MS_BIND, NULL), 0);
     ck_assert_int_eq(mount(NULL, shared_dir, NULL, propagation, NULL), 0);
 }
@@ -193,7 +193,7 @@ static void make_driver(struct rig_spec *spec, unsigned number, const char *scri
         {.name = "own", .kind = RUNTIME_VOLUME_MEMORY},
     };
     static const struct runtime_mount mounts[] = {
-        {.volume = "node", .target = "/node", .sharing = RUNTIME_SHARING_NODE},
+        {.volume = "node", .target = "/node", .propagation = RUNTIME_PROPAGATION_NODE},
         {.volume = "own", .target = "/node/own"},
     };
     rig_script(&rig, spec, number, script);
@@ -289,7 +289,7 @@ START_TEST(a_pod_sees_what_its_container_mounts)
 {
     static struct runtime_volume volume;
     static const struct runtime_mount shared = {
-        .volume = "data", .target = "/data", .sharing = RUNTIME_SHARING_POD};
+        .volume = "data", .target = "/data", .propagation = RUNTIME_PROPAGATION_POD};
     static const struct runtime_mount plain = {.volume = "data", .target = "/data"};
     static const char *const script[] = {
         "/bin/sh", "-c",
@@ -337,7 +337,7 @@ static bool has_seen(struct rig *the_rig, void *user)
 START_TEST(a_mount_made_during_a_start_is_seen)
 {
     static const struct runtime_mount shared = {
-        .volume = "data", .target = "/data", .sharing = RUNTIME_SHARING_POD};
+        .volume = "data", .target = "/data", .propagation = RUNTIME_PROPAGATION_POD};
     static const struct runtime_mount plain = {.volume = "data", .target = "/data"};
     static const char *const script[] = {"/bin/sh", "-c",
                                          "mkdir /data/m && mount -t tmpfs m /data/m && touch "
@@ -372,7 +372,7 @@ static Suite *suite(void)
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_loop_test(c, a_pod_sees_the_files_of_an_image, 0, 4);
     tcase_add_test(c, a_later_start_has_them_too);
-    tcase_add_test(c, a_folder_that_an_image_does_not_have_is_said);
+    tcase_add_test(c, a_directory_that_an_image_does_not_have_is_said);
     tcase_add_test(c, too_many_layers_in_all_volumes_fail_the_pod);
     tcase_add_test(c, the_node_sees_what_a_driver_mounts);
     tcase_add_test(c, a_volume_may_enclose_the_container);

@@ -76,7 +76,7 @@ static inline bool pair_run(struct pair *pair)
     size_t size_bytes = pair_deliver(pair, 1, 0, wire, SEAL_HANDSHAKE_HELLO_BYTES, reply);
     if (size_bytes == 0)
         return false;
-    ck_assert_uint_eq(size_bytes, SEAL_HANDSHAKE_ANSWER_BYTES);
+    ck_assert_uint_eq(size_bytes, SEAL_HANDSHAKE_RESPONSE_BYTES);
     size_bytes = pair_deliver(pair, 0, 1, reply, size_bytes, wire);
     if (size_bytes == 0)
         return false;

@@ -21,7 +21,7 @@ START_TEST(keys_are_installed_used_and_removed)
 }
 END_TEST
 
-START_TEST(impossible_changes_are_refused)
+START_TEST(impossible_changes_are_rejected)
 {
     struct seal_cluster cluster = fixture_cluster(1);
     struct seal_key clash = fixture_key(1, 0x77);
@@ -67,7 +67,7 @@ int main(void)
 {
     TCase *cases = tcase_create("cluster");
     tcase_add_test(cases, keys_are_installed_used_and_removed);
-    tcase_add_test(cases, impossible_changes_are_refused);
+    tcase_add_test(cases, impossible_changes_are_rejected);
     tcase_add_test(cases, removing_a_key_keeps_the_primary);
     return fixture_run(cases, "seal-cluster");
 }

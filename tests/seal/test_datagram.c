@@ -28,8 +28,8 @@ static void setup(void)
     bob = (struct seal_sender){.id = bob_identity.id, .boot_nonce = seal_random_boot_nonce(100)};
     alices = seal_pairs_new(&alice_identity, 16);
     bobs = seal_pairs_new(&bob_identity, 16);
-    seal_pairs_meet(alices, bob_identity.public_key);
-    seal_pairs_meet(alices, carol_identity.public_key);
+    seal_pairs_learn(alices, bob_identity.public_key);
+    seal_pairs_learn(alices, carol_identity.public_key);
     replay = seal_replay_new(16);
 }
 
@@ -101,7 +101,7 @@ START_TEST(a_joiner_reaches_whoever_is_there)
 }
 END_TEST
 
-START_TEST(every_flipped_bit_and_every_cut_is_refused)
+START_TEST(every_flipped_bit_and_every_cut_is_rejected)
 {
     struct packet packet = from_alice(bob.id, "ping");
     for (size_t i = 0; i < packet.size_bytes; i++) {
@@ -123,7 +123,7 @@ START_TEST(every_flipped_bit_and_every_cut_is_refused)
 }
 END_TEST
 
-START_TEST(headers_are_refused_for_their_reason)
+START_TEST(headers_are_rejected_for_their_reason)
 {
     static const struct {
         size_t offset;
@@ -181,7 +181,7 @@ START_TEST(rotation_opens_old_and_new_until_the_old_is_removed)
 END_TEST
 
 /* Fails without: the bits of the window (replay.c). */
-START_TEST(replays_and_earlier_lives_are_refused)
+START_TEST(replays_and_earlier_lives_are_rejected)
 {
     struct packet first = from_alice(bob.id, "one");
     struct packet second = from_alice(bob.id, "two");
@@ -202,7 +202,7 @@ START_TEST(ones_own_packets_and_twins_are_told_apart)
 {
     struct seal_sender twin = bob;
     struct packet packet = {.size_bytes = 0};
-    seal_pairs_meet(bobs, alice_identity.public_key);
+    seal_pairs_learn(bobs, alice_identity.public_key);
     packet.size_bytes =
         seal_datagram_seal(&cluster, &bob, bobs, alice.id, text_bytes("mine"), packet.data);
     ck_assert_int_eq(bob_opens(&packet), SEAL_OWN_PACKET);
@@ -210,7 +210,7 @@ START_TEST(ones_own_packets_and_twins_are_told_apart)
     twin.boot_nonce = seal_random_boot_nonce(101);
     packet.size_bytes =
         seal_datagram_seal(&cluster, &twin, bobs, 0, text_bytes("join"), packet.data);
-    ck_assert_int_eq(bob_opens(&packet), SEAL_TWIN);
+    ck_assert_int_eq(bob_opens(&packet), SEAL_DUPLICATE);
     twin.boot_nonce = seal_random_boot_nonce(99);
     packet.size_bytes =
         seal_datagram_seal(&cluster, &twin, bobs, 0, text_bytes("join"), packet.data);
@@ -234,7 +234,7 @@ START_TEST(nobody_speaks_in_the_name_of_another)
     memcpy(masked.public_key, alice_identity.public_key, sizeof(masked.public_key));
     struct seal_pairs *carols = seal_pairs_new(&masked, 16);
     struct seal_sender carol = {.id = alice.id, .boot_nonce = UINT64_MAX};
-    seal_pairs_meet(carols, bob_identity.public_key);
+    seal_pairs_learn(carols, bob_identity.public_key);
     for (int known = 0; known <= 1; known++) {
         struct packet packet = {.size_bytes = 0};
         packet.size_bytes =
@@ -256,21 +256,21 @@ START_TEST(who_knows_us_needs_no_introduction)
     ck_assert_uint_eq(first.data[2], 2);
     ck_assert_int_eq(bob_opens(&first), SEAL_OK);
     /* Bob's answer shows that he has our key. */
-    uint8_t answer[SEAL_DATAGRAM_BYTES_MAX];
+    uint8_t response[SEAL_DATAGRAM_BYTES_MAX];
     size_t size_bytes =
-        seal_datagram_seal(&cluster, &bob, bobs, alice.id, text_bytes("ack"), answer);
+        seal_datagram_seal(&cluster, &bob, bobs, alice.id, text_bytes("ack"), response);
     ck_assert_uint_eq(size_bytes, 3 + SEAL_DATAGRAM_EXTRA_BYTES);
     struct seal_replay *alices_replay = seal_replay_new(4);
     ck_assert_int_eq(seal_datagram_open(&cluster, &alice, alices, alices_replay,
-                                        (struct bytes){answer, size_bytes}, plain, &opened),
+                                        (struct bytes){response, size_bytes}, plain, &opened),
                      SEAL_OK);
     struct packet second = from_alice(bob.id, "ping");
     ck_assert_uint_eq(second.data[2], 0);
     ck_assert_int_eq(bob_opens(&second), SEAL_OK);
     /* Who speaks to anyone may have forgotten whom it knew. */
-    size_bytes = seal_datagram_seal(&cluster, &bob, bobs, 0, text_bytes("hello"), answer);
+    size_bytes = seal_datagram_seal(&cluster, &bob, bobs, 0, text_bytes("hello"), response);
     ck_assert_int_eq(seal_datagram_open(&cluster, &alice, alices, alices_replay,
-                                        (struct bytes){answer, size_bytes}, plain, &opened),
+                                        (struct bytes){response, size_bytes}, plain, &opened),
                      SEAL_OK);
     ck_assert_uint_eq(from_alice(bob.id, "ping").data[2], 2);
     seal_replay_free(alices_replay);
@@ -314,11 +314,11 @@ int main(void)
     tcase_add_test(cases, what_is_sealed_for_a_node_opens_there);
     tcase_add_test(cases, sizes_from_nothing_to_the_limit);
     tcase_add_test(cases, a_joiner_reaches_whoever_is_there);
-    tcase_add_test(cases, every_flipped_bit_and_every_cut_is_refused);
-    tcase_add_test(cases, headers_are_refused_for_their_reason);
+    tcase_add_test(cases, every_flipped_bit_and_every_cut_is_rejected);
+    tcase_add_test(cases, headers_are_rejected_for_their_reason);
     tcase_add_test(cases, other_clusters_other_keys_and_other_destinations_are_forged);
     tcase_add_test(cases, rotation_opens_old_and_new_until_the_old_is_removed);
-    tcase_add_test(cases, replays_and_earlier_lives_are_refused);
+    tcase_add_test(cases, replays_and_earlier_lives_are_rejected);
     tcase_add_test(cases, ones_own_packets_and_twins_are_told_apart);
     tcase_add_test(cases, nobody_speaks_in_the_name_of_another);
     tcase_add_test(cases, who_knows_us_needs_no_introduction);

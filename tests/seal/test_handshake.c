@@ -54,7 +54,7 @@ START_TEST(bytes_after_the_handshake_are_left_alone)
     ck_assert_int_eq(seal_handshake_feed(&pair.ends[0], (struct bytes){wire, sizeof(wire)},
                                          &used_bytes, out, &out_bytes),
                      SEAL_OK);
-    ck_assert_uint_eq(used_bytes, SEAL_HANDSHAKE_ANSWER_BYTES);
+    ck_assert_uint_eq(used_bytes, SEAL_HANDSHAKE_RESPONSE_BYTES);
 }
 END_TEST
 
@@ -69,7 +69,7 @@ static void flip_a_bit(int message, uint8_t *data, size_t size_bytes)
 
 START_TEST(no_changed_byte_survives)
 {
-    static const size_t sizes[] = {SEAL_HANDSHAKE_HELLO_BYTES, SEAL_HANDSHAKE_ANSWER_BYTES,
+    static const size_t sizes[] = {SEAL_HANDSHAKE_HELLO_BYTES, SEAL_HANDSHAKE_RESPONSE_BYTES,
                                    SEAL_HANDSHAKE_PROOF_BYTES};
     for (tamper_message = 0; tamper_message < 3; tamper_message++) {
         for (tamper_offset = 0; tamper_offset < sizes[tamper_message]; tamper_offset++) {
@@ -155,7 +155,7 @@ static void small_order_point(int message, uint8_t *data, size_t size_bytes)
         memset(data + 1, 0, 32);
 }
 
-START_TEST(strangers_and_mistakes_are_refused_for_their_reason)
+START_TEST(strangers_and_mistakes_are_rejected_for_their_reason)
 {
     /* Another cluster, told by id or by key alone; a key we do not have. */
     pair.clusters[0].id[3] ^= 1;
@@ -258,7 +258,7 @@ START_TEST(a_replayed_initiator_fails)
     struct seal_handshake_config responder = {.cluster = &pair.clusters[1],
                                               .identity = &pair.identities[1]};
     uint8_t hello[SEAL_HANDSHAKE_HELLO_BYTES];
-    uint8_t answer[SEAL_HANDSHAKE_OUT_BYTES_MAX];
+    uint8_t response[SEAL_HANDSHAKE_OUT_BYTES_MAX];
     uint8_t proof[SEAL_HANDSHAKE_OUT_BYTES_MAX];
     uint8_t out[SEAL_HANDSHAKE_OUT_BYTES_MAX];
     size_t used_bytes = 0;
@@ -267,10 +267,10 @@ START_TEST(a_replayed_initiator_fails)
     for (int round = 1; round <= 2; round++) {
         seal_handshake_init_responder(&pair.ends[1], &responder, seeds[round]);
         ck_assert_int_eq(seal_handshake_feed(&pair.ends[1], (struct bytes){hello, sizeof(hello)},
-                                             &used_bytes, answer, &out_bytes),
+                                             &used_bytes, response, &out_bytes),
                          SEAL_MORE);
         if (round == 1)
-            ck_assert_int_eq(seal_handshake_feed(&pair.ends[0], (struct bytes){answer, out_bytes},
+            ck_assert_int_eq(seal_handshake_feed(&pair.ends[0], (struct bytes){response, out_bytes},
                                                  &used_bytes, proof, &out_bytes),
                              SEAL_OK);
         enum seal_verdict verdict =
@@ -290,7 +290,7 @@ int main(void)
     tcase_add_test(cases, no_changed_byte_survives);
     tcase_add_test(cases, a_token_admits_until_it_expires_or_the_key_changes);
     tcase_add_test(cases, an_older_key_of_the_ring_opens_a_stream);
-    tcase_add_test(cases, strangers_and_mistakes_are_refused_for_their_reason);
+    tcase_add_test(cases, strangers_and_mistakes_are_rejected_for_their_reason);
     tcase_add_test(cases, a_genuine_hello_with_a_small_order_point);
     tcase_add_test(cases, a_member_cannot_pass_for_another);
     tcase_add_test(cases, another_protocol_is_known_by_its_first_byte);

@@ -87,8 +87,8 @@ START_TEST(datagrams)
     struct seal_opened opened;
     uint8_t datagram[SEAL_DATAGRAM_BYTES_MAX];
     uint8_t plain[SEAL_DATAGRAM_PAYLOAD_BYTES_MAX];
-    seal_pairs_meet(pairs, responder.public_key);
-    seal_pairs_meet(others, initiator.public_key);
+    seal_pairs_learn(pairs, responder.public_key);
+    seal_pairs_learn(others, initiator.public_key);
     check("pair.secret", seal_pairs_find(pairs, responder.id), SEAL_PAIR_SECRET_BYTES);
     check("pair.secret", seal_pairs_find(others, initiator.id), SEAL_PAIR_SECRET_BYTES);
     size_t size_bytes =

@@ -93,15 +93,15 @@ static void delete_ingress(const struct ingress *ingress)
 static bool is_allowed(const struct ingress *ingress)
 {
     struct buf body = BUF_INIT, reason = BUF_INIT;
-    struct spec_ingress decoded;
+    struct model_ingress decoded;
     struct error error = ERROR_INIT;
     put_body(ingress, &body);
     ck_assert_int_eq(
-        spec_ingress_decode((struct bytes){body.data, body.size_bytes}, &decoded, &error), 0);
+        model_ingress_decode((struct bytes){body.data, body.size_bytes}, &decoded, &error), 0);
     bool allowed =
         services_ingress_allows(services, key_of(ingress), &decoded, body.size_bytes, &reason);
     ck_assert(allowed == (reason.size_bytes == 0));
-    spec_ingress_fini(&decoded);
+    model_ingress_fini(&decoded);
     buf_fini(&body);
     buf_fini(&reason);
     return allowed;

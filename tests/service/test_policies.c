@@ -24,7 +24,7 @@ static void quote(char *text)
         *text = *text == '\'' ? '"' : *text;
 }
 
-static struct bytes claim_body(void *context, const struct wire_claim *claim)
+static struct bytes claim_body(void *context, const struct wire_assignment *claim)
 {
     (void)context;
     const char *body = bodies[claim->slot.workload_uid[0] - 1];
@@ -47,14 +47,14 @@ static void put_pod(struct world *world, uint8_t workload, uint8_t pod, uint64_t
 {
     uint8_t ip[16] = {[10] = 0xff, [11] = 0xff, [12] = 10, [13] = 128, [14] = workload, [15] = pod};
     char name[16];
-    struct wire_claim claim =
+    struct wire_assignment claim =
         make_claim(node, 1, ++world->seq, (uint8_t)(10 * workload + pod), workload, pod);
     (void)snprintf(name, sizeof(name), "db-%u", pod);
     claim.workload_key = text_bytes(workloads[workload - 1].key);
     claim.pod_name = text_bytes(name);
     claim.ip = (struct bytes){ip, sizeof(ip)};
     (void)put_claim(world->store, world->seq, &claim);
-    services_claims_changed(world->services, claim.slot.workload_uid);
+    services_assignments_changed(world->services, claim.slot.workload_uid);
 }
 
 static void put_policy_in(struct world *world, const char *space, const char *name,
@@ -121,11 +121,11 @@ static void print_addresses(struct buf *text, const struct number_set *set)
     }
 }
 
-static void print_fence(struct buf *text, const struct policy_fence *fence,
+static void print_fence(struct buf *text, const struct policy_rule *fence,
                         const struct number_set *sets)
 {
     buf_printf(text, "%s%s", text->size_bytes > 0 ? "; " : "",
-               fence->direction == SPEC_POLICY_INGRESS ? "to" : "from");
+               fence->direction == MODEL_POLICY_INGRESS ? "to" : "from");
     print_addresses(text, &fence->pods);
     buf_append_text(text, ":");
     for (size_t i = 0; i < fence->grants_count; i++) {
@@ -135,14 +135,14 @@ static void print_fence(struct buf *text, const struct policy_fence *fence,
         else
             print_addresses(text, &sets[grant->peers]);
         for (size_t j = 0; grant->ports != POLICY_ANY && j < sets[grant->ports].count; j++)
-            buf_printf(text, " %s%u-%u", spec_protocol_names[grant->protocol],
+            buf_printf(text, " %s%u-%u", model_protocol_names[grant->protocol],
                        sets[grant->ports].ranges[j].first, sets[grant->ports].ranges[j].last);
     }
 }
 
 static struct services_source refresh(struct world *world)
 {
-    const struct services_source source = {.store = world->store, .claim_body = claim_body};
+    const struct services_source source = {.store = world->store, .assignment_body = claim_body};
     while (!services_refresh(world->services, &source, 1)) {
     }
     return source;
@@ -151,7 +151,7 @@ static struct services_source refresh(struct world *world)
 static struct policy_result compile(struct world *world)
 {
     const struct services_source source = refresh(world);
-    return services_fences(world->services, &source, HERE, &world->arena);
+    return services_compile_policies(world->services, &source, HERE, &world->arena);
 }
 
 static const char *tell(struct world *world)
@@ -164,8 +164,8 @@ static const char *tell(struct world *world)
             buf_printf(&text, "%sisolated by %s:", i > 0 ? "; " : "", space->policy_name);
             print_addresses(&text, &space->pods);
         }
-        for (size_t j = 0; j < space->fences_count; j++)
-            print_fence(&text, &space->fences[j], result.sets);
+        for (size_t j = 0; j < space->rules_count; j++)
+            print_fence(&text, &space->rules[j], result.sets);
     }
     struct bytes copy = arena_copy(&world->arena, text.data, text.size_bytes);
     buf_fini(&text);
@@ -400,7 +400,7 @@ START_TEST(the_agent_connects_only_where_a_pod_could)
     struct address to;
     char text[500];
     const struct tenant_request request = {
-        "default", {&(struct spec_pair){"app", "run"}, 1}, locate, NULL};
+        "default", {&(struct model_pair){"app", "run"}, 1}, locate, NULL};
     put_json(&world, "services/default/s",
              "{'metadata':{'name':'s','namespace':'default'},'spec':{'type':'NodePort','clusterIP':"
              "'10.96.0.9','ports':[{'port':80,'targetPort':80,'nodePort':30080}]}}");

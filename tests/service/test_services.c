@@ -26,7 +26,7 @@ static const char *const bodies[] = {
     "9090,\"name\":\"http\"}]}]}}}}",
 };
 
-static struct bytes claim_body(void *context, const struct wire_claim *claim)
+static struct bytes claim_body(void *context, const struct wire_assignment *claim)
 {
     (void)context;
     const char *body = bodies[claim->template_hash - 1];
@@ -37,7 +37,7 @@ static const struct services *look(struct world *world)
 {
     const struct services_source source = {
         .store = world->store,
-        .claim_body = claim_body,
+        .assignment_body = claim_body,
         .ingress_ports = {80, 443},
         .agent_ports = {.members = 7600, .api = 30443, .tunnels = {7601, 7602}}};
     while (!services_refresh(world->services, &source, 1)) {
@@ -82,17 +82,17 @@ static void remove_service(struct world *world, const char *key, uint8_t uid, ui
     services_object_changed(world->services, key);
 }
 
-static void put_pod(struct world *world, uint8_t pod, uint64_t version, enum wire_claim_state state,
-                    bool ready)
+static void put_pod(struct world *world, uint8_t pod, uint64_t version,
+                    enum wire_assignment_state state, bool ready)
 {
     uint8_t ip[16] = {[10] = 0xff, [11] = 0xff, [12] = 10, [13] = 128, [15] = pod};
-    struct wire_claim claim = make_claim(2, 1, ++world->seq, pod, 9, pod);
+    struct wire_assignment claim = make_claim(2, 1, ++world->seq, pod, 9, pod);
     claim.template_hash = version;
     claim.state = state;
     claim.ready = ready;
     claim.ip = (struct bytes){ip, sizeof(ip)};
     (void)put_claim(world->store, world->seq, &claim);
-    services_claims_changed(world->services, claim.slot.workload_uid);
+    services_assignments_changed(world->services, claim.slot.workload_uid);
 }
 
 /* "1:8080 ready, ..." by the last number of the pods' addresses. */
@@ -122,20 +122,20 @@ START_TEST(endpoints_follow_pods)
 {
     struct world world = begin();
     ck_assert_str_eq(tell_of(&world, "web"), "none");
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RUNNING, true);
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true);
     put_service(&world, "web", 1, 1,
                 "'selector':{'app':'web'},'ports':[{'port':80,'targetPort':'http'}]");
     ck_assert_str_eq(tell_of(&world, "web"), "1:8080 ready serving");
-    put_pod(&world, 2, 2, WIRE_CLAIM_STATE_RUNNING, false);
+    put_pod(&world, 2, 2, WIRE_ASSIGNMENT_STATE_RUNNING, false);
     ck_assert_str_eq(tell_of(&world, "web"), "1:8080 ready serving, 2:9090 named");
-    put_pod(&world, 2, 2, WIRE_CLAIM_STATE_RUNNING, true);
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_STOPPING, true);
+    put_pod(&world, 2, 2, WIRE_ASSIGNMENT_STATE_RUNNING, true);
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_STOPPING, true);
     ck_assert_str_eq(tell_of(&world, "web"),
                      "1:8080 serving terminating, 2:9090 ready serving named");
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RELEASED, false);
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RELEASED, false);
     ck_assert_str_eq(tell_of(&world, "web"), "2:9090 ready serving named");
-    store_set_node_void(world.store, 2, 1);
-    services_holder_changed(world.services, world.store, 2);
+    store_set_node_stale(world.store, 2, 1);
+    services_node_changed(world.services, world.store, 2);
     ck_assert_str_eq(tell_of(&world, "web"), "");
     end(&world);
 }
@@ -146,10 +146,10 @@ START_TEST(the_last_one_serves_until_it_is_gone)
 {
     struct world world = begin();
     put_service(&world, "web", 1, 1, "'selector':{'app':'web'},'ports':[{'port':80}]");
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_STOPPING, true);
-    put_pod(&world, 2, 1, WIRE_CLAIM_STATE_RUNNING, false);
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_STOPPING, true);
+    put_pod(&world, 2, 1, WIRE_ASSIGNMENT_STATE_RUNNING, false);
     ck_assert_str_eq(tell_of(&world, "web"), "1:80 ready serving terminating, 2:80");
-    put_pod(&world, 2, 1, WIRE_CLAIM_STATE_RUNNING, true);
+    put_pod(&world, 2, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true);
     ck_assert_str_eq(tell_of(&world, "web"), "1:80 serving terminating, 2:80 ready serving");
     end(&world);
 }
@@ -162,8 +162,8 @@ START_TEST(selectors_tell_versions_apart)
     put_service(&world, "early", 2, 1,
                 "'selector':{'v':'1'},'publishNotReadyAddresses':true,'ports':[{'port':81}]");
     put_service(&world, "wrong", 3, 1, "'selector':{'app':'wbe'},'ports':[{'port':80}]");
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RUNNING, false);
-    put_pod(&world, 2, 2, WIRE_CLAIM_STATE_RUNNING, true);
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, false);
+    put_pod(&world, 2, 2, WIRE_ASSIGNMENT_STATE_RUNNING, true);
     ck_assert_str_eq(tell_of(&world, "new"), "2:80 ready serving");
     ck_assert_str_eq(tell_of(&world, "early"), "1:81 ready");
     ck_assert_str_eq(tell_of(&world, "wrong"), "");
@@ -188,12 +188,12 @@ START_TEST(changes_are_told_once)
     uint64_t seen = services_revision(look(&world));
     ck_assert(services_each_changed(world.services, seen, append_name, text));
     ck_assert_str_eq(text, "");
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RUNNING, true);
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true);
     remove_service(&world, "services/default/b", 2, 9);
     ck_assert(services_each_changed(look(&world), seen, append_name, text));
     ck_assert_str_eq(text, " -b a");
     seen = services_revision(world.services);
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RUNNING, true); /* the same again */
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true); /* the same again */
     ck_assert_uint_eq(services_revision(look(&world)), seen);
     end(&world);
 }
@@ -220,7 +220,7 @@ START_TEST(older_service_keeps_address_and_port)
     ck_assert(young->node_ports[0] >= 30000 && young->node_ports[0] != 30080);
     ck_assert_ptr_eq(services_at(world.services, young->cluster_ip), young);
     ck_assert_ptr_eq(services_at(world.services, 0x0a600009), old);
-    ck_assert_ptr_eq(services_at_port(world.services, SPEC_PROTOCOL_TCP, 30080), old);
+    ck_assert_ptr_eq(services_at_port(world.services, MODEL_PROTOCOL_TCP, 30080), old);
     remove_service(&world, "services/default/old", 2, 30);
     young = services_find(look(&world), "default", "young");
     ck_assert(young->cluster_ip == 0x0a600009 && !young->port_taken);
@@ -235,7 +235,7 @@ START_TEST(no_service_gets_the_address_of_the_api)
     struct world world = begin();
     put_service(&world, "old", 1, 10, spec);
     put_service(&world, "young", 2, 20, spec);
-    ck_assert_ptr_null(services_at(look(&world), SPEC_API_SERVICE_IP));
+    ck_assert_ptr_null(services_at(look(&world), MODEL_API_SERVICE_IP));
     const struct service *old = services_find(world.services, "default", "old");
     const struct service *young = services_find(world.services, "default", "young");
     ck_assert(old->address_taken && young->address_taken);
@@ -292,11 +292,10 @@ START_TEST(ingresses_and_older_services_keep_their_ports)
     put_service(&world, "young", 1, 30, balancer);
     ck_assert_str_eq(taken(&world, "young"), "host port 80 is used by the Ingresses");
     ck_assert_str_eq(taken(&world, NULL), "");
-    ck_assert_ptr_null(services_at_port(world.services, SPEC_PROTOCOL_TCP, 80));
+    ck_assert_ptr_null(services_at_port(world.services, MODEL_PROTOCOL_TCP, 80));
     put_service(&world, "old", 2, 10, balancer);
     ck_assert_str_eq(taken(&world, "old"), "");
-    ck_assert_str_eq(taken(&world, "young"),
-                     "host port 80 is used by Service default/old");
+    ck_assert_str_eq(taken(&world, "young"), "host port 80 is used by Service default/old");
     ck_assert_str_eq(taken(&world, NULL), "host port 80 is used by Service default/old");
     remove_service(&world, "services/default/old", 2, 40);
     remove_service(&world, INGRESS_KEY, 9, 50);
@@ -353,7 +352,7 @@ START_TEST(free_addresses_are_the_same_for_a_name)
     char spec[200];
     uint32_t ip = services_choose_address(look(&world), "default", "a");
     uint16_t port =
-        services_choose_port(world.services, SPEC_PROTOCOL_TCP, "default", "a", 0, NULL, 0);
+        services_choose_port(world.services, MODEL_PROTOCOL_TCP, "default", "a", 0, NULL, 0);
     ck_assert_uint_eq(services_choose_address(world.services, "default", "a"), ip);
     ck_assert_uint_ne(services_choose_address(world.services, "other", "a"), ip);
     (void)snprintf(spec, sizeof(spec),
@@ -363,9 +362,9 @@ START_TEST(free_addresses_are_the_same_for_a_name)
     put_service(&world, "a", 1, 1, spec);
     ck_assert_uint_ne(services_choose_address(look(&world), "default", "a"), ip);
     ck_assert_uint_ne(
-        services_choose_port(world.services, SPEC_PROTOCOL_TCP, "default", "a", 0, NULL, 0), port);
+        services_choose_port(world.services, MODEL_PROTOCOL_TCP, "default", "a", 0, NULL, 0), port);
     ck_assert_uint_eq(
-        services_choose_port(world.services, SPEC_PROTOCOL_UDP, "default", "a", 0, NULL, 0), port);
+        services_choose_port(world.services, MODEL_PROTOCOL_UDP, "default", "a", 0, NULL, 0), port);
     end(&world);
 }
 END_TEST
@@ -382,7 +381,7 @@ static const char *why(struct world *world, const char *name)
     return text;
 }
 
-START_TEST(it_says_why_nobody_answers)
+START_TEST(it_says_why_nobody_responses)
 {
     static const struct {
         const char *selector, *port, *why;
@@ -392,10 +391,11 @@ START_TEST(it_says_why_nobody_answers)
         {"'ap':'web'", "80", "no pod matches ap=web; did you mean the label app?"},
         {"'tier':'front'", "80", "no pod matches tier=front"},
         {"'app':'web','v':'2'", "80", "no pod matches v=2"},
-        {"'app':'web'", "'htpp'", "no container of its pods has a port named htpp; did you mean http?"},
+        {"'app':'web'", "'htpp'",
+         "no container of its pods has a port named htpp; did you mean http?"},
     };
     struct world world = begin();
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RUNNING, true);
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char name[8], spec[200];
         (void)snprintf(name, sizeof(name), "x%zu", i);
@@ -404,7 +404,7 @@ START_TEST(it_says_why_nobody_answers)
         put_service(&world, name, (uint8_t)(i + 1), 1 + i, spec);
         ck_assert_str_eq(why(&world, name), cases[i].why);
     }
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RUNNING, false);
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, false);
     ck_assert_str_eq(why(&world, "x0"), "its only pod is not Ready");
     end(&world);
 }
@@ -436,7 +436,7 @@ START_TEST(addresses_that_users_wrote)
         "'192.0.2.8'}],'ports':[{'name':'sql','port':5432,'protocol':'TCP'}]}]}");
     put_service(&world, "db", 1, 1, "'ports':[{'name':'sql','port':5432}]");
     ck_assert_str_eq(tell_of(&world, "db"), "7:5432 ready serving, 8:5432");
-    ck_assert(services_find(world.services, "default", "db")->makes_slices);
+    ck_assert(services_find(world.services, "default", "db")->generates_slices);
     put_written(&world, slice, 3, 1,
                 "{'addressType':'IPv4','apiVersion':'discovery.k8s.io/v1','endpoints':[{'addresses'"
                 ":['192.0.2.7']},{'addresses':['192.0.2.9'],'conditions':{'ready':false},"
@@ -445,7 +445,7 @@ START_TEST(addresses_that_users_wrote)
                 "'name':'sql','port':5432,'protocol':'TCP'}]}");
     put_written(&world, endpoints, 2, 2, NULL);
     ck_assert_str_eq(tell_of(&world, "db"), "7:5432 ready serving, 9:5432 named");
-    ck_assert(!services_find(world.services, "default", "db")->makes_slices);
+    ck_assert(!services_find(world.services, "default", "db")->generates_slices);
     ck_assert_str_eq(why(&world, "db"), "");
     put_service(&world, "db", 1, 2, "'ports':[{'name':'mysql','port':5432}]");
     ck_assert_str_eq(why(&world, "db"), "the port names of its endpoints do not match its own");
@@ -460,7 +460,7 @@ END_TEST
 START_TEST(addresses_beside_pods)
 {
     struct world world = begin();
-    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RUNNING, true);
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true);
     put_service(&world, "web", 1, 1, "'selector':{'app':'web'},'ports':[{'port':80}]");
     put_written(&world, "endpoints/default/web", 2, 1,
                 "{'apiVersion':'v1','kind':'Endpoints','metadata':{'name':'web','namespace':"
@@ -551,7 +551,7 @@ int main(void)
     tcase_add_loop_test(tcase, the_agents_keep_their_ports, 0,
                         (int)(sizeof(agent_ports) / sizeof(agent_ports[0])));
     tcase_add_test(tcase, an_ingress_of_another_controller_has_no_port);
-    tcase_add_test(tcase, it_says_why_nobody_answers);
+    tcase_add_test(tcase, it_says_why_nobody_responses);
     tcase_add_test(tcase, free_addresses_are_the_same_for_a_name);
     tcase_add_test(tcase, a_namespace_has_a_budget_of_its_own);
     suite_add_tcase(suite, tcase);

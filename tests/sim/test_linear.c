@@ -6,7 +6,7 @@
 
 #include "base/prng.h"
 
-#define NEVER LINEAR_NO_ANSWER
+#define NEVER LINEAR_NO_RESPONSE
 #define READ(call, ret, n, t)                                                                      \
     {                                                                                              \
         .kind = LINEAR_READ, .call_us = (call), .return_us = (ret), .sequence = (n), .tag = (t)    \
@@ -232,7 +232,7 @@ START_TEST(agrees_with_trying_every_order)
 END_TEST
 
 /* 2^30 subsets, if one of them were not as good as the other. */
-START_TEST(decides_however_many_answers_were_lost)
+START_TEST(decides_however_many_responses_were_lost)
 {
     struct linear_operation operations[32];
     for (size_t i = 0; i < 30; i++)
@@ -252,7 +252,7 @@ int main(void)
     tcase_add_loop_test(tcase, judges, 0, (int)(sizeof(cases) / sizeof(cases[0])));
     tcase_add_loop_test(tcase, accepts_what_happened_and_rejects_what_could_not, 1, 201);
     tcase_add_test(tcase, agrees_with_trying_every_order);
-    tcase_add_test(tcase, decides_however_many_answers_were_lost);
+    tcase_add_test(tcase, decides_however_many_responses_were_lost);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -85,7 +85,7 @@ static const char *const wrong[] = {
     "repeat 1\nrepeat 1\nrepeat 1\nrepeat 1\nrepeat 1",
 };
 
-START_TEST(what_is_wrong_is_refused)
+START_TEST(what_is_wrong_is_rejected)
 {
     ck_assert_ptr_null(load(wrong[_i]));
 }
@@ -118,7 +118,7 @@ int main(void)
     TCase *tcase = tcase_create("script");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, every_statement_is_understood);
-    tcase_add_loop_test(tcase, what_is_wrong_is_refused, 0,
+    tcase_add_loop_test(tcase, what_is_wrong_is_rejected, 0,
                         (int)(sizeof(wrong) / sizeof(wrong[0])));
     tcase_add_test(tcase, a_file_that_is_not_there_is_an_error);
     tcase_add_test(tcase, a_median_above_its_limit_is_reported);

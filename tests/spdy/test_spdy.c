@@ -4,7 +4,7 @@
 
 #include "spdy/spdy.h"
 
-START_TEST(refuses_nonsense_and_goes_on_with_sense)
+START_TEST(rejects_nonsense_and_goes_on_with_sense)
 {
     struct spdy *spdy = spdy_new();
     struct spdy_event event;
@@ -65,7 +65,7 @@ int main(void)
 {
     Suite *suite = suite_create("spdy");
     TCase *tcase = tcase_create("spdy");
-    tcase_add_test(tcase, refuses_nonsense_and_goes_on_with_sense);
+    tcase_add_test(tcase, rejects_nonsense_and_goes_on_with_sense);
     tcase_add_test(tcase, unpacks_headers);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

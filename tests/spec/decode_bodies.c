@@ -14,25 +14,25 @@
 static json_t *decode(struct bytes body)
 {
     struct error error = ERROR_INIT;
-    struct spec_documents documents;
+    struct model_documents documents;
     json_t *json = NULL;
-    if (spec_is_protobuf(body))
-        return spec_protobuf_read(body, &json, &error) == 0 ? json : json_string(error.message);
-    if (spec_documents_parse(body.data, body.size_bytes, &SPEC_LIMITS_DEFAULT, &documents, &error) <
-        0)
+    if (model_is_protobuf(body))
+        return model_protobuf_read(body, &json, &error) == 0 ? json : json_string(error.message);
+    if (model_documents_parse(body.data, body.size_bytes, &MODEL_LIMITS_DEFAULT, &documents,
+                              &error) < 0)
         return json_string(error.message);
     json = documents.count == 1 ? json_incref(documents.items[0].json) : json_null();
-    spec_documents_fini(&documents);
+    model_documents_fini(&documents);
     return json;
 }
 
 static void print_kinds(void)
 {
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
-        const struct spec_kind_info *info = spec_kind_info((enum spec_kind)kind);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         printf("%s %s\n", info->api_version, info->name);
-        if (info->former != NULL)
-            printf("%s %s\n", info->former->api_version, info->name);
+        if (info->legacy_version != NULL)
+            printf("%s %s\n", info->legacy_version->api_version, info->name);
     }
 }
 

@@ -59,37 +59,37 @@ void free_names(char **names, size_t count)
 
 void describe_load(const char *text, size_t size_bytes, struct buf *description)
 {
-    struct spec_objects objects;
-    struct spec_issues issues;
-    int loaded = spec_load(text, size_bytes, NULL, NULL, &objects, &issues);
+    struct model_objects objects;
+    struct model_issues issues;
+    int loaded = model_load(text, size_bytes, NULL, NULL, &objects, &issues);
     for (size_t i = 0; i < issues.count; i++) {
-        spec_issue_format(&issues.items[i], "FILE", description);
-        buf_printf(description, " [%s]\n", spec_reason_name(issues.items[i].reason));
+        model_issue_format(&issues.items[i], "FILE", description);
+        buf_printf(description, " [%s]\n", model_reason_name(issues.items[i].reason));
     }
     if (issues.dropped_count > 0)
         buf_printf(description, "and %zu more\n", issues.dropped_count);
     ck_assert_int_eq(loaded == 0, issues.errors_count == 0);
     ck_assert_uint_le(loaded == 0 ? 0 : objects.count, 0);
     for (size_t i = 0; i < objects.count; i++) {
-        char key[SPEC_KEY_TEXT_BYTES_MAX];
-        buf_printf(description, "%s\n%s\n", spec_key_format(&objects.items[i].key, key),
+        char key[MODEL_KEY_TEXT_BYTES_MAX];
+        buf_printf(description, "%s\n%s\n", model_key_format(&objects.items[i].key, key),
                    objects.items[i].canonical);
         ck_assert_uint_eq(strlen(objects.items[i].canonical), objects.items[i].size_bytes);
     }
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
 }
 
-struct spec_object load_one(const char *text)
+struct model_object load_one(const char *text)
 {
-    struct spec_objects objects;
-    struct spec_issues issues;
-    int loaded = spec_load(text, strlen(text), NULL, NULL, &objects, &issues);
+    struct model_objects objects;
+    struct model_issues issues;
+    int loaded = model_load(text, strlen(text), NULL, NULL, &objects, &issues);
     ck_assert_msg(loaded == 0, "%s: %s", issues.count > 0 ? issues.items[0].path : "",
                   issues.count > 0 ? issues.items[0].message : "");
-    spec_issues_fini(&issues);
+    model_issues_fini(&issues);
     ck_assert_uint_eq(objects.count, 1);
-    struct spec_object object = objects.items[0];
+    struct model_object object = objects.items[0];
     mem_free(objects.items);
     return object;
 }

@@ -14,9 +14,9 @@ void free_names(char **names, size_t count);
 /* What loading says, as the .expect files have it. */
 void describe_load(const char *text, size_t size_bytes, struct buf *description);
 /* The one object in `text`, which must be good. */
-struct spec_object load_one(const char *text);
+struct model_object load_one(const char *text);
 
-static inline struct bytes canonical_bytes(const struct spec_object *object)
+static inline struct bytes canonical_bytes(const struct model_object *object)
 {
     return (struct bytes){.data = (const uint8_t *)object->canonical,
                           .size_bytes = object->size_bytes};

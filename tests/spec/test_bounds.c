@@ -46,17 +46,17 @@ static json_t *variables(size_t count)
 /* Takes `document`. `said` is a part of its only issue; NULL: it has none. */
 static void expect(json_t *document, bool accepted, const char *said)
 {
-    struct spec_object object;
-    struct spec_issues issues;
-    int result = spec_load_json(document, NULL, &object, &issues);
+    struct model_object object;
+    struct model_issues issues;
+    int result = model_load_json(document, NULL, &object, &issues);
     const char *first = issues.count > 0 ? issues.items[0].message : "";
     ck_assert_msg((result == 0) == accepted && issues.count == (said != NULL) &&
                       (said == NULL || strstr(first, said) != NULL),
                   "wanted '%s'; %zu issues, the first '%s'", said != NULL ? said : "", issues.count,
                   first);
     if (result == 0)
-        spec_object_fini(&object);
-    spec_issues_fini(&issues);
+        model_object_fini(&object);
+    model_issues_fini(&issues);
     json_decref(document);
 }
 
@@ -67,17 +67,17 @@ START_TEST(values_and_depth_are_counted_before_parsing)
     static const char text[] = "{\"a\":[1,{},[]],\"b\":\"[[,,\\\",\"}";
     const struct bytes bytes = {(const uint8_t *)text, strlen(text)};
     struct error error = ERROR_INIT;
-    json_t *json = spec_parse_bounded(bytes, 6, &error);
+    json_t *json = model_parse_bounded(bytes, 6, &error);
     size_t count = 0;
-    ck_assert_int_eq(spec_measure(json, 0, 6, &count, &error), 0);
+    ck_assert_int_eq(model_measure(json, 0, 6, &count, &error), 0);
     ck_assert_uint_eq(count, 6);
-    ck_assert_int_eq(spec_measure(json, SPEC_DEPTH_MAX - 2, 100, &count, &error), -1);
+    ck_assert_int_eq(model_measure(json, MODEL_DEPTH_MAX - 2, 100, &count, &error), -1);
     json_decref(json);
-    ck_assert_ptr_null(spec_parse_bounded(bytes, 5, &error));
+    ck_assert_ptr_null(model_parse_bounded(bytes, 5, &error));
     ck_assert_int_eq(error.code, ERROR_LIMIT);
-    uint8_t deep[SPEC_DEPTH_MAX + 1];
+    uint8_t deep[MODEL_DEPTH_MAX + 1];
     memset(deep, '[', sizeof(deep));
-    ck_assert_ptr_null(spec_parse_bounded((struct bytes){deep, sizeof(deep)}, 1000, &error));
+    ck_assert_ptr_null(model_parse_bounded((struct bytes){deep, sizeof(deep)}, 1000, &error));
     ck_assert_int_eq(error.code, ERROR_LIMIT);
 }
 END_TEST
@@ -105,7 +105,7 @@ START_TEST(lists_within_their_limits_can_make_too_large_an_object)
     json_t *second = json_deep_copy(container_of(document));
     json_object_set_new(second, "name", json_string("d"));
     json_array_append_new(field_at(document, "spec.template.spec.containers"), second);
-    ck_assert_int_eq(spec_patch_apply_fits(document, spec_kind_job.schema, &ERROR_INIT), -1);
+    ck_assert_int_eq(model_patch_apply_fits(document, model_kind_job.schema, &ERROR_INIT), -1);
     expect(document, false, "the object has more than 4096 variables");
     json_t *words = json_array();
     for (int i = 0; i < 20000; i++)
@@ -206,10 +206,10 @@ START_TEST(parameters_cannot_blow_up_a_step)
                   "when", json_string("$(params.p)$(params.p)$(params.p) == 1"));
     json_t *run = json_pack("{s:{s:[{s:s, s:o}]}}", "spec", "parameters", "name", "p", "value",
                             repeated("x", 100000));
-    ck_assert_ptr_null(spec_pipeline_job(run, step, outputs, &error));
+    ck_assert_ptr_null(model_pipeline_job(run, step, outputs, &error));
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     error = ERROR_INIT;
-    ck_assert_int_eq(spec_pipeline_wants(run, step, outputs, &(bool){false}, &error), -1);
+    ck_assert_int_eq(model_pipeline_should_run(run, step, outputs, &(bool){false}, &error), -1);
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     json_decref(run);
     json_decref(step);
@@ -228,7 +228,7 @@ static enum error_code merge_containers(json_t *containers)
     json_t *patch =
         json_pack("{s:{s:{s:{s:o}}}}", "spec", "template", "spec", "containers", containers);
     json_object_set_new(container_of(document), "env", variables(3000));
-    (void)spec_patch_strategic(document, patch, spec_kind_job.schema, &error);
+    (void)model_patch_strategic(document, patch, model_kind_job.schema, &error);
     json_decref(patch);
     json_decref(document);
     return error.code;
@@ -253,7 +253,7 @@ START_TEST(a_json_patch_cannot_nest_without_limit)
 {
     struct error error = ERROR_INIT;
     json_t *document = json_pack("{s:{}}", "x"), *patch = json_array();
-    for (int i = 0; i < SPEC_DEPTH_MAX; i++) {
+    for (int i = 0; i < MODEL_DEPTH_MAX; i++) {
         json_array_append_new(patch,
                               json_pack("{s:s, s:s, s:{}}", "op", "add", "path", "/y", "value"));
         json_array_append_new(
@@ -261,7 +261,7 @@ START_TEST(a_json_patch_cannot_nest_without_limit)
         json_array_append_new(
             patch, json_pack("{s:s, s:s, s:s}", "op", "move", "from", "/y", "path", "/x"));
     }
-    ck_assert_int_eq(spec_patch_json(&document, patch, &error), -1);
+    ck_assert_int_eq(model_patch_json(&document, patch, &error), -1);
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     json_decref(patch);
     json_decref(document);

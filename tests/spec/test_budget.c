@@ -6,7 +6,7 @@
 
 static const struct {
     const char *spec;
-    struct spec_budget_pods pods; /* there are, are wanted, are healthy */
+    struct model_budget_pods pods; /* there are, are wanted, are healthy */
     uint32_t expected, desired_healthy, allowed;
 } rows[] = {
     {"{\"minAvailable\":2}", {3, 5, 3}, 3, 2, 1},
@@ -26,24 +26,24 @@ static const struct {
     {"{\"maxUnavailable\":1}", {4, 3, 4}, 3, 2, 2},
 };
 
-static struct spec_budget decoded(const char *spec)
+static struct model_budget decoded(const char *spec)
 {
-    struct spec_budget budget;
+    struct model_budget budget;
     json_t *object = json_pack("{s:o}", "spec", json_loads(spec, 0, NULL));
-    ck_assert(spec_budget_decode(object, &budget));
+    ck_assert(model_budget_decode(object, &budget));
     json_decref(object);
     return budget;
 }
 
 START_TEST(counts_as_kubernetes_does)
 {
-    struct spec_budget budget = decoded(rows[_i].spec);
-    struct spec_budget_state state = spec_budget_count(&budget, &rows[_i].pods);
+    struct model_budget budget = decoded(rows[_i].spec);
+    struct model_budget_state state = model_budget_count(&budget, &rows[_i].pods);
     ck_assert_uint_eq(state.expected, rows[_i].expected);
     ck_assert_uint_eq(state.desired_healthy, rows[_i].desired_healthy);
     ck_assert_uint_eq(state.healthy, rows[_i].pods.healthy_count);
     ck_assert_uint_eq(state.allowed, rows[_i].allowed);
-    spec_budget_fini(&budget);
+    model_budget_fini(&budget);
 }
 END_TEST
 
@@ -63,12 +63,12 @@ START_TEST(lets_unhealthy_pods_go)
         {"{\"minAvailable\":2,\"unhealthyPodEvictionPolicy\":\"AlwaysAllow\"}", 1, false, true},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        const struct spec_budget_pods pods = {3, 3, cases[i].healthy_count};
-        struct spec_budget budget = decoded(cases[i].spec);
-        struct spec_budget_state state = spec_budget_count(&budget, &pods);
-        ck_assert_int_eq(spec_budget_allows(&budget, &state, true), cases[i].allows_healthy);
-        ck_assert_int_eq(spec_budget_allows(&budget, &state, false), cases[i].allows_unhealthy);
-        spec_budget_fini(&budget);
+        const struct model_budget_pods pods = {3, 3, cases[i].healthy_count};
+        struct model_budget budget = decoded(cases[i].spec);
+        struct model_budget_state state = model_budget_count(&budget, &pods);
+        ck_assert_int_eq(model_budget_allows(&budget, &state, true), cases[i].allows_healthy);
+        ck_assert_int_eq(model_budget_allows(&budget, &state, false), cases[i].allows_unhealthy);
+        model_budget_fini(&budget);
     }
 }
 END_TEST
@@ -86,9 +86,9 @@ START_TEST(selects_by_labels)
     };
     json_t *pod = json_pack("{s:{s:{s:s}}}", "metadata", "labels", "app", "web");
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct spec_budget budget = decoded(cases[i].spec);
-        ck_assert_int_eq(spec_budget_selects(&budget, pod), cases[i].selects);
-        spec_budget_fini(&budget);
+        struct model_budget budget = decoded(cases[i].spec);
+        ck_assert_int_eq(model_budget_selects(&budget, pod), cases[i].selects);
+        model_budget_fini(&budget);
     }
     json_decref(pod);
 }

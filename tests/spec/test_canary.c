@@ -8,18 +8,18 @@
 START_TEST(steps_have_weights_and_pauses)
 {
     static const uint32_t weights[][2] = {{0, 0}, {5, 0}, {24, 0}, {25, 1}, {99, 1}, {100, 2}};
-    struct spec_canary_steps steps;
+    struct model_canary_steps steps;
     struct error error = ERROR_INIT;
-    ck_assert_int_eq(spec_canary_steps_parse(" 5:90s,25:1h30m , 100 ", 100, &steps, &error), 0);
+    ck_assert_int_eq(model_canary_steps_parse(" 5:90s,25:1h30m , 100 ", 100, &steps, &error), 0);
     ck_assert_uint_eq(steps.count, 3);
     ck_assert_uint_eq(steps.items[0].pause_ms, 90000);
     ck_assert_uint_eq(steps.items[1].pause_ms, 5400000);
     for (size_t i = 0; i < sizeof(weights) / sizeof(weights[0]); i++)
-        ck_assert_uint_eq(spec_canary_step_at(&steps, weights[i][0]), weights[i][1]);
+        ck_assert_uint_eq(model_canary_step_at(&steps, weights[i][0]), weights[i][1]);
 }
 END_TEST
 
-START_TEST(wrong_steps_are_refused)
+START_TEST(wrong_steps_are_rejected)
 {
     static const char *const rows[][2] = {
         {"", "such as"},
@@ -37,9 +37,9 @@ START_TEST(wrong_steps_are_refused)
          "at most 20 steps"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct spec_canary_steps steps;
+        struct model_canary_steps steps;
         struct error error = ERROR_INIT;
-        ck_assert_msg(spec_canary_steps_parse(rows[i][0], 100, &steps, &error) < 0 &&
+        ck_assert_msg(model_canary_steps_parse(rows[i][0], 100, &steps, &error) < 0 &&
                           strstr(error.message, rows[i][1]) != NULL,
                       "'%s': %s", rows[i][0], error.message);
     }
@@ -51,7 +51,7 @@ int main(void)
     Suite *suite = suite_create("spec: canary");
     TCase *tcase = tcase_create("canary");
     tcase_add_test(tcase, steps_have_weights_and_pauses);
-    tcase_add_test(tcase, wrong_steps_are_refused);
+    tcase_add_test(tcase, wrong_steps_are_rejected);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

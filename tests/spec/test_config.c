@@ -42,24 +42,24 @@ static const char pod_yaml[] =
     "1Mi}}}\n"
     "    resources: {limits: {memory: 65M}}\n";
 
-static struct spec_pod pod;
+static struct model_pod pod;
 
 static void setup(void)
 {
-    struct spec_objects objects;
-    struct spec_issues issues;
+    struct model_objects objects;
+    struct model_issues issues;
     struct error error = ERROR_INIT;
-    ck_assert_int_eq(spec_load(pod_yaml, strlen(pod_yaml), NULL, NULL, &objects, &issues), 0);
+    ck_assert_int_eq(model_load(pod_yaml, strlen(pod_yaml), NULL, NULL, &objects, &issues), 0);
     const struct bytes canonical = {(const uint8_t *)objects.items[0].canonical,
                                     objects.items[0].size_bytes};
-    ck_assert_int_eq(spec_pod_decode(canonical, &pod, &error), 0);
-    spec_issues_fini(&issues);
-    spec_objects_fini(&objects);
+    ck_assert_int_eq(model_pod_decode(canonical, &pod, &error), 0);
+    model_issues_fini(&issues);
+    model_objects_fini(&objects);
 }
 
 static void teardown(void)
 {
-    spec_pod_fini(&pod);
+    model_pod_fini(&pod);
 }
 
 #define A "{\"data\":{\"level\":\"debug\",\"a=b\":\"x\"},\"binaryData\":{\"bin\":\"AAH/\"}}"
@@ -77,7 +77,7 @@ static json_t *configs_of(const char *a, const char *s)
             continue;
         json_t *object = json_loads(texts[i], 0, &problem);
         ck_assert_msg(object != NULL, "%s", problem.text);
-        spec_config_put(configs, names[i], object);
+        model_config_put(configs, names[i], object);
         json_decref(object);
     }
     return configs;
@@ -98,13 +98,13 @@ START_TEST(names_and_what_is_missing)
          "key \"password\" of secrets/s contains a NUL byte and cannot be an environment variable; "
          "mount it as a file"},
     };
-    json_t *names = spec_config_names(&pod);
+    json_t *names = model_config_names(&pod);
     ck_assert_uint_eq(json_object_size(names), 4);
     json_decref(names);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct error error = ERROR_INIT;
         json_t *configs = configs_of(cases[i].a, cases[i].s);
-        int result = spec_config_check(&pod, configs, &error);
+        int result = model_config_check(&pod, configs, &error);
         ck_assert_int_eq(result, cases[i].missing == NULL ? 0 : -1);
         if (cases[i].missing != NULL)
             ck_assert_str_eq(error.message, cases[i].missing);
@@ -113,7 +113,7 @@ START_TEST(names_and_what_is_missing)
 }
 END_TEST
 
-static int note(void *context, const struct spec_file *file, struct error *error)
+static int note(void *context, const struct model_file *file, struct error *error)
 {
     struct buf *text = context;
     (void)error;
@@ -125,9 +125,9 @@ static void check_files(size_t volume, json_t *configs, const char *expected)
 {
     struct error error = ERROR_INIT;
     struct buf text = BUF_INIT;
-    const struct spec_pod_facts facts = {.cpu_milli = 1500, .configs = configs};
-    ck_assert_int_eq(spec_config_each_file(&pod.volumes[volume], &pod, &facts, note, &text, &error),
-                     0);
+    const struct model_pod_facts facts = {.cpu_milli = 1500, .configs = configs};
+    ck_assert_int_eq(
+        model_config_each_file(&pod.volumes[volume], &pod, &facts, note, &text, &error), 0);
     ck_assert_str_eq(buf_text(&text), expected);
     buf_fini(&text);
 }
@@ -148,22 +148,22 @@ END_TEST
 START_TEST(files_have_a_limit_together)
 {
     enum { ITEMS = 9, KEY_BYTES = 512 << 10 };
-    struct spec_volume_item items[ITEMS];
-    struct spec_volume volume = {.kind = SPEC_VOLUME_FILES, .items = items, .items_count = ITEMS};
+    struct model_volume_item items[ITEMS];
+    struct model_volume volume = {.kind = MODEL_VOLUME_FILES, .items = items, .items_count = ITEMS};
     struct error error = ERROR_INIT;
     struct buf text = BUF_INIT;
     char *data = malloc(KEY_BYTES + 1);
     memset(data, 'x', KEY_BYTES);
     data[KEY_BYTES] = '\0';
     json_t *object = json_pack("{s:{s:s}}", "data", "k", data), *configs = json_object();
-    spec_config_put(configs, "configmaps/a", object);
-    const struct spec_pod_facts facts = {.configs = configs};
+    model_config_put(configs, "configmaps/a", object);
+    const struct model_pod_facts facts = {.configs = configs};
     for (size_t i = 0; i < ITEMS; i++)
-        items[i] = (struct spec_volume_item){
+        items[i] = (struct model_volume_item){
             .path = "p",
             .mode = 0644,
-            .value = {.source = SPEC_VALUE_KEY, .text = "k", .object = "configmaps/a"}};
-    ck_assert_int_eq(spec_config_each_file(&volume, &pod, &facts, note, &text, &error), -1);
+            .value = {.source = MODEL_VALUE_KEY, .text = "k", .object = "configmaps/a"}};
+    ck_assert_int_eq(model_config_each_file(&volume, &pod, &facts, note, &text, &error), -1);
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     buf_fini(&text);
     json_decref(object);
@@ -172,7 +172,7 @@ START_TEST(files_have_a_limit_together)
 }
 END_TEST
 
-static const char *value_of(const struct spec_process *process, const char *name)
+static const char *value_of(const struct model_process *process, const char *name)
 {
     for (size_t i = 0; i < process->env_count; i++)
         if (strcmp(process->env[i].key, name) == 0)
@@ -183,15 +183,15 @@ static const char *value_of(const struct spec_process *process, const char *name
 START_TEST(variables)
 {
     struct arena arena;
-    struct spec_process process;
-    struct spec_process_fault fault;
+    struct model_process process;
+    struct model_process_fault fault;
     struct error error = ERROR_INIT;
     json_t *configs = configs_of(A, S);
-    const struct spec_process_image image = {.env = {.count = 0}};
-    const struct spec_pod_facts facts = {.pod_name = "p", .configs = configs};
-    arena_init(&arena, SPEC_PROCESS_ARENA_BYTES);
-    ck_assert_int_eq(spec_process_build(&pod, &pod.containers[0], &image, &facts, &arena, &process,
-                                        &fault, &error),
+    const struct model_process_image image = {.env = {.count = 0}};
+    const struct model_pod_facts facts = {.pod_name = "p", .configs = configs};
+    arena_init(&arena, MODEL_PROCESS_ARENA_BYTES);
+    ck_assert_int_eq(model_process_build(&pod, &pod.containers[0], &image, &facts, &arena, &process,
+                                         &fault, &error),
                      0);
     ck_assert_str_eq(value_of(&process, "LEVEL"), "debug");
     ck_assert_str_eq(value_of(&process, "P_level"), "debug");

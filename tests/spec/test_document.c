@@ -6,12 +6,12 @@
 #include "spec/document.h"
 #include "spec/yaml_out.h"
 
-static struct spec_documents parse(const char *text)
+static struct model_documents parse(const char *text)
 {
-    struct spec_limits limits = SPEC_LIMITS_DEFAULT;
-    struct spec_documents documents;
+    struct model_limits limits = MODEL_LIMITS_DEFAULT;
+    struct model_documents documents;
     struct error error = ERROR_INIT;
-    int parsed = spec_documents_parse(text, strlen(text), &limits, &documents, &error);
+    int parsed = model_documents_parse(text, strlen(text), &limits, &documents, &error);
     ck_assert_msg(parsed == 0, "%s: %s", text, error.message);
     return documents;
 }
@@ -88,7 +88,7 @@ START_TEST(plain_scalars_mean_what_kubernetes_tools_read)
         {"[&x 1, &x 2, *x]", "[1,2,2]"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct spec_documents documents = parse(cases[i].yaml);
+        struct model_documents documents = parse(cases[i].yaml);
         if (strcmp(cases[i].json, "[~]") == 0) {
             ck_assert_uint_eq(documents.count, 0);
         } else if (strcmp(cases[i].json, "[-]") == 0) {
@@ -99,7 +99,7 @@ START_TEST(plain_scalars_mean_what_kubernetes_tools_read)
             ck_assert_msg(strcmp(json, cases[i].json) == 0, "%s gives %s", cases[i].yaml, json);
             mem_free(json);
         }
-        spec_documents_fini(&documents);
+        model_documents_fini(&documents);
     }
 }
 END_TEST
@@ -122,19 +122,19 @@ START_TEST(documents_are_counted_and_lists_flattened)
         {"{kind: List, items: [{kind: List, items: [1, 2]}]}", 1},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct spec_documents documents = parse(cases[i].text);
+        struct model_documents documents = parse(cases[i].text);
         ck_assert_msg(documents.count == cases[i].count, "%s: %zu", cases[i].text, documents.count);
-        spec_documents_fini(&documents);
+        model_documents_fini(&documents);
     }
 }
 END_TEST
 
-static void check_position(const struct spec_documents *documents, size_t document,
-                           const struct spec_path *path, uint32_t line, uint32_t column)
+static void check_position(const struct model_documents *documents, size_t document,
+                           const struct model_path *path, uint32_t line, uint32_t column)
 {
-    struct spec_position at = spec_documents_locate(documents, &documents->items[document], path);
+    struct model_position at = model_documents_locate(documents, &documents->items[document], path);
     struct buf text = BUF_INIT;
-    spec_path_format(path, &text);
+    model_path_format(path, &text);
     ck_assert_msg(at.line == line && at.column == column, "%s is at %u:%u", buf_text(&text),
                   at.line, at.column);
     buf_fini(&text);
@@ -142,29 +142,29 @@ static void check_position(const struct spec_documents *documents, size_t docume
 
 START_TEST(every_field_has_a_position)
 {
-    struct spec_documents documents = parse("# first\n"
-                                            "a: 1\n"
-                                            "list:\n"
-                                            "- x: &x {deep: 1}\n"
-                                            "  z: *x\n"
-                                            "  <<: {merged: 1}\n"
-                                            "---\n"
-                                            "kind: List\n"
-                                            "items:\n"
-                                            "- z: {ü: 1, v: 2}\n");
-    struct spec_path root = {.parent = NULL};
-    struct spec_path a = {.parent = &root, .key = "a"};
-    struct spec_path list = {.parent = &root, .key = "list"};
-    struct spec_path item = {.parent = &list, .index = 0};
-    struct spec_path x = {.parent = &item, .key = "x"};
-    struct spec_path deep = {.parent = &x, .key = "deep"};
-    struct spec_path y = {.parent = &item, .key = "z"};
-    struct spec_path y_deep = {.parent = &y, .key = "deep"};
-    struct spec_path merged = {.parent = &item, .key = "merged"};
-    struct spec_path missing = {.parent = &item, .key = "missing"};
-    struct spec_path below = {.parent = &missing, .index = 5};
-    struct spec_path z = {.parent = &root, .key = "z"};
-    struct spec_path v = {.parent = &z, .key = "v", .map_key = true};
+    struct model_documents documents = parse("# first\n"
+                                             "a: 1\n"
+                                             "list:\n"
+                                             "- x: &x {deep: 1}\n"
+                                             "  z: *x\n"
+                                             "  <<: {merged: 1}\n"
+                                             "---\n"
+                                             "kind: List\n"
+                                             "items:\n"
+                                             "- z: {ü: 1, v: 2}\n");
+    struct model_path root = {.parent = NULL};
+    struct model_path a = {.parent = &root, .key = "a"};
+    struct model_path list = {.parent = &root, .key = "list"};
+    struct model_path item = {.parent = &list, .index = 0};
+    struct model_path x = {.parent = &item, .key = "x"};
+    struct model_path deep = {.parent = &x, .key = "deep"};
+    struct model_path y = {.parent = &item, .key = "z"};
+    struct model_path y_deep = {.parent = &y, .key = "deep"};
+    struct model_path merged = {.parent = &item, .key = "merged"};
+    struct model_path missing = {.parent = &item, .key = "missing"};
+    struct model_path below = {.parent = &missing, .index = 5};
+    struct model_path z = {.parent = &root, .key = "z"};
+    struct model_path v = {.parent = &z, .key = "v", .map_key = true};
     check_position(&documents, 0, &root, 2, 1);
     check_position(&documents, 0, &a, 2, 1);
     check_position(&documents, 0, &list, 3, 1);
@@ -179,23 +179,23 @@ START_TEST(every_field_has_a_position)
     check_position(&documents, 1, &root, 10, 3);
     check_position(&documents, 1, &v, 10, 13);
     struct buf text = BUF_INIT;
-    spec_path_format(&v, &text);
+    model_path_format(&v, &text);
     ck_assert_str_eq(buf_text(&text), "z[v]");
     buf_clear(&text);
-    spec_path_format(&y_deep, &text);
+    model_path_format(&y_deep, &text);
     ck_assert_str_eq(buf_text(&text), "list[0].z.deep");
     buf_fini(&text);
-    spec_documents_fini(&documents);
+    model_documents_fini(&documents);
 }
 END_TEST
 
 START_TEST(errors_carry_line_and_column)
 {
-    struct spec_limits limits = SPEC_LIMITS_DEFAULT;
-    struct spec_documents documents;
+    struct model_limits limits = MODEL_LIMITS_DEFAULT;
+    struct model_documents documents;
     struct error error = ERROR_INIT;
     static const char text[] = "a: 1\nb: 2\na: 3\n";
-    ck_assert_int_eq(spec_documents_parse(text, strlen(text), &limits, &documents, &error), -1);
+    ck_assert_int_eq(model_documents_parse(text, strlen(text), &limits, &documents, &error), -1);
     ck_assert_str_eq(error.message, "3:1: duplicate key \"a\", first defined on line 1");
 }
 END_TEST
@@ -226,12 +226,12 @@ START_TEST(yaml_that_is_written_reads_back)
         ck_assert_msg(json != NULL, "%s", texts[i]);
         struct buf yaml = BUF_INIT;
         struct error error = ERROR_INIT;
-        ck_assert_int_eq(spec_yaml_write(json, &yaml, &error), 0);
-        struct spec_documents documents = parse(buf_text(&yaml));
+        ck_assert_int_eq(model_yaml_write(json, &yaml, &error), 0);
+        struct model_documents documents = parse(buf_text(&yaml));
         ck_assert_uint_eq(documents.count, 1);
         ck_assert_msg(json_equal(documents.items[0].json, json), "%s became\n%s", texts[i],
                       buf_text(&yaml));
-        spec_documents_fini(&documents);
+        model_documents_fini(&documents);
         buf_fini(&yaml);
         json_decref(json);
     }
@@ -243,13 +243,13 @@ START_TEST(yaml_is_written_as_people_write_it)
     json_t *json = json_loads("{\"a\":[{\"b\":\"x\",\"c\":\"80\"}],\"l\":\"1\\n2\\n\"}", 0, NULL);
     struct buf yaml = BUF_INIT;
     struct error error = ERROR_INIT;
-    ck_assert_int_eq(spec_yaml_write(json, &yaml, &error), 0);
-    ck_assert_int_eq(spec_yaml_write(json, &yaml, &error), 0);
+    ck_assert_int_eq(model_yaml_write(json, &yaml, &error), 0);
+    ck_assert_int_eq(model_yaml_write(json, &yaml, &error), 0);
     ck_assert_str_eq(buf_text(&yaml), "a:\n- b: x\n  c: \"80\"\nl: |\n  1\n  2\n"
                                       "---\na:\n- b: x\n  c: \"80\"\nl: |\n  1\n  2\n");
     buf_fini(&yaml);
     buf_init(&yaml, 10);
-    ck_assert_int_eq(spec_yaml_write(json, &yaml, &error), -1);
+    ck_assert_int_eq(model_yaml_write(json, &yaml, &error), -1);
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     buf_fini(&yaml);
     json_decref(json);

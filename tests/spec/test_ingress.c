@@ -11,10 +11,10 @@
     "http: {paths: [{path: /x, pathType: Prefix, backend: {service: {name: x, port: {number: "     \
     "1}}}}]}"
 
-static struct spec_ingress decode(const char *annotations)
+static struct model_ingress decode(const char *annotations)
 {
     char text[2048];
-    struct spec_ingress ingress;
+    struct model_ingress ingress;
     struct error error = ERROR_INIT;
     (void)snprintf(text, sizeof(text),
                    "apiVersion: networking.k8s.io/v1\n"
@@ -25,19 +25,19 @@ static struct spec_ingress decode(const char *annotations)
                    "  tls: [{hosts: ['*.safe.example'], secretName: s}]\n"
                    "  rules: [{host: a.safe.example, " PATH_X "}, {host: plain.example}]\n",
                    annotations);
-    struct spec_object object = load_one(text);
-    ck_assert_msg(spec_ingress_decode(canonical_bytes(&object), &ingress, &error) == 0, "%s",
+    struct model_object object = load_one(text);
+    ck_assert_msg(model_ingress_decode(canonical_bytes(&object), &ingress, &error) == 0, "%s",
                   error.message);
-    spec_object_fini(&object);
+    model_object_fini(&object);
     return ingress;
 }
 
 START_TEST(each_host_has_the_default_backend_and_is_listed_once)
 {
-    struct spec_ingress ingress = decode("");
+    struct model_ingress ingress = decode("");
     struct buf text = BUF_INIT;
     for (size_t i = 0; i < ingress.routes_count; i++) {
-        const struct spec_ingress_route *route = &ingress.routes[i];
+        const struct model_ingress_route *route = &ingress.routes[i];
         buf_printf(&text, "%s%s -> %s\n", route->host, route->path, route->service);
     }
     for (size_t i = 0; i < ingress.hosts_count; i++)
@@ -49,7 +49,7 @@ START_TEST(each_host_has_the_default_backend_and_is_listed_once)
                                       " -> rest\n"
                                       "[a.safe.example][plain.example][fallback]");
     buf_fini(&text);
-    spec_ingress_fini(&ingress);
+    model_ingress_fini(&ingress);
 }
 END_TEST
 
@@ -65,28 +65,29 @@ static const struct {
 
 START_TEST(the_longer_timeout_counts)
 {
-    struct spec_ingress ingress = decode(timeouts[_i].annotations);
-    ck_assert_uint_eq(ingress.silence_ms_max, timeouts[_i].silence_ms_max);
-    spec_ingress_fini(&ingress);
+    struct model_ingress ingress = decode(timeouts[_i].annotations);
+    ck_assert_uint_eq(ingress.idle_timeout_ms, timeouts[_i].silence_ms_max);
+    model_ingress_fini(&ingress);
 }
 END_TEST
 
 static const struct {
     const char *annotations;
-    enum spec_ingress_redirect redirect;
+    enum model_ingress_redirect redirect;
 } redirects[] = {
-    {"", SPEC_INGRESS_REDIRECT_TLS_HOSTS},
-    {NGINX "force-ssl-redirect: 'false'", SPEC_INGRESS_REDIRECT_TLS_HOSTS},
-    {NGINX "ssl-redirect: 'false'", SPEC_INGRESS_REDIRECT_NONE},
-    {NGINX "ssl-redirect: 'false', " NGINX "force-ssl-redirect: 'true'", SPEC_INGRESS_REDIRECT_ALL},
+    {"", MODEL_INGRESS_REDIRECT_TLS_HOSTS},
+    {NGINX "force-ssl-redirect: 'false'", MODEL_INGRESS_REDIRECT_TLS_HOSTS},
+    {NGINX "ssl-redirect: 'false'", MODEL_INGRESS_REDIRECT_NONE},
+    {NGINX "ssl-redirect: 'false', " NGINX "force-ssl-redirect: 'true'",
+     MODEL_INGRESS_REDIRECT_ALL},
 };
 
 START_TEST(tls_hosts_redirect_by_default)
 {
-    struct spec_ingress ingress = decode(redirects[_i].annotations);
+    struct model_ingress ingress = decode(redirects[_i].annotations);
     ck_assert_int_eq(ingress.redirect, redirects[_i].redirect);
     ck_assert(ingress.certificates[0].requires_tls);
-    spec_ingress_fini(&ingress);
+    model_ingress_fini(&ingress);
 }
 END_TEST
 
@@ -117,10 +118,10 @@ static const struct {
 
 START_TEST(recognizes_the_protection_of_other_controllers)
 {
-    struct spec_ingress ingress = decode(foreign[_i].annotation);
+    struct model_ingress ingress = decode(foreign[_i].annotation);
     ck_assert_msg((ingress.unenforced[0] != '\0') == foreign[_i].protects, "%s",
                   foreign[_i].annotation);
-    spec_ingress_fini(&ingress);
+    model_ingress_fini(&ingress);
 }
 END_TEST
 

@@ -27,7 +27,7 @@ struct step {
 };
 
 struct run {
-    const struct spec_kind_info *kind;
+    const struct model_kind_info *kind;
     json_t *live;
     struct buf conflicts;
 };
@@ -55,9 +55,9 @@ static void note(void *context, const char *manager, const char *api_version, co
 /* What the API does with a write. */
 static void write(struct run *run, const struct step *step)
 {
-    const struct spec_writer writer = {.manager = step->manager, .subresource = "", .time = "T"};
-    struct spec_issues issues;
-    struct spec_object object;
+    const struct model_writer writer = {.manager = step->manager, .subresource = "", .time = "T"};
+    struct model_issues issues;
+    struct model_object object;
     struct error error;
     json_t *config = parse(step->body), *wanted = NULL, *managed = NULL;
     json_t *metadata = json_object_get(config, "metadata");
@@ -68,25 +68,25 @@ static void write(struct run *run, const struct step *step)
     json_object_set_new(config, "apiVersion", json_string(run->kind->api_version));
     if (step->how == UPDATE) {
         wanted = run->live != NULL ? json_deep_copy(run->live) : json_object();
-        ck_assert_int_eq(spec_patch_merge(wanted, config, &error), 0);
+        ck_assert_int_eq(model_patch_merge(wanted, config, &error), 0);
     } else {
-        wanted = spec_apply_merge(run->live, config, run->kind, &writer);
+        wanted = model_apply_merge(run->live, config, run->kind, &writer);
     }
-    ck_assert_msg(spec_load_json(wanted, NULL, &object, &issues) == 0, "%s: %s", step->body,
+    ck_assert_msg(model_load_json(wanted, NULL, &object, &issues) == 0, "%s: %s", step->body,
                   issues.count > 0 ? issues.items[0].message : "");
     json_t *after = json_loads(object.canonical, 0, NULL);
     buf_clear(&run->conflicts);
     if (step->how == UPDATE)
         managed = run->live != NULL
-                      ? spec_update_managed(run->live, after, NULL, run->kind, &writer)
+                      ? model_update_managed(run->live, after, NULL, run->kind, &writer)
                       : NULL;
     else
-        managed = spec_apply_managed(run->live, config, after, run->kind, &writer,
-                                     step->how == FORCE, note, run);
+        managed = model_apply_managed(run->live, config, after, run->kind, &writer,
+                                      step->how == FORCE, note, run);
     ck_assert_msg(strcmp(buf_text(&run->conflicts), step->conflicts ? step->conflicts : "") == 0,
                   "%s by %s: conflicts %s", step->body, step->manager, buf_text(&run->conflicts));
     if (run->conflicts.size_bytes == 0) {
-        spec_object_set_managed(&object, managed);
+        model_object_set_managed(&object, managed);
         json_decref(run->live);
         run->live = json_loads(object.canonical, 0, NULL);
     }
@@ -94,8 +94,8 @@ static void write(struct run *run, const struct step *step)
     json_decref(after);
     json_decref(wanted);
     json_decref(config);
-    spec_object_fini(&object);
-    spec_issues_fini(&issues);
+    model_object_fini(&object);
+    model_issues_fini(&issues);
 }
 
 #define STEPS_MAX 6
@@ -218,7 +218,8 @@ static const struct {
 
 START_TEST(managers_share_an_object)
 {
-    struct run run = {.kind = spec_kind_info(cases[_i].pod ? SPEC_KIND_POD : SPEC_KIND_CONFIGMAP)};
+    struct run run = {.kind =
+                          model_kind_info(cases[_i].pod ? MODEL_KIND_POD : MODEL_KIND_CONFIGMAP)};
     for (size_t i = 0; i < STEPS_MAX && cases[_i].steps[i].manager != NULL; i++)
         write(&run, &cases[_i].steps[i]);
     json_t *value = cases[_i].path[0] != '\0' ? field_at(run.live, cases[_i].path) : run.live;
@@ -239,7 +240,7 @@ END_TEST
 START_TEST(an_unchanged_apply_changes_nothing)
 {
     static const char body[] = "{" POD "{'name':'m','image':'i:1'}" END "}";
-    struct run run = {.kind = spec_kind_info(SPEC_KIND_POD)};
+    struct run run = {.kind = model_kind_info(MODEL_KIND_POD)};
     write(&run, &(struct step){APPLY, "a", body, NULL});
     json_t *first = json_incref(run.live);
     json_t *entry = json_array_get(field_at(first, "metadata.managedFields"), 0);
@@ -254,7 +255,7 @@ END_TEST
 
 START_TEST(many_updaters_become_one_entry)
 {
-    struct run run = {.kind = spec_kind_info(SPEC_KIND_CONFIGMAP)};
+    struct run run = {.kind = model_kind_info(MODEL_KIND_CONFIGMAP)};
     for (int i = 0; i < 30; i++) {
         char manager[16], body[64];
         (void)snprintf(manager, sizeof(manager), "m%d", i);
@@ -275,13 +276,13 @@ START_TEST(sets_of_clients_are_checked)
         "{'':{}}",   "{'x':{}}",     "{'f:spec':1}", "{'f:containers':{'x':{}}}",
         "{'k:':{}}", "{'k:[1]':{}}", "{'v:{':{}}",   "[]",
     };
-    struct run run = {.kind = spec_kind_info(SPEC_KIND_POD)};
+    struct run run = {.kind = model_kind_info(MODEL_KIND_POD)};
     write(&run, &(struct step){APPLY, "a", "{" POD "{'name':'m','image':'i:1'}" END "}", NULL});
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        const struct spec_writer writer = {.manager = "b", .subresource = "", .time = "T"};
+        const struct model_writer writer = {.manager = "b", .subresource = "", .time = "T"};
         json_t *given = json_pack("[{s:s, s:s, s:o}]", "manager", "evil", "operation", "Apply",
                                   "fieldsV1", parse(bad[i]));
-        json_t *managed = spec_update_managed(run.live, run.live, given, run.kind, &writer);
+        json_t *managed = model_update_managed(run.live, run.live, given, run.kind, &writer);
         ck_assert_msg(managed == NULL, "%s", bad[i]);
         json_decref(given);
     }

@@ -86,13 +86,13 @@ static void describe_later_rounds(json_t *document, struct buf *description)
 {
     json_t *seen = json_object();
     for (bool first = true, removed = true; removed; first = false) {
-        struct spec_object object;
-        struct spec_issues issues;
-        if (spec_load_json(document, NULL, &object, &issues) == 0)
-            spec_object_fini(&object);
+        struct model_object object;
+        struct model_issues issues;
+        if (model_load_json(document, NULL, &object, &issues) == 0)
+            model_object_fini(&object);
         removed = false;
         for (size_t i = issues.count; i-- > 0;) { /* backward, so that indexes stay right */
-            const struct spec_issue *issue = &issues.items[i];
+            const struct model_issue *issue = &issues.items[i];
             bool is_known = first || issue->warning ||
                             json_object_get(seen, issue->message) != NULL ||
                             strcmp(issue->message, "is required") == 0 ||
@@ -102,7 +102,7 @@ static void describe_later_rounds(json_t *document, struct buf *description)
             json_object_set(seen, issue->message, json_true());
             removed = (!issue->warning && remove_at(document, issue->path)) || removed;
         }
-        spec_issues_fini(&issues);
+        model_issues_fini(&issues);
     }
     json_decref(seen);
 }
@@ -114,12 +114,13 @@ START_TEST(fixing_the_reported_errors_reveals_the_others)
     struct buf description = BUF_INIT;
     char **paths = list_files(MANIFESTS "/invalid", ".yaml", &count);
     for (size_t i = 0; i < count; i++) {
-        struct spec_documents documents = {.count = 0};
+        struct model_documents documents = {.count = 0};
         char *text = read_file(paths[i], &size_bytes);
-        (void)spec_documents_parse(text, size_bytes, &SPEC_LIMITS_DEFAULT, &documents, &ERROR_INIT);
+        (void)model_documents_parse(text, size_bytes, &MODEL_LIMITS_DEFAULT, &documents,
+                                    &ERROR_INIT);
         for (size_t k = 0; k < documents.count; k++)
             describe_later_rounds(documents.items[k].json, &description);
-        spec_documents_fini(&documents);
+        model_documents_fini(&documents);
         mem_free(text);
     }
     compare_or_write(MANIFESTS "/revealed.yaml", &description);
@@ -135,13 +136,13 @@ START_TEST(the_examples_load_without_a_warning)
     for (size_t i = 0; i < count; i++) {
         size_t size_bytes;
         char *text = read_file(paths[i], &size_bytes);
-        struct spec_objects objects;
-        struct spec_issues issues;
-        ck_assert_msg(spec_load(text, size_bytes, NULL, NULL, &objects, &issues) == 0, "%s",
+        struct model_objects objects;
+        struct model_issues issues;
+        ck_assert_msg(model_load(text, size_bytes, NULL, NULL, &objects, &issues) == 0, "%s",
                       paths[i]);
         ck_assert_msg(issues.count == 0 && objects.count > 0, "%s", paths[i]);
-        spec_objects_fini(&objects);
-        spec_issues_fini(&issues);
+        model_objects_fini(&objects);
+        model_issues_fini(&issues);
         mem_free(text);
     }
     free_names(paths, count);
@@ -154,20 +155,20 @@ static const char pod[] = "{apiVersion: v1, kind: Pod, metadata: {name: a}, "
                           "spec: {containers: [{name: a, image: \"a:1\"}]}}";
 
 static char *first_complaint(const void *text, size_t size_bytes, const char *namespace_default,
-                             const struct spec_limits *limits)
+                             const struct model_limits *limits)
 {
-    struct spec_objects objects;
-    struct spec_issues issues;
-    int loaded = spec_load(text, size_bytes, namespace_default, limits, &objects, &issues);
+    struct model_objects objects;
+    struct model_issues issues;
+    int loaded = model_load(text, size_bytes, namespace_default, limits, &objects, &issues);
     ck_assert_int_eq(loaded, -1);
     ck_assert_uint_eq(objects.count, 0);
     struct buf line = BUF_INIT;
-    spec_issue_format(&issues.items[0], "f", &line);
-    spec_issues_fini(&issues);
+    model_issue_format(&issues.items[0], "f", &line);
+    model_issues_fini(&issues);
     return (char *)buf_take(&line, &(size_t){0});
 }
 
-START_TEST(a_file_too_large_is_refused_by_its_size_alone)
+START_TEST(a_file_too_large_is_rejected_by_its_size_alone)
 {
     char *complaint = first_complaint(NULL, (size_t)50 << 20, NULL, NULL);
     ck_assert_str_eq(complaint, "f: input is too large: 52428800 bytes; the limit is 8388608");
@@ -179,7 +180,7 @@ START_TEST(limits_are_limits)
 {
     static const struct {
         const char *text;
-        struct spec_limits limits;
+        struct model_limits limits;
         const char *complaint; /* NULL: good */
     } cases[] = {
         {"a: b", {4, 9, 9, 9, 9}, "f:1:1: kind"}, /* good YAML, no document of ours */
@@ -217,12 +218,12 @@ END_TEST
 
 START_TEST(the_default_namespace_is_the_callers)
 {
-    struct spec_objects objects;
-    struct spec_issues issues;
-    ck_assert_int_eq(spec_load(pod, strlen(pod), "prod", NULL, &objects, &issues), 0);
+    struct model_objects objects;
+    struct model_issues issues;
+    ck_assert_int_eq(model_load(pod, strlen(pod), "prod", NULL, &objects, &issues), 0);
     ck_assert_str_eq(objects.items[0].key.namespace_name, "prod");
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
     char *complaint = first_complaint(pod, strlen(pod), "not/one", NULL);
     ck_assert_ptr_nonnull(strstr(complaint, "metadata.namespace: invalid value 'not/one'"));
     mem_free(complaint);
@@ -236,20 +237,20 @@ START_TEST(warnings_do_not_hide_errors)
     for (int i = 0; i < 30; i++)
         buf_printf(&text, "{name: a%d, image: a, resizePolicy: [x]},", i);
     buf_append_text(&text, "], zzz: 1}}");
-    struct spec_objects objects;
-    struct spec_issues issues;
-    ck_assert_int_eq(spec_load(buf_text(&text), text.size_bytes, NULL, NULL, &objects, &issues),
+    struct model_objects objects;
+    struct model_issues issues;
+    ck_assert_int_eq(model_load(buf_text(&text), text.size_bytes, NULL, NULL, &objects, &issues),
                      -1);
     ck_assert_uint_eq(issues.errors_count, 1);
-    ck_assert_uint_eq(issues.count, SPEC_ISSUES_PER_DOCUMENT_MAX + 1);
+    ck_assert_uint_eq(issues.count, MODEL_ISSUES_PER_DOCUMENT_MAX + 1);
     ck_assert_uint_eq(issues.dropped_count, 10);
     ck_assert(!issues.items[issues.count - 1].warning);
-    spec_issues_fini(&issues);
+    model_issues_fini(&issues);
     buf_fini(&text);
 }
 END_TEST
 
-START_TEST(an_object_larger_than_the_wire_carries_is_refused)
+START_TEST(an_object_larger_than_the_wire_carries_is_rejected)
 {
     struct buf text = BUF_INIT;
     buf_append_text(&text, "{apiVersion: v1, kind: Pod, metadata: {name: a}, "
@@ -275,29 +276,29 @@ START_TEST(json_documents_are_checked_the_same)
                               "\"a\"},\"spec\":{\"containers\":[{\"name\":\"a\",\"imagee\":"
                               "\"b\"}]}}",
                               0, NULL);
-    struct spec_object object;
-    struct spec_issues issues;
-    ck_assert_int_eq(spec_load_json(json, NULL, &object, &issues), -1);
+    struct model_object object;
+    struct model_issues issues;
+    ck_assert_int_eq(model_load_json(json, NULL, &object, &issues), -1);
     ck_assert_uint_eq(issues.count, 2);
-    ck_assert_int_eq(issues.items[0].reason, SPEC_REASON_UNKNOWN_FIELD);
+    ck_assert_int_eq(issues.items[0].reason, MODEL_REASON_UNKNOWN_FIELD);
     ck_assert_str_eq(issues.items[0].path, "spec.containers[0].imagee");
     ck_assert_str_eq(issues.items[0].message, "unknown field; did you mean image?");
     ck_assert_uint_eq(issues.items[0].position.line, 0);
-    ck_assert_int_eq(issues.items[1].reason, SPEC_REASON_REQUIRED);
-    spec_issues_fini(&issues);
+    ck_assert_int_eq(issues.items[1].reason, MODEL_REASON_REQUIRED);
+    model_issues_fini(&issues);
     json_decref(json);
 }
 END_TEST
 
 /* --- updates --- */
 
-static int update(const char *before, const char *after, struct spec_issues *issues)
+static int update(const char *before, const char *after, struct model_issues *issues)
 {
-    struct spec_object was = load_one(before), is = load_one(after);
-    *issues = (struct spec_issues){.items = NULL};
-    int allowed = spec_check_update(canonical_bytes(&was), canonical_bytes(&is), issues);
-    spec_object_fini(&was);
-    spec_object_fini(&is);
+    struct model_object was = load_one(before), is = load_one(after);
+    *issues = (struct model_issues){.items = NULL};
+    int allowed = model_check_update(canonical_bytes(&was), canonical_bytes(&is), issues);
+    model_object_fini(&was);
+    model_object_fini(&is);
     return allowed;
 }
 
@@ -332,12 +333,12 @@ START_TEST(some_fields_never_change)
         {DEPLOYMENT("1", "a"), DEPLOYMENT("1", "c"), "spec.selector"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct spec_issues issues;
+        struct model_issues issues;
         int allowed = update(cases[i].before, cases[i].after, &issues);
         ck_assert_int_eq(allowed, cases[i].path == NULL ? 0 : -1);
         if (cases[i].path != NULL)
             ck_assert_str_eq(issues.items[0].path, cases[i].path);
-        spec_issues_fini(&issues);
+        model_issues_fini(&issues);
     }
 }
 END_TEST
@@ -350,11 +351,11 @@ int main(void)
     tcase_add_test(tcase, invalid_manifests_say_where_and_what_would_be_right);
     tcase_add_test(tcase, fixing_the_reported_errors_reveals_the_others);
     tcase_add_test(tcase, the_examples_load_without_a_warning);
-    tcase_add_test(tcase, a_file_too_large_is_refused_by_its_size_alone);
+    tcase_add_test(tcase, a_file_too_large_is_rejected_by_its_size_alone);
     tcase_add_test(tcase, limits_are_limits);
     tcase_add_test(tcase, the_default_namespace_is_the_callers);
     tcase_add_test(tcase, warnings_do_not_hide_errors);
-    tcase_add_test(tcase, an_object_larger_than_the_wire_carries_is_refused);
+    tcase_add_test(tcase, an_object_larger_than_the_wire_carries_is_rejected);
     tcase_add_test(tcase, json_documents_are_checked_the_same);
     tcase_add_test(tcase, some_fields_never_change);
     suite_add_tcase(suite, tcase);

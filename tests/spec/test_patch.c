@@ -76,7 +76,7 @@ START_TEST(json_patches)
 {
     struct error error = ERROR_INIT;
     json_t *document = parse(json_cases[_i].document), *patch = parse(json_cases[_i].patch);
-    int result = spec_patch_json(&document, patch, &error);
+    int result = model_patch_json(&document, patch, &error);
     expect(result, document, json_cases[_i].result, &error);
     json_decref(document);
     json_decref(patch);
@@ -91,7 +91,7 @@ START_TEST(copies_of_copies_are_limited)
     for (int i = 0; i < 40; i++)
         (void)json_array_append_new(
             patch, json_pack("{s:s,s:s,s:s}", "op", "copy", "from", "/a", "path", "/a/-"));
-    ck_assert_int_eq(spec_patch_json(&document, patch, &error), -1);
+    ck_assert_int_eq(model_patch_json(&document, patch, &error), -1);
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     json_decref(document);
     json_decref(patch);
@@ -116,7 +116,7 @@ START_TEST(merge_patches)
 {
     struct error error = ERROR_INIT;
     json_t *document = parse(merge_cases[_i].document), *patch = parse(merge_cases[_i].patch);
-    expect(spec_patch_merge(document, patch, &error), document, merge_cases[_i].result, &error);
+    expect(model_patch_merge(document, patch, &error), document, merge_cases[_i].result, &error);
     json_decref(document);
     json_decref(patch);
 }
@@ -163,7 +163,7 @@ START_TEST(strategic_patches)
     struct error error = ERROR_INIT;
     json_t *document = json_pack("{s:o}", "spec", parse(strategic_cases[_i].document));
     json_t *patch = json_pack("{s:o}", "spec", parse(strategic_cases[_i].patch));
-    int result = spec_patch_strategic(document, patch, spec_kind_pod.schema, &error);
+    int result = model_patch_strategic(document, patch, model_kind_pod.schema, &error);
     expect(result, json_object_get(document, "spec"), strategic_cases[_i].result, &error);
     json_decref(document);
     json_decref(patch);

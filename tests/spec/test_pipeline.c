@@ -22,7 +22,7 @@ static const char *decide(const char *when)
     json_t *run = parse("{\"spec\":{\"parameters\":[{\"name\":\"least\",\"value\":\"0.9\"}]}}");
     json_t *outputs = parse("{\"test\":{\"accuracy\":\"0.93\",\"name\":\"a > b\"}}");
     json_t *step = json_pack("{s:s}", "when", when);
-    int result = spec_pipeline_wants(run, step, outputs, &wanted, &error);
+    int result = model_pipeline_should_run(run, step, outputs, &wanted, &error);
     json_decref(run);
     json_decref(outputs);
     json_decref(step);
@@ -66,7 +66,7 @@ END_TEST
 
 START_TEST(outputs_are_lines_with_a_name)
 {
-    json_t *outputs = spec_pipeline_outputs("epoch 1\naccuracy=0.9\n=x\nurl=a=b\nempty=\nlast=1");
+    json_t *outputs = model_pipeline_outputs("epoch 1\naccuracy=0.9\n=x\nurl=a=b\nempty=\nlast=1");
     json_t *expected =
         parse("{\"accuracy\":\"0.9\",\"url\":\"a=b\",\"last\":\"1\",\"empty\":\"\"}");
     char *text = json_dumps(outputs, JSON_SORT_KEYS);
@@ -79,9 +79,9 @@ END_TEST
 
 START_TEST(a_line_that_was_cut_off_is_no_output)
 {
-    char text[SPEC_OUTPUTS_BYTES_MAX + 1] = "a=1\nb=";
+    char text[MODEL_OUTPUTS_BYTES_MAX + 1] = "a=1\nb=";
     memset(text + strlen(text), 'x', sizeof(text) - 1 - strlen(text));
-    json_t *outputs = spec_pipeline_outputs(text);
+    json_t *outputs = model_pipeline_outputs(text);
     ck_assert_uint_eq(json_object_size(outputs), 1);
     json_decref(outputs);
 }
@@ -97,7 +97,7 @@ static void expect_fill(const char *parameters, const char *expected)
     struct error error = ERROR_INIT;
     json_t *from = parse(pipeline),
            *run = json_pack("{s:{s:o}}", "spec", "parameters", parse(parameters));
-    int result = spec_pipeline_fill(from, run, &error);
+    int result = model_pipeline_fill(from, run, &error);
     char *text = json_dumps(json_object_get(run, "spec"), JSON_SORT_KEYS | JSON_COMPACT);
     ck_assert_str_eq(result < 0 ? error.message : text, expected);
     free(text);
@@ -124,12 +124,12 @@ START_TEST(each_pod_of_a_grid_has_its_combination)
     json_t *grid = parse("[{\"name\":\"x\",\"values\":[\"a\",\"$b\"]},{\"name\":\"y\",\"values\":["
                          "\"1\",\"2\"]}]");
     char *text = json_dumps(grid, 0);
-    ck_assert_uint_eq(spec_grid_size(grid), 4);
+    ck_assert_uint_eq(model_grid_size(grid), 4);
     for (uint32_t i = 0; i < 4; i++) {
         json_t *template = json_pack("{s:{s:{s:s}}, s:{s:[{s:[s]}]}}", "metadata", "annotations",
-                                     SPEC_ANNOTATION_GRID, text, "spec", "containers", "args",
+                                     MODEL_ANNOTATION_GRID, text, "spec", "containers", "args",
                                      "$(params.x) $(params.y) $(params.z)");
-        spec_grid_individualize(template, i);
+        model_grid_individualize(template, i);
         const json_t *container = json_array_get(field_at(template, "spec.containers"), 0);
         ck_assert_str_eq(json_string_value(json_array_get(json_object_get(container, "args"), 0)),
                          expected[i]);

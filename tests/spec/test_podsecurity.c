@@ -8,7 +8,7 @@
 #include "spec/workload.h"
 #include "support.h"
 
-enum { BASELINE = SPEC_POD_SECURITY_BASELINE, RESTRICTED = SPEC_POD_SECURITY_RESTRICTED };
+enum { BASELINE = MODEL_POD_SECURITY_BASELINE, RESTRICTED = MODEL_POD_SECURITY_RESTRICTED };
 
 /* What the restricted level asks of a container. */
 #define GOOD                                                                                       \
@@ -138,7 +138,7 @@ static const struct row rows[] = {
     {RESTRICTED, 0, CONTAINER(GOOD ",'runAsUser':1000"), NULL, NULL},
     /* the levels build on each other */
     {RESTRICTED, 0, "'hostNetwork':true," CONTAINER(GOOD), "host namespaces", "spec.hostNetwork"},
-    {SPEC_POD_SECURITY_PRIVILEGED, 0, "'hostNetwork':true," CONTAINER("'privileged':true"), NULL,
+    {MODEL_POD_SECURITY_PRIVILEGED, 0, "'hostNetwork':true," CONTAINER("'privileged':true"), NULL,
      NULL},
 };
 
@@ -160,10 +160,10 @@ static struct bytes bytes_of(const char *text)
 static void check_row(const struct row *row)
 {
     char *pod = quoted("{'apiVersion':'v1','kind':'Pod','spec':{", row->spec, "}}");
-    const struct spec_pod_security security = {.level = (enum spec_pod_security_level)row->level,
-                                               .minor = row->minor > 0 ? row->minor : UINT32_MAX};
-    struct spec_issues issues = {.items = NULL};
-    size_t count = spec_pod_security_check(bytes_of(pod), &security, false, &issues);
+    const struct model_pod_security security = {.level = (enum model_pod_security_level)row->level,
+                                                .minor = row->minor > 0 ? row->minor : UINT32_MAX};
+    struct model_issues issues = {.items = NULL};
+    size_t count = model_pod_security_check(bytes_of(pod), &security, false, &issues);
     ck_assert_msg(count == (row->rule != NULL), "%zu complaints about %s, first: %s", count, pod,
                   count > 0 ? issues.items[0].message : "");
     if (row->rule != NULL) {
@@ -172,11 +172,11 @@ static void check_row(const struct row *row)
                       issues.items[0].message);
         ck_assert(!issues.items[0].warning);
     }
-    spec_issues_fini(&issues);
+    model_issues_fini(&issues);
     mem_free(pod);
 }
 
-START_TEST(each_rule_refuses_what_it_names_and_nothing_else)
+START_TEST(each_rule_rejects_what_it_names_and_nothing_else)
 {
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         check_row(&rows[i]);
@@ -190,16 +190,16 @@ START_TEST(a_template_is_checked_where_it_stands)
                               "'container.apparmor.security.beta.kubernetes.io/c':'unconfined'}},"
                               "'spec':{'hostNetwork':true}",
                               "}}}");
-    const struct spec_pod_security security = {.level = SPEC_POD_SECURITY_BASELINE, .minor = 30};
-    struct spec_issues issues = {.items = NULL};
-    ck_assert_uint_eq(spec_pod_security_check(bytes_of(deployment), &security, true, &issues), 2);
+    const struct model_pod_security security = {.level = MODEL_POD_SECURITY_BASELINE, .minor = 30};
+    struct model_issues issues = {.items = NULL};
+    ck_assert_uint_eq(model_pod_security_check(bytes_of(deployment), &security, true, &issues), 2);
     ck_assert_str_eq(issues.items[0].path, "spec.template.spec.hostNetwork");
     ck_assert_str_eq(issues.items[0].message, "would violate PodSecurity \"baseline:v1.30\": host "
                                               "namespaces; remove hostNetwork");
     ck_assert(issues.items[0].warning && issues.errors_count == 0);
     ck_assert_str_eq(issues.items[1].path, "spec.template.metadata.annotations"
                                            "[container.apparmor.security.beta.kubernetes.io/c]");
-    spec_issues_fini(&issues);
+    model_issues_fini(&issues);
     mem_free(deployment);
 }
 END_TEST
@@ -211,12 +211,12 @@ START_TEST(a_namespace_chooses_by_its_labels)
                              "'pod-security.kubernetes.io/warn':'restricted',"
                              "'pod-security.kubernetes.io/warn-version':'v1.28'",
                              "}}}");
-    struct spec_pod_security enforce = spec_pod_security_of(bytes_of(namespace), "enforce");
-    struct spec_pod_security warn = spec_pod_security_of(bytes_of(namespace), "warn");
-    struct spec_pod_security none = spec_pod_security_of((struct bytes){.data = NULL}, "enforce");
-    ck_assert(enforce.level == SPEC_POD_SECURITY_BASELINE && enforce.minor == UINT32_MAX);
-    ck_assert(warn.level == SPEC_POD_SECURITY_RESTRICTED && warn.minor == 28);
-    ck_assert(none.level == SPEC_POD_SECURITY_PRIVILEGED);
+    struct model_pod_security enforce = model_pod_security_of(bytes_of(namespace), "enforce");
+    struct model_pod_security warn = model_pod_security_of(bytes_of(namespace), "warn");
+    struct model_pod_security none = model_pod_security_of((struct bytes){.data = NULL}, "enforce");
+    ck_assert(enforce.level == MODEL_POD_SECURITY_BASELINE && enforce.minor == UINT32_MAX);
+    ck_assert(warn.level == MODEL_POD_SECURITY_RESTRICTED && warn.minor == 28);
+    ck_assert(none.level == MODEL_POD_SECURITY_PRIVILEGED);
     mem_free(namespace);
 }
 END_TEST
@@ -239,27 +239,27 @@ START_TEST(a_workload_knows_its_privileges)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct buf text = BUF_INIT;
-        struct spec_objects objects;
-        struct spec_issues issues;
-        struct spec_workload workload;
+        struct model_objects objects;
+        struct model_issues issues;
+        struct model_workload workload;
         struct error error = ERROR_INIT;
-        spec_privileges_t expected = 0;
+        model_privileges_t expected = 0;
         buf_printf(&text, "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {%s}}",
                    cases[i].spec);
-        ck_assert_int_eq(spec_load(text.data, text.size_bytes, NULL, NULL, &objects, &issues), 0);
+        ck_assert_int_eq(model_load(text.data, text.size_bytes, NULL, NULL, &objects, &issues), 0);
         ck_assert_int_eq(
-            spec_workload_decode(canonical_bytes(&objects.items[0]), &workload, &error), 0);
+            model_workload_decode(canonical_bytes(&objects.items[0]), &workload, &error), 0);
         for (size_t j = 0; j < 4 && cases[i].names[j] != NULL; j++)
-            expected |= spec_privilege_find(cases[i].names[j]);
+            expected |= model_privilege_find(cases[i].names[j]);
         ck_assert_msg(workload.privileges == expected, "%s: %s", cases[i].spec,
-                      spec_privilege_name(workload.privileges ^ expected));
-        ck_assert_uint_eq(workload.privileges & ~spec_privilege_find("all"), 0);
-        spec_workload_fini(&workload);
-        spec_objects_fini(&objects);
-        spec_issues_fini(&issues);
+                      model_privilege_name(workload.privileges ^ expected));
+        ck_assert_uint_eq(workload.privileges & ~model_privilege_find("all"), 0);
+        model_workload_fini(&workload);
+        model_objects_fini(&objects);
+        model_issues_fini(&issues);
         buf_fini(&text);
     }
-    ck_assert_uint_eq(spec_privilege_find("hostpath"), 0);
+    ck_assert_uint_eq(model_privilege_find("hostpath"), 0);
 }
 END_TEST
 
@@ -267,7 +267,7 @@ int main(void)
 {
     Suite *suite = suite_create("spec/podsecurity");
     TCase *tcase = tcase_create("podsecurity");
-    tcase_add_test(tcase, each_rule_refuses_what_it_names_and_nothing_else);
+    tcase_add_test(tcase, each_rule_rejects_what_it_names_and_nothing_else);
     tcase_add_test(tcase, a_template_is_checked_where_it_stands);
     tcase_add_test(tcase, a_namespace_chooses_by_its_labels);
     tcase_add_test(tcase, a_workload_knows_its_privileges);

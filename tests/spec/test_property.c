@@ -19,31 +19,31 @@
 
 static char *reload(const char *text, size_t size_bytes)
 {
-    struct spec_objects objects;
-    struct spec_issues issues;
-    int loaded = spec_load(text, size_bytes, NULL, NULL, &objects, &issues);
+    struct model_objects objects;
+    struct model_issues issues;
+    int loaded = model_load(text, size_bytes, NULL, NULL, &objects, &issues);
     ck_assert_msg(loaded == 0, "%s: %s in\n%s", issues.count > 0 ? issues.items[0].path : "",
                   issues.count > 0 ? issues.items[0].message : "", text);
     ck_assert_uint_eq(objects.count, 1);
     char *canonical = mem_strdup(objects.items[0].canonical);
-    spec_objects_fini(&objects);
-    spec_issues_fini(&issues);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
     return canonical;
 }
 
-static void check_fixed_point(const struct spec_object *object)
+static void check_fixed_point(const struct model_object *object)
 {
     char *again = reload(object->canonical, object->size_bytes);
     ck_assert_str_eq(again, object->canonical);
     mem_free(again);
 }
 
-static void check_yaml(const struct spec_object *object)
+static void check_yaml(const struct model_object *object)
 {
     json_t *json = json_loadb(object->canonical, object->size_bytes, 0, NULL);
     struct buf yaml = BUF_INIT;
     struct error error = ERROR_INIT;
-    ck_assert_int_eq(spec_yaml_write(json, &yaml, &error), 0);
+    ck_assert_int_eq(model_yaml_write(json, &yaml, &error), 0);
     char *again = reload(buf_text(&yaml), yaml.size_bytes);
     ck_assert_str_eq(again, object->canonical);
     mem_free(again);
@@ -51,24 +51,24 @@ static void check_yaml(const struct spec_object *object)
     json_decref(json);
 }
 
-static void check_decodes(const struct spec_object *object)
+static void check_decodes(const struct model_object *object)
 {
-    if (spec_kind_info(object->key.kind)->pod_keys == NULL)
+    if (model_kind_info(object->key.kind)->pod_keys == NULL)
         return;
-    struct spec_workload workload;
-    struct spec_pod pod;
+    struct model_workload workload;
+    struct model_pod pod;
     struct error error = ERROR_INIT;
-    int decoded = spec_workload_decode(canonical_bytes(object), &workload, &error);
+    int decoded = model_workload_decode(canonical_bytes(object), &workload, &error);
     ck_assert_msg(decoded == 0, "%s: %s", error.message, object->canonical);
-    decoded = spec_pod_decode(canonical_bytes(object), &pod, &error);
+    decoded = model_pod_decode(canonical_bytes(object), &pod, &error);
     ck_assert_msg(decoded == 0, "%s: %s", error.message, object->canonical);
     ck_assert_str_eq(workload.name, object->key.name);
     ck_assert_str_eq(pod.namespace_name, object->key.namespace_name);
-    spec_workload_fini(&workload);
-    spec_pod_fini(&pod);
+    model_workload_fini(&workload);
+    model_pod_fini(&pod);
 }
 
-static void check_laws(const struct spec_object *object)
+static void check_laws(const struct model_object *object)
 {
     check_fixed_point(object);
     check_yaml(object);
@@ -110,13 +110,13 @@ static void for_each_document(void (*each)(struct prng *, json_t *))
     for (size_t i = 0; i < count; i++) {
         size_t size_bytes;
         char *text = read_file(paths[i], &size_bytes);
-        struct spec_limits limits = SPEC_LIMITS_DEFAULT;
-        struct spec_documents documents;
+        struct model_limits limits = MODEL_LIMITS_DEFAULT;
+        struct model_documents documents;
         struct error error = ERROR_INIT;
-        ck_assert_int_eq(spec_documents_parse(text, size_bytes, &limits, &documents, &error), 0);
+        ck_assert_int_eq(model_documents_parse(text, size_bytes, &limits, &documents, &error), 0);
         for (size_t j = 0; j < documents.count; j++)
             each(&prng, documents.items[j].json);
-        spec_documents_fini(&documents);
+        model_documents_fini(&documents);
         mem_free(text);
     }
     free_names(paths, count);
@@ -124,21 +124,21 @@ static void for_each_document(void (*each)(struct prng *, json_t *))
 
 static void check_shuffles(struct prng *prng, json_t *json)
 {
-    struct spec_object object;
-    struct spec_issues issues;
-    ck_assert_int_eq(spec_load_json(json, NULL, &object, &issues), 0);
-    spec_issues_fini(&issues);
+    struct model_object object;
+    struct model_issues issues;
+    ck_assert_int_eq(model_load_json(json, NULL, &object, &issues), 0);
+    model_issues_fini(&issues);
     check_laws(&object);
     for (int i = 0; i < ROUNDS_COUNT / 4; i++) {
-        struct spec_object other;
+        struct model_object other;
         json_t *copy = shuffled(prng, json);
-        ck_assert_int_eq(spec_load_json(copy, NULL, &other, &issues), 0);
+        ck_assert_int_eq(model_load_json(copy, NULL, &other, &issues), 0);
         ck_assert_str_eq(other.canonical, object.canonical);
-        spec_issues_fini(&issues);
-        spec_object_fini(&other);
+        model_issues_fini(&issues);
+        model_object_fini(&other);
         json_decref(copy);
     }
-    spec_object_fini(&object);
+    model_object_fini(&object);
 }
 
 START_TEST(the_order_of_keys_means_nothing)
@@ -212,7 +212,7 @@ static void mutate(struct prng *prng, json_t *json)
     }
 }
 
-static size_t accepted_count, refused_count;
+static size_t accepted_count, rejected_count;
 
 static void check_mutations(struct prng *prng, json_t *json)
 {
@@ -221,19 +221,19 @@ static void check_mutations(struct prng *prng, json_t *json)
         do
             mutate(prng, copy);
         while (prng_chance_ppm(prng, 200000));
-        struct spec_object object;
-        struct spec_issues issues;
-        if (spec_load_json(copy, NULL, &object, &issues) == 0) {
+        struct model_object object;
+        struct model_issues issues;
+        if (model_load_json(copy, NULL, &object, &issues) == 0) {
             accepted_count++;
             ck_assert_uint_eq(issues.errors_count, 0);
             check_laws(&object);
-            spec_object_fini(&object);
+            model_object_fini(&object);
         } else {
-            refused_count++;
+            rejected_count++;
             ck_assert_uint_gt(issues.errors_count, 0);
             ck_assert_uint_gt(issues.count, 0);
         }
-        spec_issues_fini(&issues);
+        model_issues_fini(&issues);
         json_decref(copy);
     }
 }
@@ -244,7 +244,7 @@ START_TEST(whatever_loads_obeys_the_laws)
         for_each_document(check_mutations);
     /* Else the test would say nothing about one of the two. */
     ck_assert_uint_gt(accepted_count, 150);
-    ck_assert_uint_gt(refused_count, 300);
+    ck_assert_uint_gt(rejected_count, 300);
 }
 END_TEST
 

@@ -25,18 +25,18 @@ static const char deployment[] =
 static json_t *read(const void *data, size_t size_bytes, struct error *error)
 {
     json_t *document = NULL;
-    (void)spec_protobuf_read((struct bytes){data, size_bytes}, &document, error);
+    (void)model_protobuf_read((struct bytes){data, size_bytes}, &document, error);
     return document;
 }
 
 START_TEST(kubectl_creates_a_deployment)
 {
     struct error error = ERROR_INIT;
-    struct spec_object object;
-    struct spec_issues issues;
+    struct model_object object;
+    struct model_issues issues;
     json_t *document = read(deployment, sizeof(deployment) - 1, &error);
     ck_assert_msg(document != NULL, "%s", error.message);
-    ck_assert_msg(spec_load_json(document, NULL, &object, &issues) == 0, "%s: %s",
+    ck_assert_msg(model_load_json(document, NULL, &object, &issues) == 0, "%s: %s",
                   issues.items[0].path, issues.items[0].message);
     json_t *checked = json_loads(object.canonical, 0, NULL);
     ck_assert_str_eq(field_text(checked, "metadata.name"), "typed");
@@ -48,13 +48,13 @@ START_TEST(kubectl_creates_a_deployment)
     ck_assert_int_eq(field_number(port, "containerPort", 0), 80);
     json_decref(checked);
     json_decref(document);
-    spec_object_fini(&object);
-    spec_issues_fini(&issues);
+    model_object_fini(&object);
+    model_issues_fini(&issues);
 }
 END_TEST
 
 /* Every beginning of it is refused or is another document, never an error of ours. */
-START_TEST(a_body_that_breaks_off_is_refused)
+START_TEST(a_body_that_breaks_off_is_rejected)
 {
     for (size_t size_bytes = 0; size_bytes < sizeof(deployment) - 1; size_bytes++) {
         struct error error = ERROR_INIT;
@@ -155,7 +155,7 @@ int main(void)
     Suite *suite = suite_create("spec/protobuf");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, kubectl_creates_a_deployment);
-    tcase_add_test(tcase, a_body_that_breaks_off_is_refused);
+    tcase_add_test(tcase, a_body_that_breaks_off_is_rejected);
     tcase_add_test(tcase, the_number_of_values_is_limited);
     tcase_add_loop_test(tcase, fields_are_found_by_number, 0, sizeof(cases) / sizeof(cases[0]));
     suite_add_tcase(suite, tcase);

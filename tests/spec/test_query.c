@@ -49,17 +49,17 @@ static const struct {
 
 START_TEST(selectors)
 {
-    struct spec_query query;
+    struct model_query query;
     struct error error = ERROR_INIT;
     json_t *object = json_loads(pod, 0, NULL);
     int result =
-        spec_query_parse(&spec_kind_pod, cases[_i].labels, cases[_i].fields, &query, &error);
+        model_query_parse(&model_kind_pod, cases[_i].labels, cases[_i].fields, &query, &error);
     ck_assert_msg((result == 0) == (cases[_i].matches >= 0), "%s %s: %s", cases[_i].labels,
                   cases[_i].fields, error.message);
     if (result == 0)
-        ck_assert_msg(spec_query_matches(&query, object) == (cases[_i].matches == 1), "%s %s",
+        ck_assert_msg(model_query_matches(&query, object) == (cases[_i].matches == 1), "%s %s",
                       cases[_i].labels, cases[_i].fields);
-    spec_query_fini(&query);
+    model_query_fini(&query);
     json_decref(object);
 }
 END_TEST

@@ -11,19 +11,20 @@
 /* "2026-01-31T12:00" in UTC, in minutes. */
 static uint64_t minute_of(const char *text)
 {
-    char full[WHEN_TEXT_BYTES_MAX];
+    char full[TIMESTAMP_TEXT_BYTES_MAX];
     wall_ms_t wall_ms = 0;
     (void)snprintf(full, sizeof(full), "%s:00Z", text);
-    ck_assert_msg(when_parse(full, &wall_ms), "%s", text);
+    ck_assert_msg(timestamp_parse(full, &wall_ms), "%s", text);
     return wall_ms / 60000;
 }
 
-static struct spec_schedule schedule_of(const char *text, const char *zone)
+static struct model_schedule schedule_of(const char *text, const char *zone)
 {
-    struct spec_schedule schedule;
+    struct model_schedule schedule;
     struct error error = ERROR_INIT;
-    ck_assert_msg(spec_schedule_parse(text, &schedule, &error) == 0, "%s: %s", text, error.message);
-    ck_assert_msg(spec_schedule_set_zone(&schedule, zone, &error) == 0, "%s", error.message);
+    ck_assert_msg(model_schedule_parse(text, &schedule, &error) == 0, "%s: %s", text,
+                  error.message);
+    ck_assert_msg(model_schedule_set_zone(&schedule, zone, &error) == 0, "%s", error.message);
     return schedule;
 }
 
@@ -66,15 +67,15 @@ static const struct {
 
 START_TEST(a_schedule_has_known_dates)
 {
-    const struct spec_schedule schedule = schedule_of(dates[_i].schedule, dates[_i].zone);
+    const struct model_schedule schedule = schedule_of(dates[_i].schedule, dates[_i].zone);
     uint64_t after = minute_of(dates[_i].after), next = minute_of(dates[_i].next);
-    char text[WHEN_TEXT_BYTES_MAX];
-    uint64_t found = spec_schedule_first(&schedule, after, after + 9 * YEAR_MINUTES);
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    uint64_t found = model_schedule_first(&schedule, after, after + 9 * YEAR_MINUTES);
     ck_assert_msg(found == next, "%s %s: %s", dates[_i].schedule, dates[_i].zone,
-                  when_format(found * 60000, text));
-    ck_assert_uint_eq(spec_schedule_last(&schedule, after, next), next);
-    ck_assert_uint_eq(spec_schedule_last(&schedule, after, next - 1), 0);
-    ck_assert_uint_eq(spec_schedule_first(&schedule, after, next - 1), 0);
+                  timestamp_format(found * 60000, text));
+    ck_assert_uint_eq(model_schedule_last(&schedule, after, next), next);
+    ck_assert_uint_eq(model_schedule_last(&schedule, after, next - 1), 0);
+    ck_assert_uint_eq(model_schedule_first(&schedule, after, next - 1), 0);
 }
 END_TEST
 
@@ -87,23 +88,24 @@ START_TEST(no_time_is_missed_in_a_year)
         {"0 3 * * sun", "Pacific/Chatham"},  {"30 0 * 4,10 *", "Africa/Cairo"},
         {"15 12 */5 2-11/3 sat", "Etc/UTC"},
     };
-    const struct spec_schedule schedule = schedule_of(schedules[_i][0], schedules[_i][1]);
+    const struct model_schedule schedule = schedule_of(schedules[_i][0], schedules[_i][1]);
     uint64_t begin = minute_of("2027-12-31T00:00"), end = begin + YEAR_MINUTES, due = begin;
     uint64_t count = 0;
     for (uint64_t minute = begin + 1; minute <= end; minute++) {
-        if (spec_schedule_first(&schedule, minute - 1, minute) == 0)
+        if (model_schedule_first(&schedule, minute - 1, minute) == 0)
             continue;
-        ck_assert_uint_eq(spec_schedule_first(&schedule, due, end), minute);
-        ck_assert_uint_eq(spec_schedule_last(&schedule, begin, minute - 1), due == begin ? 0 : due);
+        ck_assert_uint_eq(model_schedule_first(&schedule, due, end), minute);
+        ck_assert_uint_eq(model_schedule_last(&schedule, begin, minute - 1),
+                          due == begin ? 0 : due);
         due = minute;
         count++;
     }
     ck_assert_uint_ge(count, 12);
-    ck_assert_uint_eq(spec_schedule_first(&schedule, due, end), 0);
+    ck_assert_uint_eq(model_schedule_first(&schedule, due, end), 0);
 }
 END_TEST
 
-START_TEST(what_is_no_schedule_is_refused)
+START_TEST(what_is_no_schedule_is_rejected)
 {
     static const struct {
         const char *schedule, *message;
@@ -130,9 +132,9 @@ START_TEST(what_is_no_schedule_is_refused)
         {"TZ=UTC 0 0 * * *", "timeZone"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct spec_schedule schedule;
+        struct model_schedule schedule;
         struct error error = ERROR_INIT;
-        ck_assert_msg(spec_schedule_parse(cases[i].schedule, &schedule, &error) < 0, "%s",
+        ck_assert_msg(model_schedule_parse(cases[i].schedule, &schedule, &error) < 0, "%s",
                       cases[i].schedule);
         ck_assert_msg(strstr(error.message, cases[i].message) != NULL, "%s: %s", cases[i].schedule,
                       error.message);
@@ -140,14 +142,14 @@ START_TEST(what_is_no_schedule_is_refused)
 }
 END_TEST
 
-START_TEST(unknown_zones_are_refused)
+START_TEST(unknown_zones_are_rejected)
 {
     static const char *const wrong[] = {"Berlin", "europe/berlin",    "Local", "Europe/Berlin ",
                                         " ",      "Africa/Casablanca" /* by the moon */};
-    struct spec_schedule schedule = schedule_of("@daily", "Europe/Berlin");
+    struct model_schedule schedule = schedule_of("@daily", "Europe/Berlin");
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         struct error error = ERROR_INIT;
-        ck_assert_msg(spec_schedule_set_zone(&schedule, wrong[i], &error) < 0, "%s", wrong[i]);
+        ck_assert_msg(model_schedule_set_zone(&schedule, wrong[i], &error) < 0, "%s", wrong[i]);
     }
 }
 END_TEST
@@ -159,8 +161,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_schedule_has_known_dates, 0,
                         (int)(sizeof(dates) / sizeof(dates[0])));
     tcase_add_loop_test(tcase, no_time_is_missed_in_a_year, 0, 7);
-    tcase_add_test(tcase, what_is_no_schedule_is_refused);
-    tcase_add_test(tcase, unknown_zones_are_refused);
+    tcase_add_test(tcase, what_is_no_schedule_is_rejected);
+    tcase_add_test(tcase, unknown_zones_are_rejected);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

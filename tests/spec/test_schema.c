@@ -11,10 +11,10 @@
 
 #define OBJECTS_MAX 256
 
-static const struct spec_schema_object *objects[OBJECTS_MAX];
+static const struct model_schema_object *objects[OBJECTS_MAX];
 static size_t objects_count;
 
-static void gather(const struct spec_schema_object *object)
+static void gather(const struct model_schema_object *object)
 {
     for (size_t i = 0; i < objects_count; i++)
         if (objects[i] == object)
@@ -28,34 +28,34 @@ static void gather(const struct spec_schema_object *object)
 
 static void gather_all(void)
 {
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
-        const struct spec_schema_object *root = spec_kind_info((enum spec_kind)kind)->schema;
-        ck_assert_int_eq(root != NULL, spec_kind_info((enum spec_kind)kind)->writable);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_schema_object *root = model_kind_info((enum model_kind)kind)->schema;
+        ck_assert_int_eq(root != NULL, model_kind_info((enum model_kind)kind)->writable);
         if (root != NULL)
             gather(root);
     }
 }
 
-static void check_field(const struct spec_schema_object *object,
-                        const struct spec_schema_field *field)
+static void check_field(const struct model_schema_object *object,
+                        const struct model_schema_field *field)
 {
     const char *type = object->name, *name = field->name;
-    bool supported = field->support == SPEC_SUPPORTED;
-    ck_assert_msg(spec_schema_find(object, name) == field, "%s.%s is there twice", type, name);
+    bool supported = field->support == MODEL_SUPPORTED;
+    ck_assert_msg(model_schema_find(object, name) == field, "%s.%s is there twice", type, name);
     ck_assert_msg((field->reason != NULL) ==
-                      (field->support == SPEC_REFUSED || field->support == SPEC_IGNORED),
+                      (field->support == MODEL_REJECTED || field->support == MODEL_IGNORED),
                   "%s.%s: a reason belongs to what is not supported", type, name);
-    ck_assert_msg(!supported || field->type != SPEC_TYPE_ANY, "%s.%s has no type", type, name);
-    ck_assert_msg((field->object != NULL) == (field->type == SPEC_TYPE_OBJECT),
+    ck_assert_msg(!supported || field->type != MODEL_TYPE_ANY, "%s.%s has no type", type, name);
+    ck_assert_msg((field->object != NULL) == (field->type == MODEL_TYPE_OBJECT),
                   "%s.%s: objects have a table", type, name);
     ck_assert_msg(field->min <= field->max, "%s.%s: range", type, name);
-    ck_assert_msg(!field->required || field->fallback == NULL, "%s.%s: required or with a default",
-                  type, name);
-    ck_assert_msg(field->values == NULL || field->type == SPEC_TYPE_STRING, "%s.%s: values", type,
+    ck_assert_msg(!field->required || field->default_value == NULL,
+                  "%s.%s: required or with a default", type, name);
+    ck_assert_msg(field->values == NULL || field->type == MODEL_TYPE_STRING, "%s.%s: values", type,
                   name);
     ck_assert_msg(field->harmless == NULL || !supported, "%s.%s: harmless", type, name);
     if (supported && field->merge_key != NULL && field->merge_key[0] != '\0')
-        ck_assert_msg(spec_schema_find(field->object, field->merge_key) != NULL,
+        ck_assert_msg(model_schema_find(field->object, field->merge_key) != NULL,
                       "%s.%s: merge key %s", type, name, field->merge_key);
 }
 
@@ -71,44 +71,44 @@ END_TEST
 
 /* --- against proto/kubernetes.schema --- */
 
-static void compare_object(const struct spec_schema_object *object,
+static void compare_object(const struct model_schema_object *object,
                            const struct protobuf_message *message);
 
-static void compare_field(const struct spec_schema_object *object,
+static void compare_field(const struct model_schema_object *object,
                           const struct protobuf_field *wire)
 {
-    static const enum spec_type types[] = {[PROTOBUF_STRING] = SPEC_TYPE_STRING,
-                                           [PROTOBUF_BYTES] = SPEC_TYPE_STRING,
-                                           [PROTOBUF_BOOL] = SPEC_TYPE_BOOL,
-                                           [PROTOBUF_INT32] = SPEC_TYPE_INT,
-                                           [PROTOBUF_INT64] = SPEC_TYPE_INT,
-                                           [PROTOBUF_QUANTITY] = SPEC_TYPE_QUANTITY,
-                                           [PROTOBUF_INT_OR_STRING] = SPEC_TYPE_INT_OR_STRING,
-                                           [PROTOBUF_TIME] = SPEC_TYPE_STRING,
-                                           [PROTOBUF_MICRO_TIME] = SPEC_TYPE_STRING,
-                                           [PROTOBUF_MESSAGE] = SPEC_TYPE_OBJECT};
-    const struct spec_schema_field *field = spec_schema_find(object, wire->name);
+    static const enum model_type types[] = {[PROTOBUF_STRING] = MODEL_TYPE_STRING,
+                                            [PROTOBUF_BYTES] = MODEL_TYPE_STRING,
+                                            [PROTOBUF_BOOL] = MODEL_TYPE_BOOL,
+                                            [PROTOBUF_INT32] = MODEL_TYPE_INT,
+                                            [PROTOBUF_INT64] = MODEL_TYPE_INT,
+                                            [PROTOBUF_QUANTITY] = MODEL_TYPE_QUANTITY,
+                                            [PROTOBUF_INT_OR_STRING] = MODEL_TYPE_INT_OR_STRING,
+                                            [PROTOBUF_TIME] = MODEL_TYPE_STRING,
+                                            [PROTOBUF_MICRO_TIME] = MODEL_TYPE_STRING,
+                                            [PROTOBUF_MESSAGE] = MODEL_TYPE_OBJECT};
+    const struct model_schema_field *field = model_schema_find(object, wire->name);
     ck_assert_msg(field != NULL, "%s has no %s", object->name, wire->name);
-    if (field->type == SPEC_TYPE_ANY)
+    if (field->type == MODEL_TYPE_ANY)
         return;
-    enum spec_shape shape = wire->form == PROTOBUF_LIST  ? SPEC_SHAPE_LIST
-                            : wire->form == PROTOBUF_MAP ? SPEC_SHAPE_MAP
-                                                         : SPEC_SHAPE_SINGLE;
+    enum model_shape shape = wire->form == PROTOBUF_LIST  ? MODEL_SHAPE_LIST
+                             : wire->form == PROTOBUF_MAP ? MODEL_SHAPE_MAP
+                                                          : MODEL_SHAPE_SINGLE;
     ck_assert_msg(field->type == types[wire->type] && field->shape == shape,
                   "%s.%s has another type in Kubernetes", object->name, wire->name);
     if (field->object != NULL)
-        compare_object(field->object, &spec_protobuf_messages[wire->message_index]);
+        compare_object(field->object, &model_protobuf_messages[wire->message_index]);
 }
 
 /* Returns the number of fields that the message has in JSON. */
-static size_t compare_fields(const struct spec_schema_object *object,
+static size_t compare_fields(const struct model_schema_object *object,
                              const struct protobuf_message *message)
 {
     size_t count = 0;
     for (size_t i = 0; i < message->fields_count; i++) {
-        const struct protobuf_field *wire = &spec_protobuf_fields[message->first_field_index + i];
+        const struct protobuf_field *wire = &model_protobuf_fields[message->first_field_index + i];
         if (wire->form == PROTOBUF_INLINE) {
-            count += compare_fields(object, &spec_protobuf_messages[wire->message_index]);
+            count += compare_fields(object, &model_protobuf_messages[wire->message_index]);
         } else {
             compare_field(object, wire);
             count++;
@@ -117,11 +117,11 @@ static size_t compare_fields(const struct spec_schema_object *object,
     return count;
 }
 
-static void compare_object(const struct spec_schema_object *object,
+static void compare_object(const struct model_schema_object *object,
                            const struct protobuf_message *message)
 {
     /* Protobuf keeps the apiVersion and kind of an object in the envelope. */
-    bool has_type = message->api_version[0] != '\0' && spec_schema_find(object, "kind") != NULL;
+    bool has_type = message->api_version[0] != '\0' && model_schema_find(object, "kind") != NULL;
     ck_assert_msg(compare_fields(object, message) + (has_type ? 2 : 0) == object->fields_count,
                   "%s has a field that Kubernetes lacks", object->name);
 }
@@ -129,9 +129,10 @@ static void compare_object(const struct spec_schema_object *object,
 START_TEST(every_field_of_kubernetes_is_in_a_class)
 {
     size_t compared_count = 0;
-    for (size_t i = 0; i < spec_protobuf_messages_count; i++) {
-        const struct protobuf_message *message = &spec_protobuf_messages[i];
-        const struct spec_kind_info *kind = spec_kind_find_api(message->api_version, message->name);
+    for (size_t i = 0; i < model_protobuf_messages_count; i++) {
+        const struct protobuf_message *message = &model_protobuf_messages[i];
+        const struct model_kind_info *kind =
+            model_kind_find_api(message->api_version, message->name);
         if (kind == NULL || kind->schema == NULL)
             continue;
         compare_object(kind->schema, message);
@@ -144,29 +145,30 @@ END_TEST
 /* --- the published table --- */
 
 static const char *const support_names[] = {
-    [SPEC_SUPPORTED] = "yes",
-    [SPEC_IGNORED] = "ignored",
-    [SPEC_REFUSED] = "rejected",
-    [SPEC_SERVER] = "dropped",
+    [MODEL_SUPPORTED] = "yes",
+    [MODEL_IGNORED] = "ignored",
+    [MODEL_REJECTED] = "rejected",
+    [MODEL_SERVER] = "dropped",
 };
 
-static void write_rows(const struct spec_schema_object *object, const char *path, struct buf *table)
+static void write_rows(const struct model_schema_object *object, const char *path,
+                       struct buf *table)
 {
     for (size_t i = 0; i < object->fields_count; i++) {
-        const struct spec_schema_field *field = &object->fields[i];
+        const struct model_schema_field *field = &object->fields[i];
         struct buf name = BUF_INIT;
         buf_printf(&name, "%s%s%s%s", path, path[0] != '\0' ? "." : "", field->name,
-                   field->shape == SPEC_SHAPE_LIST ? "[]" : "");
-        const char *note = field->reason != NULL           ? field->reason
-                           : field->support == SPEC_SERVER ? "set by the cluster"
-                           : field->required               ? "required"
-                                                           : "";
+                   field->shape == MODEL_SHAPE_LIST ? "[]" : "");
+        const char *note = field->reason != NULL            ? field->reason
+                           : field->support == MODEL_SERVER ? "set by the cluster"
+                           : field->required                ? "required"
+                                                            : "";
         buf_printf(table, "| `%s` | %s | %s", buf_text(&name), support_names[field->support], note);
-        if (field->support == SPEC_SUPPORTED && field->fallback != NULL &&
-            field->fallback[0] != '{')
-            buf_printf(table, "default %s", field->fallback);
-        else if (field->support == SPEC_REFUSED && field->fallback != NULL)
-            buf_printf(table, "; %s is accepted", field->fallback);
+        if (field->support == MODEL_SUPPORTED && field->default_value != NULL &&
+            field->default_value[0] != '{')
+            buf_printf(table, "default %s", field->default_value);
+        else if (field->support == MODEL_REJECTED && field->default_value != NULL)
+            buf_printf(table, "; %s is accepted", field->default_value);
         buf_append_text(table, " |\n");
         if (field->object != NULL && strcmp(field->name, "template") != 0 &&
             strcmp(field->name, "initContainers") != 0 &&
@@ -190,16 +192,16 @@ START_TEST(the_published_table_is_what_the_schema_says)
         "- `ignored`: the field is stored with a warning, but has no effect.\n"
         "- `dropped`: the field is managed by the cluster and removed from input.\n\n"
         "`tests/spec/test_schema.c` generates this page from the schema tables. Do not edit it.\n");
-    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
-        const struct spec_schema_object *root = spec_kind_info((enum spec_kind)kind)->schema;
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_schema_object *root = model_kind_info((enum model_kind)kind)->schema;
         if (root == NULL)
             continue;
         buf_printf(&table, "\n## %s\n\n| field | support | notes |\n|---|---|---|\n", root->name);
         write_rows(root, "", &table);
-        if (kind == SPEC_KIND_POD)
+        if (kind == MODEL_KIND_POD)
             buf_append_text(&table, "\n`spec.initContainers[]` has the fields of "
                                     "`spec.containers[]`, but no probes.\n");
-        if (kind == SPEC_KIND_DEPLOYMENT)
+        if (kind == MODEL_KIND_DEPLOYMENT)
             buf_append_text(&table, "\n`spec.template` has the metadata and spec of a Pod; "
                                     "`restartPolicy` is Always.\n");
     }

@@ -19,7 +19,7 @@ static const char *const samples[] = {
 static void expect_same(const char *text, size_t size_bytes)
 {
     char *exact = memcpy(mem_alloc(1, size_bytes), text, size_bytes);
-    json_t *ours = spec_stored_parse(exact, size_bytes),
+    json_t *ours = model_stored_parse(exact, size_bytes),
            *theirs = json_loadb(text, size_bytes, JSON_REJECT_DUPLICATES, NULL);
     if (ours != theirs && !json_equal(ours, theirs))
         ck_abort_msg("parsed differently: %.*s", (int)size_bytes, text);

@@ -8,25 +8,25 @@
 #include "spec/workload.h"
 #include "support.h"
 
-static struct spec_workload workload_of(const char *text)
+static struct model_workload workload_of(const char *text)
 {
-    struct spec_object object = load_one(text);
-    struct spec_workload workload;
+    struct model_object object = load_one(text);
+    struct model_workload workload;
     struct error error = ERROR_INIT;
-    int decoded = spec_workload_decode(canonical_bytes(&object), &workload, &error);
+    int decoded = model_workload_decode(canonical_bytes(&object), &workload, &error);
     ck_assert_msg(decoded == 0, "%s", error.message);
-    spec_object_fini(&object);
+    model_object_fini(&object);
     return workload;
 }
 
-static struct spec_pod pod_of(const char *text)
+static struct model_pod pod_of(const char *text)
 {
-    struct spec_object object = load_one(text);
-    struct spec_pod pod;
+    struct model_object object = load_one(text);
+    struct model_pod pod;
     struct error error = ERROR_INIT;
-    int decoded = spec_pod_decode(canonical_bytes(&object), &pod, &error);
+    int decoded = model_pod_decode(canonical_bytes(&object), &pod, &error);
     ck_assert_msg(decoded == 0, "%s", error.message);
-    spec_object_fini(&object);
+    model_object_fini(&object);
     return pod;
 }
 
@@ -41,49 +41,49 @@ static struct spec_pod pod_of(const char *text)
 
 START_TEST(a_deployment_decodes_with_its_defaults)
 {
-    struct spec_workload workload = workload_of(DEPLOYMENT(", labels: {b: c}", "", ", x: z", ONE));
-    ck_assert_int_eq(workload.kind, SPEC_KIND_DEPLOYMENT);
+    struct model_workload workload = workload_of(DEPLOYMENT(", labels: {b: c}", "", ", x: z", ONE));
+    ck_assert_int_eq(workload.kind, MODEL_KIND_DEPLOYMENT);
     ck_assert_str_eq(workload.namespace_name, "default");
     ck_assert_str_eq(workload.name, "web");
-    ck_assert_str_eq(spec_pairs_get(&workload.labels, "b"), "c");
+    ck_assert_str_eq(model_pairs_get(&workload.labels, "b"), "c");
     ck_assert_uint_eq(workload.replicas, 1);
     ck_assert(!workload.paused && !workload.strategy.recreate && !workload.host_network);
     ck_assert_uint_eq(workload.min_ready_seconds, 0);
     ck_assert_uint_eq(workload.progress_deadline_seconds, 600);
     ck_assert_uint_eq(workload.revision_history_limit, 10);
     ck_assert_uint_eq(workload.template_labels.count, 2);
-    ck_assert(spec_selector_matches(&workload.selector, &workload.template_labels));
+    ck_assert(model_selector_matches(&workload.selector, &workload.template_labels));
     ck_assert_uint_eq(workload.requests.cpu_milli, 0);
     ck_assert_uint_eq(workload.grace_seconds, 30);
-    ck_assert_int_eq(workload.restart_policy, SPEC_RESTART_ALWAYS);
+    ck_assert_int_eq(workload.restart_policy, MODEL_RESTART_ALWAYS);
     ck_assert_str_eq(workload.node_name, "");
-    spec_workload_fini(&workload);
-    spec_workload_fini(&workload); /* zeroed structs are fine */
+    model_workload_fini(&workload);
+    model_workload_fini(&workload); /* zeroed structs are fine */
 }
 END_TEST
 
 START_TEST(a_pod_decodes_as_one_replica)
 {
-    struct spec_workload workload = workload_of(
+    struct model_workload workload = workload_of(
         POD(ONE ", nodeName: n1, restartPolicy: Never, terminationGracePeriodSeconds: 0, "
                 "nodeSelector: {disk: ssd, arch: x}, tolerations: [{key: a, operator: Exists, "
                 "effect: NoExecute, tolerationSeconds: 5}, {key: b, value: c}]"));
-    ck_assert_int_eq(workload.kind, SPEC_KIND_POD);
+    ck_assert_int_eq(workload.kind, MODEL_KIND_POD);
     ck_assert_uint_eq(workload.replicas, 1);
     ck_assert_str_eq(workload.node_name, "n1");
-    ck_assert_int_eq(workload.restart_policy, SPEC_RESTART_NEVER);
+    ck_assert_int_eq(workload.restart_policy, MODEL_RESTART_NEVER);
     ck_assert_uint_eq(workload.grace_seconds, 0);
     ck_assert_uint_eq(workload.node_selector.count, 2);
     ck_assert_str_eq(workload.node_selector.items[0].key, "arch");
     ck_assert_uint_eq(workload.tolerations_count, 2);
     ck_assert(workload.tolerations[0].exists);
-    ck_assert_int_eq(workload.tolerations[0].effect, SPEC_TAINT_NO_EXECUTE);
+    ck_assert_int_eq(workload.tolerations[0].effect, MODEL_TAINT_NO_EXECUTE);
     ck_assert_int_eq(workload.tolerations[0].seconds, 5);
     ck_assert(!workload.tolerations[1].exists);
     ck_assert_str_eq(workload.tolerations[1].value, "c");
-    ck_assert_int_eq(workload.tolerations[1].effect, SPEC_TAINT_ANY);
-    ck_assert_int_eq(workload.tolerations[1].seconds, SPEC_TOLERATE_FOREVER);
-    spec_workload_fini(&workload);
+    ck_assert_int_eq(workload.tolerations[1].effect, MODEL_TAINT_ANY);
+    ck_assert_int_eq(workload.tolerations[1].seconds, MODEL_TOLERATE_FOREVER);
+    model_workload_fini(&workload);
 }
 END_TEST
 
@@ -135,14 +135,14 @@ START_TEST(requests_are_counted_as_kubernetes_counts_them)
         for (int template = 0; template <2; template ++) {
             struct buf text = BUF_INIT;
             buf_printf(&text, template ? DEPLOYMENT("", "", "", "%s") : POD("%s"), cases[i].spec);
-            struct spec_workload workload = workload_of(buf_text(&text));
+            struct model_workload workload = workload_of(buf_text(&text));
             ck_assert_uint_eq(workload.requests.cpu_milli, cases[i].cpu_milli);
             ck_assert_uint_eq(workload.requests.memory_bytes, cases[i].memory_bytes);
             ck_assert_uint_eq(workload.requests.ephemeral_bytes, cases[i].ephemeral_bytes);
             ck_assert_uint_eq(workload.requests.extended_count, cases[i].devices_count > 0);
             if (cases[i].devices_count > 0)
                 ck_assert_uint_eq(workload.requests.extended[0].count, cases[i].devices_count);
-            spec_workload_fini(&workload);
+            model_workload_fini(&workload);
             buf_fini(&text);
         }
     }
@@ -151,7 +151,7 @@ END_TEST
 
 START_TEST(devices_of_many_kinds_stay_sorted)
 {
-    struct spec_workload workload =
+    struct model_workload workload =
         workload_of(POD("containers: [" C("a", "limits: {z.io/a: 1, b.io/x: 2}") "," C(
             "b", "limits: {m.io/b: 3, b.io/x: 4, none.io/x: 0}") "]"));
     static const struct {
@@ -163,13 +163,13 @@ START_TEST(devices_of_many_kinds_stay_sorted)
         ck_assert_str_eq(workload.requests.extended[i].name, expected[i].name);
         ck_assert_uint_eq(workload.requests.extended[i].count, expected[i].count);
     }
-    spec_workload_fini(&workload);
+    model_workload_fini(&workload);
 }
 END_TEST
 
 START_TEST(host_ports_are_gathered)
 {
-    struct spec_workload workload = workload_of(
+    struct model_workload workload = workload_of(
         POD("containers: [{name: a, image: a, ports: [{containerPort: 1}, {containerPort: 2, "
             "hostPort: 80, hostIP: 192.0.2.1}]}, {name: b, image: a, ports: [{containerPort: 3, "
             "hostPort: 53, protocol: UDP}]}]"));
@@ -177,15 +177,15 @@ START_TEST(host_ports_are_gathered)
     ck_assert_uint_eq(workload.host_ports[0].port, 80);
     ck_assert_str_eq(workload.host_ports[0].host_ip, "192.0.2.1");
     ck_assert_uint_eq(workload.host_ports[1].port, 53);
-    ck_assert_int_eq(workload.host_ports[1].protocol, SPEC_PROTOCOL_UDP);
-    spec_workload_fini(&workload);
+    ck_assert_int_eq(workload.host_ports[1].protocol, MODEL_PROTOCOL_UDP);
+    model_workload_fini(&workload);
     workload = workload_of(DEPLOYMENT(
         "", "", "",
         "hostNetwork: true, containers: [{name: a, image: a, ports: [{containerPort: 7}]}]"));
     ck_assert(workload.host_network);
     ck_assert_uint_eq(workload.host_ports_count, 1);
     ck_assert_uint_eq(workload.host_ports[0].port, 7);
-    spec_workload_fini(&workload);
+    model_workload_fini(&workload);
 }
 END_TEST
 
@@ -207,17 +207,17 @@ START_TEST(the_template_hash_follows_what_runs)
         {POD(ONE), POD("containers: [{name: a, image: \"a:2\"}]"), false},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct spec_workload before = workload_of(cases[i].before);
-        struct spec_workload after = workload_of(cases[i].after);
+        struct model_workload before = workload_of(cases[i].before);
+        struct model_workload after = workload_of(cases[i].after);
         ck_assert_msg((before.template_hash == after.template_hash) == cases[i].same, "case %zu",
                       i);
-        spec_workload_fini(&before);
-        spec_workload_fini(&after);
+        model_workload_fini(&before);
+        model_workload_fini(&after);
     }
     /* Peers must agree on it for ever: a change here is a change of the protocol. */
-    struct spec_workload workload = workload_of(POD(ONE));
+    struct model_workload workload = workload_of(POD(ONE));
     ck_assert_uint_eq(workload.template_hash, UINT64_C(4579883201263099496));
-    spec_workload_fini(&workload);
+    model_workload_fini(&workload);
 }
 END_TEST
 
@@ -243,12 +243,12 @@ START_TEST(strategies_resolve_as_kubernetes_rounds)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct buf text = BUF_INIT;
         buf_printf(&text, DEPLOYMENT("", "strategy: %s, ", "", ONE), cases[i].strategy);
-        struct spec_workload workload = workload_of(buf_text(&text));
+        struct model_workload workload = workload_of(buf_text(&text));
         uint32_t surge, unavailable;
-        spec_strategy_resolve(&workload.strategy, cases[i].replicas, &surge, &unavailable);
+        model_strategy_resolve(&workload.strategy, cases[i].replicas, &surge, &unavailable);
         ck_assert_msg(surge == cases[i].surge && unavailable == cases[i].unavailable,
                       "%s of %u: %u, %u", cases[i].strategy, cases[i].replicas, surge, unavailable);
-        spec_workload_fini(&workload);
+        model_workload_fini(&workload);
         buf_fini(&text);
     }
 }
@@ -269,48 +269,48 @@ START_TEST(metadata_alone_makes_no_new_generation)
         {DEPLOYMENT("", "", "", ONE), DEPLOYMENT("", "", ", x: z", ONE), true},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct spec_object before = load_one(cases[i].before), after = load_one(cases[i].after);
-        ck_assert_msg(spec_changed(canonical_bytes(&before), canonical_bytes(&after)) ==
+        struct model_object before = load_one(cases[i].before), after = load_one(cases[i].after);
+        ck_assert_msg(model_changed(canonical_bytes(&before), canonical_bytes(&after)) ==
                           cases[i].changed,
                       "case %zu", i);
-        spec_object_fini(&before);
-        spec_object_fini(&after);
+        model_object_fini(&before);
+        model_object_fini(&after);
     }
 }
 END_TEST
 
 /* --- pods --- */
 
-static void check_texts(struct spec_texts texts, const char *const *expected, size_t count)
+static void check_texts(struct model_strings texts, const char *const *expected, size_t count)
 {
     ck_assert_uint_eq(texts.count, count);
     for (size_t i = 0; i < count; i++)
         ck_assert_str_eq(texts.items[i], expected[i]);
 }
 
-static void check_main_container(const struct spec_container *main)
+static void check_main_container(const struct model_container *main)
 {
     ck_assert_str_eq(main->name, "main");
     ck_assert_str_eq(main->image, "shop/main:v2.1");
-    ck_assert_int_eq(main->pull_policy, SPEC_PULL_NEVER);
+    ck_assert_int_eq(main->pull_policy, MODEL_PULL_NEVER);
     check_texts(main->command, (const char *const[]){"/bin/main"}, 1);
     check_texts(main->args, (const char *const[]){"--name=$(NAME)", ""}, 2);
     ck_assert_str_eq(main->working_directory, "/srv");
     static const struct {
         const char *name;
-        enum spec_value_source source;
+        enum model_value_source source;
         const char *value;
     } env[] = {
-        {"PLAIN", SPEC_VALUE_TEXT, "1"},
-        {"EMPTY", SPEC_VALUE_TEXT, ""},
-        {"NAME", SPEC_VALUE_POD_NAME, ""},
-        {"SPACE", SPEC_VALUE_POD_NAMESPACE, ""},
-        {"UID", SPEC_VALUE_POD_UID, ""},
-        {"IP", SPEC_VALUE_POD_IP, ""},
-        {"HOST_IP", SPEC_VALUE_HOST_IP, ""},
-        {"NODE", SPEC_VALUE_NODE_NAME, ""},
-        {"APP", SPEC_VALUE_POD_LABEL, "app"},
-        {"NOTE", SPEC_VALUE_POD_ANNOTATION, "example.com/Note"},
+        {"PLAIN", MODEL_VALUE_TEXT, "1"},
+        {"EMPTY", MODEL_VALUE_TEXT, ""},
+        {"NAME", MODEL_VALUE_POD_NAME, ""},
+        {"SPACE", MODEL_VALUE_POD_NAMESPACE, ""},
+        {"UID", MODEL_VALUE_POD_UID, ""},
+        {"IP", MODEL_VALUE_POD_IP, ""},
+        {"HOST_IP", MODEL_VALUE_HOST_IP, ""},
+        {"NODE", MODEL_VALUE_NODE_NAME, ""},
+        {"APP", MODEL_VALUE_POD_LABEL, "app"},
+        {"NOTE", MODEL_VALUE_POD_ANNOTATION, "example.com/Note"},
     };
     ck_assert_uint_eq(main->env_count, sizeof(env) / sizeof(env[0]));
     for (size_t i = 0; i < main->env_count; i++) {
@@ -321,7 +321,7 @@ static void check_main_container(const struct spec_container *main)
     ck_assert_uint_eq(main->ports_count, 2);
     ck_assert_uint_eq(main->ports[0].host_port, 80);
     ck_assert_str_eq(main->ports[0].name, "http");
-    ck_assert_int_eq(main->ports[1].protocol, SPEC_PROTOCOL_UDP);
+    ck_assert_int_eq(main->ports[1].protocol, MODEL_PROTOCOL_UDP);
     ck_assert_uint_eq(main->resources.cpu_request_milli, 250);
     ck_assert_uint_eq(main->resources.cpu_limit_milli, 1500);
     ck_assert_uint_eq(main->resources.memory_request_bytes, 64 << 20);
@@ -332,7 +332,7 @@ static void check_main_container(const struct spec_container *main)
     ck_assert_str_eq(main->resources.extended[0].name, "nvidia.com/gpu");
 }
 
-static void check_main_mounts(const struct spec_pod *pod, const struct spec_container *main)
+static void check_main_mounts(const struct model_pod *pod, const struct model_container *main)
 {
     static const struct {
         const char *path, *volume;
@@ -352,43 +352,43 @@ static void check_main_mounts(const struct spec_pod *pod, const struct spec_cont
     ck_assert_uint_eq(pod->volumes_count, 4);
     ck_assert(!pod->volumes[0].memory && pod->volumes[1].memory);
     ck_assert_uint_eq(pod->volumes[1].size_limit_bytes, 64 << 20);
-    ck_assert_int_eq(pod->volumes[2].kind, SPEC_VOLUME_HOST_PATH);
+    ck_assert_int_eq(pod->volumes[2].kind, MODEL_VOLUME_HOST_PATH);
     ck_assert_str_eq(pod->volumes[2].host_path, "/var/log");
-    ck_assert_int_eq(pod->volumes[2].host_path_type, SPEC_HOST_PATH_DIRECTORY);
-    ck_assert_int_eq(pod->volumes[3].kind, SPEC_VOLUME_EMPTY_DIR);
+    ck_assert_int_eq(pod->volumes[2].host_path_type, MODEL_HOST_PATH_DIRECTORY);
+    ck_assert_int_eq(pod->volumes[3].kind, MODEL_VOLUME_EMPTY_DIR);
 }
 
-static void check_main_probes(const struct spec_container *main)
+static void check_main_probes(const struct model_container *main)
 {
-    ck_assert_int_eq(main->startup.action.kind, SPEC_ACTION_TCP);
+    ck_assert_int_eq(main->startup.action.kind, MODEL_ACTION_TCP);
     ck_assert_uint_eq(main->startup.action.port, 8080);
     ck_assert_uint_eq(main->startup.failure_threshold, 30);
     ck_assert_uint_eq(main->startup.period_seconds, 10);
-    ck_assert_int_eq(main->readiness.action.kind, SPEC_ACTION_HTTP);
+    ck_assert_int_eq(main->readiness.action.kind, MODEL_ACTION_HTTP);
     ck_assert_str_eq(main->readiness.action.target, "/ready?of=a%20b%20c%25");
     ck_assert_uint_eq(main->readiness.action.headers_count, 1);
     ck_assert_str_eq(main->readiness.action.headers[0].key, "X-Probe");
     ck_assert_uint_eq(main->readiness.initial_delay_seconds, 2);
     ck_assert_uint_eq(main->readiness.timeout_seconds, 3);
     ck_assert_int_eq(main->readiness.grace_seconds, -1);
-    ck_assert_int_eq(main->liveness.action.kind, SPEC_ACTION_EXEC);
+    ck_assert_int_eq(main->liveness.action.kind, MODEL_ACTION_EXEC);
     check_texts(main->liveness.action.command, (const char *const[]){"cat", "/tmp/alive"}, 2);
     ck_assert_uint_eq(main->liveness.period_seconds, 5);
     ck_assert_int_eq(main->liveness.grace_seconds, 7);
 }
 
-static void check_hooks(const struct spec_pod *pod)
+static void check_hooks(const struct model_pod *pod)
 {
-    const struct spec_container *main = &pod->containers[0], *helper = &pod->containers[1];
-    ck_assert_int_eq(main->post_start.kind, SPEC_ACTION_HTTP);
+    const struct model_container *main = &pod->containers[0], *helper = &pod->containers[1];
+    ck_assert_int_eq(main->post_start.kind, MODEL_ACTION_HTTP);
     ck_assert_uint_eq(main->post_start.port, 8080);
     ck_assert_str_eq(main->post_start.target, "/warm-up");
-    ck_assert_int_eq(main->pre_stop.kind, SPEC_ACTION_EXEC);
+    ck_assert_int_eq(main->pre_stop.kind, MODEL_ACTION_EXEC);
     ck_assert_uint_eq(main->pre_stop.command.count, 3);
-    ck_assert_int_eq(helper->post_start.kind, SPEC_ACTION_NONE);
-    ck_assert_int_eq(helper->pre_stop.kind, SPEC_ACTION_SLEEP);
+    ck_assert_int_eq(helper->post_start.kind, MODEL_ACTION_NONE);
+    ck_assert_int_eq(helper->pre_stop.kind, MODEL_ACTION_SLEEP);
     ck_assert_uint_eq(helper->pre_stop.sleep_seconds, 5);
-    ck_assert_int_eq(helper->readiness.action.kind, SPEC_ACTION_GRPC);
+    ck_assert_int_eq(helper->readiness.action.kind, MODEL_ACTION_GRPC);
     ck_assert_uint_eq(helper->readiness.action.port, 5000);
     ck_assert_str_eq(helper->readiness.action.service, "shop.Stock");
 }
@@ -397,12 +397,12 @@ START_TEST(a_pod_decodes_with_everything_in_it)
 {
     size_t size_bytes;
     char *text = read_file(MANIFESTS "/valid/pod-full.yaml", &size_bytes);
-    struct spec_pod pod = pod_of(text);
+    struct model_pod pod = pod_of(text);
     mem_free(text);
     ck_assert_str_eq(pod.namespace_name, "shop");
-    ck_assert_str_eq(spec_pairs_get(&pod.labels, "tier"), "1");
-    ck_assert_str_eq(spec_pairs_get(&pod.labels, "empty"), "");
-    ck_assert_int_eq(pod.restart_policy, SPEC_RESTART_ON_FAILURE);
+    ck_assert_str_eq(model_pairs_get(&pod.labels, "tier"), "1");
+    ck_assert_str_eq(model_pairs_get(&pod.labels, "empty"), "");
+    ck_assert_int_eq(pod.restart_policy, MODEL_RESTART_ON_FAILURE);
     ck_assert_uint_eq(pod.grace_seconds, 0);
     ck_assert_str_eq(pod.hostname, "full-host");
     ck_assert_str_eq(pod.hosts, "192.0.2.9\tdb.example\tdb\n::1\tself\n");
@@ -417,7 +417,7 @@ START_TEST(a_pod_decodes_with_everything_in_it)
     check_main_mounts(&pod, &pod.containers[0]);
     check_main_probes(&pod.containers[0]);
     check_hooks(&pod);
-    spec_pod_fini(&pod);
+    model_pod_fini(&pod);
 }
 END_TEST
 
@@ -425,10 +425,10 @@ START_TEST(containers_inherit_the_pods_security)
 {
     size_t size_bytes;
     char *text = read_file(MANIFESTS "/valid/pod-full.yaml", &size_bytes);
-    struct spec_pod pod = pod_of(text);
+    struct model_pod pod = pod_of(text);
     mem_free(text);
-    const struct spec_security *main = &pod.containers[0].security;
-    const struct spec_security *helper = &pod.containers[1].security;
+    const struct model_security *main = &pod.containers[0].security;
+    const struct model_security *helper = &pod.containers[1].security;
     ck_assert_int_eq(main->run_as_user, 1001);
     ck_assert_int_eq(main->run_as_group, 1000);
     ck_assert(!main->run_as_non_root && main->read_only_root && main->no_new_privileges);
@@ -438,28 +438,28 @@ START_TEST(containers_inherit_the_pods_security)
     ck_assert_int_eq(helper->run_as_user, 1000);
     ck_assert(helper->run_as_non_root && !helper->read_only_root && !helper->no_new_privileges);
     ck_assert(helper->privileged && helper->seccomp_unconfined);
-    spec_pod_fini(&pod);
+    model_pod_fini(&pod);
     pod = pod_of(POD(ONE));
-    ck_assert_int_eq(pod.containers[0].security.run_as_user, SPEC_ID_NONE);
-    ck_assert_int_eq(pod.containers[0].startup.action.kind, SPEC_ACTION_NONE);
-    spec_pod_fini(&pod);
+    ck_assert_int_eq(pod.containers[0].security.run_as_user, MODEL_ID_NONE);
+    ck_assert_int_eq(pod.containers[0].startup.action.kind, MODEL_ACTION_NONE);
+    model_pod_fini(&pod);
 }
 END_TEST
 
 START_TEST(a_deployment_decodes_to_the_pod_it_makes)
 {
-    struct spec_pod pod = pod_of(DEPLOYMENT(", labels: {own: x}", "", ", x: z", ONE));
+    struct model_pod pod = pod_of(DEPLOYMENT(", labels: {own: x}", "", ", x: z", ONE));
     ck_assert_str_eq(pod.namespace_name, "default");
-    ck_assert_ptr_null(spec_pairs_get(&pod.labels, "own"));
-    ck_assert_str_eq(spec_pairs_get(&pod.labels, "x"), "z");
+    ck_assert_ptr_null(model_pairs_get(&pod.labels, "own"));
+    ck_assert_str_eq(model_pairs_get(&pod.labels, "x"), "z");
     ck_assert_uint_eq(pod.containers_count, 1);
-    spec_pod_fini(&pod);
+    model_pod_fini(&pod);
 }
 END_TEST
 
 /* --- bytes that are not ours --- */
 
-START_TEST(bytes_that_are_not_canonical_are_refused)
+START_TEST(bytes_that_are_not_canonical_are_rejected)
 {
     static const char *const cases[] = {
         "",
@@ -492,15 +492,15 @@ START_TEST(bytes_that_are_not_canonical_are_refused)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct bytes bytes = {.data = (const uint8_t *)cases[i], .size_bytes = strlen(cases[i])};
-        struct spec_workload workload;
-        struct spec_pod pod;
+        struct model_workload workload;
+        struct model_pod pod;
         struct error error = ERROR_INIT;
-        int workload_decoded = spec_workload_decode(bytes, &workload, &error);
-        int pod_decoded = spec_pod_decode(bytes, &pod, &error);
+        int workload_decoded = model_workload_decode(bytes, &workload, &error);
+        int pod_decoded = model_pod_decode(bytes, &pod, &error);
         ck_assert_msg(pod_decoded == -1, "%s", cases[i]);
         ck_assert_int_eq(error.code, ERROR_CORRUPT);
         if (workload_decoded == 0) /* an empty list of containers is no matter of placement */
-            spec_workload_fini(&workload);
+            model_workload_fini(&workload);
     }
 }
 END_TEST
@@ -520,7 +520,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_decodes_with_everything_in_it);
     tcase_add_test(tcase, containers_inherit_the_pods_security);
     tcase_add_test(tcase, a_deployment_decodes_to_the_pod_it_makes);
-    tcase_add_test(tcase, bytes_that_are_not_canonical_are_refused);
+    tcase_add_test(tcase, bytes_that_are_not_canonical_are_rejected);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

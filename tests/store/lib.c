@@ -63,11 +63,11 @@ enum store_verdict put_object(struct store *store, const struct wire_object *obj
     return store_put_object(store, at_ms(0), object, STORE_REMOTE, &change);
 }
 
-struct wire_claim make_claim(uint64_t node, uint64_t generation, uint64_t seq, uint8_t pod,
-                             uint8_t workload, uint32_t ordinal)
+struct wire_assignment make_claim(uint64_t node, uint64_t generation, uint64_t seq, uint8_t pod,
+                                  uint8_t workload, uint32_t ordinal)
 {
-    struct wire_claim claim;
-    wire_claim_init(&claim);
+    struct wire_assignment claim;
+    wire_assignment_init(&claim);
     claim.node = node;
     claim.node_generation = generation;
     claim.seq = seq;
@@ -76,7 +76,7 @@ struct wire_claim make_claim(uint64_t node, uint64_t generation, uint64_t seq, u
     claim.slot.ordinal = ordinal;
     claim.object_generation = 1;
     claim.template_hash = 7;
-    claim.state = WIRE_CLAIM_STATE_RUNNING;
+    claim.state = WIRE_ASSIGNMENT_STATE_RUNNING;
     claim.created_wall_ms = WALL_0;
     claim.workload_key = text("deployments.apps/default/web");
     claim.pod_name = text("web-1");
@@ -106,14 +106,14 @@ struct wire_node_status make_status(uint64_t node, uint64_t generation, uint64_t
     status.node = node;
     status.generation = generation;
     status.seq = seq;
-    status.claims_complete = complete;
+    status.assignments_complete = complete;
     return status;
 }
 
-enum store_verdict put_claim(struct store *store, uint64_t ms, const struct wire_claim *claim)
+enum store_verdict put_claim(struct store *store, uint64_t ms, const struct wire_assignment *claim)
 {
     struct store_change change;
-    return store_put_claim(store, at_ms(ms), claim, STORE_REMOTE, &change);
+    return store_put_assignment(store, at_ms(ms), claim, STORE_REMOTE, &change);
 }
 
 enum store_verdict put_decline(struct store *store, uint64_t ms, const struct wire_decline *decline)
@@ -142,9 +142,9 @@ void records_push_object(struct records *records, struct wire_object object)
     push(records, WIRE_MESSAGE_OBJECT)->as.object = object;
 }
 
-void records_push_claim(struct records *records, struct wire_claim claim)
+void records_push_claim(struct records *records, struct wire_assignment claim)
 {
-    push(records, WIRE_MESSAGE_CLAIM)->as.claim = claim;
+    push(records, WIRE_MESSAGE_ASSIGNMENT)->as.assignment = claim;
 }
 
 void records_push_decline(struct records *records, struct wire_decline decline)
@@ -210,7 +210,7 @@ static void dump_records(const struct store *store, struct buf *out)
         buf_printf(out, "record node %llu kind %d pod %02x %llu.%llu%s ",
                    (unsigned long long)node_id(record_node_at(store, record->node)), record->kind,
                    record->pod_uid[0], (unsigned long long)record->generation,
-                   (unsigned long long)record->seq, record->ghost ? " ghost" : "");
+                   (unsigned long long)record->seq, record->tombstone ? " ghost" : "");
         if (record->blob != NULL) {
             struct bytes bytes = record_unpack(store, record);
             dump_bytes(out, bytes.data, bytes.size_bytes);
@@ -251,7 +251,7 @@ char *dump_state(const struct store *store)
 
 /* Lets `store` take one payload and appends what it answers. */
 static void deliver(struct store *store, struct instant now, struct bytes in, bool stream,
-                    struct buf *datagram, struct buf *answer, struct exchange *count)
+                    struct buf *datagram, struct buf *response, struct exchange *count)
 {
     struct wire_arena arena;
     wire_arena_init(&arena, 0);
@@ -263,7 +263,7 @@ static void deliver(struct store *store, struct instant now, struct bytes in, bo
         bool hinted = message.type == WIRE_MESSAGE_WANT && message.as.want.hinted;
         for (size_t i = 0; hinted && i < message.as.want.key_hashes_count; i++)
             store_put_newest(store, message.as.want.key_hashes[i], datagram);
-        if (hinted || store_anti_entropy(store, now, &message, datagram, answer))
+        if (hinted || store_anti_entropy(store, now, &message, datagram, response))
             continue;
         struct store_change change;
         if (message.type == WIRE_MESSAGE_DELETED_SERIALS) {
@@ -271,12 +271,12 @@ static void deliver(struct store *store, struct instant now, struct bytes in, bo
             continue;
         }
         store_apply(store, now, STORE_REMOTE, &message, &change);
-        if (change.answer && stream)
-            store_put_record(store, &change, answer);
-        struct wire_claim released;
-        if (change.verdict == STORE_FOREIGN_OWN && change.type == WIRE_MESSAGE_CLAIM) {
-            store_release_foreign(store, now, &message.as.claim, &released, &change);
-            store_put_record(store, &change, answer);
+        if (change.response && stream)
+            store_put_record(store, &change, response);
+        struct wire_assignment released;
+        if (change.verdict == STORE_FOREIGN_OWN && change.type == WIRE_MESSAGE_ASSIGNMENT) {
+            store_release_foreign(store, now, &message.as.assignment, &released, &change);
+            store_put_record(store, &change, response);
         }
         count->records++;
     }

@@ -24,9 +24,9 @@ static void teardown(void)
 static enum store_verdict claim_arrives(uint64_t node, uint64_t generation, uint64_t seq,
                                         bool released)
 {
-    struct wire_claim claim = make_claim(node, generation, seq, 1, 9, 0);
+    struct wire_assignment claim = make_claim(node, generation, seq, 1, 9, 0);
     if (released)
-        claim.state = WIRE_CLAIM_STATE_RELEASED;
+        claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     enum store_verdict verdict = put_claim(store, 0, &claim);
     store_validate(store);
     return verdict;
@@ -36,10 +36,10 @@ static bool held(uint64_t node)
 {
     uint8_t pod[16];
     fill_uid(pod, 1);
-    return store_claim(store, node, pod) != NULL;
+    return store_assignment(store, node, pod) != NULL;
 }
 
-static bool count_claim(void *context, const struct wire_claim *claim)
+static bool count_claim(void *context, const struct wire_assignment *claim)
 {
     (void)claim;
     ++*(size_t *)context;
@@ -49,7 +49,7 @@ static bool count_claim(void *context, const struct wire_claim *claim)
 static size_t shown(void)
 {
     size_t count = 0;
-    store_each_claim(store, count_claim, &count);
+    store_each_assignment(store, count_claim, &count);
     return count;
 }
 
@@ -110,7 +110,7 @@ START_TEST(the_newest_number_of_a_life_is_known)
 }
 END_TEST
 
-/* Mutation: raise_floor() without its loop, or check_life() without the floor. */
+/* Mutation: raise_floor() without its loop, or check_generation() without the floor. */
 START_TEST(a_complete_generation_ends_older_claims)
 {
     claim_arrives(2, 5, 7, false);
@@ -121,10 +121,10 @@ START_TEST(a_complete_generation_ends_older_claims)
     ck_verdict(put_status(store, &status), STORE_REPLACED);
     ck_assert(!held(2));
     struct store_change change;
-    struct wire_claim claim = make_claim(2, 5, 8, 1, 9, 0);
-    ck_verdict(store_put_claim(store, at_ms(0), &claim, STORE_REMOTE, &change), STORE_DEAD);
+    struct wire_assignment claim = make_claim(2, 5, 8, 1, 9, 0);
+    ck_verdict(store_put_assignment(store, at_ms(0), &claim, STORE_REMOTE, &change), STORE_DEAD);
     /* Who still shows it is told why it is over. */
-    ck_assert(change.answer);
+    ck_assert(change.response);
     struct buf out = BUF_INIT, expected = BUF_INIT;
     store_put_record(store, &change, &out);
     wire_put_node_status(&expected, &status);
@@ -133,7 +133,7 @@ START_TEST(a_complete_generation_ends_older_claims)
     buf_fini(&out);
     buf_fini(&expected);
     ck_verdict(claim_arrives(2, 6, 6, false), STORE_NEW);
-    ck_assert(store_claim_is_void(store, 2, 5) && !store_claim_is_void(store, 2, 6));
+    ck_assert(store_assignment_is_stale(store, 2, 5) && !store_assignment_is_stale(store, 2, 6));
 }
 END_TEST
 
@@ -153,10 +153,10 @@ START_TEST(a_node_with_a_status_only_takes_no_more)
     ck_verdict(claim_arrives(2, 5, 6, false), STORE_NEW);
     ck_assert(takes_more(2));
     put_status(store, &next);
-    store_set_node_void(store, 2, 5);
+    store_set_node_stale(store, 2, 5);
     put_status(store, &complete); /* ends the claim */
     ck_assert(takes_more(2));
-    store_set_node_void(store, 2, 0);
+    store_set_node_stale(store, 2, 0);
     ck_assert(!takes_more(2));
     ck_assert_uint_eq(store_node_seq(store, 2, 6), 3);
     store_validate(store);
@@ -173,8 +173,8 @@ START_TEST(the_newest_complete_status_is_not_lost)
     put_status(store, &next);
     ck_assert_uint_eq(store_node_status(store, 2)->generation, 7);
     struct wire_node_status space;
-    ck_assert_uint_eq(store_node_status_passing(store, 2, &space)->generation, 7);
-    ck_assert_ptr_null(store_node_status_passing(store, 99, &space));
+    ck_assert_uint_eq(store_node_status_transient(store, 2, &space)->generation, 7);
+    ck_assert_ptr_null(store_node_status_transient(store, 99, &space));
     ck_verdict(claim_arrives(2, 5, 7, false), STORE_DEAD);
     ck_verdict(put_status(store, &complete), STORE_DUPLICATE);
     struct store *other = make_store(3);
@@ -183,13 +183,13 @@ START_TEST(the_newest_complete_status_is_not_lost)
     ck_verdict(put_status(other, &complete), STORE_NEW);
     ck_assert_uint_eq(store_node_status(other, 2)->generation, 7);
     ck_assert_uint_eq(store_digest(store, NULL), store_digest(other, NULL));
-    struct wire_claim claim = make_claim(2, 5, 7, 1, 9, 0);
+    struct wire_assignment claim = make_claim(2, 5, 7, 1, 9, 0);
     ck_verdict(put_claim(other, 0, &claim), STORE_DEAD);
     struct wire_node_status older = make_status(2, 6, 4, true),
                             incomplete = make_status(2, 6, 2, false);
     ck_verdict(put_status(other, &older), STORE_STALE);
     ck_verdict(put_status(other, &incomplete), STORE_STALE);
-    next.claims_complete = true;
+    next.assignments_complete = true;
     next.seq = 2;
     ck_verdict(put_status(other, &next), STORE_REPLACED);
     store_validate(other);
@@ -201,24 +201,24 @@ START_TEST(void_claims_are_held_but_not_shown)
 {
     claim_arrives(2, 5, 1, false);
     uint64_t root = store_digest(store, NULL);
-    store_set_node_void(store, 2, 5);
+    store_set_node_stale(store, 2, 5);
     ck_assert(held(2));
     ck_assert_uint_eq(shown(), 0);
     uint8_t uid[16];
     fill_uid(uid, 1);
-    ck_assert_ptr_null(store_claim_of_pod(store, uid));
+    ck_assert_ptr_null(store_assignment_of_pod(store, uid));
     fill_uid(uid, 9);
     size_t count = 0;
-    store_each_claim_of(store, uid, count_claim, &count);
+    store_each_assignment_of(store, uid, count_claim, &count);
     ck_assert_uint_eq(count, 0);
-    store_each_claim_of_node(store, 2, count_claim, &count);
+    store_each_assignment_of_node(store, 2, count_claim, &count);
     ck_assert_uint_eq(count, 1);
     /* What we think of a node is no part of what peers must agree on. */
     ck_assert_uint_eq(store_digest(store, NULL), root);
-    store_set_node_void(store, 2, 0);
+    store_set_node_stale(store, 2, 0);
     ck_assert_uint_eq(shown(), 1);
     /* Void before the first record is known. */
-    store_set_node_void(store, 3, 5);
+    store_set_node_stale(store, 3, 5);
     claim_arrives(3, 5, 1, false);
     ck_assert_uint_eq(shown(), 1);
     claim_arrives(3, 6, 1, false);
@@ -226,17 +226,17 @@ START_TEST(void_claims_are_held_but_not_shown)
 }
 END_TEST
 
-/* Mutation: is_void() that does not look at `complete`. */
+/* Mutation: is_stale() that does not look at `complete`. */
 START_TEST(finished_claims_outlive_their_node)
 {
-    struct wire_claim claim = make_claim(2, 5, 1, 1, 9, 0);
-    store_set_node_void(store, 2, 5);
+    struct wire_assignment claim = make_claim(2, 5, 1, 1, 9, 0);
+    store_set_node_stale(store, 2, 5);
     static const struct {
-        enum wire_claim_state state;
+        enum wire_assignment_state state;
         size_t shown;
-    } rows[] = {{WIRE_CLAIM_STATE_RUNNING, 0},
-                {WIRE_CLAIM_STATE_SUCCEEDED, 1},
-                {WIRE_CLAIM_STATE_FAILED, 1}};
+    } rows[] = {{WIRE_ASSIGNMENT_STATE_RUNNING, 0},
+                {WIRE_ASSIGNMENT_STATE_SUCCEEDED, 1},
+                {WIRE_ASSIGNMENT_STATE_FAILED, 1}};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         claim.state = rows[i].state;
         claim.seq++;
@@ -251,7 +251,7 @@ END_TEST
 START_TEST(claims_raise_the_revision_of_their_workload)
 {
     struct wire_object object = make_object("deployments.apps/default/a", 10, 2, 0, 9, "{}");
-    struct wire_claim claim = make_claim(2, 5, hlc_at(500), 1, 9, 0);
+    struct wire_assignment claim = make_claim(2, 5, hlc_at(500), 1, 9, 0);
     put_object(store, &object);
     const struct store_object *held = store_object(store, "deployments.apps/default/a");
     ck_assert_uint_eq(store_revision(store, held), hlc_at(10));
@@ -259,17 +259,17 @@ START_TEST(claims_raise_the_revision_of_their_workload)
     uint64_t running = store_revision(store, held);
     ck_assert_uint_gt(running, hlc_at(500));
     ck_assert_uint_lt(running, hlc_at(501));
-    ck_assert(revision_names(running, hlc_at(10)));
-    ck_assert(revision_names(hlc_at(10), hlc_at(10)));
-    ck_assert(!revision_names(running, hlc_at(11))); /* written meanwhile, elsewhere */
-    ck_assert(!revision_names(hlc_at(9), hlc_at(10)));
+    ck_assert(revision_matches(running, hlc_at(10)));
+    ck_assert(revision_matches(hlc_at(10), hlc_at(10)));
+    ck_assert(!revision_matches(running, hlc_at(11))); /* written meanwhile, elsewhere */
+    ck_assert(!revision_matches(hlc_at(9), hlc_at(10)));
     /* Of the same version, however often it is shown anew. */
     ck_assert_uint_gt(revision_raise(hlc_at(10), hlc_at(10)), hlc_at(10));
-    ck_assert(revision_names(revision_raise(hlc_at(10), hlc_at(10)), hlc_at(10)));
-    ck_assert(revision_names(revision_raise(running, running), hlc_at(10)));
+    ck_assert(revision_matches(revision_raise(hlc_at(10), hlc_at(10)), hlc_at(10)));
+    ck_assert(revision_matches(revision_raise(running, running), hlc_at(10)));
     /* Nor does it fall when the pod is gone. */
     claim.seq = hlc_at(700);
-    claim.state = WIRE_CLAIM_STATE_RELEASED;
+    claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     put_claim(store, 700, &claim);
     ck_assert_uint_gt(store_revision(store, held), running);
 }
@@ -279,13 +279,14 @@ END_TEST
 
 struct names {
     size_t count, max;
-    struct store_claim_place place;
+    struct store_assignment_cursor place;
 };
 
-static bool take_some(void *context, const struct wire_claim *claim)
+static bool take_some(void *context, const struct wire_assignment *claim)
 {
     struct names *names = context;
-    names->place = (struct store_claim_place){.ordinal = claim->slot.ordinal, .node = claim->node};
+    names->place =
+        (struct store_assignment_cursor){.ordinal = claim->slot.ordinal, .node = claim->node};
     memcpy(names->place.workload_uid, claim->slot.workload_uid, 16);
     memcpy(names->place.pod_uid, claim->pod_uid, 16);
     return ++names->count % names->max != 0;
@@ -294,13 +295,13 @@ static bool take_some(void *context, const struct wire_claim *claim)
 START_TEST(claims_are_visited_in_pieces)
 {
     for (uint8_t i = 0; i < 10; i++) {
-        struct wire_claim claim = make_claim(2, 5, 1 + i, 1 + i, 9 + i % 3, i);
+        struct wire_assignment claim = make_claim(2, 5, 1 + i, 1 + i, 9 + i % 3, i);
         put_claim(store, 0, &claim);
     }
     struct names names = {.max = 3};
     for (size_t before = SIZE_MAX; before != names.count;) {
         before = names.count;
-        store_each_claim_after(store, &names.place, take_some, &names);
+        store_each_assignment_after(store, &names.place, take_some, &names);
     }
     ck_assert_uint_eq(names.count, 10);
 }
@@ -308,16 +309,16 @@ END_TEST
 
 START_TEST(claims_are_found_by_the_name_of_their_pod)
 {
-    struct wire_claim claim = make_claim(2, 5, 1, 1, 9, 0);
+    struct wire_assignment claim = make_claim(2, 5, 1, 1, 9, 0);
     struct names names = {.max = 10};
     claim.workload_key = (struct bytes){(const uint8_t *)"deployments.apps/lab/web", 24};
     claim.pod_name = (struct bytes){(const uint8_t *)"web-1", 5};
     put_claim(store, 0, &claim);
-    store_each_claim_like(store, "lab", "web-1", take_some, &names);
+    store_each_assignment_by_name(store, "lab", "web-1", take_some, &names);
     ck_assert_uint_eq(names.count, 1);
-    store_each_claim_like(store, "default", "web-1", take_some, &names);
-    store_each_claim_like(store, "la", "web-1", take_some, &names);
-    store_each_claim_like(store, "lab", "we", take_some, &names);
+    store_each_assignment_by_name(store, "default", "web-1", take_some, &names);
+    store_each_assignment_by_name(store, "la", "web-1", take_some, &names);
+    store_each_assignment_by_name(store, "lab", "we", take_some, &names);
     ck_assert_uint_eq(names.count, 1);
 }
 END_TEST
@@ -326,45 +327,45 @@ END_TEST
 
 START_TEST(own_claims_from_elsewhere)
 {
-    struct wire_claim claim = make_claim(0, 0, 0, 1, 9, 0);
+    struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
     struct store_change change;
-    ck_verdict(store_write_claim(store, at_ms(0), &claim, &change), STORE_NEW);
+    ck_verdict(store_write_assignment(store, at_ms(0), &claim, &change), STORE_NEW);
     ck_assert_uint_eq(claim.node, 1);
     ck_assert_uint_eq(claim.node_generation, 100);
     ck_assert_uint_eq(change.persists_count, 1);
-    ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_CLAIM);
+    ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_ASSIGNMENT);
     ck_verdict(claim_arrives(1, 100, claim.seq, false), STORE_DUPLICATE);
     ck_verdict(claim_arrives(1, 99, 5, false), STORE_STALE);
     /* One that we do not know, and one that is newer than ours. Mutation: foreign_own() that keeps
      * them. */
-    struct wire_claim unknown = make_claim(1, 99, 50, 2, 9, 1);
-    ck_verdict(store_put_claim(store, at_ms(0), &unknown, STORE_REMOTE, &change),
+    struct wire_assignment unknown = make_claim(1, 99, 50, 2, 9, 1);
+    ck_verdict(store_put_assignment(store, at_ms(0), &unknown, STORE_REMOTE, &change),
                STORE_FOREIGN_OWN);
     ck_assert_uint_eq(shown(), 1);
     ck_verdict(claim_arrives(1, 100, hlc_at(1000), false), STORE_FOREIGN_OWN);
     /* What we publish next is newer than that. */
-    struct wire_claim released;
+    struct wire_assignment released;
     ck_verdict(store_release_foreign(store, at_ms(0), &unknown, &released, &change), STORE_NEW);
     ck_assert_uint_gt(released.seq, hlc_at(1000));
     ck_assert(change.spread);
     ck_verdict(put_claim(store, 0, &unknown), STORE_STALE);
     /* The end of one that we do not know is no concern. */
     unknown = make_claim(1, 99, 50, 3, 9, 1);
-    unknown.state = WIRE_CLAIM_STATE_RELEASED;
+    unknown.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     ck_verdict(put_claim(store, 0, &unknown), STORE_STALE);
 }
 END_TEST
 
 START_TEST(own_claims_go_to_disk_and_leave_it)
 {
-    struct wire_claim claim = make_claim(0, 0, 0, 1, 9, 0);
+    struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
     struct store_change change;
     /* From the disk, of the start before. */
-    struct wire_claim old = make_claim(1, 99, 7, 2, 9, 1);
-    ck_verdict(store_put_claim(store, at_ms(0), &old, STORE_DISK, &change), STORE_NEW);
-    store_write_claim(store, at_ms(0), &claim, &change);
-    claim.state = WIRE_CLAIM_STATE_RELEASED;
-    store_write_claim(store, at_ms(0), &claim, &change);
+    struct wire_assignment old = make_claim(1, 99, 7, 2, 9, 1);
+    ck_verdict(store_put_assignment(store, at_ms(0), &old, STORE_DISK, &change), STORE_NEW);
+    store_write_assignment(store, at_ms(0), &claim, &change);
+    claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    store_write_assignment(store, at_ms(0), &claim, &change);
     ck_assert_uint_eq(change.persists_count, 1);
     ck_assert_uint_eq(change.persists[0].payload.size_bytes, 0);
     /* Adoption is over: what was not adopted is gone, from the disk too. */
@@ -376,8 +377,8 @@ START_TEST(own_claims_go_to_disk_and_leave_it)
     ck_assert_uint_eq(change.persists[0].payload.size_bytes, 0);
     ck_assert_uint_eq(shown(), 0);
     /* Others' claims are theirs to keep. */
-    struct wire_claim theirs = make_claim(2, 5, 1, 4, 9, 0);
-    store_put_claim(store, at_ms(0), &theirs, STORE_REMOTE, &change);
+    struct wire_assignment theirs = make_claim(2, 5, 1, 4, 9, 0);
+    store_put_assignment(store, at_ms(0), &theirs, STORE_REMOTE, &change);
     ck_assert_uint_eq(change.persists_count, 0);
 }
 END_TEST
@@ -398,17 +399,17 @@ END_TEST
 /* A claim read from the store can be changed and written back. */
 START_TEST(claims_handed_out_can_be_written)
 {
-    struct wire_claim claim = make_claim(0, 0, 0, 1, 9, 0);
+    struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
     struct store_change change;
-    store_write_claim(store, at_ms(0), &claim, &change);
+    store_write_assignment(store, at_ms(0), &claim, &change);
     uint8_t pod[16];
     fill_uid(pod, 1);
     for (int i = 0; i < 100; i++) {
-        struct wire_claim next = *store_claim_of_pod(store, pod);
+        struct wire_assignment next = *store_assignment_of_pod(store, pod);
         next.ready = i % 2 == 0;
-        ck_verdict(store_write_claim(store, at_ms(0), &next, &change), STORE_REPLACED);
-        ck_assert_int_eq(memcmp(change.claim->pod_name.data, "web-1", 5), 0);
-        ck_assert_int_eq(store_claim_of_pod(store, pod)->ready, next.ready);
+        ck_verdict(store_write_assignment(store, at_ms(0), &next, &change), STORE_REPLACED);
+        ck_assert_int_eq(memcmp(change.assignment->pod_name.data, "web-1", 5), 0);
+        ck_assert_int_eq(store_assignment_of_pod(store, pod)->ready, next.ready);
     }
 }
 END_TEST
@@ -453,11 +454,11 @@ START_TEST(declines_stand_for_their_time_only)
     ck_verdict(put_decline(store, 1500, &older), STORE_STALE);
     ck_verdict(put_decline(store, 1500, &newer), STORE_REPLACED);
     ck_assert_uint_eq(declines_at(2499), 1);
-    store_set_node_void(store, 2, 5);
+    store_set_node_stale(store, 2, 5);
     ck_assert_uint_eq(declines_at(2000), 0);
-    store_set_node_void(store, 2, 0);
+    store_set_node_stale(store, 2, 0);
     store_tick(store, at_ms(2500));
-    store_tick(store, at_ms(2500 + STORE_GHOST_KEEP_MS));
+    store_tick(store, at_ms(2500 + STORE_TOMBSTONE_KEEP_MS));
     ck_assert_uint_eq(store_deadline(store), BOOT_MS_NEVER);
     struct store_stats stats;
     store_stats(store, &stats);
@@ -489,16 +490,16 @@ START_TEST(a_forgotten_node_does_not_come_back_by_itself)
     struct wire_node_status status = make_status(2, 5, 3, true);
     claim_arrives(2, 5, 1, false);
     put_status(store, &status);
-    store_set_node_void(store, 2, 5);
+    store_set_node_stale(store, 2, 5);
     store_forget_node(store, at_ms(0), 2);
     store_validate(store);
     ck_assert_uint_eq(store_digest(store, NULL), root);
     ck_assert(!held(2));
-    /* Mutation: without refused_generation both are NEW. */
+    /* Mutation: without rejected_generation both are NEW. */
     ck_verdict(claim_arrives(2, 5, 1, false), STORE_DEAD);
     ck_verdict(put_status(store, &status), STORE_DEAD);
     ck_verdict(claim_arrives(2, 6, 1, false), STORE_NEW); /* it lives again */
-    store_tick(store, at_ms(STORE_GHOST_KEEP_MS));
+    store_tick(store, at_ms(STORE_TOMBSTONE_KEEP_MS));
     ck_verdict(put_status(store, &status), STORE_NEW);
     store_forget_node(store, at_ms(0), 77); /* never heard of */
 }

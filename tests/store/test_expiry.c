@@ -51,11 +51,11 @@ static void do_something(struct world *world)
     uint8_t pod = (uint8_t)prng_below(&world->prng, 20);
     switch (prng_below(&world->prng, 3)) {
     case 0: {
-        struct wire_claim claim = make_claim(0, 0, 0, pod, 9, pod);
+        struct wire_assignment claim = make_claim(0, 0, 0, pod, 9, pod);
         claim.pod_uid[0] = (uint8_t)(10 * peer);
         if (prng_chance_ppm(&world->prng, 500000))
-            claim.state = WIRE_CLAIM_STATE_RELEASED;
-        store_write_claim(store, now_at(world, peer), &claim, &change);
+            claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+        store_write_assignment(store, now_at(world, peer), &claim, &change);
         break;
     }
     case 1: {
@@ -127,7 +127,7 @@ START_TEST(expiry_is_nobody_elses_business)
         store_validate(world.peers[i]);
         ck_assert_uint_eq(store_deadline(world.peers[i]), BOOT_MS_NEVER); /* all of it did expire */
         store_stats(world.peers[i], &stats);
-        ck_assert_uint_eq(stats.claims_released + stats.declines, 0);
+        ck_assert_uint_eq(stats.assignments_released + stats.declines, 0);
         store_free(world.peers[i]);
     }
 }

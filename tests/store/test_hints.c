@@ -47,7 +47,8 @@ START_TEST(what_is_missing_or_older_is_asked_for)
                        deletion = make_tombstone("gone", 20, 3, 10, 5),
                        early = make_object("ahead", 10, 3, 0, 6, "{}"),
                        later = make_object("ahead", 20, 3, 10, 6, "{ }");
-    struct wire_claim claim = make_claim(3, 5, 1, 1, 9, 0), ready = make_claim(3, 5, 2, 1, 9, 0);
+    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0),
+                           ready = make_claim(3, 5, 2, 1, 9, 0);
     struct wire_node_status status = make_status(3, 5, 3, true);
     ready.ready = true;
     put_object(a, &both);
@@ -73,7 +74,7 @@ START_TEST(what_is_missing_or_older_is_asked_for)
     ck_assert_uint_eq(held(b, "ahead")->version.hlc, hlc_at(20));
     ck_assert_uint_eq(held(a, "ahead")->version.hlc, hlc_at(10));
     ck_assert_ptr_null(held(a, "yours"));
-    ck_assert(store_claim(b, 3, ready.pod_uid)->ready);
+    ck_assert(store_assignment(b, 3, ready.pod_uid)->ready);
     count = hint_at_all();
     ck_assert_uint_eq(count.datagrams, 1); /* nothing is lacking */
     ck_assert_uint_eq(count.streams, 0);
@@ -107,8 +108,8 @@ static size_t asked_for(uint64_t ms, const struct wire_summary *items, size_t it
     return count;
 }
 
-/* Many hint at the same: the answers to the first two may be on their way. Mutations: was_asked()
- * never, or for ever, or of the key alone. */
+/* Many hint at the same: the answers to the first two may be on their way. Mutations:
+ * was_requested() never, or for ever, or of the key alone. */
 START_TEST(a_version_is_asked_for_twice_in_a_while)
 {
     struct wire_summary one = {.key_hash = 7, .high = 5, .low = 1};
@@ -131,7 +132,7 @@ START_TEST(hints_have_a_limit)
     struct buf datagram = BUF_INIT;
     for (size_t i = 0; i < sizeof(items) / sizeof(items[0]); i++)
         items[i] = (struct wire_summary){.key_hash = i + 1, .high = 1, .low = 1};
-    ck_assert_uint_eq(asked_for(0, items, sizeof(items) / sizeof(items[0])), STORE_ASKED_MAX);
+    ck_assert_uint_eq(asked_for(0, items, sizeof(items) / sizeof(items[0])), STORE_REQUESTED_MAX);
     store_put_newest(a, 1, &datagram);
     ck_assert_uint_eq(datagram.size_bytes, 0); /* nothing of it is held */
     buf_fini(&datagram);
@@ -143,7 +144,7 @@ END_TEST
  * what is hinted at. */
 START_TEST(what_is_held_is_not_asked_for)
 {
-    struct wire_claim claim = make_claim(3, 5, 1, 1, 9, 0);
+    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0);
     struct wire_summary summary = {.key_hash = 1, .high = 1}, later;
     struct items items = {.items = NULL};
     ck_assert_uint_eq(asked_for(0, &summary, 1), 1);

@@ -108,7 +108,7 @@ static const struct {
 };
 
 /* Mutation: drop either bound of hlc_observe, and a row fails. */
-START_TEST(far_ahead_is_refused)
+START_TEST(far_ahead_is_rejected)
 {
     struct hlc hlc = {.latest = 0};
     uint64_t ahead_ms = 0;
@@ -143,7 +143,7 @@ int main(void)
     tcase_add_test(tcase, a_full_counter_carries);
     tcase_add_test(tcase, a_new_run_repeats_no_value_of_those_before);
     tcase_add_test(tcase, what_was_seen_is_older_than_what_is_written);
-    tcase_add_loop_test(tcase, far_ahead_is_refused, 0, sizeof(bounds) / sizeof(bounds[0]));
+    tcase_add_loop_test(tcase, far_ahead_is_rejected, 0, sizeof(bounds) / sizeof(bounds[0]));
     tcase_add_test(tcase, cannot_be_dragged_to_the_end);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -17,7 +17,7 @@ static void fill(struct store *store, uint32_t objects_count, uint32_t claims_co
         put_object(store, &object);
     }
     for (uint32_t i = 0; i < claims_count; i++) {
-        struct wire_claim claim = make_claim(3 + i % 64, 5, i + 1, 1, 9, i);
+        struct wire_assignment claim = make_claim(3 + i % 64, 5, i + 1, 1, 9, i);
         memcpy(claim.pod_uid, &i, sizeof(i));
         put_claim(store, 0, &claim);
     }
@@ -48,7 +48,7 @@ START_TEST(a_fresh_peer_gets_everything_once)
     ck_assert(exchange(_i == 0 ? a : b, _i == 0 ? b : a, at_ms(0), &count));
     ck_assert_uint_ge(count.records, 110000);
     ck_assert_uint_le(count.records, 110100);
-    ck_assert_uint_le(count.bytes_max, STORE_ANSWER_BYTES_MAX + 100000);
+    ck_assert_uint_le(count.bytes_max, STORE_RESPONSE_BYTES_MAX + 100000);
     ck_assert(exchange(a, b, at_ms(0), &all)); /* equal: silence */
     ck_assert_uint_eq(all.datagrams, 1);
     ck_assert_msg(count.bytes < 26000000, "%zu bytes in %zu rounds", count.bytes, count.rounds);
@@ -79,7 +79,7 @@ static void take(struct store *store, const struct wire_message *message)
     struct buf datagram = BUF_INIT, stream = BUF_INIT;
     ck_assert(store_anti_entropy(store, at_ms(0), message, &datagram, &stream));
     ck_assert_uint_le(datagram.size_bytes, DATAGRAM_BYTES_MAX);
-    ck_assert_uint_le(stream.size_bytes, STORE_ANSWER_BYTES_MAX + 1000000);
+    ck_assert_uint_le(stream.size_bytes, STORE_RESPONSE_BYTES_MAX + 1000000);
     store_validate(store);
     buf_fini(&datagram);
     buf_fini(&stream);

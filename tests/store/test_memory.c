@@ -79,7 +79,7 @@ static void put_pod(struct store *store, struct prng *prng, const uint8_t *workl
                                               .image_id = text(image)};
     uint8_t ip[16] = {
         [10] = 0xff, [11] = 0xff, [12] = 10, [13] = 42, [14] = (uint8_t)node, [15] = (uint8_t)i};
-    struct wire_claim claim =
+    struct wire_assignment claim =
         make_claim(0x9000000000000000 + (uint64_t)node * 0x10001, 1748736000 + node, i + 1, 0, 0,
                    (uint32_t)(i / WORKLOADS_COUNT));
     random_uid(prng, claim.pod_uid);
@@ -110,7 +110,7 @@ static uint64_t cpu_us(void)
     return (uint64_t)clock() * 1000000 / CLOCKS_PER_SEC;
 }
 
-static bool count_claim(void *context, const struct wire_claim *claim)
+static bool count_claim(void *context, const struct wire_assignment *claim)
 {
     *(size_t *)context += claim->containers_count;
     return true;
@@ -135,7 +135,7 @@ START_TEST(fits)
     size_t claims = heap_bytes();
     uint64_t claims_us = cpu_us();
     size_t seen = 0;
-    store_each_claim(store, count_claim, &seen);
+    store_each_assignment(store, count_claim, &seen);
     uint64_t read_us = cpu_us();
     ck_assert_uint_eq(seen, CLAIMS_COUNT);
     struct store_stats stats;

@@ -52,11 +52,11 @@ static void random_t2(struct prng *prng, struct records *records, size_t count)
             records_push_decline(records, make_decline(node, generation, seq, 9, ordinal, 1000));
         } else {
             /* A pod stays in its slot, or not: the merge does not care. */
-            struct wire_claim claim =
+            struct wire_assignment claim =
                 make_claim(node, generation, seq, (uint8_t)prng_between(prng, 1, 3),
                            (uint8_t)prng_between(prng, 8, 9), (uint32_t)prng_below(prng, 2));
             if (prng_chance_ppm(prng, 300000))
-                claim.state = WIRE_CLAIM_STATE_RELEASED;
+                claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
             records_push_claim(records, claim);
         }
     }

@@ -164,31 +164,31 @@ END_TEST
 
 /* ---- Nonsense and clocks */
 
-START_TEST(what_contradicts_itself_is_refused)
+START_TEST(what_contradicts_itself_is_rejected)
 {
     struct store *store = make_store(1);
     struct wire_object object = make_tombstone(KEY, 20, 1, 10, 1);
     object.body = (struct bytes){(const uint8_t *)"{}", 2};
-    ck_verdict(put_object(store, &object), STORE_NONSENSE); /* a tombstone with a body */
+    ck_verdict(put_object(store, &object), STORE_INVALID); /* a tombstone with a body */
     object = make_object(KEY, 20, 1, 20, 1, "{}");
-    ck_verdict(put_object(store, &object), STORE_NONSENSE); /* its own parent */
+    ck_verdict(put_object(store, &object), STORE_INVALID); /* its own parent */
     object = make_object(KEY, 20, 1, 30, 1, "{}");
-    ck_verdict(put_object(store, &object), STORE_NONSENSE); /* a parent from the future */
+    ck_verdict(put_object(store, &object), STORE_INVALID); /* a parent from the future */
     object = make_object(KEY, 20, 1, 0, 1, "{}");
     object.created_wall_ms = WALL_0 + 21;
-    ck_verdict(put_object(store, &object), STORE_NONSENSE); /* written before it was made */
+    ck_verdict(put_object(store, &object), STORE_INVALID); /* written before it was made */
     object = make_object("", 20, 1, 0, 1, "{}");
-    ck_verdict(put_object(store, &object), STORE_NONSENSE);
+    ck_verdict(put_object(store, &object), STORE_INVALID);
     object = make_object(KEY, 20, 1, 0, 1, "{}");
     object.version.hlc = UINT64_C(1) << 63;
-    ck_verdict(put_object(store, &object), STORE_NONSENSE);
+    ck_verdict(put_object(store, &object), STORE_INVALID);
     store_validate(store);
     ck_assert_ptr_null(store_object(store, KEY));
     store_free(store);
 }
 END_TEST
 
-START_TEST(clocks_ahead_are_reported_then_refused)
+START_TEST(clocks_ahead_are_reported_then_rejected)
 {
     struct store *store = make_store(1);
     struct store_change change;
@@ -317,7 +317,7 @@ START_TEST(losers_of_other_kinds)
     struct wire_object edit = make_object(KEY, 30, 3, 12, 2, "{}");
     ck_verdict(store_put_object(store, at_ms(0), &edit, STORE_REMOTE, &change), STORE_DEAD);
     ck_assert_uint_eq(change.loser->version.hlc, hlc_at(30));
-    ck_assert(change.answer);
+    ck_assert(change.response);
     /* What the deleter had seen did not lose anything. */
     struct wire_object seen_by_it = make_object(KEY, 12, 1, 0, 2, "{}");
     ck_verdict(store_put_object(store, at_ms(0), &seen_by_it, STORE_REMOTE, &change), STORE_DEAD);
@@ -326,7 +326,7 @@ START_TEST(losers_of_other_kinds)
 }
 END_TEST
 
-START_TEST(a_fifth_competing_uid_is_refused_or_displaces_the_oldest)
+START_TEST(a_fifth_competing_uid_is_rejected_or_displaces_the_oldest)
 {
     struct store *store = make_store(1);
     for (uint8_t uid = 1; uid <= 4; uid++) {
@@ -510,13 +510,13 @@ int main(void)
     TCase *tcase = tcase_create("objects");
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, rules, 0, sizeof(scenarios) / sizeof(scenarios[0]));
-    tcase_add_test(tcase, what_contradicts_itself_is_refused);
-    tcase_add_test(tcase, clocks_ahead_are_reported_then_refused);
+    tcase_add_test(tcase, what_contradicts_itself_is_rejected);
+    tcase_add_test(tcase, clocks_ahead_are_reported_then_rejected);
     tcase_add_test(tcase, history_is_bounded_and_newest_first);
     tcase_add_test(tcase, history_is_bounded_in_bytes);
     tcase_add_test(tcase, losers_are_kept_and_told);
     tcase_add_test(tcase, losers_of_other_kinds);
-    tcase_add_test(tcase, a_fifth_competing_uid_is_refused_or_displaces_the_oldest);
+    tcase_add_test(tcase, a_fifth_competing_uid_is_rejected_or_displaces_the_oldest);
     tcase_add_test(tcase, tombstones_age_by_the_newest_version);
     tcase_add_test(tcase, objects_are_listed_by_key);
     tcase_add_test(tcase, what_came_is_told);

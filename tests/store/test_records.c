@@ -20,7 +20,7 @@ static void teardown(void)
     store_free(store);
 }
 
-static bool count_claim(void *context, const struct wire_claim *claim)
+static bool count_claim(void *context, const struct wire_assignment *claim)
 {
     (void)claim;
     ++*(size_t *)context;
@@ -30,13 +30,13 @@ static bool count_claim(void *context, const struct wire_claim *claim)
 static size_t shown(void)
 {
     size_t count = 0;
-    store_each_claim(store, count_claim, &count);
+    store_each_assignment(store, count_claim, &count);
     return count;
 }
 
 /* ---- Indexes */
 
-static bool note_claim(void *context, const struct wire_claim *claim)
+static bool note_claim(void *context, const struct wire_assignment *claim)
 {
     char *text = context;
     char item[64];
@@ -46,7 +46,7 @@ static bool note_claim(void *context, const struct wire_claim *claim)
     return true;
 }
 
-static bool note_brief(void *context, const struct store_claim_brief *claim)
+static bool note_brief(void *context, const struct store_assignment_brief *claim)
 {
     char item[64];
     snprintf(item, sizeof(item), "%u@%u/%02x ", claim->ordinal, (unsigned)claim->node,
@@ -64,41 +64,41 @@ START_TEST(claims_are_found_by_each_order)
     } rows[] = {
         {3, 0x31, 9, 1}, {2, 0x22, 9, 1}, {2, 0x21, 9, 0}, {3, 0x30, 8, 300}, {2, 0x20, 9, 2}};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct wire_claim claim =
+        struct wire_assignment claim =
             make_claim(rows[i].node, 5, i + 1, rows[i].pod, rows[i].workload, rows[i].ordinal);
         put_claim(store, 0, &claim);
     }
     char text[512] = "";
-    store_each_claim(store, note_claim, text);
+    store_each_assignment(store, note_claim, text);
     ck_assert_str_eq(text, "08.300@3/30 09.0@2/21 09.1@2/22 09.1@3/31 09.2@2/20 ");
     struct wire_slot slot = {.ordinal = 1};
     fill_uid(slot.workload_uid, 9);
     text[0] = 0;
-    store_each_claim_of(store, slot.workload_uid, note_claim, text);
+    store_each_assignment_of(store, slot.workload_uid, note_claim, text);
     ck_assert_str_eq(text, "09.0@2/21 09.1@2/22 09.1@3/31 09.2@2/20 ");
     text[0] = 0;
-    store_each_claim_brief_of(store, slot.workload_uid, note_brief, text);
+    store_each_assignment_brief_of(store, slot.workload_uid, note_brief, text);
     ck_assert_str_eq(text, "0@2/21 1@2/22 1@3/31 2@2/20 ");
     text[0] = 0;
-    store_each_claim_brief_of_slot(store, &slot, note_brief, text);
+    store_each_assignment_brief_of_slot(store, &slot, note_brief, text);
     ck_assert_str_eq(text, "1@2/22 1@3/31 ");
     text[0] = 0;
-    store_each_claim_of_node(store, 2, note_claim, text);
+    store_each_assignment_of_node(store, 2, note_claim, text);
     ck_assert_str_eq(text, "09.2@2/20 09.0@2/21 09.1@2/22 ");
     /* A newer version may stand in another slot. */
-    struct wire_claim moved = make_claim(2, 5, 50, 0x20, 8, 0);
+    struct wire_assignment moved = make_claim(2, 5, 50, 0x20, 8, 0);
     put_claim(store, 0, &moved);
     store_validate(store);
     text[0] = 0;
     fill_uid(slot.workload_uid, 8);
-    store_each_claim_of(store, slot.workload_uid, note_claim, text);
+    store_each_assignment_of(store, slot.workload_uid, note_claim, text);
     ck_assert_str_eq(text, "08.0@2/20 08.300@3/30 ");
     uint8_t pod[16];
     fill_uid(pod, 0x31);
-    ck_assert_uint_eq(store_claim_of_pod(store, pod)->node, 3);
+    ck_assert_uint_eq(store_assignment_of_pod(store, pod)->node, 3);
     fill_uid(pod, 0x77);
-    ck_assert_ptr_null(store_claim_of_pod(store, pod));
-    ck_assert_ptr_null(store_claim(store, 2, pod));
+    ck_assert_ptr_null(store_assignment_of_pod(store, pod));
+    ck_assert_ptr_null(store_assignment(store, 2, pod));
 }
 END_TEST
 
@@ -108,9 +108,9 @@ START_TEST(limits_have_a_verdict)
 {
     store_free(store);
     store = make_store_with((struct store_config){
-        .node = 1, .generation = 100, .claims_max = 2, .declines_max = 1, .nodes_max = 2});
-    struct wire_claim a = make_claim(2, 5, 1, 1, 9, 0), b = make_claim(2, 5, 2, 2, 9, 1),
-                      c = make_claim(2, 5, 3, 3, 9, 2);
+        .node = 1, .generation = 100, .assignments_max = 2, .declines_max = 1, .nodes_max = 2});
+    struct wire_assignment a = make_claim(2, 5, 1, 1, 9, 0), b = make_claim(2, 5, 2, 2, 9, 1),
+                           c = make_claim(2, 5, 3, 3, 9, 2);
     ck_verdict(put_claim(store, 0, &a), STORE_NEW);
     ck_verdict(put_claim(store, 0, &b), STORE_NEW);
     ck_verdict(put_claim(store, 0, &c), STORE_LIMIT);
@@ -128,13 +128,13 @@ START_TEST(limits_have_a_verdict)
     struct store_change change;
     ck_verdict(store_write_node_status(store, at_ms(0), &own, &change), STORE_NEW);
     /* What runs here must be said. */
-    struct wire_claim mine = make_claim(0, 0, 0, 4, 9, 3);
-    ck_verdict(store_write_claim(store, at_ms(0), &mine, &change), STORE_NEW);
-    mine.state = WIRE_CLAIM_STATE_RELEASED;
-    ck_verdict(store_write_claim(store, at_ms(0), &mine, &change), STORE_REPLACED);
+    struct wire_assignment mine = make_claim(0, 0, 0, 4, 9, 3);
+    ck_verdict(store_write_assignment(store, at_ms(0), &mine, &change), STORE_NEW);
+    mine.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    ck_verdict(store_write_assignment(store, at_ms(0), &mine, &change), STORE_REPLACED);
     /* A pod that only others know of is denied as far as there is room. */
-    struct wire_claim foreign = make_claim(1, 100, 900, 5, 9, 4);
-    struct wire_claim released;
+    struct wire_assignment foreign = make_claim(1, 100, 900, 5, 9, 4);
+    struct wire_assignment released;
     ck_verdict(store_release_foreign(store, at_ms(0), &foreign, &released, &change), STORE_LIMIT);
 }
 END_TEST
@@ -149,7 +149,7 @@ START_TEST(packed_claims_are_what_came)
                                                   .state = WIRE_CONTAINER_STATE_RUNNING,
                                                   .ready = i % 3 != 0,
                                                   .started_wall_ms = WALL_0 + (uint64_t)i * 7};
-        struct wire_claim claim =
+        struct wire_assignment claim =
             make_claim(2 + i % 50, 1748736000 + i % 50, 10 + i, 1, (uint8_t)(i % 7), i);
         memcpy(claim.pod_uid, &i, sizeof(i));
         claim.template_hash = 0x123456789abcdef0 + i / 6000;
@@ -159,7 +159,7 @@ START_TEST(packed_claims_are_what_came)
             claim.unknown = (struct bytes){unknown, sizeof(unknown)};
         ck_verdict(put_claim(store, 0, &claim), STORE_NEW);
         if (i == 29990)
-            wire_claim_encode(&claim, &expected);
+            wire_assignment_encode(&claim, &expected);
     }
     store_validate(store);
     struct store_stats stats;
@@ -172,14 +172,14 @@ START_TEST(packed_claims_are_what_came)
     fill_uid(pod, 1);
     memcpy(pod, &i, sizeof(i));
     struct buf out = BUF_INIT;
-    wire_claim_encode(store_claim(store, 2 + i % 50, pod), &out);
+    wire_assignment_encode(store_assignment(store, 2 + i % 50, pod), &out);
     ck_assert_uint_eq(out.size_bytes, expected.size_bytes);
     ck_assert_mem_eq(out.data, expected.data, out.size_bytes);
     ck_assert_uint_eq(shown(), 30000);
     /* References go with their last user. */
     for (uint64_t node = 2; node < 52; node++)
         store_forget_node(store, at_ms(0), node);
-    store_tick(store, at_ms(STORE_GHOST_KEEP_MS));
+    store_tick(store, at_ms(STORE_TOMBSTONE_KEEP_MS));
     store_stats(store, &stats);
     ck_assert_uint_eq(stats.encoded_bytes, 0);
     ck_assert_uint_eq(stats.nodes, 0);
@@ -194,21 +194,21 @@ END_TEST
 START_TEST(a_claim_that_was_read_can_be_packed)
 {
     struct buf expected = BUF_INIT, out = BUF_INIT;
-    struct wire_claim first = make_claim(2, 5, 1, 1, 9, 0);
+    struct wire_assignment first = make_claim(2, 5, 1, 1, 9, 0);
     ck_verdict(put_claim(store, 0, &first), STORE_NEW);
-    wire_claim_encode(store_claim(store, 2, first.pod_uid), &expected);
+    wire_assignment_encode(store_assignment(store, 2, first.pod_uid), &expected);
     for (uint32_t i = 1; i < 20000; i++) {
         /* Every second one is the first of its workload, so kept whole, and as long as the one that
          * is read: it comes into the place of the old bytes. */
         bool alone = i % 2 == 0;
-        struct wire_claim claim =
+        struct wire_assignment claim =
             alone ? make_claim(1000 + i, 5, 1, 1, 1, 0) : make_claim(2, 5, 1 + i, 1, 9, i);
         memcpy(claim.pod_uid, &i, sizeof(i));
         memcpy(claim.slot.workload_uid, &i, alone ? sizeof(i) : 0);
         claim.pod_name = (struct bytes){(const uint8_t *)"?????", alone ? 3 : 5};
         ck_verdict(put_claim(store, 0, &claim), STORE_NEW);
         buf_clear(&out);
-        wire_claim_encode(store_claim(store, 2, first.pod_uid), &out);
+        wire_assignment_encode(store_assignment(store, 2, first.pod_uid), &out);
         ck_assert_uint_eq(out.size_bytes, expected.size_bytes);
         ck_assert_mem_eq(out.data, expected.data, out.size_bytes);
     }

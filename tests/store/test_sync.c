@@ -39,8 +39,9 @@ START_TEST(each_gets_what_it_lacks)
                        newer = make_object("old", 20, 3, 10, 4, "{ }"),
                        gone = make_object("gone", 10, 3, 0, 5, "{}"),
                        deletion = make_tombstone("gone", 20, 3, 10, 5);
-    struct wire_claim claim = make_claim(3, 5, 1, 1, 9, 0), ready = make_claim(3, 5, 2, 1, 9, 0),
-                      other = make_claim(4, 5, 1, 2, 9, 1);
+    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0),
+                           ready = make_claim(3, 5, 2, 1, 9, 0),
+                           other = make_claim(4, 5, 1, 2, 9, 1);
     ready.ready = true;
     struct wire_node_status status = make_status(3, 5, 3, true);
     put_object(a, &both);
@@ -66,9 +67,9 @@ START_TEST(each_gets_what_it_lacks)
         ck_assert_ptr_nonnull(store_object(store, "yours"));
         ck_assert_uint_eq(store_object(store, "old")->version.hlc, hlc_at(20));
         ck_assert_ptr_null(store_object(store, "gone"));
-        ck_assert(store_claim_of_pod(store, claim.pod_uid)->ready);
-        ck_assert_ptr_nonnull(store_claim_of_pod(store, other.pod_uid));
-        ck_assert(store_node_status(store, 3)->claims_complete);
+        ck_assert(store_assignment_of_pod(store, claim.pod_uid)->ready);
+        ck_assert_ptr_nonnull(store_assignment_of_pod(store, other.pod_uid));
+        ck_assert(store_node_status(store, 3)->assignments_complete);
     }
 }
 END_TEST
@@ -128,22 +129,23 @@ END_TEST
 
 START_TEST(released_claims_stop_older_copies)
 {
-    struct wire_claim claim = make_claim(3, 5, 1, 1, 9, 0), released = make_claim(3, 5, 2, 1, 9, 0);
-    released.state = WIRE_CLAIM_STATE_RELEASED;
+    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0),
+                           released = make_claim(3, 5, 2, 1, 9, 0);
+    released.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     put_claim(a, 0, &claim);
     put_claim(b, 0, &released);
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, NULL);
-    ck_assert_ptr_null(store_claim_of_pod(a, claim.pod_uid));
+    ck_assert_ptr_null(store_assignment_of_pod(a, claim.pod_uid));
     struct store_stats stats;
     store_stats(a, &stats);
-    ck_assert_uint_eq(stats.claims + stats.claims_released, 1);
+    ck_assert_uint_eq(stats.assignments + stats.assignments_released, 1);
 }
 END_TEST
 
 /* What is outside of the digest does not travel to who has nothing older: else each peer would hand
  * it to the next with its time begun anew, for ever. Mutation: ghosts in put_summaries(), or sent
  * by compare_key() to who lists nothing. */
-START_TEST(ghosts_and_old_tombstones_stay_where_they_are)
+START_TEST(tombstones_and_old_tombstones_stay_where_they_are)
 {
     uint64_t day = 25 * HOUR_MS;
     struct store *from = _i == 0 ? a : b, *to = _i == 0 ? b : a;
@@ -156,17 +158,17 @@ START_TEST(ghosts_and_old_tombstones_stay_where_they_are)
         store_put_object(i % 2 == 0 ? a : b, at_ms(day), &object, STORE_REMOTE, &change);
     }
     struct wire_object deletion = make_tombstone("gone", 20, 4, 10, 1);
-    struct wire_claim released = make_claim(3, 5, 2, 1, 9, 0);
-    released.state = WIRE_CLAIM_STATE_RELEASED;
+    struct wire_assignment released = make_claim(3, 5, 2, 1, 9, 0);
+    released.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     put_object(from, &deletion);
     put_claim(from, 0, &released);
     ck_assert(exchange(a, b, at_ms(day), NULL));
     struct store_stats stats;
     store_stats(from, &stats);
-    ck_assert_uint_eq(stats.tombstones_old + stats.claims_released, 2);
+    ck_assert_uint_eq(stats.tombstones_old + stats.assignments_released, 2);
     store_stats(to, &stats);
     ck_assert_uint_eq(stats.objects, 300);
-    ck_assert_uint_eq(stats.tombstones_old + stats.claims_released, 0);
+    ck_assert_uint_eq(stats.tombstones_old + stats.assignments_released, 0);
 }
 END_TEST
 
@@ -174,27 +176,27 @@ END_TEST
  * corrects that. */
 START_TEST(a_claim_that_came_back_is_released_again)
 {
-    struct wire_claim claim = make_claim(0, 0, 0, 1, 9, 0);
+    struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
     struct store_change change;
-    store_write_claim(a, at_ms(0), &claim, &change);
+    store_write_assignment(a, at_ms(0), &claim, &change);
     put_claim(b, 0, &claim);
-    claim.state = WIRE_CLAIM_STATE_RELEASED;
-    store_write_claim(a, at_ms(0), &claim, &change);
-    store_tick(a, at_ms(STORE_GHOST_KEEP_MS));
+    claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    store_write_assignment(a, at_ms(0), &claim, &change);
+    store_tick(a, at_ms(STORE_TOMBSTONE_KEEP_MS));
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, NULL);
-    ck_assert_ptr_null(store_claim_of_pod(b, claim.pod_uid));
-    ck_assert_ptr_null(store_claim_of_pod(a, claim.pod_uid));
+    ck_assert_ptr_null(store_assignment_of_pod(b, claim.pod_uid));
+    ck_assert_ptr_null(store_assignment_of_pod(a, claim.pod_uid));
 }
 END_TEST
 
 START_TEST(an_earlier_life_is_answered_with_its_end)
 {
-    struct wire_claim claim = make_claim(3, 5, 1, 1, 9, 0);
+    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0);
     struct wire_node_status status = make_status(3, 6, 1, true);
     put_claim(a, 0, &claim);
     put_status(b, &status);
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, NULL);
-    ck_assert_ptr_null(store_claim_of_pod(a, claim.pod_uid));
+    ck_assert_ptr_null(store_assignment_of_pod(a, claim.pod_uid));
 }
 END_TEST
 
@@ -218,7 +220,7 @@ static void fill(struct store *store, uint32_t first, uint32_t count, size_t bod
 START_TEST(a_fresh_peer_gets_all_at_once)
 {
     fill(a, 0, 5000, 1000);
-    struct wire_claim claim;
+    struct wire_assignment claim;
     for (uint32_t i = 0; i < 5000; i++) {
         claim = make_claim(3 + i % 10, 5, i + 1, 1, 9, i);
         memcpy(claim.pod_uid, &i, sizeof(i));
@@ -228,7 +230,7 @@ START_TEST(a_fresh_peer_gets_all_at_once)
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, &count);
     ck_assert_uint_ge(count.records, 10000);
     ck_assert_uint_le(count.records, 10010); /* nothing is sent twice */
-    ck_assert_uint_le(count.bytes_max, STORE_ANSWER_BYTES_MAX + 100000);
+    ck_assert_uint_le(count.bytes_max, STORE_RESPONSE_BYTES_MAX + 100000);
     ck_assert_uint_ge(count.streams, 6);
 }
 END_TEST
@@ -279,9 +281,9 @@ static void random_record(struct prng *prng, struct store *store)
         struct wire_node_status status = make_status(node, 4 + seq % 3, seq, seq % 4 == 0);
         put_status(store, &status);
     } else {
-        struct wire_claim claim = make_claim(node, 4 + seq % 3, seq, (uint8_t)(seq % 5), 9, 0);
+        struct wire_assignment claim = make_claim(node, 4 + seq % 3, seq, (uint8_t)(seq % 5), 9, 0);
         if (seq % 3 == 0)
-            claim.state = WIRE_CLAIM_STATE_RELEASED;
+            claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
         put_claim(store, 0, &claim);
     }
 }
@@ -333,13 +335,13 @@ START_TEST(strange_messages_are_answered_within_bounds)
     uint64_t *hashes = MEM_NEW_ARRAY(uint64_t, WIRE_WANT_KEY_HASHES_COUNT_MAX);
     struct wire_summary *items = MEM_NEW_ARRAY(struct wire_summary, WIRE_SUMMARIES_ITEMS_COUNT_MAX);
     uint64_t buckets[STORE_BUCKETS_COUNT] = {0};
-    size_t answer_max = STORE_ANSWER_BYTES_MAX + WIRE_OBJECT_BODY_BYTES_MAX + 700000;
+    size_t response_max = STORE_RESPONSE_BYTES_MAX + WIRE_OBJECT_BODY_BYTES_MAX + 700000;
     struct wire_message message = {.type = WIRE_MESSAGE_DIGEST,
                                    .as.digest = {.root = 5, .buckets = buckets}};
     for (size_t count = 0; count <= STORE_BUCKETS_COUNT; count += 7) {
         message.as.digest.buckets_count = count;
         message.as.digest.reply = count % 2 == 0;
-        take(a, &message, answer_max);
+        take(a, &message, response_max);
     }
     /* A want of everything 20 times over, of nothing, of what is not there. */
     struct wire_summary listed;
@@ -352,14 +354,14 @@ START_TEST(strange_messages_are_answered_within_bounds)
     store_anti_entropy(a, at_ms(0), &digest, &datagram, &stream);
     struct wire_arena arena;
     wire_arena_init(&arena, 0);
-    struct wire_message answer;
+    struct wire_message response;
     size_t consumed_bytes = 0;
     ck_assert_int_eq(wire_message_decode((struct bytes){stream.data, stream.size_bytes}, &arena,
-                                         &answer, &consumed_bytes),
+                                         &response, &consumed_bytes),
                      WIRE_OK);
-    ck_assert_uint_eq(answer.as.summaries.items_count, 2000);
+    ck_assert_uint_eq(response.as.summaries.items_count, 2000);
     for (size_t i = 0; i < WIRE_WANT_KEY_HASHES_COUNT_MAX; i++) {
-        listed = answer.as.summaries.items[i % 2000];
+        listed = response.as.summaries.items[i % 2000];
         hashes[i] = i % 7 == 0 ? i : listed.key_hash;
         items[i] = (struct wire_summary){.key_hash = i % 5 == 0 ? listed.key_hash
                                                                 : i * UINT64_C(0x9E3779B97F4A7C15),
@@ -369,7 +371,7 @@ START_TEST(strange_messages_are_answered_within_bounds)
                                          .low = i};
     }
     message.as.want.key_hashes_count = WIRE_WANT_KEY_HASHES_COUNT_MAX;
-    take(a, &message, answer_max);
+    take(a, &message, response_max);
     static const uint64_t masks[] = {0, 1, UINT64_MAX, UINT64_C(0x5555555555555555)};
     for (size_t i = 0; i < sizeof(masks) / sizeof(masks[0]); i++) {
         message =
@@ -377,12 +379,12 @@ START_TEST(strange_messages_are_answered_within_bounds)
                                   .as.summaries = {.buckets = masks[i],
                                                    .items = items,
                                                    .items_count = WIRE_SUMMARIES_ITEMS_COUNT_MAX}};
-        take(a, &message, answer_max);
+        take(a, &message, response_max);
     }
     message = (struct wire_message){.type = WIRE_MESSAGE_PING};
     ck_assert(!store_anti_entropy(a, at_ms(0), &message, &datagram, &stream));
     struct store_change change;
-    ck_verdict(store_apply(a, at_ms(0), STORE_REMOTE, &message, &change), STORE_NONSENSE);
+    ck_verdict(store_apply(a, at_ms(0), STORE_REMOTE, &message, &change), STORE_INVALID);
     wire_arena_fini(&arena);
     buf_fini(&stream);
     buf_fini(&datagram);
@@ -404,7 +406,7 @@ int main(void)
     tcase_add_test(tcase, an_older_name_is_answered_with_the_deletion);
     tcase_add_test(tcase, old_tombstones_are_silent_but_not_forgotten);
     tcase_add_loop_test(tcase, released_claims_stop_older_copies, 0, 2);
-    tcase_add_loop_test(tcase, ghosts_and_old_tombstones_stay_where_they_are, 0, 2);
+    tcase_add_loop_test(tcase, tombstones_and_old_tombstones_stay_where_they_are, 0, 2);
     tcase_add_loop_test(tcase, a_claim_that_came_back_is_released_again, 0, 2);
     tcase_add_loop_test(tcase, an_earlier_life_is_answered_with_its_end, 0, 2);
     tcase_add_loop_test(tcase, a_fresh_peer_gets_all_at_once, 0, 2);

@@ -81,7 +81,7 @@ static void take_t2(const char *const words[static 9])
     store_digest(store, before);
     ck_assert_uint_eq(number(words[7]), generation);
     if (strcmp(words[0], "claim") == 0) {
-        struct wire_claim claim = make_claim(node, generation, seq, 0, 9, 0);
+        struct wire_assignment claim = make_claim(node, generation, seq, 0, 9, 0);
         parse_uid(words[2], claim.pod_uid);
         ck_verdict(put_claim(store, 0, &claim), STORE_NEW);
     } else {

@@ -98,7 +98,7 @@ START_TEST(a_write_that_changes_nothing_keeps_the_version)
 }
 END_TEST
 
-START_TEST(refusals)
+START_TEST(rejections)
 {
     struct store *store = make_store(1);
     struct store_change change;
@@ -243,9 +243,9 @@ static struct store *restart(const struct disk *disk, struct store_config config
             ck_assert(store_restore_meta(store, (struct bytes){key->data, key->size_bytes}, in));
             continue;
         }
-        if (disk->items[order[i]].table == EFFECT_TABLE_CLAIM) {
-            message.type = WIRE_MESSAGE_CLAIM;
-            ck_assert_int_eq(wire_claim_decode(in, &arena, &message.as.claim), WIRE_OK);
+        if (disk->items[order[i]].table == EFFECT_TABLE_ASSIGNMENT) {
+            message.type = WIRE_MESSAGE_ASSIGNMENT;
+            ck_assert_int_eq(wire_assignment_decode(in, &arena, &message.as.assignment), WIRE_OK);
         } else {
             message.type = WIRE_MESSAGE_OBJECT;
             ck_assert_int_eq(wire_object_decode(in, &arena, &message.as.object), WIRE_OK);
@@ -421,7 +421,7 @@ int main(void)
     suite_add_tcase(suite, tcase);
     tcase_add_test(tcase, create_replace_apply_delete);
     tcase_add_test(tcase, a_write_that_changes_nothing_keeps_the_version);
-    tcase_add_test(tcase, refusals);
+    tcase_add_test(tcase, rejections);
     tcase_add_test(tcase, a_dry_run_writes_nothing);
     tcase_add_test(tcase, versions_handed_out_can_be_written);
     tcase_add_test(tcase, a_dropped_tombstone_leaves_the_disk);

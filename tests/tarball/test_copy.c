@@ -38,7 +38,7 @@ static void say(void *user, const char *text)
     (void)snprintf(notes_text + length, sizeof(notes_text) - length, "%s\n", text);
 }
 
-static const struct tarball_notes notes = {.say = say};
+static const struct tarball_notes notes = {.warn = say};
 
 static void shell(const char *script)
 {

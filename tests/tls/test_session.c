@@ -143,7 +143,7 @@ START_TEST(test_data_goes_both_ways_until_the_server_closes)
     SSL *server = server_new(authority);
     struct tls_session *client = tls_session_new_client();
     struct buf plain = BUF_INIT;
-    for (int i = 0; i < 10 && tls_session_shake(client) == TLS_WAITING; i++) {
+    for (int i = 0; i < 10 && tls_session_handshake(client) == TLS_WAITING; i++) {
         carry(client, server);
         (void)SSL_do_handshake(server);
         carry(client, server);
@@ -179,9 +179,9 @@ START_TEST(test_what_is_no_tls_fails_and_waits_for_nothing)
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         struct tls_session *session = tls_session_new_client();
         size_t size_bytes = i == 2 ? 7 : strlen(texts[i]);
-        ck_assert_int_eq(tls_session_shake(session), TLS_WAITING);
+        ck_assert_int_eq(tls_session_handshake(session), TLS_WAITING);
         tls_session_put(session, (struct bytes){(const uint8_t *)texts[i], size_bytes});
-        ck_assert_int_eq(tls_session_shake(session), TLS_FAILED);
+        ck_assert_int_eq(tls_session_handshake(session), TLS_FAILED);
         tls_session_free(session);
     }
 }

@@ -9,19 +9,19 @@ enum { SELF = 1, FORMER, OTHER };
 
 #define MINE(...)                                                                                  \
     {                                                                                              \
-        .claim = "c", .nodes = {SELF}, .policy_version = 7, __VA_ARGS__                            \
+        .pvc = "c", .nodes = {SELF}, .policy_version = 7, __VA_ARGS__                              \
     }
 #define FOUND(...)                                                                                 \
     {                                                                                              \
-        .claim = "c", .nodes = {FORMER}, __VA_ARGS__                                               \
+        .pvc = "c", .nodes = {FORMER}, __VA_ARGS__                                                 \
     }
 #define BOUND(...)                                                                                 \
     {                                                                                              \
-        .claim.exists = true, .binding = {.names_volume = true, __VA_ARGS__ }                      \
+        .pvc.exists = true, .binding = {.names_volume = true, __VA_ARGS__ }                        \
     }
 #define DELETED(...)                                                                               \
     {                                                                                              \
-        .claim.deleted = true, __VA_ARGS__                                                         \
+        .pvc.deleted = true, __VA_ARGS__                                                           \
     }
 #define GONE .presence = VOLUME_NODE_GONE
 
@@ -46,7 +46,7 @@ static const struct example {
     {"the receipt of a canceled move, after the state was lost", FOUND(),
      BOUND(.node = FORMER, .confirms_receipt = true, GONE), VOLUME_RECOVERED},
     {"bound elsewhere without a receipt", MINE(), BOUND(.node = OTHER), VOLUME_ORPHANED},
-    {"moving here", {.claim = "c"}, BOUND(.node = OTHER, .moving_to = SELF), VOLUME_INCOMING},
+    {"moving here", {.pvc = "c"}, BOUND(.node = OTHER, .moving_to = SELF), VOLUME_INCOMING},
     {"the state was lost", FOUND(), BOUND(.node = FORMER, GONE), VOLUME_RECOVERED},
     {"too early to tell", FOUND(), BOUND(.node = FORMER), VOLUME_UNDECIDED},
     {"a clone", FOUND(), BOUND(.node = FORMER, .presence = VOLUME_NODE_UP), VOLUME_ORPHANED},
@@ -60,13 +60,10 @@ static const struct example {
     {"older than a move away and back", FOUND(), BOUND(.node = FORMER, .moved_digest = 9, GONE),
      VOLUME_ORPHANED},
     {"an old manifest on its node",
-     {.claim = "c"},
+     {.pvc = "c"},
      BOUND(.node = FORMER, .names_host = true, GONE),
      VOLUME_RECOVERED},
-    {"an old manifest on another node",
-     {.claim = "c"},
-     BOUND(.node = FORMER, GONE),
-     VOLUME_ORPHANED},
+    {"an old manifest on another node", {.pvc = "c"}, BOUND(.node = FORMER, GONE), VOLUME_ORPHANED},
 };
 
 START_TEST(examples_have_their_states)
@@ -91,7 +88,7 @@ END_TEST
 /* The PersistentVolume was there before the adoption, or is from an older backup. */
 START_TEST(an_earlier_edit_does_not_undo_retain)
 {
-    struct volume_manifest manifest = {.claim = "c", .retain = true, .policy_version = _i ? 9 : 0};
+    struct volume_manifest manifest = {.pvc = "c", .retain = true, .policy_version = _i ? 9 : 0};
     struct volume_facts facts = BOUND(.node = SELF);
     facts.self = SELF;
     facts.pv.edited = true;
@@ -113,15 +110,15 @@ static unsigned pick(unsigned *number, unsigned base)
 /* Returns false once `number` is beyond the last combination. */
 static bool combine(unsigned number, struct volume_manifest *manifest, struct volume_facts *facts)
 {
-    *manifest = (struct volume_manifest){.claim = "c"};
+    *manifest = (struct volume_manifest){.pvc = "c"};
     *facts = (struct volume_facts){.self = SELF};
     manifest->retain = pick(&number, 2);
     manifest->stale = pick(&number, 2);
     manifest->policy_version = pick(&number, 2);
     manifest->nodes[0] = pick(&number, 3);
     facts->in_use = pick(&number, 2);
-    facts->claim.exists = pick(&number, 2);
-    facts->claim.deleted = pick(&number, 2);
+    facts->pvc.exists = pick(&number, 2);
+    facts->pvc.deleted = pick(&number, 2);
     facts->binding.node = pick(&number, 4);
     facts->binding.names_volume = pick(&number, 2);
     facts->binding.names_host = pick(&number, 2);
@@ -147,8 +144,7 @@ static bool obeys_the_laws(const struct volume_manifest *before, const struct vo
     if (deleted != (state == VOLUME_DELETED) || moved != (state == VOLUME_MOVED))
         return false;
     if (deleted)
-        return was_current && facts->claim.deleted && !before->retain &&
-               before->policy_version != 0;
+        return was_current && facts->pvc.deleted && !before->retain && before->policy_version != 0;
     if (moved)
         return was_current && facts->binding.confirms_receipt && facts->binding.node > SELF &&
                facts->binding.node != before->nodes[0];

@@ -44,15 +44,15 @@ static bool is_there(const char *name)
 static int make(const char *name)
 {
     struct error error = ERROR_INIT;
-    int result = volume_make(place, name, about, &error);
+    int result = volume_create(place, name, about, &error);
     return result < 0 ? (int)error.code : 0;
 }
 
 static const struct volume_manifest deletable = {.policy_version = 7, .nodes = {1}};
-static const struct volume_facts deleted = {.claim.deleted = true, .pv.deleted_version = 7};
+static const struct volume_facts deleted = {.pvc.deleted = true, .pv.deleted_version = 7};
 static const struct volume_facts moved = {
     .self = 1,
-    .claim.exists = true,
+    .pvc.exists = true,
     .binding = {.node = 2, .names_volume = true, .confirms_receipt = true}};
 
 static int discard(const char *name)
@@ -126,7 +126,7 @@ START_TEST(records_are_incomplete_after_a_restore)
     ck_assert_int_eq(make("a"), 0);
     ck_assert(volume_records_exist(place, false));
     ck_assert_int_eq(volume_distrust_records(place, &error), 0);
-    ck_assert(!volume_records_exist(place, false) && volume_was_made(place, "a"));
+    ck_assert(!volume_records_exist(place, false) && volume_was_created(place, "a"));
     ck_assert(volume_records_exist(place, true) && volume_records_exist(place, false));
 }
 END_TEST
@@ -185,7 +185,7 @@ START_TEST(renaming_keeps_the_data_that_had_the_name)
     ck_assert_int_eq(volume_rename(place, "c", "a", &error), 0);
     ck_assert(exists("a-old-1/data/first") && exists("a-old-2/data/second"));
     ck_assert_int_eq(volume_rename(place, "a", "d", &error), 0);
-    ck_assert(exists("d/data/third") && volume_was_made(place, "d"));
+    ck_assert(exists("d/data/third") && volume_was_created(place, "d"));
     ck_assert_int_eq(volume_rename(place, "a", "d", &error), -1);
     ck_assert(exists("d/data/third"));
 }
@@ -197,7 +197,7 @@ START_TEST(a_manifest_is_stored_and_read_in_both_formats)
     struct error error = ERROR_INIT;
     struct volume_manifest manifest, read;
     volume_manifest_decode((struct bytes){(const uint8_t *)old, strlen(old)}, &manifest);
-    ck_assert(manifest.retain && manifest.claim[0] == 'c' && manifest.uid[0] == 'u');
+    ck_assert(manifest.retain && manifest.pvc[0] == 'c' && manifest.uid[0] == 'u');
     for (uint64_t i = 0; i <= VOLUME_NODES_MAX; i++)
         volume_manifest_add_node(&manifest, UINT64_MAX - i);
     manifest.stale = true;
@@ -248,37 +248,37 @@ START_TEST(volumes_are_measured_also_in_the_trash)
 }
 END_TEST
 
-static void write_file(const char *folder, const char *name, const char *text)
+static void write_file(const char *directory, const char *name, const char *text)
 {
     char path[256];
-    (void)snprintf(path, sizeof(path), "%s/%s", folder, name);
+    (void)snprintf(path, sizeof(path), "%s/%s", directory, name);
     FILE *file = fopen(path, "we");
     ck_assert_ptr_nonnull(file);
     ck_assert_int_ge(fputs(text, file), 0);
     ck_assert_int_eq(fclose(file), 0);
 }
 
-static void make_folder(const char *path)
+static void make_directory(const char *path)
 {
     ck_assert_int_eq(mkdir(path, 0700), 0);
     ck_assert_int_eq(chmod(path, 0777), 0);
 }
 
 /* What comes is the volume only once it is complete. */
-START_TEST(a_volume_comes_from_another_machine)
+START_TEST(a_volume_comes_from_another_node)
 {
     struct error error = ERROR_INIT;
     struct buf path = BUF_INIT;
     char file[128];
     ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
-    make_folder(buf_text(&path));
+    make_directory(buf_text(&path));
     write_file(buf_text(&path), "half", "");
     ck_assert(!is_there("a"));
     volume_forget_received(place);
     ck_assert_int_ne(access(buf_text(&path), F_OK), 0);
     buf_clear(&path);
     ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
-    make_folder(buf_text(&path));
+    make_directory(buf_text(&path));
     write_file(buf_text(&path), "whole", "");
     ck_assert_int_eq(volume_accept(place, "a", about, &error), 0);
     ck_assert(is_there("a"));
@@ -286,7 +286,7 @@ START_TEST(a_volume_comes_from_another_machine)
     ck_assert_int_eq(access(file, F_OK), 0);
     buf_clear(&path);
     ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
-    make_folder(buf_text(&path));
+    make_directory(buf_text(&path));
     ck_assert_int_eq(volume_accept(place, "a", about, &error), 0);
     ck_assert(exists("a-old-1/data/whole"));
     buf_fini(&path);
@@ -318,7 +318,7 @@ START_TEST(a_volume_begins_as_a_copy)
 END_TEST
 
 /* Nobody starts with an empty folder where the data was; it may come back. */
-START_TEST(a_volume_that_went_to_another_machine_is_not_made_anew)
+START_TEST(a_volume_that_went_to_another_node_is_not_made_anew)
 {
     struct error error = ERROR_INIT;
     struct buf path = BUF_INIT;
@@ -328,7 +328,7 @@ START_TEST(a_volume_that_went_to_another_machine_is_not_made_anew)
     ck_assert(!is_there("a"));
     ck_assert_int_eq(make("a"), ERROR_NOT_FOUND);
     ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
-    make_folder(buf_text(&path));
+    make_directory(buf_text(&path));
     ck_assert_int_eq(volume_accept(place, "a", about, &error), 0);
     ck_assert(is_there("a"));
     ck_assert_int_eq(make("a"), 0);
@@ -361,9 +361,9 @@ int main(void)
     tcase_add_test(tcase, renaming_keeps_the_data_that_had_the_name);
     tcase_add_test(tcase, a_manifest_is_stored_and_read_in_both_formats);
     tcase_add_test(tcase, volumes_are_measured_also_in_the_trash);
-    tcase_add_test(tcase, a_volume_comes_from_another_machine);
+    tcase_add_test(tcase, a_volume_comes_from_another_node);
     tcase_add_test(tcase, a_volume_begins_as_a_copy);
-    tcase_add_test(tcase, a_volume_that_went_to_another_machine_is_not_made_anew);
+    tcase_add_test(tcase, a_volume_that_went_to_another_node_is_not_made_anew);
     tcase_add_test(tcase, names_lead_nowhere_else);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -4,7 +4,7 @@
 
 #include "websocket/websocket.h"
 
-START_TEST(answers_the_handshake_of_the_rfc)
+START_TEST(responses_the_handshake_of_the_rfc)
 {
     char accept[WEBSOCKET_ACCEPT_CHARS + 1];
     websocket_accept("dGhlIHNhbXBsZSBub25jZQ==", accept);
@@ -81,7 +81,7 @@ START_TEST(control_frames_come_between)
 }
 END_TEST
 
-START_TEST(refuses_what_the_rfc_forbids)
+START_TEST(rejects_what_the_rfc_forbids)
 {
     static const struct {
         bool from_client;
@@ -114,10 +114,10 @@ int main(void)
 {
     Suite *suite = suite_create("websocket");
     TCase *tcase = tcase_create("websocket");
-    tcase_add_test(tcase, answers_the_handshake_of_the_rfc);
+    tcase_add_test(tcase, responses_the_handshake_of_the_rfc);
     tcase_add_test(tcase, reads_what_it_writes);
     tcase_add_test(tcase, control_frames_come_between);
-    tcase_add_test(tcase, refuses_what_the_rfc_forbids);
+    tcase_add_test(tcase, rejects_what_the_rfc_forbids);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -253,11 +253,11 @@ START_TEST(text_is_strict_utf8)
         {"\xc3(", WIRE_BAD_UTF8},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct wire_pair pair = {.name = text(cases[i].bytes)};
-        ck_assert_msg(wire_pair_validate(&pair) == cases[i].verdict, "case %zu", i);
+        struct wire_label pair = {.name = text(cases[i].bytes)};
+        ck_assert_msg(wire_label_validate(&pair) == cases[i].verdict, "case %zu", i);
     }
-    struct wire_pair nul = {.name = {(const uint8_t *)"a\0b", 3}};
-    ck_assert_int_eq(wire_pair_validate(&nul), WIRE_BAD_UTF8);
+    struct wire_label nul = {.name = {(const uint8_t *)"a\0b", 3}};
+    ck_assert_int_eq(wire_label_validate(&nul), WIRE_BAD_UTF8);
 }
 END_TEST
 
@@ -298,29 +298,29 @@ START_TEST(a_full_buf_overflows)
 END_TEST
 
 /* What peers would reject is never produced: one test a rule, each ends in an assertion. */
-START_TEST(encoder_refuses_a_number_out_of_range)
+START_TEST(encoder_rejects_a_number_out_of_range)
 {
     struct wire_address address = {.port = 0};
     wire_address_encode(&address, &out);
 }
 END_TEST
 
-START_TEST(encoder_refuses_long_text)
+START_TEST(encoder_rejects_long_text)
 {
     static uint8_t letters[318];
-    struct wire_pair pair = {.name = {memset(letters, 'a', sizeof(letters)), sizeof(letters)}};
-    wire_pair_encode(&pair, &out);
+    struct wire_label pair = {.name = {memset(letters, 'a', sizeof(letters)), sizeof(letters)}};
+    wire_label_encode(&pair, &out);
 }
 END_TEST
 
-START_TEST(encoder_refuses_bad_text)
+START_TEST(encoder_rejects_bad_text)
 {
-    struct wire_pair pair = {.name = text("\xff")};
-    wire_pair_encode(&pair, &out);
+    struct wire_label pair = {.name = text("\xff")};
+    wire_label_encode(&pair, &out);
 }
 END_TEST
 
-START_TEST(encoder_refuses_a_long_list)
+START_TEST(encoder_rejects_a_long_list)
 {
     uint64_t accusers[9] = {1, 2, 3, 4, 5, 6, 7, 8, 9};
     struct wire_accuse accuse = {
@@ -329,54 +329,54 @@ START_TEST(encoder_refuses_a_long_list)
 }
 END_TEST
 
-START_TEST(encoder_refuses_an_unknown_enum_value)
+START_TEST(encoder_rejects_an_unknown_enum_value)
 {
     struct wire_container_status status = {.state = (enum wire_container_state)77};
     wire_container_status_encode(&status, &out);
 }
 END_TEST
 
-START_TEST(encoder_refuses_a_bad_nested_struct)
+START_TEST(encoder_rejects_a_bad_nested_struct)
 {
     struct wire_ping_request request = {.seq = 1, .target = 1};
     wire_put_ping_request(&out, &request);
 }
 END_TEST
 
-START_TEST(encoder_refuses_bad_unknown_fields)
+START_TEST(encoder_rejects_bad_unknown_fields)
 {
     struct wire_nack nack = {.unknown = text("\x01\xc3")};
     wire_nack_encode(&nack, &out);
 }
 END_TEST
 
-START_TEST(encoder_refuses_an_unknown_type)
+START_TEST(encoder_rejects_an_unknown_type)
 {
     struct wire_message message = {.type = (enum wire_message_type)9999};
     wire_message_encode(&message, &out);
 }
 END_TEST
 
-static void add_refusals(TCase *refusals)
+static void add_rejections(TCase *rejections)
 {
-    tcase_add_test_raise_signal(refusals, encoder_refuses_a_number_out_of_range, SIGABRT);
-    tcase_add_test_raise_signal(refusals, encoder_refuses_long_text, SIGABRT);
-    tcase_add_test_raise_signal(refusals, encoder_refuses_bad_text, SIGABRT);
-    tcase_add_test_raise_signal(refusals, encoder_refuses_a_long_list, SIGABRT);
-    tcase_add_test_raise_signal(refusals, encoder_refuses_an_unknown_enum_value, SIGABRT);
-    tcase_add_test_raise_signal(refusals, encoder_refuses_a_bad_nested_struct, SIGABRT);
-    tcase_add_test_raise_signal(refusals, encoder_refuses_bad_unknown_fields, SIGABRT);
-    tcase_add_test_raise_signal(refusals, encoder_refuses_an_unknown_type, SIGABRT);
+    tcase_add_test_raise_signal(rejections, encoder_rejects_a_number_out_of_range, SIGABRT);
+    tcase_add_test_raise_signal(rejections, encoder_rejects_long_text, SIGABRT);
+    tcase_add_test_raise_signal(rejections, encoder_rejects_bad_text, SIGABRT);
+    tcase_add_test_raise_signal(rejections, encoder_rejects_a_long_list, SIGABRT);
+    tcase_add_test_raise_signal(rejections, encoder_rejects_an_unknown_enum_value, SIGABRT);
+    tcase_add_test_raise_signal(rejections, encoder_rejects_a_bad_nested_struct, SIGABRT);
+    tcase_add_test_raise_signal(rejections, encoder_rejects_bad_unknown_fields, SIGABRT);
+    tcase_add_test_raise_signal(rejections, encoder_rejects_an_unknown_type, SIGABRT);
 }
 
 int main(void)
 {
     Suite *suite = suite_create("wire/codec");
-    TCase *codec = tcase_create("codec"), *refusals = tcase_create("refusals");
+    TCase *codec = tcase_create("codec"), *rejections = tcase_create("refusals");
     int failed;
 
     tcase_add_checked_fixture(codec, setup, teardown);
-    tcase_add_checked_fixture(refusals, setup, teardown);
+    tcase_add_checked_fixture(rejections, setup, teardown);
     tcase_add_test(codec, arena_keeps_to_its_limit);
     tcase_add_test(codec, a_full_arena_is_a_verdict);
     tcase_add_test(codec, verdicts_have_distinct_names);
@@ -388,9 +388,9 @@ int main(void)
     tcase_add_test(codec, text_is_strict_utf8);
     tcase_add_test(codec, equality_sees_everything);
     tcase_add_test(codec, a_full_buf_overflows);
-    add_refusals(refusals);
+    add_rejections(rejections);
     suite_add_tcase(suite, codec);
-    suite_add_tcase(suite, refusals);
+    suite_add_tcase(suite, rejections);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     failed = srunner_ntests_failed(runner);

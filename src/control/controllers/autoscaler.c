@@ -24,23 +24,23 @@ static const json_t *member(const json_t *json, const char *first, const char *s
 
 static json_t *parse(struct bytes body)
 {
-    return spec_stored_parse(body.data, body.size_bytes);
+    return model_stored_parse(body.data, body.size_bytes);
 }
 
 /* Formats the key of a `scaleTargetRef` or `describedObject`. Returns false if the reference is
  * invalid. */
 static bool reference_key(const struct store_object *autoscaler, const json_t *reference,
-                          char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
+                          char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     const char *version = json_string_value(json_object_get(reference, "apiVersion"));
-    const struct spec_kind_info *info = spec_kind_find_api(
+    const struct model_kind_info *info = model_kind_find_api(
         version != NULL ? version : "apps/v1", json_text(json_object_get(reference, "kind")));
-    struct spec_key own, key;
-    if (info == NULL || !spec_key_parse(autoscaler->key, &own) ||
-        !spec_key_set(&key, info->kind, own.namespace_name,
-                      json_text(json_object_get(reference, "name"))))
+    struct model_key own, key;
+    if (info == NULL || !model_key_parse(autoscaler->key, &own) ||
+        !model_key_set(&key, info->kind, own.namespace_name,
+                       json_text(json_object_get(reference, "name"))))
         return false;
-    (void)spec_key_format(&key, ret_key);
+    (void)model_key_format(&key, ret_key);
     return true;
 }
 
@@ -48,99 +48,99 @@ static bool reference_key(const struct store_object *autoscaler, const json_t *r
 static const struct store_object *
 referred(const struct store *store, const struct store_object *autoscaler, const json_t *reference)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     return reference_key(autoscaler, reference, key) ? store_object(store, key) : NULL;
 }
 
 /* ---- reporting usage and request rates */
 
-struct telling {
-    const struct reconcile_context *scene;
+struct reporter {
+    const struct reconcile_context *ctx;
     const struct wire_usage *usage;
 };
 
-static void tell(const struct telling *telling, uint64_t node, const struct wire_usage *usage)
+static void report(const struct reporter *reporter, uint64_t node, const struct wire_usage *usage)
 {
-    const struct reconcile_context *scene = telling->scene;
-    if (usage->uses_count + usage->rates_count == 0)
+    const struct reconcile_context *ctx = reporter->ctx;
+    if (usage->usages_count + usage->rates_count == 0)
         return;
-    if (node == scene->control->config.node)
-        autoscalers_hear(&scene->control->autoscalers, node, usage, scene->view->now.boot_ms);
+    if (node == ctx->control->config.node)
+        autoscalers_record(&ctx->control->autoscalers, node, usage, ctx->view->now.boot_ms);
     else
-        scene->output->send_usage(scene->output->context, node, usage);
+        ctx->output->send_usage(ctx->output->context, node, usage);
 }
 
-static void tell_uses(const struct telling *telling, uint64_t node,
-                      const struct store_object *target)
+static void report_usages(const struct reporter *reporter, uint64_t node,
+                          const struct store_object *target)
 {
-    struct wire_pod_use part[WIRE_USAGE_USES_COUNT_MAX];
-    struct wire_usage usage = {.uses = part};
-    for (size_t i = 0; i < telling->usage->uses_count; i++) {
-        const struct wire_pod_use *use = &telling->usage->uses[i];
-        const struct control_pod *pod = pod_find(telling->scene->control, use->pod_uid);
+    struct wire_pod_usage part[WIRE_USAGE_USAGES_COUNT_MAX];
+    struct wire_usage usage = {.usages = part};
+    for (size_t i = 0; i < reporter->usage->usages_count; i++) {
+        const struct wire_pod_usage *use = &reporter->usage->usages[i];
+        const struct control_pod *pod = pod_find(reporter->ctx->control, use->pod_uid);
         if (pod == NULL || memcmp(pod->workload->uid, target->uid, sizeof(target->uid)) != 0)
             continue;
-        part[usage.uses_count++] = *use;
-        if (usage.uses_count == WIRE_USAGE_USES_COUNT_MAX) {
-            tell(telling, node, &usage);
-            usage.uses_count = 0;
+        part[usage.usages_count++] = *use;
+        if (usage.usages_count == WIRE_USAGE_USAGES_COUNT_MAX) {
+            report(reporter, node, &usage);
+            usage.usages_count = 0;
         }
     }
-    tell(telling, node, &usage);
+    report(reporter, node, &usage);
 }
 
-static void tell_rates(const struct telling *telling, uint64_t node,
-                       const struct store_object *autoscaler, const json_t *metrics)
+static void report_rates(const struct reporter *reporter, uint64_t node,
+                         const struct store_object *autoscaler, const json_t *metrics)
 {
     struct wire_request_rate part[WIRE_USAGE_RATES_COUNT_MAX];
     struct wire_usage usage = {.rates = part};
     for (size_t i = 0; i < json_array_size(metrics) && i < WIRE_USAGE_RATES_COUNT_MAX; i++) {
         const json_t *counted = member(json_array_get(metrics, i), "object", "describedObject");
         const struct store_object *object =
-            counted != NULL ? referred(telling->scene->view->store, autoscaler, counted) : NULL;
-        for (size_t j = 0; j < telling->usage->rates_count && object != NULL; j++) {
-            const struct wire_request_rate *rate = &telling->usage->rates[j];
+            counted != NULL ? referred(reporter->ctx->view->store, autoscaler, counted) : NULL;
+        for (size_t j = 0; j < reporter->usage->rates_count && object != NULL; j++) {
+            const struct wire_request_rate *rate = &reporter->usage->rates[j];
             if (memcmp(rate->object_uid, object->uid, sizeof(object->uid)) != 0)
                 continue;
             part[usage.rates_count++] = *rate;
             break;
         }
     }
-    tell(telling, node, &usage);
+    report(reporter, node, &usage);
 }
 
-static bool tell_autoscaler(void *context, const struct store_object *object)
+static bool report_autoscaler(void *context, const struct store_object *object)
 {
-    const struct telling *telling = context;
-    const struct reconcile_context *scene = telling->scene;
+    const struct reporter *reporter = context;
+    const struct reconcile_context *ctx = reporter->ctx;
     json_t *json = parse(object->body);
     const struct store_object *target =
-        referred(scene->view->store, object, member(json, "spec", "scaleTargetRef"));
+        referred(ctx->view->store, object, member(json, "spec", "scaleTargetRef"));
     if (target != NULL) {
-        uint64_t node = task_first_node(scene->view, object);
-        tell_uses(telling, node, target);
-        tell_rates(telling, node, object, member(json, "spec", "metrics"));
+        uint64_t node = object_coordinator(ctx->view, object);
+        report_usages(reporter, node, target);
+        report_rates(reporter, node, object, member(json, "spec", "metrics"));
     }
     json_decref(json);
     return true;
 }
 
-void control_metered(struct control *control, const struct control_view *view,
-                     const struct wire_usage *usage, const struct control_output *output)
+void control_report_usage(struct control *control, const struct control_view *view,
+                          const struct wire_usage *usage, const struct control_output *output)
 {
-    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
-    struct telling telling = {.scene = &scene, .usage = usage};
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    autoscalers_tidy(&control->autoscalers, view->now.boot_ms);
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct reporter reporter = {.ctx = &ctx, .usage = usage};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    autoscalers_expire(&control->autoscalers, view->now.boot_ms);
     store_each_object(view->store,
-                      spec_key_prefix(&spec_kind_horizontalpodautoscaler, NULL, prefix),
-                      tell_autoscaler, &telling);
+                      model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
+                      report_autoscaler, &reporter);
 }
 
-void control_usage_heard(struct control *control, uint64_t node, const struct wire_usage *usage,
-                         boot_ms_t now_boot_ms)
+void control_usage_received(struct control *control, uint64_t node, const struct wire_usage *usage,
+                            boot_ms_t now_boot_ms)
 {
-    autoscalers_hear(&control->autoscalers, node, usage, now_boot_ms);
+    autoscalers_record(&control->autoscalers, node, usage, now_boot_ms);
 }
 
 /* ---- the autoscaler's spec */
@@ -172,7 +172,7 @@ static void take_rules(const json_t *json, struct scaling_rules *rules)
     uint64_t milli = 0;
     if (json_object_get(json, "stabilizationWindowSeconds") != NULL)
         rules->window_seconds = number(json, "stabilizationWindowSeconds");
-    if (tolerance != NULL && spec_quantity_parse_milli(tolerance, &milli) == SPEC_QUANTITY_OK)
+    if (tolerance != NULL && model_quantity_parse_milli(tolerance, &milli) == MODEL_QUANTITY_OK)
         rules->tolerance_milli = milli < 1000 ? (uint32_t)milli : 1000;
     rules->least = choice != NULL && strcmp(choice, "Min") == 0;
     rules->disabled = choice != NULL && strcmp(choice, "Disabled") == 0;
@@ -214,11 +214,11 @@ struct decision {
 /* Returns the largest replica count that any metric needs. An unknown metric prevents scaling
  * down. */
 static uint32_t propose(const struct object_view *view, const json_t *metrics,
-                        const struct store_object *target, const struct spec_workload *workload,
+                        const struct store_object *target, const struct model_workload *workload,
                         const struct scaling_spec *scaling, uint32_t current,
                         struct decision *decision)
 {
-    const struct metric_scene scene = {
+    const struct metric_context ctx = {
         .view = view, .target = target, .workload = workload, .replicas = current};
     uint32_t most = 0;
     for (size_t i = 0; i < json_array_size(metrics); i++) {
@@ -226,10 +226,9 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
         const json_t *counted = member(metric, "object", "describedObject");
         struct metric_value value;
         if (counted != NULL)
-            metric_of_requests(&scene, metric, referred(view->store, view->object, counted),
-                               &value);
+            metric_of_requests(&ctx, metric, referred(view->store, view->object, counted), &value);
         else
-            metric_of_pods(&scene, metric, &value);
+            metric_of_pods(&ctx, metric, &value);
         uint32_t replicas =
             value.load.target > 0 ? scaling_propose(&value.load, current, scaling) : current;
         if (value.unknown != NULL)
@@ -252,11 +251,11 @@ static bool is_to_be_written(const struct object_view *view, const struct store_
     return !same && written_wall_ms + SHOW_AGAIN_MS <= view->now.wall_ms;
 }
 
-static void write(const struct object_writer *writer, const struct spec_key *target,
+static void write(const struct object_writer *writer, const struct model_key *target,
                   const struct decision *decision)
 {
-    char name[SPEC_NAME_CHARS_MAX + 1];
-    if (spec_decision_name(target, name))
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    if (model_decision_name(target, name))
         object_write(writer,
                      json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:I, s:s, s:O}}", "apiVersion",
                                "shoal.dev/v1", "kind", "ScaleDecision", "metadata", "name", name,
@@ -268,15 +267,15 @@ static void write(const struct object_writer *writer, const struct spec_key *tar
 
 static void decide(const struct object_view *view, const struct object_writer *writer,
                    const json_t *json, const struct store_object *target,
-                   const struct spec_workload *workload)
+                   const struct model_workload *workload)
 {
-    char decision_key[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    if (!spec_key_parse(target->key, &key) || !spec_decision_key(target->key, decision_key))
+    char decision_key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_key_parse(target->key, &key) || !model_decision_key(target->key, decision_key))
         return;
     const struct store_object *before = store_object(view->store, decision_key);
     const struct scaling_spec scaling = spec_of(json);
-    uint32_t current = spec_decided_replicas(
+    uint32_t current = model_decided_replicas(
         before != NULL ? before->body : (struct bytes){.data = NULL}, workload->replicas);
     struct decision decision = {.reason = "", .metrics = json_array()};
     uint32_t proposal = propose(view, member(json, "spec", "metrics"), target, workload, &scaling,
@@ -295,21 +294,21 @@ static void decide(const struct object_view *view, const struct object_writer *w
 
 static bool concerns(const struct object_view *view)
 {
-    return spec_key_kind(view->object->key) == &spec_kind_horizontalpodautoscaler;
+    return model_key_kind(view->object->key) == &model_kind_horizontalpodautoscaler;
 }
 
 /* A target that was scaled to 0 is not autoscaled. */
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     struct error error = ERROR_INIT;
-    struct spec_workload workload;
+    struct model_workload workload;
     json_t *json = parse(view->object->body);
     const struct store_object *target =
         referred(view->store, view->object, member(json, "spec", "scaleTargetRef"));
-    if (target != NULL && spec_workload_decode(target->body, &workload, &error) == 0) {
+    if (target != NULL && model_workload_decode(target->body, &workload, &error) == 0) {
         if (workload.replicas > 0)
             decide(view, writer, json, target, &workload);
-        spec_workload_fini(&workload);
+        model_workload_fini(&workload);
     }
     json_decref(json);
     return view->now.boot_ms + SCALING_STEP_MS;

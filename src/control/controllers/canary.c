@@ -34,77 +34,78 @@ struct survey {
     uint64_t template_hash;       /* The template of the workload being visited. */
     uint64_t version;             /* A hash of all templates. */
     size_t pods_count, ready_count, new_count;
-    char failure[SPEC_NAME_CHARS_MAX + 64]; /* Empty if no pod failed. */
+    char failure[MODEL_NAME_CHARS_MAX + 64]; /* Empty if no pod failed. */
 };
 
 static json_t *parse(const struct store_object *object)
 {
     if (object == NULL)
         return NULL;
-    return spec_stored_parse(object->body.data, object->body.size_bytes);
+    return model_stored_parse(object->body.data, object->body.size_bytes);
 }
 
 /* ---- pods */
 
-static json_int_t restarts_of(const struct wire_claim *claim)
+static json_int_t restarts_of(const struct wire_assignment *assignment)
 {
     json_int_t count = 0;
-    for (size_t i = 0; i < claim->containers_count; i++)
-        count += claim->containers[i].restarts;
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        count += assignment->containers[i].restarts;
     return count;
 }
 
 /* Returns how the pod has failed since it was seen Ready, or NULL. The progress object may arrive
  * before the assignment it refers to, so only a newer assignment counts. */
-static const char *failure_of(const struct wire_claim *claim, const json_t *seen)
+static const char *failure_of(const struct wire_assignment *assignment, const json_t *seen)
 {
-    if (claim->seq <= (uint64_t)field_number(seen, "sequence", 0))
+    if (assignment->seq <= (uint64_t)field_number(seen, "sequence", 0))
         return NULL;
-    if (restarts_of(claim) > field_number(seen, "restarts", 0))
+    if (restarts_of(assignment) > field_number(seen, "restarts", 0))
         return "has restarted";
-    return claim->ready ? NULL : "is no longer Ready";
+    return assignment->ready ? NULL : "is no longer Ready";
 }
 
-static bool survey_pod(void *context, const struct wire_claim *claim)
+static bool survey_pod(void *context, const struct wire_assignment *assignment)
 {
     struct survey *survey = context;
-    char uid[SPEC_UID_TEXT_BYTES], id[SPEC_UID_TEXT_BYTES + 24];
-    if (claim->state == WIRE_CLAIM_STATE_STOPPING || claim->state == WIRE_CLAIM_STATE_SUCCEEDED ||
-        claim->state == WIRE_CLAIM_STATE_FAILED)
+    char uid[MODEL_UID_TEXT_BYTES], id[MODEL_UID_TEXT_BYTES + 24];
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
         return true;
     survey->pods_count++;
-    survey->ready_count += claim->ready && claim->template_hash == survey->template_hash;
+    survey->ready_count += assignment->ready && assignment->template_hash == survey->template_hash;
     /* After its node restarts, a pod must become Ready again. */
-    (void)snprintf(id, sizeof(id), "%s.%" PRIu64, spec_uid_format(claim->pod_uid, uid),
-                   claim->node_generation);
+    (void)snprintf(id, sizeof(id), "%s.%" PRIu64, model_uid_format(assignment->pod_uid, uid),
+                   assignment->node_generation);
     json_t *seen = json_object_get(survey->watched_before, id);
     if (seen != NULL) {
-        const char *failure = failure_of(claim, seen);
+        const char *failure = failure_of(assignment, seen);
         if (failure != NULL)
             (void)snprintf(survey->failure, sizeof(survey->failure), "pod %.*s %s",
-                           (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
-                           failure);
+                           (int)assignment->pod_name.size_bytes,
+                           (const char *)assignment->pod_name.data, failure);
         (void)json_object_set(survey->watched, id, seen);
-    } else if (claim->ready && survey->pods_count <= WATCHED_PODS_MAX) {
+    } else if (assignment->ready && survey->pods_count <= WATCHED_PODS_MAX) {
         survey->new_count++;
         (void)json_object_set_new(survey->watched, id,
-                                  json_pack("{s:I, s:I}", "sequence", (json_int_t)claim->seq,
-                                            "restarts", restarts_of(claim)));
+                                  json_pack("{s:I, s:I}", "sequence", (json_int_t)assignment->seq,
+                                            "restarts", restarts_of(assignment)));
     }
     return true;
 }
 
-static void survey_workload(const struct object_view *view, const struct spec_service *service,
+static void survey_workload(const struct object_view *view, const struct model_service *service,
                             const struct control_workload *workload, struct survey *survey)
 {
-    struct spec_key key;
-    if (workload->deleted || !spec_pairs_contain(&workload->labels, &service->selector) ||
-        !spec_key_parse(workload->key, &key) ||
+    struct model_key key;
+    if (workload->deleted || !model_pairs_contain(&workload->labels, &service->selector) ||
+        !model_key_parse(workload->key, &key) ||
         strcmp(key.namespace_name, service->namespace_name) != 0)
         return;
     survey->template_hash = workload->template_hash;
     survey->version = hash64_pair(survey->version, workload->template_hash);
-    store_each_claim_of(view->store, workload->uid, survey_pod, survey);
+    store_each_assignment_of(view->store, workload->uid, survey_pod, survey);
 }
 
 /* Surveys the pods behind one Service. O(workloads). */
@@ -112,21 +113,21 @@ static void survey_service(const struct object_view *view, const char *namespace
                            const char *name, struct survey *survey)
 {
     struct error ignored = ERROR_INIT;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct spec_service service;
-    if (!spec_key_set(&key, SPEC_KIND_SERVICE, namespace_name, name))
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct model_service service;
+    if (!model_key_set(&key, MODEL_KIND_SERVICE, namespace_name, name))
         return;
-    const struct store_object *object = store_object(view->store, spec_key_format(&key, text));
-    if (object == NULL || spec_service_decode(object->body, &service, &ignored) < 0)
+    const struct store_object *object = store_object(view->store, model_key_format(&key, text));
+    if (object == NULL || model_service_decode(object->body, &service, &ignored) < 0)
         return;
     const struct control_workload *workload = workloads_first(view->control);
     for (; workload != NULL && service.selector.count > 0; workload = workloads_after(workload))
         survey_workload(view, &service, workload, survey);
-    spec_service_fini(&service);
+    model_service_fini(&service);
 }
 
-static void survey_ingress(const struct object_view *view, const struct spec_ingress *ingress,
+static void survey_ingress(const struct object_view *view, const struct model_ingress *ingress,
                            struct survey *survey)
 {
     json_t *visited = json_object();
@@ -146,8 +147,8 @@ static void survey_ingress(const struct object_view *view, const struct spec_ing
 struct canary {
     const struct object_view *view;
     const struct object_writer *writer;
-    struct spec_ingress ingress;
-    struct spec_key progress_key;
+    struct model_ingress ingress;
+    struct model_key progress_key;
     json_t *progress; /* NULL before the first step. */
     struct survey survey;
 };
@@ -164,7 +165,7 @@ static wall_ms_t cluster_wall_ms(const struct object_view *view)
 
 static void write_progress(const struct canary *canary, size_t step, wall_ms_t since_wall_ms)
 {
-    const struct spec_canary_steps *steps = &canary->ingress.canary.steps;
+    const struct model_canary_steps *steps = &canary->ingress.canary.steps;
     ASSERT(step < steps->count);
     json_t *status =
         json_pack("{s:s, s:I, s:I, s:I, s:O}", "ingress", canary->ingress.name, "weight",
@@ -179,9 +180,9 @@ static void write_progress(const struct canary *canary, size_t step, wall_ms_t s
 
 static void delete_progress(const struct canary *canary)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (canary->progress != NULL)
-        object_delete(canary->writer, spec_key_format(&canary->progress_key, text));
+        object_delete(canary->writer, model_key_format(&canary->progress_key, text));
 }
 
 static void stop(const struct canary *canary)
@@ -189,7 +190,7 @@ static void stop(const struct canary *canary)
     ASSERT(canary->survey.failure[0] != '\0');
     json_t *json = parse(canary->view->object);
     (void)json_object_set_new(field_at(json, "metadata.annotations"),
-                              SPEC_ANNOTATION_CANARY_STOPPED, json_string(canary->survey.failure));
+                              MODEL_ANNOTATION_CANARY_STOPPED, json_string(canary->survey.failure));
     object_change(canary->writer, json);
 }
 
@@ -200,11 +201,11 @@ static bool all_ready(const struct survey *survey)
 
 static void advance(const struct canary *canary)
 {
-    const struct spec_canary_steps *steps = &canary->ingress.canary.steps;
+    const struct model_canary_steps *steps = &canary->ingress.canary.steps;
     uint32_t weight = (uint32_t)field_number(canary->progress, "status.weight", 0);
     wall_ms_t since_wall_ms = (wall_ms_t)field_number(canary->progress, "status.since", 0);
     wall_ms_t now_wall_ms = cluster_wall_ms(canary->view);
-    size_t step = spec_canary_step_at(steps, weight);
+    size_t step = model_canary_step_at(steps, weight);
     bool is_due =
         step + 1 < steps->count && now_wall_ms >= since_wall_ms + steps->items[step].pause_ms;
     /* The steps were edited, or a wrong clock set this step's start time. */
@@ -243,25 +244,26 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 {
     struct canary canary = {.view = view, .writer = writer};
     struct error ignored = ERROR_INIT;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    if (spec_ingress_decode(view->object->body, &canary.ingress, &ignored) < 0)
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_ingress_decode(view->object->body, &canary.ingress, &ignored) < 0)
         return BOOT_MS_NEVER;
     canary.progress_key =
-        spec_canary_progress_key(canary.ingress.namespace_name, view->object->uid);
-    canary.progress = parse(store_object(view->store, spec_key_format(&canary.progress_key, text)));
+        model_canary_progress_key(canary.ingress.namespace_name, view->object->uid);
+    canary.progress =
+        parse(store_object(view->store, model_key_format(&canary.progress_key, text)));
     bool runs = canary.ingress.canary.steps.count > 0 && canary.ingress.canary.stopped[0] == '\0';
     if (runs)
         follow(&canary);
     else
         delete_progress(&canary);
     json_decref(canary.progress);
-    spec_ingress_fini(&canary.ingress);
+    model_ingress_fini(&canary.ingress);
     return runs ? view->now.boot_ms + POLL_MS : BOOT_MS_NEVER;
 }
 
 static bool concerns(const struct object_view *view)
 {
-    return spec_key_kind(view->object->key) == &spec_kind_ingress;
+    return model_key_kind(view->object->key) == &model_kind_ingress;
 }
 
 const struct object_controller object_controller_canary = {.concerns = concerns,

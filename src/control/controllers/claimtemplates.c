@@ -15,8 +15,8 @@
 #include "spec/workload.h"
 
 /* Maximum writes per reconciliation. A set may have thousands of replicas. */
-#define WRITES_MAX    64
-#define LOOK_AGAIN_MS 500
+#define WRITES_MAX 64
+#define RECHECK_MS 500
 /* Users may supply PVCs with these names, and with data, in the same file as the set. Gossip does
  * not preserve order, so those PVCs get this long to arrive before the controller creates its
  * own. */
@@ -27,224 +27,225 @@
  * transit. */
 #define NAMESPACE_WAIT_MS 2000
 
-struct members {
+struct claim_sync {
     const struct object_view *view;
     const struct object_writer *writer;
-    struct spec_workload spec;
+    struct model_workload spec;
     json_t *json; /* The StatefulSet. */
     uint8_t uid[16];
-    char (*keys)[SPEC_KEY_TEXT_BYTES_MAX]; /* Keys of unneeded PVCs; holds up to WRITES_MAX. */
+    char (*keys)[MODEL_KEY_TEXT_BYTES_MAX]; /* Keys of unneeded PVCs; holds up to WRITES_MAX. */
     size_t keys_count;
     uint32_t writes_count;
     boot_ms_t again_boot_ms;
 };
 
-static void look_in(struct members *members, uint64_t ms)
+static void requeue_after(struct claim_sync *claim_sync, uint64_t ms)
 {
-    members->again_boot_ms = members->view->now.boot_ms + ms;
+    claim_sync->again_boot_ms = claim_sync->view->now.boot_ms + ms;
 }
 
-static bool has_written_enough(const struct members *members)
+static bool has_written_enough(const struct claim_sync *claim_sync)
 {
-    return members->writes_count >= WRITES_MAX || object_writer_is_spent(members->writer);
+    return claim_sync->writes_count >= WRITES_MAX || object_writer_is_spent(claim_sync->writer);
 }
 
-static const json_t *template_of(const struct members *members, const char *name)
+static const json_t *template_of(const struct claim_sync *claim_sync, const char *name)
 {
-    const json_t *templates = field_at(members->json, "spec.volumeClaimTemplates");
+    const json_t *templates = field_at(claim_sync->json, "spec.volumeClaimTemplates");
     size_t i = 0;
     while (strcmp(field_text(json_array_get(templates, i), "metadata.name"), name) != 0)
         i++;
     return json_array_get(templates, i);
 }
 
-static bool deletes(const struct members *members, const char *when)
+static bool deletes(const struct claim_sync *claim_sync, const char *when)
 {
-    const json_t *policy = field_at(members->json, "spec.persistentVolumeClaimRetentionPolicy");
+    const json_t *policy = field_at(claim_sync->json, "spec.persistentVolumeClaimRetentionPolicy");
     return strcmp(field_text(policy, when), "Delete") == 0;
 }
 
 /* ---- wanted replicas */
 
 /* Builds a PVC from its template. As in Kubernetes, the PVC gets the set's selector labels. */
-static json_t *claim_of(const struct members *members, const struct spec_claim_use *use,
-                        const struct spec_key *key)
+static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_claim_use *use,
+                      const struct model_key *key)
 {
-    json_t *claim = json_deep_copy(template_of(members, use->name));
-    json_t *metadata = json_object_get(claim, "metadata");
+    json_t *pvc = json_deep_copy(template_of(claim_sync, use->name));
+    json_t *metadata = json_object_get(pvc, "metadata");
     json_t *labels = json_object_get(metadata, "labels");
     labels = labels != NULL ? json_incref(labels) : json_object();
-    (void)json_object_update(labels, field_at(members->json, "spec.selector.matchLabels"));
+    (void)json_object_update(labels, field_at(claim_sync->json, "spec.selector.matchLabels"));
     (void)json_object_set_new(metadata, "labels", labels);
     (void)json_object_set_new(metadata, "name", json_string(key->name));
     (void)json_object_set_new(metadata, "namespace", json_string(key->namespace_name));
-    return claim;
+    return pvc;
 }
 
-static bool owns(const struct members *members, const struct store_object *claim)
+static bool owns(const struct claim_sync *claim_sync, const struct store_object *pvc)
 {
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    size_t count = spec_owners_of(claim->body, owners);
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(pvc->body, owners);
     for (size_t i = 0; i < count; i++)
-        if (memcmp(owners[i].uid, members->uid, sizeof(members->uid)) == 0)
+        if (memcmp(owners[i].uid, claim_sync->uid, sizeof(claim_sync->uid)) == 0)
             return true;
     return false;
 }
 
 /* Creates one replica's missing PVCs and updates their ownership. */
-static void furnish(struct members *members, uint32_t ordinal, bool owned)
+static void ensure_pvcs(struct claim_sync *claim_sync, uint32_t ordinal, bool owned)
 {
-    for (size_t i = 0; i < members->spec.claims_count && !has_written_enough(members); i++) {
-        const struct spec_claim_use *use = &members->spec.claims[i];
-        struct spec_key key;
-        char text[SPEC_KEY_TEXT_BYTES_MAX];
-        if (!use->of_slot || !spec_claim_of_slot(&members->spec, use, ordinal, &key))
+    for (size_t i = 0; i < claim_sync->spec.claims_count && !has_written_enough(claim_sync); i++) {
+        const struct model_claim_use *use = &claim_sync->spec.claims[i];
+        struct model_key key;
+        char text[MODEL_KEY_TEXT_BYTES_MAX];
+        if (!use->per_slot || !model_claim_of_slot(&claim_sync->spec, use, ordinal, &key))
             continue;
-        const struct store_object *claim =
-            store_object(members->view->store, spec_key_format(&key, text));
-        if (claim != NULL && owns(members, claim) == owned)
+        const struct store_object *pvc =
+            store_object(claim_sync->view->store, model_key_format(&key, text));
+        if (pvc != NULL && owns(claim_sync, pvc) == owned)
             continue;
-        if (claim == NULL)
-            object_write_once(members->writer, claim_of(members, use, &key));
+        if (pvc == NULL)
+            object_write_once(claim_sync->writer, pvc_of(claim_sync, use, &key));
         else
-            object_own(members->writer, text, owned);
-        if (claim == NULL && owned)
-            look_in(members, LOOK_AGAIN_MS); /* The next pass adds the owner. */
-        members->writes_count++;
+            object_own(claim_sync->writer, text, owned);
+        if (pvc == NULL && owned)
+            requeue_after(claim_sync, RECHECK_MS); /* The next pass adds the owner. */
+        claim_sync->writes_count++;
     }
 }
 
 /* ---- removed replicas */
 
-static bool note_pod(void *context, const struct store_claim_brief *claim)
+static bool note_pod(void *context, const struct store_assignment_brief *pvc)
 {
-    const struct held held = held_of(claim);
-    *(bool *)context = !held_finished(&held);
-    return held_finished(&held);
+    const struct pod_info pod_info = pod_info_of(pvc);
+    *(bool *)context = !pod_info_is_finished(&pod_info);
+    return pod_info_is_finished(&pod_info);
 }
 
-static bool has_pod(const struct members *members, uint32_t ordinal)
+static bool has_pod(const struct claim_sync *claim_sync, uint32_t ordinal)
 {
     struct wire_slot slot = {.ordinal = ordinal};
     bool found = false;
-    memcpy(slot.workload_uid, members->uid, sizeof(slot.workload_uid));
-    store_each_claim_brief_of_slot(members->view->store, &slot, note_pod, &found);
+    memcpy(slot.workload_uid, claim_sync->uid, sizeof(slot.workload_uid));
+    store_each_assignment_brief_of_slot(claim_sync->view->store, &slot, note_pod, &found);
     return found;
 }
 
 /* Collects unneeded PVCs. A PVC without the set's labels belongs to the user and is skipped. */
-static bool note_surplus(void *context, const struct store_object *claim)
+static bool note_surplus(void *context, const struct store_object *pvc)
 {
-    struct members *members = context;
-    const char *digits = strrchr(claim->key, '-') + 1;
+    struct claim_sync *claim_sync = context;
+    const char *digits = strrchr(pvc->key, '-') + 1;
     int64_t ordinal = 0;
-    if (!spec_number_parse(digits, strlen(digits), &ordinal) || ordinal > UINT32_MAX ||
+    if (!model_number_parse(digits, strlen(digits), &ordinal) || ordinal > UINT32_MAX ||
         (digits[0] == '0' && digits[1] != '\0') ||
-        controller_wants(&controller_statefulset, &members->spec, (uint32_t)ordinal) ||
-        !spec_selector_matches_object(&members->spec.selector, claim->body))
+        controller_wants(&controller_statefulset, &claim_sync->spec, (uint32_t)ordinal) ||
+        !model_selector_matches_object(&claim_sync->spec.selector, pvc->body))
         return true;
-    if (has_pod(members, (uint32_t)ordinal))
-        look_in(members, LOOK_AGAIN_MS);
+    if (has_pod(claim_sync, (uint32_t)ordinal))
+        requeue_after(claim_sync, RECHECK_MS);
     else
-        memcpy(members->keys[members->keys_count++], claim->key, strlen(claim->key) + 1);
-    return members->keys_count < WRITES_MAX;
+        memcpy(claim_sync->keys[claim_sync->keys_count++], pvc->key, strlen(pvc->key) + 1);
+    return claim_sync->keys_count < WRITES_MAX;
 }
 
-static void clear_out(struct members *members)
+static void delete_unneeded(struct claim_sync *claim_sync)
 {
-    members->keys = mem_alloc(WRITES_MAX, sizeof(members->keys[0]));
-    for (size_t i = 0; i < members->spec.claims_count; i++) {
-        struct spec_key key;
-        char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-        if (!members->spec.claims[i].of_slot || members->keys_count == WRITES_MAX ||
-            !spec_claim_of_slot(&members->spec, &members->spec.claims[i], 0, &key))
+    claim_sync->keys = mem_alloc(WRITES_MAX, sizeof(claim_sync->keys[0]));
+    for (size_t i = 0; i < claim_sync->spec.claims_count; i++) {
+        struct model_key key;
+        char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+        if (!claim_sync->spec.claims[i].per_slot || claim_sync->keys_count == WRITES_MAX ||
+            !model_claim_of_slot(&claim_sync->spec, &claim_sync->spec.claims[i], 0, &key))
             continue;
-        (void)spec_key_format(&key, prefix);
+        (void)model_key_format(&key, prefix);
         prefix[strlen(prefix) - 1] = '\0'; /* Leaves "...data-db-". */
-        store_each_object(members->view->store, prefix, note_surplus, members);
+        store_each_object(claim_sync->view->store, prefix, note_surplus, claim_sync);
     }
-    for (size_t i = 0; i < members->keys_count; i++)
-        object_delete(members->writer, members->keys[i]);
-    if (members->keys_count == WRITES_MAX)
-        look_in(members, LOOK_AGAIN_MS);
-    mem_free(members->keys);
+    for (size_t i = 0; i < claim_sync->keys_count; i++)
+        object_delete(claim_sync->writer, claim_sync->keys[i]);
+    if (claim_sync->keys_count == WRITES_MAX)
+        requeue_after(claim_sync, RECHECK_MS);
+    mem_free(claim_sync->keys);
 }
 
 /* ---- the controller */
 
 static bool concerns(const struct object_view *view)
 {
-    return spec_key_kind(view->object->key) == &spec_kind_statefulset;
+    return model_key_kind(view->object->key) == &model_kind_statefulset;
 }
 
 /* A PVC created after its namespace was deleted would never be collected (garbage.c). */
-static bool is_namespace_deleted(const struct members *members)
+static bool is_namespace_deleted(const struct claim_sync *claim_sync)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    const struct store *store = members->view->store;
-    return spec_key_set(&key, SPEC_KIND_NAMESPACE, "", members->spec.namespace_name) &&
-           store_last_deletion(store, spec_key_format(&key, text)) != 0 &&
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store *store = claim_sync->view->store;
+    return model_key_set(&key, MODEL_KIND_NAMESPACE, "", claim_sync->spec.namespace_name) &&
+           store_last_deletion(store, model_key_format(&key, text)) != 0 &&
            store_object(store, text) == NULL;
 }
 
-static void tend(struct members *members)
+static void sync_pvcs(struct claim_sync *claim_sync)
 {
-    const struct spec_workload *spec = &members->spec;
-    bool owned = deletes(members, "whenDeleted"), clears = deletes(members, "whenScaled");
+    const struct model_workload *spec = &claim_sync->spec;
+    bool owned = deletes(claim_sync, "whenDeleted"), clears = deletes(claim_sync, "whenScaled");
     uint32_t end = controller_statefulset.slots(spec);
-    for (uint32_t i = spec->first_ordinal; i < end && !has_written_enough(members); i++)
-        furnish(members, i, owned);
-    if (has_written_enough(members))
-        look_in(members, LOOK_AGAIN_MS);
+    for (uint32_t i = spec->first_ordinal; i < end && !has_written_enough(claim_sync); i++)
+        ensure_pvcs(claim_sync, i, owned);
+    if (has_written_enough(claim_sync))
+        requeue_after(claim_sync, RECHECK_MS);
     if (clears)
-        clear_out(members);
+        delete_unneeded(claim_sync);
 }
 
-static bool has_templates(const struct spec_workload *spec)
+static bool has_templates(const struct model_workload *spec)
 {
     for (size_t i = 0; i < spec->claims_count; i++)
-        if (spec->claims[i].of_slot)
+        if (spec->claims[i].per_slot)
             return true;
     return false;
 }
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
-    struct members members = {.view = view, .writer = writer, .again_boot_ms = BOOT_MS_NEVER};
+    struct claim_sync claim_sync = {.view = view, .writer = writer, .again_boot_ms = BOOT_MS_NEVER};
     struct error ignored = ERROR_INIT;
     wall_ms_t begin_wall_ms = view->object->created_wall_ms + USERS_FIRST_MS;
-    if (spec_workload_decode(view->object->body, &members.spec, &ignored) < 0)
+    if (model_workload_decode(view->object->body, &claim_sync.spec, &ignored) < 0)
         return BOOT_MS_NEVER;
     bool waits = view->now.wall_ms < begin_wall_ms &&
                  begin_wall_ms - view->now.wall_ms <= USERS_FIRST_MS_MAX;
-    if (has_templates(&members.spec) && waits) {
-        look_in(&members, begin_wall_ms - view->now.wall_ms);
-    } else if (has_templates(&members.spec) && is_namespace_deleted(&members)) {
-        look_in(&members, NAMESPACE_WAIT_MS);
-    } else if (has_templates(&members.spec)) {
-        workload_join_decision(view->store, view->object->key, &members.spec);
-        memcpy(members.uid, view->object->uid, sizeof(members.uid));
-        members.json = spec_stored_parse(view->object->body.data, view->object->body.size_bytes);
-        tend(&members);
-        json_decref(members.json);
+    if (has_templates(&claim_sync.spec) && waits) {
+        requeue_after(&claim_sync, begin_wall_ms - view->now.wall_ms);
+    } else if (has_templates(&claim_sync.spec) && is_namespace_deleted(&claim_sync)) {
+        requeue_after(&claim_sync, NAMESPACE_WAIT_MS);
+    } else if (has_templates(&claim_sync.spec)) {
+        workload_apply_autoscaling(view->store, view->object->key, &claim_sync.spec);
+        memcpy(claim_sync.uid, view->object->uid, sizeof(claim_sync.uid));
+        claim_sync.json =
+            model_stored_parse(view->object->body.data, view->object->body.size_bytes);
+        sync_pvcs(&claim_sync);
+        json_decref(claim_sync.json);
     }
-    spec_workload_fini(&members.spec);
-    return members.again_boot_ms;
+    model_workload_fini(&claim_sync.spec);
+    return claim_sync.again_boot_ms;
 }
 
-void claim_templates_each_set(const char *claim_key, void (*visit)(void *context, const char *key),
+void claim_templates_each_set(const char *pvc_key, void (*visit)(void *context, const char *key),
                               void *context)
 {
-    struct spec_key claim, set;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    if (spec_key_kind(claim_key) != &spec_kind_persistentvolumeclaim ||
-        !spec_key_parse(claim_key, &claim) || strrchr(claim.name, '-') == NULL)
+    struct model_key pvc, set;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_key_kind(pvc_key) != &model_kind_persistentvolumeclaim ||
+        !model_key_parse(pvc_key, &pvc) || strrchr(pvc.name, '-') == NULL)
         return;
-    *strrchr(claim.name, '-') = '\0';
-    for (const char *at = strchr(claim.name, '-'); at != NULL; at = strchr(at + 1, '-'))
-        if (spec_key_set(&set, SPEC_KIND_STATEFULSET, claim.namespace_name, at + 1))
-            visit(context, spec_key_format(&set, text));
+    *strrchr(pvc.name, '-') = '\0';
+    for (const char *at = strchr(pvc.name, '-'); at != NULL; at = strchr(at + 1, '-'))
+        if (model_key_set(&set, MODEL_KIND_STATEFULSET, pvc.namespace_name, at + 1))
+            visit(context, model_key_format(&set, text));
 }
 
 const struct object_controller object_controller_claim_templates = {.concerns = concerns,

@@ -8,8 +8,8 @@
 
 #define ANNOTATION_TIME "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
-static json_t *make_job(const json_t *cronjob, const char *name, const char *time,
-                        struct error *error)
+static json_t *build_job(const json_t *cronjob, const char *name, const char *time,
+                         struct error *error)
 {
     const json_t *template = json_object_get(json_object_get(cronjob, "spec"), "jobTemplate");
     const json_t *given = json_object_get(template, "metadata");
@@ -28,7 +28,7 @@ static json_t *make_job(const json_t *cronjob, const char *name, const char *tim
                      metadata, "spec", json_deep_copy(json_object_get(template, "spec")));
 }
 
-static void read_end(const struct store *store, const struct spec_key *job,
+static void read_end(const struct store *store, const struct model_key *job,
                      const uint8_t uid[static 16], struct schedule_end *ret_end)
 {
     json_t *progress = job_progress(store, job, uid);
@@ -40,17 +40,17 @@ static void read_end(const struct store *store, const struct spec_key *job,
 }
 
 static const struct schedule_kind schedule = {
-    .makes = SPEC_KIND_JOB,
+    .run_kind = MODEL_KIND_JOB,
     .is_leased = true,
     .succeeded_limit = "successfulJobsHistoryLimit",
     .failed_limit = "failedJobsHistoryLimit",
-    .make = make_job,
+    .build = build_job,
     .read_end = read_end,
 };
 
 static bool concerns(const struct object_view *view)
 {
-    return spec_key_kind(view->object->key) == &spec_kind_cronjob;
+    return model_key_kind(view->object->key) == &model_kind_cronjob;
 }
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
@@ -70,7 +70,7 @@ static bool find_leased(void *context, const struct store_object *object)
 {
     struct leased_search *search = context;
     store_enter(search->store, object->key);
-    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     if (schedule_forbids(json) && !field_true(json, "spec.suspend"))
         search->key = object->key;
     json_decref(json);
@@ -80,9 +80,9 @@ static bool find_leased(void *context, const struct store_object *object)
 
 const char *control_leased_cronjob(const struct store *store)
 {
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct leased_search search = {.store = store};
-    store_each_object(store, spec_key_prefix(&spec_kind_cronjob, NULL, prefix), find_leased,
+    store_each_object(store, model_key_prefix(&model_kind_cronjob, NULL, prefix), find_leased,
                       &search);
     return search.key;
 }

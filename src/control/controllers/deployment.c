@@ -1,7 +1,7 @@
 /* The Deployment controller: identical replicas with rolling updates. */
 #include "../controller.h"
 
-static uint32_t slots(const struct spec_workload *spec)
+static uint32_t slots(const struct model_workload *spec)
 {
     return spec->replicas;
 }
@@ -10,7 +10,7 @@ static void status(const struct workload_view *workload, json_t *status)
 {
     const struct pod_counts *pods = &workload->pods;
     uint32_t replicas = workload->spec->replicas, surge, unavailable;
-    spec_strategy_resolve(&workload->spec->strategy, replicas, &surge, &unavailable);
+    model_strategy_resolve(&workload->spec->strategy, replicas, &surge, &unavailable);
     bool enough = pods->available + unavailable >= replicas;
     bool complete = rollout_complete(workload);
     json_t *counts = json_pack(
@@ -32,7 +32,7 @@ static void status(const struct workload_view *workload, json_t *status)
 }
 
 const struct controller controller_deployment = {
-    .kind = SPEC_KIND_DEPLOYMENT,
+    .kind = MODEL_KIND_DEPLOYMENT,
     .slots = slots,
     .decide = rolling_decide,
     .name_pod = name_from_template,

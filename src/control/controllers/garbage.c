@@ -16,10 +16,10 @@
 #define REPORT_AGAIN_MS  3600000
 
 /* Returns true if deleting an object of this kind can delete volume data. */
-static bool may_hold_data(enum spec_kind kind)
+static bool may_hold_data(enum model_kind kind)
 {
-    return kind == SPEC_KIND_PERSISTENTVOLUMECLAIM || kind == SPEC_KIND_VOLUMEBINDING ||
-           kind == SPEC_KIND_STATEFULSET;
+    return kind == MODEL_KIND_PERSISTENTVOLUMECLAIM || kind == MODEL_KIND_VOLUMEBINDING ||
+           kind == MODEL_KIND_STATEFULSET;
 }
 
 /* Returns true if the object's namespace was deleted. Clocks differ, so an object created in the
@@ -27,12 +27,12 @@ static bool may_hold_data(enum spec_kind kind)
  * arrived before its new namespace, so it is deleted only if no data depends on it. */
 static bool has_lost_namespace(const struct object_view *view)
 {
-    struct spec_key key, namespace;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    if (!spec_key_parse(view->object->key, &key) || key.namespace_name[0] == '\0' ||
-        !spec_key_set(&namespace, SPEC_KIND_NAMESPACE, "", key.namespace_name))
+    struct model_key key, namespace;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_key_parse(view->object->key, &key) || key.namespace_name[0] == '\0' ||
+        !model_key_set(&namespace, MODEL_KIND_NAMESPACE, "", key.namespace_name))
         return false;
-    (void)spec_key_format(&namespace, text);
+    (void)model_key_format(&namespace, text);
     uint64_t deleted_hlc = store_last_deletion(view->store, text);
     if (deleted_hlc == 0)
         return false;
@@ -47,7 +47,7 @@ static bool has_lost_namespace(const struct object_view *view)
 
 /* An owner that was created twice is listed twice. The winner adds itself after the loser, which
  * never gets a tombstone. */
-static bool is_owner_deleted(const struct store *store, const struct spec_owner *owners,
+static bool is_owner_deleted(const struct store *store, const struct model_owner *owners,
                              size_t count, size_t index)
 {
     for (size_t i = index; i < count; i++)
@@ -58,27 +58,27 @@ static bool is_owner_deleted(const struct store *store, const struct spec_owner 
 }
 
 /* The binding of a duplicate PVC is deleted when the PVC's name is. Its volume is kept. */
-static bool binds_deleted_claim(const struct object_view *view, const struct spec_owner *claim)
+static bool binds_deleted_pvc(const struct object_view *view, const struct model_owner *pvc)
 {
-    struct spec_binding binding;
-    return spec_key_kind(view->object->key) == &spec_kind_volumebinding &&
-           spec_binding_read(view->object->body, &binding) &&
-           duplicates_fate(view->store, claim->key, claim->uid, binding.claim_created_wall_ms) ==
-               CLAIM_DELETED;
+    struct model_binding binding;
+    return model_key_kind(view->object->key) == &model_kind_volumebinding &&
+           model_binding_read(view->object->body, &binding) &&
+           duplicates_pvc_state(view->store, pvc->key, pvc->uid, binding.claim_created_wall_ms) ==
+               PVC_DELETED;
 }
 
 enum owners { OWNERS_NONE, OWNERS_LIVE, OWNERS_UNKNOWN, OWNERS_DELETED };
 
 static enum owners owners_of(const struct object_view *view)
 {
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    size_t count = spec_owners_of(view->object->body, owners), deleted_count = 0;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(view->object->body, owners), deleted_count = 0;
     for (size_t i = 0; i < count; i++) {
         const struct store_object *owner = store_object(view->store, owners[i].key);
         if (owner != NULL && memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) == 0)
             return OWNERS_LIVE;
-        deleted_count += is_owner_deleted(view->store, owners, count, i) ||
-                         binds_deleted_claim(view, &owners[i]);
+        deleted_count +=
+            is_owner_deleted(view->store, owners, count, i) || binds_deleted_pvc(view, &owners[i]);
     }
     if (count == 0)
         return OWNERS_NONE;
@@ -88,11 +88,11 @@ static enum owners owners_of(const struct object_view *view)
 /* ---- foreground deletion: the object is deleted after all its dependents */
 
 #define DEPENDENTS_MAX 64 /* Deleted per reconciliation. */
-#define LOOK_AGAIN_MS  500
+#define RECHECK_MS     500
 
 struct dependents {
     const char *owner; /* Skipped, because an object may own itself. */
-    char keys[DEPENDENTS_MAX][SPEC_KEY_TEXT_BYTES_MAX];
+    char keys[DEPENDENTS_MAX][MODEL_KEY_TEXT_BYTES_MAX];
     size_t count;
 };
 
@@ -100,19 +100,19 @@ static void note_dependent(void *context, const char *key)
 {
     struct dependents *dependents = context;
     if (dependents->count < DEPENDENTS_MAX && strcmp(key, dependents->owner) != 0)
-        (void)snprintf(dependents->keys[dependents->count++], SPEC_KEY_TEXT_BYTES_MAX, "%s", key);
+        (void)snprintf(dependents->keys[dependents->count++], MODEL_KEY_TEXT_BYTES_MAX, "%s", key);
 }
 
-static bool note_pod(void *context, const struct store_claim_brief *claim)
+static bool note_pod(void *context, const struct store_assignment_brief *pvc)
 {
-    const struct held held = held_of(claim);
-    *(bool *)context = !held_finished(&held);
-    return held_finished(&held);
+    const struct pod_info pod_info = pod_info_of(pvc);
+    *(bool *)context = !pod_info_is_finished(&pod_info);
+    return pod_info_is_finished(&pod_info);
 }
 
-static bool ends_in_foreground(const struct object_view *view)
+static bool is_deleting_in_foreground(const struct object_view *view)
 {
-    const struct spec_deletion deletion = spec_deletion_of(view->object->body);
+    const struct model_deletion deletion = model_deletion_of(view->object->body);
     return deletion.marked && deletion.foreground;
 }
 
@@ -121,22 +121,22 @@ static boot_ms_t end_dependents(const struct object_view *view, const struct obj
     struct dependents *dependents = MEM_NEW(struct dependents);
     bool has_pods = false;
     dependents->owner = view->object->key;
-    store_each_claim_brief_of(view->store, view->object->uid, note_pod, &has_pods);
+    store_each_assignment_brief_of(view->store, view->object->uid, note_pod, &has_pods);
     object_each_owned(writer, note_dependent, dependents);
     for (size_t i = 0; i < dependents->count; i++)
         object_delete(writer, dependents->keys[i]);
     bool done = dependents->count == 0 && !has_pods;
     if (done)
-        object_release(writer, SPEC_FINALIZER_FOREGROUND);
+        object_release(writer, MODEL_FINALIZER_FOREGROUND);
     mem_free(dependents);
-    return done ? BOOT_MS_NEVER : view->now.boot_ms + LOOK_AGAIN_MS;
+    return done ? BOOT_MS_NEVER : view->now.boot_ms + RECHECK_MS;
 }
 
 /* ---- the controller */
 
 static bool concerns(const struct object_view *view)
 {
-    return ends_in_foreground(view) || owners_of(view) >= OWNERS_UNKNOWN ||
+    return is_deleting_in_foreground(view) || owners_of(view) >= OWNERS_UNKNOWN ||
            has_lost_namespace(view);
 }
 
@@ -146,7 +146,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         object_delete(writer, view->object->key);
         return BOOT_MS_NEVER;
     }
-    if (ends_in_foreground(view))
+    if (is_deleting_in_foreground(view))
         return end_dependents(view, writer);
     if (view->now.wall_ms < view->object->created_wall_ms + UNKNOWN_OWNER_MS)
         return view->now.boot_ms + UNKNOWN_OWNER_MS;

@@ -37,13 +37,13 @@ static const struct {
     {"PodFailurePolicy", "a pod failure matched a FailJob rule of podFailurePolicy"},
 };
 
-static uint32_t slots(const struct spec_workload *spec)
+static uint32_t slots(const struct model_workload *spec)
 {
     return spec->replicas;
 }
 
 /* Appends job-x8k2p, or job-3-x8k2p for an Indexed Job. */
-static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
+static void name_pod(const struct model_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name)
 {
     name_prefix(spec, spec->run.indexed ? 12 : 6, name);
@@ -60,7 +60,7 @@ struct run {
     boot_ms_t deadline_boot_ms;
 };
 
-static bool index_failed(const struct workload_view *workload, const struct slot_claims *slot)
+static bool index_failed(const struct workload_view *workload, const struct slot_assignments *slot)
 {
     const struct slot_outcome *outcome = &slot->outcome;
     return !outcome->succeeded &&
@@ -69,7 +69,7 @@ static bool index_failed(const struct workload_view *workload, const struct slot
 
 static const char *result_of(const struct workload_view *workload, const struct run *run)
 {
-    const struct spec_run *spec = &workload->spec->run;
+    const struct model_job *spec = &workload->spec->run;
     bool complete = spec->any_completes ? run->succeeded > 0 && workload->pods.active == 0
                                         : run->succeeded >= spec->completions;
     if (complete)
@@ -123,8 +123,8 @@ static boot_ms_t retry_at(const struct slot_outcome *outcome)
     return outcome->failed_boot_ms + (pause_ms < RETRY_MS_MAX ? pause_ms : RETRY_MS_MAX);
 }
 
-static const char *why_stop(const struct workload_view *workload, const struct slot_claims *slot,
-                            bool too_many)
+static const char *why_stop(const struct workload_view *workload,
+                            const struct slot_assignments *slot, bool too_many)
 {
     bool settled = slot->own.created_wall_ms + SURPLUS_MS <= workload->now.wall_ms;
     if (!slot->own.present)
@@ -139,9 +139,9 @@ static const char *why_stop(const struct workload_view *workload, const struct s
 }
 
 static const char *why_idle(const struct workload_view *workload, const struct run *run,
-                            const struct slot_claims *slot, bool too_many)
+                            const struct slot_assignments *slot, bool too_many)
 {
-    const struct spec_run *spec = &workload->spec->run;
+    const struct model_job *spec = &workload->spec->run;
     if (run->result != NULL)
         return "the Job has finished";
     if (spec->suspended)
@@ -155,7 +155,7 @@ static const char *why_idle(const struct workload_view *workload, const struct r
     return retry_at(&slot->outcome) > workload->now.boot_ms ? "backing off after a failure" : NULL;
 }
 
-static bool is_over(const struct workload_view *workload)
+static bool is_finished(const struct workload_view *workload)
 {
     return run_of(workload).result != NULL;
 }
@@ -165,16 +165,16 @@ static bool is_over(const struct workload_view *workload)
 /* The pods of a gang start when all are assigned or finished. Until then each holds its resources,
  * and releases them if the others do not fit; otherwise two partly placed gangs would deadlock. All
  * nodes derive these phases from the Job's start time. */
-#define GANG_GATHER_MS         10000 /* Slots are assigned until this time. */
-#define GANG_START_MS_MAX      13000 /* Pods may start until this time. */
-#define GANG_HOLD_MS           15000 /* Assignments are released at this time. */
-#define GANG_REST_MS           10000 /* Minimum pause; jitter of up to the same length is added. */
-#define GANG_CYCLE_MS(rest_ms) (GANG_HOLD_MS + (rest_ms))
+#define GANG_GATHER_MS          10000 /* Slots are assigned until this time. */
+#define GANG_START_MS_MAX       13000 /* Pods may start until this time. */
+#define GANG_HOLD_MS            15000 /* Assignments are released at this time. */
+#define GANG_PAUSE_MS           10000 /* Minimum pause; jitter of up to the same length is added. */
+#define GANG_CYCLE_MS(pause_ms) (GANG_HOLD_MS + (pause_ms))
 
 struct gang {
-    bool begun;              /* Some pod has started or succeeded. */
-    bool complete;           /* Every pod is assigned. */
-    uint64_t at_ms, rest_ms; /* Time into the current attempt, and length of the pause after it. */
+    bool begun;               /* Some pod has started or succeeded. */
+    bool complete;            /* Every pod is assigned. */
+    uint64_t at_ms, pause_ms; /* Time into the current attempt, and length of the pause after it. */
 };
 
 static struct gang gang_of(const struct workload_view *workload)
@@ -182,15 +182,15 @@ static struct gang gang_of(const struct workload_view *workload)
     const char *name = workload->spec->name;
     wall_ms_t started = workload->progress.started_wall_ms;
     struct gang gang = {.complete = true,
-                        .rest_ms = GANG_REST_MS + hash64(name, strlen(name), 0) % GANG_REST_MS};
+                        .pause_ms = GANG_PAUSE_MS + hash64(name, strlen(name), 0) % GANG_PAUSE_MS};
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_claims *slot = &workload->slots[i];
-        bool runs = slot->best.present && slot->best.state != WIRE_CLAIM_STATE_INTENT;
+        const struct slot_assignments *slot = &workload->slots[i];
+        bool runs = slot->best.present && slot->best.state != WIRE_ASSIGNMENT_STATE_INTENT;
         gang.begun = gang.begun || runs || slot->outcome.succeeded;
         gang.complete = gang.complete && (slot->best.present || slot->outcome.succeeded);
     }
     if (started > 0 && workload->now.wall_ms > started)
-        gang.at_ms = (workload->now.wall_ms - started) % GANG_CYCLE_MS(gang.rest_ms);
+        gang.at_ms = (workload->now.wall_ms - started) % GANG_CYCLE_MS(gang.pause_ms);
     return gang;
 }
 
@@ -203,11 +203,11 @@ static bool may_start(const struct workload_view *workload)
 }
 
 /* Applies the gang's current phase to `actions`. Returns when the next phase begins. */
-static boot_ms_t gather(const struct workload_view *workload, struct slot_wish *wishes)
+static boot_ms_t apply_gang_phase(const struct workload_view *workload, struct slot_action *actions)
 {
     const struct gang gang = gang_of(workload);
     const uint64_t ends_ms[] = {GANG_GATHER_MS, GANG_START_MS_MAX, GANG_HOLD_MS,
-                                GANG_CYCLE_MS(gang.rest_ms)};
+                                GANG_CYCLE_MS(gang.pause_ms)};
     size_t phase = 0;
     while (gang.at_ms >= ends_ms[phase])
         phase++;
@@ -215,43 +215,43 @@ static boot_ms_t gather(const struct workload_view *workload, struct slot_wish *
         return BOOT_MS_NEVER;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         if (phase > 0)
-            wishes[i].fill = SLOT_FILL_WAIT;
-        if (phase == 3 && wishes[i].stop == NULL && workload->slots[i].own.present)
-            wishes[i].stop = "not all pods of the gang could be scheduled";
+            actions[i].fill = SLOT_FILL_WAIT;
+        if (phase == 3 && actions[i].stop == NULL && workload->slots[i].own.present)
+            actions[i].stop = "not all pods of the gang could be scheduled";
     }
     return workload->now.boot_ms + ends_ms[phase] - gang.at_ms;
 }
 
-static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *wishes)
+static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
-    const struct spec_run *spec = &workload->spec->run;
+    const struct model_job *spec = &workload->spec->run;
     const struct run run = run_of(workload);
     boot_ms_t next_boot_ms = run.result == NULL ? run.deadline_boot_ms : BOOT_MS_NEVER;
     bool none = spec->suspended || run.result != NULL || (spec->any_completes && run.succeeded > 0);
     uint32_t before = 0; /* The number of earlier unfinished slots. */
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_claims *slot = &workload->slots[i];
+        const struct slot_assignments *slot = &workload->slots[i];
         bool over = slot->outcome.succeeded || index_failed(workload, slot);
         bool too_many = !over && before >= spec->parallelism;
         boot_ms_t retry_boot_ms = retry_at(&slot->outcome);
         bool pauses = retry_boot_ms > workload->now.boot_ms;
-        wishes[i].idle = why_idle(workload, &run, slot, too_many);
-        wishes[i].fill = wishes[i].idle != NULL ? SLOT_FILL_WAIT : SLOT_FILL;
-        wishes[i].stop = why_stop(workload, slot, too_many);
+        actions[i].idle = why_idle(workload, &run, slot, too_many);
+        actions[i].fill = actions[i].idle != NULL ? SLOT_FILL_WAIT : SLOT_FILL;
+        actions[i].stop = why_stop(workload, slot, too_many);
         if (pauses && !over)
             next_boot_ms = earlier(next_boot_ms, retry_boot_ms);
-        if (too_many && slot->own.present && wishes[i].stop == NULL)
+        if (too_many && slot->own.present && actions[i].stop == NULL)
             next_boot_ms = earlier(next_boot_ms, workload->now.boot_ms + SURPLUS_MS);
         before += !over;
     }
     if (spec->gang && !none)
-        next_boot_ms = earlier(next_boot_ms, gather(workload, wishes));
+        next_boot_ms = earlier(next_boot_ms, apply_gang_phase(workload, actions));
     return next_boot_ms;
 }
 
 /* ---- status */
 
-static bool has_succeeded(const struct workload_view *workload, const struct slot_claims *slot)
+static bool has_succeeded(const struct workload_view *workload, const struct slot_assignments *slot)
 {
     (void)workload;
     return slot->outcome.succeeded;
@@ -259,9 +259,9 @@ static bool has_succeeded(const struct workload_view *workload, const struct slo
 
 static void set_time(json_t *status, const char *key, wall_ms_t wall_ms)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (wall_ms > 0)
-        (void)json_object_set_new(status, key, json_string(when_format(wall_ms, text)));
+        (void)json_object_set_new(status, key, json_string(timestamp_format(wall_ms, text)));
 }
 
 static void set_indexes(json_t *status, const char *key, const struct workload_view *workload,
@@ -316,11 +316,11 @@ static void status(const struct workload_view *workload, json_t *status)
 }
 
 const struct controller controller_job = {
-    .kind = SPEC_KIND_JOB,
-    .ends = true,
+    .kind = MODEL_KIND_JOB,
+    .runs_to_completion = true,
     .slots = slots,
     .decide = decide,
-    .is_over = is_over,
+    .is_finished = is_finished,
     .may_start = may_start,
     .name_pod = name_pod,
     .status = status,
@@ -330,7 +330,7 @@ const struct controller controller_job = {
 
 static bool concerns(const struct object_view *view)
 {
-    return spec_key_kind(view->object->key) == &spec_kind_job;
+    return model_key_kind(view->object->key) == &model_kind_job;
 }
 
 static json_t *failures_of(const struct workload_view *workload)
@@ -374,7 +374,7 @@ static json_t *document_of(const struct workload_view *workload, const struct ru
 
 /* Builds the headless Service through which a gang's pods find the first pod, even before they are
  * Ready. */
-static json_t *service_of(const struct spec_workload *spec)
+static json_t *service_of(const struct model_workload *spec)
 {
     return json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:b, s:{s:s}}}", "apiVersion", "v1", "kind",
                      "Service", "metadata", "name", spec->name, "namespace", spec->namespace_name,
@@ -382,14 +382,14 @@ static json_t *service_of(const struct spec_workload *spec)
                      "batch.kubernetes.io/job-name", spec->name);
 }
 
-json_t *job_progress(const struct store *store, const struct spec_key *job,
+json_t *job_progress(const struct store *store, const struct model_key *job,
                      const uint8_t uid[static 16])
 {
-    struct spec_key key = *job;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    spec_progress_key(&key, SPEC_KIND_JOBPROGRESS, uid);
-    const struct store_object *object = store_object(store, spec_key_format(&key, text));
-    return object == NULL ? NULL : spec_stored_parse(object->body.data, object->body.size_bytes);
+    struct model_key key = *job;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, uid);
+    const struct store_object *object = store_object(store, model_key_format(&key, text));
+    return object == NULL ? NULL : model_stored_parse(object->body.data, object->body.size_bytes);
 }
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
@@ -401,19 +401,19 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     int64_t ttl_seconds = workload->spec->run.ttl_seconds;
     wall_ms_t ended_wall_ms = workload->progress.ended_wall_ms;
     if (ended_wall_ms == 0) {
-        struct spec_key key;
-        if (!spec_key_parse(view->object->key, &key))
+        struct model_key key;
+        if (!model_key_parse(view->object->key, &key))
             return BOOT_MS_NEVER;
-        const struct spec_key job = key;
-        spec_progress_key(&key, SPEC_KIND_JOBPROGRESS, view->object->uid);
+        const struct model_key job = key;
+        model_progress_key(&key, MODEL_KIND_JOBPROGRESS, view->object->uid);
         json_t *service = workload->spec->run.gang ? service_of(workload->spec) : NULL;
         boot_ms_t now_boot_ms = view->now.boot_ms;
         json_t *document = document_of(workload, &run, key.name);
         if (run.result != NULL)
-            ending_write(view->store, view->object->uid, strcmp(run.result, RESULT_COMPLETE) == 0,
-                         document);
+            termination_write_last(view->store, view->object->uid,
+                                   strcmp(run.result, RESULT_COMPLETE) == 0, document);
         if (workload->spec->run.has_results)
-            endings_write(view->store, &job, view->object->uid, document);
+            termination_write_all(view->store, &job, view->object->uid, document);
         object_write(writer, document, false);
         if (service != NULL)
             object_write(writer, service, false);

@@ -28,10 +28,10 @@
 
 /* A run is reconciled at least this often, and once more after it finishes, because a node with
  * stale information may have written the last status and died. */
-#define LOOK_MS 10000
+#define POLL_MS 10000
 
 struct run {
-    struct spec_key key;
+    struct model_key key;
     uint8_t uid[16];
     const struct store *store;
     const struct object_writer *writer;
@@ -43,8 +43,8 @@ struct run {
 
 static void set_time(json_t *object, const char *key, wall_ms_t wall_ms)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
-    (void)json_object_set_new(object, key, json_string(when_format(wall_ms, text)));
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    (void)json_object_set_new(object, key, json_string(timestamp_format(wall_ms, text)));
 }
 
 static bool is_phase(const json_t *state, const char *phase)
@@ -69,14 +69,14 @@ end_step(json_t *state, const char *phase, const char *format, ...)
 
 /* ---- a step's Job */
 
-static bool find_job(const struct run *run, const json_t *step, struct spec_key *ret_key,
+static bool find_job(const struct run *run, const json_t *step, struct model_key *ret_key,
                      const struct store_object **ret_object)
 {
-    char name[SPEC_NAME_CHARS_MAX + 1], text[SPEC_KEY_TEXT_BYTES_MAX];
+    char name[MODEL_NAME_CHARS_MAX + 1], text[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(name, sizeof(name), "%s-%s", run->key.name, field_text(step, "name"));
-    if (!spec_key_set(ret_key, SPEC_KIND_JOB, run->key.namespace_name, name))
+    if (!model_key_set(ret_key, MODEL_KIND_JOB, run->key.namespace_name, name))
         return false;
-    *ret_object = store_object(run->store, spec_key_format(ret_key, text));
+    *ret_object = store_object(run->store, model_key_format(ret_key, text));
     return true;
 }
 
@@ -85,12 +85,12 @@ enum holder { HOLDER_NONE, HOLDER_RUN, HOLDER_FORMER_RUN, HOLDER_OTHER };
 
 static enum holder holder_of(const struct run *run, const struct store_object *job)
 {
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (job == NULL)
         return HOLDER_NONE;
-    if (spec_owners_of(job->body, owners) == 0 ||
-        strcmp(owners[0].key, spec_key_format(&run->key, text)) != 0)
+    if (model_owners_of(job->body, owners) == 0 ||
+        strcmp(owners[0].key, model_key_format(&run->key, text)) != 0)
         return HOLDER_OTHER;
     return memcmp(owners[0].uid, run->uid, sizeof(run->uid)) == 0 ? HOLDER_RUN : HOLDER_FORMER_RUN;
 }
@@ -102,11 +102,11 @@ static int write_job(const struct run *run, const json_t *step, json_t *job, str
     char *body = NULL;
     size_t size_bytes = 0;
     if (job == NULL)
-        job = spec_pipeline_job(run->object, step, run->outputs, error);
+        job = model_pipeline_job(run->object, step, run->outputs, error);
     if (job == NULL)
         return -1;
     /* A substituted value is invalid. */
-    if (spec_canonicalize(job, &body, &size_bytes, error) < 0) {
+    if (model_canonicalize(job, &body, &size_bytes, error) < 0) {
         json_decref(job);
         return -1;
     }
@@ -136,12 +136,12 @@ static bool is_due(const struct run *run, const json_t *step, json_t *state)
 }
 
 /* Returns true if an earlier run has done the same work, and copies its result. */
-static bool take_over(const struct run *run, const json_t *step, const json_t *job, json_t *state)
+static bool try_reuse(const struct run *run, const json_t *step, const json_t *job, json_t *state)
 {
-    char digest[SPEC_STEP_DIGEST_CHARS + 1];
+    char digest[MODEL_STEP_DIGEST_CHARS + 1];
     if (!json_is_true(json_object_get(step, "reuse")))
         return false;
-    spec_pipeline_digest(job, field_text(run->object, "spec.pipeline"), digest);
+    model_pipeline_digest(job, field_text(run->object, "spec.pipeline"), digest);
     (void)json_object_set_new(state, "digest", json_string(digest));
     if (json_is_true(field_at(run->object, "spec.fresh")) ||
         !reuse_step(run->store, &run->key, digest, state))
@@ -157,8 +157,8 @@ static bool take_over(const struct run *run, const json_t *step, const json_t *j
 static void run_step(const struct run *run, const json_t *step, const char *job_name, json_t *state)
 {
     struct error error = ERROR_INIT;
-    json_t *job = spec_pipeline_job(run->object, step, run->outputs, &error);
-    if (job != NULL && take_over(run, step, job, state)) {
+    json_t *job = model_pipeline_job(run->object, step, run->outputs, &error);
+    if (job != NULL && try_reuse(run, step, job, state)) {
         json_decref(job);
         return;
     }
@@ -174,13 +174,13 @@ static void run_step(const struct run *run, const json_t *step, const char *job_
 static void begin_step(const struct run *run, const json_t *step, json_t *state)
 {
     struct error error = ERROR_INIT;
-    struct spec_key key;
+    struct model_key key;
     const struct store_object *job = NULL;
     bool wanted = false;
     if (!is_due(run, step, state) || !find_job(run, step, &key, &job))
         return;
     enum holder holder = holder_of(run, job);
-    if (spec_pipeline_wants(run->object, step, run->outputs, &wanted, &error) < 0) {
+    if (model_pipeline_should_run(run->object, step, run->outputs, &wanted, &error) < 0) {
         end_step(state, FAILED, "%s", error.message);
     } else if (!wanted) {
         end_step(state, SKIPPED, "condition is false: %s", field_text(step, "when"));
@@ -198,9 +198,9 @@ static json_t *outputs_of(const json_t *step, json_t *state, const json_t *progr
     const json_t *grid = json_object_get(step, "grid"), *best = json_object_get(step, "best");
     struct error error = ERROR_INIT;
     if (grid == NULL)
-        return spec_pipeline_outputs(field_text(progress, "message"));
-    json_t *results = spec_grid_results(grid, json_object_get(progress, "messages"));
-    json_t *found = best != NULL ? spec_grid_best(best, results, &error) : NULL;
+        return model_pipeline_outputs(field_text(progress, "message"));
+    json_t *results = model_grid_results(grid, json_object_get(progress, "messages"));
+    json_t *found = best != NULL ? model_grid_best(best, results, &error) : NULL;
     (void)json_object_set_new(state, "results", results);
     if (error.code != ERROR_NONE)
         end_step(state, FAILED, "%s", error.message);
@@ -230,7 +230,7 @@ static void note_end(const struct run *run, const json_t *step, json_t *state,
 static void follow_step(const struct run *run, const json_t *step, json_t *state)
 {
     struct error error = ERROR_INIT;
-    struct spec_key key;
+    struct model_key key;
     const struct store_object *job = NULL;
     if (!find_job(run, step, &key, &job))
         return;
@@ -317,14 +317,14 @@ static json_t *status_of(const struct run *run)
 
 static bool concerns(const struct object_view *view)
 {
-    return spec_key_kind(view->object->key) == &spec_kind_pipelinerun;
+    return model_key_kind(view->object->key) == &model_kind_pipelinerun;
 }
 
 /* Takes ownership of `status`. */
 static void write_status(const struct run *run, json_t *status)
 {
-    struct spec_key progress = run->key;
-    spec_progress_key(&progress, SPEC_KIND_PIPELINERUNPROGRESS, run->uid);
+    struct model_key progress = run->key;
+    model_progress_key(&progress, MODEL_KIND_PIPELINERUNPROGRESS, run->uid);
     object_write(run->writer,
                  json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "shoal.dev/v1", "kind",
                            "PipelineRunProgress", "metadata", "name", progress.name, "namespace",
@@ -333,7 +333,7 @@ static void write_status(const struct run *run, json_t *status)
 }
 
 /* Advances all steps and writes the status. Returns when to reconcile again. */
-static boot_ms_t go_on(const struct run *run, struct instant now)
+static boot_ms_t advance_run(const struct run *run, struct instant now)
 {
     const json_t *steps = field_at(run->object, "spec.steps");
     for (bool again = true; again;) { /* Repeats at most once per finished step. */
@@ -344,24 +344,24 @@ static boot_ms_t go_on(const struct run *run, struct instant now)
     bool is_spent = object_writer_is_spent(run->writer);
     json_t *status = status_of(run);
     bool tracked = json_object_get(status, "completionTime") != NULL &&
-                   spec_mlflow_due(run->object, status) != SPEC_MLFLOW_NEVER;
+                   model_mlflow_due(run->object, status) != MODEL_MLFLOW_NEVER;
     reuse_own_files(run->store, run->writer, &run->key, run->uid, status);
     write_status(run, status);
-    return tracked || is_spent ? now.boot_ms + 1 : now.boot_ms + LOOK_MS;
+    return tracked || is_spent ? now.boot_ms + 1 : now.boot_ms + POLL_MS;
 }
 
 static json_t *read_json(const struct store_object *object)
 {
-    return object == NULL ? NULL : spec_stored_parse(object->body.data, object->body.size_bytes);
+    return object == NULL ? NULL : model_stored_parse(object->body.data, object->body.size_bytes);
 }
 
-json_t *pipelinerun_progress(const struct store *store, const struct spec_key *run,
+json_t *pipelinerun_progress(const struct store *store, const struct model_key *run,
                              const uint8_t uid[static 16])
 {
-    struct spec_key key = *run;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    spec_progress_key(&key, SPEC_KIND_PIPELINERUNPROGRESS, uid);
-    json_t *progress = read_json(store_object(store, spec_key_format(&key, text)));
+    struct model_key key = *run;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, uid);
+    json_t *progress = read_json(store_object(store, model_key_format(&key, text)));
     json_t *status = json_incref(json_object_get(progress, "status"));
     json_decref(progress);
     return status;
@@ -372,7 +372,7 @@ static boot_ms_t expire(const struct object_view *view, const struct object_writ
                         const json_t *status, int64_t ttl_seconds)
 {
     wall_ms_t over_wall_ms = 0;
-    if (ttl_seconds < 0 || !when_parse(field_text(status, "completionTime"), &over_wall_ms))
+    if (ttl_seconds < 0 || !timestamp_parse(field_text(status, "completionTime"), &over_wall_ms))
         return BOOT_MS_NEVER;
     over_wall_ms += (uint64_t)ttl_seconds * 1000;
     if (over_wall_ms > view->now.wall_ms)
@@ -384,15 +384,15 @@ static boot_ms_t expire(const struct object_view *view, const struct object_writ
 /* Reports a finished run to its MLflow server when due. Returns when to check again. */
 static boot_ms_t track(const struct run *run, json_t *status, struct instant now)
 {
-    wall_ms_t due_wall_ms = spec_mlflow_due(run->object, status);
-    if (due_wall_ms == SPEC_MLFLOW_NEVER)
+    wall_ms_t due_wall_ms = model_mlflow_due(run->object, status);
+    if (due_wall_ms == MODEL_MLFLOW_NEVER)
         return BOOT_MS_NEVER;
     if (due_wall_ms > now.wall_ms)
         return now.boot_ms + (due_wall_ms - now.wall_ms);
-    spec_mlflow_begin(status, now.wall_ms);
+    model_mlflow_begin(status, now.wall_ms);
     write_status(run, json_incref(status));
     object_track(run->writer);
-    return now.boot_ms + SPEC_MLFLOW_SENDING_MS;
+    return now.boot_ms + MODEL_MLFLOW_SENDING_MS;
 }
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
@@ -402,7 +402,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
                       .created_wall_ms = view->object->created_wall_ms,
                       .now_wall_ms = view->now.wall_ms};
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
-    if (!spec_key_parse(view->object->key, &run.key))
+    if (!model_key_parse(view->object->key, &run.key))
         return BOOT_MS_NEVER;
     memcpy(run.uid, view->object->uid, sizeof(run.uid));
     run.object = read_json(view->object);
@@ -411,7 +411,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         run.states = json_object();
         run.outputs = json_object();
         read_states(&run, before);
-        next_boot_ms = go_on(&run, view->now);
+        next_boot_ms = advance_run(&run, view->now);
         json_decref(run.states);
         json_decref(run.outputs);
     } else {

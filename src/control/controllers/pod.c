@@ -1,13 +1,13 @@
 /* The controller for standalone Pods: one slot, whose pod has the object's name. */
 #include "../controller.h"
 
-static uint32_t slots(const struct spec_workload *spec)
+static uint32_t slots(const struct model_workload *spec)
 {
     (void)spec;
     return 1;
 }
 
-static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
+static void name_pod(const struct model_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name)
 {
     (void)ordinal, (void)uid;
@@ -15,9 +15,9 @@ static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
 }
 
 const struct controller controller_pod = {
-    .kind = SPEC_KIND_POD,
-    .names_fixed = true,
-    .failed_holds = true,
+    .kind = MODEL_KIND_POD,
+    .has_stable_names = true,
+    .failed_keeps_slot = true,
     .runs_once = true,
     .slots = slots,
     .decide = rolling_decide,

@@ -2,15 +2,15 @@
  * only pods that are created later. */
 #include "../controller.h"
 
-static uint32_t slots(const struct spec_workload *spec)
+static uint32_t slots(const struct model_workload *spec)
 {
     return spec->replicas;
 }
 
-static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *wishes)
+static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
     for (uint32_t i = 0; i < workload->slots_count; i++)
-        wishes[i].beside = workload->slots[i].best.moves;
+        actions[i].start_first = workload->slots[i].best.moves;
     return BOOT_MS_NEVER;
 }
 
@@ -28,7 +28,7 @@ static void status(const struct workload_view *workload, json_t *status)
 static const char *const status_numbers[] = {"replicas", NULL};
 
 const struct controller controller_replicaset = {
-    .kind = SPEC_KIND_REPLICASET,
+    .kind = MODEL_KIND_REPLICASET,
     .slots = slots,
     .decide = decide,
     .name_pod = name_from_workload,
@@ -36,7 +36,7 @@ const struct controller controller_replicaset = {
     .status_numbers = status_numbers,
 };
 const struct controller controller_replicationcontroller = {
-    .kind = SPEC_KIND_REPLICATIONCONTROLLER,
+    .kind = MODEL_KIND_REPLICATIONCONTROLLER,
     .slots = slots,
     .decide = decide,
     .name_pod = name_from_workload,

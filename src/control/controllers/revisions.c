@@ -23,36 +23,36 @@
 #define TRIM_AGAIN_MS 30000
 
 struct revision {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    char hash[SPEC_REVISION_HASH_BYTES];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    char hash[MODEL_REVISION_HASH_BYTES];
     long number;
 };
 
 struct revisions {
     const struct store *store;
-    const struct spec_kind_info *workload;
+    const struct model_kind_info *workload;
     const uint8_t *owner_uid;
     struct revision items[REVISIONS_MAX]; /* Newest first. */
     size_t count;
 };
 
-static void copy_hash(const struct spec_kind_info *workload, struct bytes revision,
-                      char hash[static SPEC_REVISION_HASH_BYTES])
+static void copy_hash(const struct model_kind_info *workload, struct bytes revision,
+                      char hash[static MODEL_REVISION_HASH_BYTES])
 {
     struct bytes labels = slice_member(slice_member(revision, "metadata"), "labels");
-    (void)slice_text(slice_member(labels, spec_revision_label(workload)), hash,
-                     SPEC_REVISION_HASH_BYTES);
+    (void)slice_text(slice_member(labels, model_revision_label(workload)), hash,
+                     MODEL_REVISION_HASH_BYTES);
 }
 
 static json_t *parse(struct bytes body)
 {
-    return spec_stored_parse(body.data, body.size_bytes);
+    return model_stored_parse(body.data, body.size_bytes);
 }
 
 bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object)
 {
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    size_t count = spec_owners_of(object->body, owners);
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(object->body, owners);
     return count > 0 && memcmp(owners[0].uid, uid, 16) == 0;
 }
 
@@ -60,10 +60,10 @@ static void note_revision(void *context, const char *key)
 {
     struct revisions *revisions = context;
     const struct store_object *object = store_object(revisions->store, key);
-    if (spec_key_kind(key) != revisions->workload->revisions || object == NULL ||
+    if (model_key_kind(key) != revisions->workload->revisions || object == NULL ||
         !revision_is_of(revisions->owner_uid, object) || revisions->count == REVISIONS_MAX)
         return;
-    struct revision revision = {.number = spec_revision_of_body(object->body)};
+    struct revision revision = {.number = model_revision_of_body(object->body)};
     (void)snprintf(revision.key, sizeof(revision.key), "%s", key);
     copy_hash(revisions->workload, object->body, revision.hash);
     size_t at = revisions->count++;
@@ -80,23 +80,23 @@ struct images_search {
     struct buf text; /* From the oldest pod that reports all its images. */
 };
 
-static bool note_images(void *context, const struct wire_claim *claim)
+static bool note_images(void *context, const struct wire_assignment *assignment)
 {
     struct images_search *search = context;
-    if (claim->template_hash != search->template_hash || claim->containers_count == 0 ||
-        (search->text.size_bytes > 0 && claim->created_wall_ms >= search->created_wall_ms))
+    if (assignment->template_hash != search->template_hash || assignment->containers_count == 0 ||
+        (search->text.size_bytes > 0 && assignment->created_wall_ms >= search->created_wall_ms))
         return true;
-    for (size_t i = 0; i < claim->containers_count; i++)
-        if (claim->containers[i].image_id.size_bytes == 0)
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].image_id.size_bytes == 0)
             return true;
     buf_clear(&search->text);
-    for (size_t i = 0; i < claim->containers_count; i++) {
-        const struct wire_container_status *container = &claim->containers[i];
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct wire_container_status *container = &assignment->containers[i];
         buf_printf(&search->text, "%s%.*s=%.*s", i > 0 ? " " : "", (int)container->name.size_bytes,
                    (const char *)container->name.data, (int)container->image_id.size_bytes,
                    (const char *)container->image_id.data);
     }
-    search->created_wall_ms = claim->created_wall_ms;
+    search->created_wall_ms = assignment->created_wall_ms;
     return true;
 }
 
@@ -114,14 +114,14 @@ static json_t *annotation_of(const struct revisions *revisions, const char *hash
 }
 
 /* Returns the image IDs as first observed, so that a rollback restores the same images. */
-static json_t *images_of(const struct revisions *revisions, const struct spec_workload *spec,
+static json_t *images_of(const struct revisions *revisions, const struct model_workload *spec,
                          const char *hash)
 {
-    json_t *images = annotation_of(revisions, hash, SPEC_ANNOTATION_IMAGES);
+    json_t *images = annotation_of(revisions, hash, MODEL_ANNOTATION_IMAGES);
     if (images != NULL)
         return images;
     struct images_search search = {.template_hash = spec->template_hash};
-    store_each_claim_of(revisions->store, revisions->owner_uid, note_images, &search);
+    store_each_assignment_of(revisions->store, revisions->owner_uid, note_images, &search);
     images = search.text.size_bytes > 0 ? json_string(buf_text(&search.text)) : NULL;
     buf_fini(&search.text);
     return images;
@@ -131,7 +131,7 @@ static json_t *images_of(const struct revisions *revisions, const struct spec_wo
 
 /* The revision being recorded. */
 struct subject {
-    const struct spec_kind_info *kind;
+    const struct model_kind_info *kind;
     json_t *workload;
     const char *hash;
     long number;
@@ -140,7 +140,8 @@ struct subject {
 static json_t *with_hash(const struct subject *subject, const json_t *labels)
 {
     json_t *copy = labels != NULL ? json_deep_copy(labels) : json_object();
-    (void)json_object_set_new(copy, spec_revision_label(subject->kind), json_string(subject->hash));
+    (void)json_object_set_new(copy, model_revision_label(subject->kind),
+                              json_string(subject->hash));
     return copy;
 }
 
@@ -148,18 +149,18 @@ static json_t *with_hash(const struct subject *subject, const json_t *labels)
  * rollback. */
 static json_t *annotations_of(const struct subject *subject, json_t *images, json_t *rollout)
 {
-    static const char *const own[] = {SPEC_ANNOTATION_APPLIED, SPEC_ANNOTATION_UNDONE,
+    static const char *const own[] = {MODEL_ANNOTATION_APPLIED, MODEL_ANNOTATION_UNDONE,
                                       /* A client may copy these back to the workload. */
-                                      SPEC_ANNOTATION_IMAGES, SPEC_ANNOTATION_ROLLOUT};
+                                      MODEL_ANNOTATION_IMAGES, MODEL_ANNOTATION_ROLLOUT};
     json_t *annotations = json_deep_copy(field_at(subject->workload, "metadata.annotations"));
     if (annotations == NULL)
         annotations = json_object();
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
         (void)json_object_del(annotations, own[i]);
     if (images != NULL)
-        (void)json_object_set_new(annotations, SPEC_ANNOTATION_IMAGES, images);
+        (void)json_object_set_new(annotations, MODEL_ANNOTATION_IMAGES, images);
     if (rollout != NULL)
-        (void)json_object_set_new(annotations, SPEC_ANNOTATION_ROLLOUT, rollout);
+        (void)json_object_set_new(annotations, MODEL_ANNOTATION_ROLLOUT, rollout);
     return annotations;
 }
 
@@ -172,7 +173,7 @@ static void fill_replica_set(const struct subject *subject, json_t *document)
     json_t *metadata = json_object_get(template, "metadata");
     char number[24];
     (void)snprintf(number, sizeof(number), "%ld", subject->number);
-    (void)json_object_set_new(field_at(document, "metadata.annotations"), SPEC_ANNOTATION_REVISION,
+    (void)json_object_set_new(field_at(document, "metadata.annotations"), MODEL_ANNOTATION_REVISION,
                               json_string(number));
     (void)json_object_set_new(metadata, "labels",
                               with_hash(subject, json_object_get(metadata, "labels")));
@@ -200,13 +201,13 @@ static json_t *document_of(const struct subject *subject, const char *name, json
                            json_t *rollout)
 {
     const json_t *labels = field_at(subject->workload, "spec.template.metadata.labels");
-    const struct spec_kind_info *kind = subject->kind->revisions;
+    const struct model_kind_info *kind = subject->kind->revisions;
     json_t *document =
         json_pack("{s:s, s:s, s:{s:s, s:o, s:o, s:O}}", "apiVersion", kind->api_version, "kind",
                   kind->name, "metadata", "name", name, "labels", with_hash(subject, labels),
                   "annotations", annotations_of(subject, images, rollout), "namespace",
                   field_at(subject->workload, "metadata.namespace"));
-    if (kind == &spec_kind_replicaset)
+    if (kind == &model_kind_replicaset)
         fill_replica_set(subject, document);
     else
         fill_controller_revision(subject, document);
@@ -217,22 +218,22 @@ static json_t *document_of(const struct subject *subject, const char *name, json
 
 static bool concerns(const struct object_view *view)
 {
-    const struct spec_kind_info *kind = spec_key_kind(view->object->key);
+    const struct model_kind_info *kind = model_key_kind(view->object->key);
     return kind != NULL && kind->revisions != NULL;
 }
 
 struct use {
-    const struct spec_kind_info *workload;
+    const struct model_kind_info *workload;
     const char *hash;
     bool found;
 };
 
-static bool find_use(void *context, const struct store_claim_brief *claim)
+static bool find_use(void *context, const struct store_assignment_brief *assignment)
 {
     struct use *use = context;
-    char hash[SPEC_REVISION_HASH_BYTES];
+    char hash[MODEL_REVISION_HASH_BYTES];
     use->found =
-        strcmp(spec_revision_hash(use->workload, claim->template_hash, hash), use->hash) == 0;
+        strcmp(model_revision_hash(use->workload, assignment->template_hash, hash), use->hash) == 0;
     return !use->found;
 }
 
@@ -247,7 +248,7 @@ static bool trim(const struct object_writer *writer, const struct revisions *rev
         struct use use = {.workload = revisions->workload, .hash = revisions->items[i].hash};
         if (strcmp(use.hash, current_hash) == 0 || kept_count++ < limit)
             continue;
-        store_each_claim_brief_of(revisions->store, revisions->owner_uid, find_use, &use);
+        store_each_assignment_brief_of(revisions->store, revisions->owner_uid, find_use, &use);
         if (!use.found)
             object_delete(writer, revisions->items[i].key);
         all_done = all_done && !use.found;
@@ -256,7 +257,7 @@ static bool trim(const struct object_writer *writer, const struct revisions *rev
 }
 
 static void record(const struct object_view *view, const struct object_writer *writer,
-                   const struct spec_workload *spec, const struct revisions *revisions,
+                   const struct model_workload *spec, const struct revisions *revisions,
                    const char *hash)
 {
     long newest = revisions->count > 0 ? revisions->items[0].number : 0;
@@ -266,9 +267,9 @@ static void record(const struct object_view *view, const struct object_writer *w
                               .hash = hash,
                               .number = is_newest ? newest : newest + 1};
     struct buf name = BUF_INIT;
-    spec_revision_name(subject.kind, spec->name, spec->template_hash, &name);
+    model_revision_name(subject.kind, spec->name, spec->template_hash, &name);
     /* A restored revision loses its earlier rollout result. */
-    json_t *rollout = is_newest ? annotation_of(revisions, hash, SPEC_ANNOTATION_ROLLOUT) : NULL;
+    json_t *rollout = is_newest ? annotation_of(revisions, hash, MODEL_ANNOTATION_ROLLOUT) : NULL;
     json_t *images = images_of(revisions, spec, hash);
     object_write(writer, document_of(&subject, buf_text(&name), images, rollout), false);
     json_decref(subject.workload);
@@ -278,25 +279,25 @@ static void record(const struct object_view *view, const struct object_writer *w
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     struct error error = ERROR_INIT;
-    struct spec_workload spec;
-    char hash[SPEC_REVISION_HASH_BYTES];
+    struct model_workload spec;
+    char hash[MODEL_REVISION_HASH_BYTES];
     uint8_t uid[16];
-    if (spec_workload_decode(view->object->body, &spec, &error) < 0)
+    if (model_workload_decode(view->object->body, &spec, &error) < 0)
         return BOOT_MS_NEVER;
     struct revisions *revisions = MEM_NEW(struct revisions);
     /* The object is valid only until the first write. */
     memcpy(uid, view->object->uid, sizeof(uid));
     revisions->store = view->store;
-    revisions->workload = spec_kind_info(spec.kind);
+    revisions->workload = model_kind_info(spec.kind);
     revisions->owner_uid = uid;
     object_each_owned(writer, note_revision, revisions);
-    (void)spec_revision_hash(revisions->workload, spec.template_hash, hash);
+    (void)model_revision_hash(revisions->workload, spec.template_hash, hash);
     record(view, writer, &spec, revisions, hash);
     uint32_t limit = spec.revision_history_limit;
     bool done =
         trim(writer, revisions, hash, limit < REVISIONS_KEPT_MAX ? limit : REVISIONS_KEPT_MAX);
     mem_free(revisions);
-    spec_workload_fini(&spec);
+    model_workload_fini(&spec);
     return done ? BOOT_MS_NEVER : view->now.boot_ms + TRIM_AGAIN_MS;
 }
 
@@ -306,43 +307,45 @@ const struct object_controller object_controller_revisions = {.concerns = concer
 /* ---- status */
 
 struct revision_use {
-    const struct spec_kind_info *workload;
-    char hash[SPEC_REVISION_HASH_BYTES];
+    const struct model_kind_info *workload;
+    char hash[MODEL_REVISION_HASH_BYTES];
     uint32_t min_ready_seconds;
     wall_ms_t now_wall_ms;
     json_int_t all, ready, available;
 };
 
-static bool count_pod(void *context, const struct store_claim_brief *claim)
+static bool count_pod(void *context, const struct store_assignment_brief *assignment)
 {
     struct revision_use *use = context;
-    const struct held held = held_of(claim);
-    char hash[SPEC_REVISION_HASH_BYTES];
+    const struct pod_info pod_info = pod_info_of(assignment);
+    char hash[MODEL_REVISION_HASH_BYTES];
     uint64_t in_ms;
-    if (strcmp(spec_revision_hash(use->workload, claim->template_hash, hash), use->hash) != 0 ||
-        held_finished(&held) || held.state == WIRE_CLAIM_STATE_STOPPING)
+    if (strcmp(model_revision_hash(use->workload, assignment->template_hash, hash), use->hash) !=
+            0 ||
+        pod_info_is_finished(&pod_info) || pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return true;
     use->all++;
-    use->ready += held.ready;
-    use->available += held_available(&held, use->min_ready_seconds, use->now_wall_ms, &in_ms);
+    use->ready += pod_info.ready;
+    use->available +=
+        pod_info_is_available(&pod_info, use->min_ready_seconds, use->now_wall_ms, &in_ms);
     return true;
 }
 
 bool revision_status(const struct control_view *view, const struct store_object *object,
                      json_t *status)
 {
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    if (object == NULL || !spec_is_revision(object->key, object->body))
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (object == NULL || !model_is_revision(object->key, object->body))
         return false;
-    (void)spec_owners_of(object->body, owners);
-    const struct spec_kind_info *workload = spec_key_kind(owners[0].key);
+    (void)model_owners_of(object->body, owners);
+    const struct model_kind_info *workload = model_key_kind(owners[0].key);
     json_t *json = slice_parse(slice_member(slice_member(object->body, "spec"), "minReadySeconds"));
     struct revision_use use = {.workload = workload,
                                .now_wall_ms = view->now.wall_ms,
                                .min_ready_seconds = (uint32_t)json_integer_value(json)};
     copy_hash(workload, object->body, use.hash);
     json_decref(json);
-    store_each_claim_brief_of(view->store, owners[0].uid, count_pod, &use);
+    store_each_assignment_brief_of(view->store, owners[0].uid, count_pod, &use);
     json_t *counts = json_pack("{s:I, s:I, s:I, s:I}", "replicas", use.all, "readyReplicas",
                                use.ready, "availableReplicas", use.available, "observedGeneration",
                                (json_int_t)object->generation);
@@ -354,14 +357,14 @@ bool revision_status(const struct control_view *view, const struct store_object 
 void revision_number(const struct control_view *view, const struct control_workload *workload,
                      json_t *status)
 {
-    struct spec_key key, revision;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct model_key key, revision;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object = NULL;
-    if (spec_key_parse(workload->key, &key) &&
-        spec_revision_key(&key, workload->template_hash, &revision))
-        object = store_object(view->store, spec_key_format(&revision, text));
+    if (model_key_parse(workload->key, &key) &&
+        model_revision_key(&key, workload->template_hash, &revision))
+        object = store_object(view->store, model_key_format(&revision, text));
     if (object == NULL || !revision_is_of(workload->uid, object))
         return;
     (void)json_object_set_new(status, "revision",
-                              json_integer(spec_revision_of_body(object->body)));
+                              json_integer(model_revision_of_body(object->body)));
 }

@@ -21,13 +21,13 @@
 
 static bool concerns(const struct object_view *view)
 {
-    const struct spec_kind_info *kind = spec_key_kind(view->object->key);
-    return kind != NULL && kind->revisions == &spec_kind_replicaset;
+    const struct model_kind_info *kind = model_key_kind(view->object->key);
+    return kind != NULL && kind->revisions == &model_kind_replicaset;
 }
 
 static json_t *parse(const struct store_object *object)
 {
-    return spec_stored_parse(object->body.data, object->body.size_bytes);
+    return model_stored_parse(object->body.data, object->body.size_bytes);
 }
 
 static const char *annotation(const json_t *object, const char *name)
@@ -52,11 +52,12 @@ static void annotate(json_t *object, const char *name, const char *value)
 static const struct store_object *
 revision_now(const struct store *store, const struct store_object *workload, uint64_t template_hash)
 {
-    struct spec_key key, revision;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    if (!spec_key_parse(workload->key, &key) || !spec_revision_key(&key, template_hash, &revision))
+    struct model_key key, revision;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_key_parse(workload->key, &key) ||
+        !model_revision_key(&key, template_hash, &revision))
         return NULL;
-    const struct store_object *object = store_object(store, spec_key_format(&revision, text));
+    const struct store_object *object = store_object(store, model_key_format(&revision, text));
     return object != NULL && revision_is_of(workload->uid, object) ? object : NULL;
 }
 
@@ -68,10 +69,11 @@ static wall_ms_t progressed_wall_ms(const struct object_view *view)
     wall_ms_t last_wall_ms =
         store_written_wall_ms(view->store, view->now, view->object->version.hlc);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct held *held = &workload->slots[i].best;
-        if (held->present && held->ready && held->template_hash == workload->spec->template_hash &&
-            held->ready_wall_ms > last_wall_ms)
-            last_wall_ms = held->ready_wall_ms;
+        const struct pod_info *pod_info = &workload->slots[i].best;
+        if (pod_info->present && pod_info->ready &&
+            pod_info->template_hash == workload->spec->template_hash &&
+            pod_info->ready_wall_ms > last_wall_ms)
+            last_wall_ms = pod_info->ready_wall_ms;
     }
     return last_wall_ms;
 }
@@ -89,13 +91,13 @@ static void find_complete(void *context, const char *key)
 {
     struct search *search = context;
     const struct store_object *object = store_object(search->store, key);
-    if (object == NULL || spec_key_kind(key) != &spec_kind_replicaset ||
+    if (object == NULL || model_key_kind(key) != &model_kind_replicaset ||
         !revision_is_of(search->owner_uid, object))
         return;
     json_t *revision = parse(object);
-    long number = spec_revision_of(revision);
+    long number = model_revision_of(revision);
     if (number > search->newest &&
-        strcmp(annotation(revision, SPEC_ANNOTATION_ROLLOUT), COMPLETE) == 0) {
+        strcmp(annotation(revision, MODEL_ANNOTATION_ROLLOUT), COMPLETE) == 0) {
         json_decref(search->revision);
         search->revision = json_incref(revision);
         search->newest = number;
@@ -109,22 +111,23 @@ static json_t *undo(const struct object_view *view, const struct object_writer *
 {
     struct search search = {.store = view->store, .owner_uid = view->object->uid};
     json_t *deployment = parse(view->object);
-    if (strcmp(annotation(deployment, SPEC_ANNOTATION_UNDO), "true") == 0)
+    if (strcmp(annotation(deployment, MODEL_ANNOTATION_UNDO), "true") == 0)
         object_each_owned(writer, find_complete, &search);
     if (search.revision == NULL) {
         json_decref(deployment);
         return NULL;
     }
     char mark[160];
-    const char *hash = json_string_value(json_object_get(
-        field_at(search.revision, "metadata.labels"), spec_revision_label(&spec_kind_deployment)));
+    const char *hash =
+        json_string_value(json_object_get(field_at(search.revision, "metadata.labels"),
+                                          model_revision_label(&model_kind_deployment)));
     (void)snprintf(mark, sizeof(mark),
                    "%s revision %ld made no progress for %u s; rolled back to %ld",
                    hash != NULL ? hash : "", failed,
                    view->workload->spec->progress_deadline_seconds, search.newest);
-    annotate(deployment, SPEC_ANNOTATION_UNDONE, mark);
+    annotate(deployment, MODEL_ANNOTATION_UNDONE, mark);
     (void)json_object_set_new(json_object_get(deployment, "spec"), "template",
-                              spec_revision_template(search.revision));
+                              model_revision_template(search.revision));
     json_decref(search.revision);
     return deployment;
 }
@@ -158,14 +161,14 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     if (object == NULL) /* The revision could not be written; the engine retries. */
         return BOOT_MS_NEVER;
     char before[sizeof(COMPLETE)];
-    (void)slice_text(slice_annotation(object->body, SPEC_ANNOTATION_ROLLOUT), before,
+    (void)slice_text(slice_annotation(object->body, MODEL_ANNOTATION_ROLLOUT), before,
                      sizeof(before));
     const char *result = result_of(view, before, &next_boot_ms);
     if (strcmp(result, before) != 0) {
         json_t *revision = parse(object);
         json_t *undone =
-            strcmp(result, FAILED) == 0 ? undo(view, writer, spec_revision_of(revision)) : NULL;
-        annotate(revision, SPEC_ANNOTATION_ROLLOUT, result);
+            strcmp(result, FAILED) == 0 ? undo(view, writer, model_revision_of(revision)) : NULL;
+        annotate(revision, MODEL_ANNOTATION_ROLLOUT, result);
         if (undone != NULL)
             object_change(writer, undone);
         object_change(writer, revision);
@@ -189,12 +192,12 @@ void rollout_status(const struct control_view *view, const struct control_worklo
         object != NULL ? revision_now(view->store, object, workload->template_hash) : NULL;
     if (now == NULL)
         return;
-    json_t *undone = slice_parse(slice_annotation(object->body, SPEC_ANNOTATION_UNDONE));
-    json_t *result = slice_parse(slice_annotation(now->body, SPEC_ANNOTATION_ROLLOUT));
-    char hash[SPEC_REVISION_HASH_BYTES];
+    json_t *undone = slice_parse(slice_annotation(object->body, MODEL_ANNOTATION_UNDONE));
+    json_t *result = slice_parse(slice_annotation(now->body, MODEL_ANNOTATION_ROLLOUT));
+    char hash[MODEL_REVISION_HASH_BYTES];
     const char *mark = json_text(undone);
     const char *message = NULL;
-    (void)spec_revision_hash(&spec_kind_deployment, workload->template_hash, hash);
+    (void)model_revision_hash(&model_kind_deployment, workload->template_hash, hash);
     if (strncmp(mark, hash, strlen(hash)) == 0 && mark[strlen(hash)] == ' ')
         message = mark + strlen(hash) + 1;
     else if (strcmp(json_text(result), FAILED) == 0)

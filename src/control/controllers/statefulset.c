@@ -14,13 +14,13 @@
 /* Higher ordinals would not fit into pod names (spec/kinds/statefulset.c). */
 #define ORDINALS_MAX 10000
 
-static uint32_t slots(const struct spec_workload *spec)
+static uint32_t slots(const struct model_workload *spec)
 {
     uint64_t count = (uint64_t)spec->first_ordinal + spec->replicas;
     return count < ORDINALS_MAX ? (uint32_t)count : ORDINALS_MAX;
 }
 
-static bool wants(const struct spec_workload *spec, uint32_t ordinal)
+static bool wants(const struct model_workload *spec, uint32_t ordinal)
 {
     return ordinal >= spec->first_ordinal && ordinal < slots(spec);
 }
@@ -28,22 +28,23 @@ static bool wants(const struct spec_workload *spec, uint32_t ordinal)
 /* ---- order */
 
 /* Decides which slots may be filled. Returns true if all replicas serve. */
-static bool fill(const struct workload_view *workload, struct slot_wish *wishes)
+static bool fill(const struct workload_view *workload, struct slot_action *actions)
 {
     bool all_serve = true;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         bool wanted = wants(workload->spec, i);
         if (!wanted || (workload->spec->in_order && !all_serve)) {
-            wishes[i].fill = SLOT_FILL_WAIT;
-            wishes[i].idle = wanted ? "waiting for earlier replicas to become Ready"
-                                    : "the StatefulSet has no such replica";
+            actions[i].fill = SLOT_FILL_WAIT;
+            actions[i].idle = wanted ? "waiting for earlier replicas to become Ready"
+                                     : "the StatefulSet has no such replica";
         }
         all_serve = all_serve && (!wanted || workload->slots[i].serves);
     }
     return all_serve;
 }
 
-static void dismiss(const struct workload_view *workload, bool all_serve, struct slot_wish *wishes)
+static void scale_down(const struct workload_view *workload, bool all_serve,
+                       struct slot_action *actions)
 {
     bool in_order = workload->spec->in_order;
     bool may_stop = all_serve || !in_order;
@@ -51,7 +52,7 @@ static void dismiss(const struct workload_view *workload, bool all_serve, struct
         if (wants(workload->spec, i - 1) || workload->slots[i - 1].count == 0)
             continue;
         if (may_stop)
-            wishes[i - 1].stop = "the workload was scaled down";
+            actions[i - 1].stop = "the workload was scaled down";
         may_stop = may_stop && !in_order;
     }
 }
@@ -69,11 +70,11 @@ struct rollout {
 
 static struct rollout rollout_of(const struct workload_view *workload)
 {
-    uint64_t max =
-        spec_share_resolve(workload->spec->strategy.unavailable, workload->spec->replicas, false);
+    uint64_t max = model_int_or_percent_resolve(workload->spec->strategy.unavailable,
+                                                workload->spec->replicas, false);
     struct rollout rollout = {.unavailable_max = max > 0 ? (uint32_t)max : 1};
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_claims *slot = &workload->slots[i];
+        const struct slot_assignments *slot = &workload->slots[i];
         if (!wants(workload->spec, i))
             continue;
         rollout.missing += !slot->serves;
@@ -85,37 +86,37 @@ static struct rollout rollout_of(const struct workload_view *workload)
 /* Decides whether to replace one replica. Replicas below the partition or with the OnDelete
  * strategy are replaced only if they must leave their node. */
 static void advance(const struct workload_view *workload, uint32_t ordinal, struct rollout *rollout,
-                    struct slot_wish *wish)
+                    struct slot_action *action)
 {
-    const struct spec_strategy *strategy = &workload->spec->strategy;
-    const struct slot_claims *slot = &workload->slots[ordinal];
+    const struct model_strategy *strategy = &workload->spec->strategy;
+    const struct slot_assignments *slot = &workload->slots[ordinal];
     bool keeps = ordinal - workload->spec->first_ordinal < strategy->partition;
     bool turn = slot->serves ? rollout->missing + rollout->stopping < rollout->unavailable_max
                              : rollout->starting + rollout->renewed < rollout->unavailable_max;
     bool ran_other =
-        slot->past_template != 0 && slot->past_template != workload->spec->template_hash;
-    if (wish->fill == SLOT_FILL && ran_other && !strategy->on_delete && (keeps || !turn))
-        wish->fill = SLOT_FILL_PAST;
+        slot->history_template != 0 && slot->history_template != workload->spec->template_hash;
+    if (action->fill == SLOT_FILL && ran_other && !strategy->on_delete && (keeps || !turn))
+        action->fill = SLOT_FILL_HISTORY;
     if ((keeps || strategy->on_delete) && !slot->best.moves)
         return;
-    wish->instead = turn;
+    action->stop_first = turn;
     rollout->stopping += slot->serves;
     rollout->renewed += !slot->serves;
 }
 
-static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *wishes)
+static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
     struct rollout rollout = rollout_of(workload);
-    dismiss(workload, fill(workload, wishes), wishes);
+    scale_down(workload, fill(workload, actions), actions);
     for (uint32_t i = workload->slots_count; i > 0; i--)
         if (wants(workload->spec, i - 1) && !workload->slots[i - 1].current)
-            advance(workload, i - 1, &rollout, &wishes[i - 1]);
+            advance(workload, i - 1, &rollout, &actions[i - 1]);
     return BOOT_MS_NEVER;
 }
 
 /* ---- status */
 
-static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
+static void name_pod(const struct model_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name)
 {
     (void)uid;
@@ -126,17 +127,17 @@ static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
 static uint64_t former_template(const struct workload_view *workload)
 {
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_claims *slot = &workload->slots[i];
+        const struct slot_assignments *slot = &workload->slots[i];
         if (wants(workload->spec, i) && slot->best.present && !slot->current)
             return slot->best.template_hash;
     }
     return workload->spec->template_hash;
 }
 
-static json_t *revision_name(const struct spec_workload *spec, uint64_t template_hash)
+static json_t *revision_name(const struct model_workload *spec, uint64_t template_hash)
 {
     struct buf name = BUF_INIT;
-    spec_revision_name(&spec_kind_statefulset, spec->name, template_hash, &name);
+    model_revision_name(&model_kind_statefulset, spec->name, template_hash, &name);
     json_t *text = json_string(buf_text(&name));
     buf_fini(&name);
     return text;
@@ -162,8 +163,8 @@ static void status(const struct workload_view *workload, json_t *status)
 static const char *const status_numbers[] = {"replicas", "availableReplicas", NULL};
 
 const struct controller controller_statefulset = {
-    .kind = SPEC_KIND_STATEFULSET,
-    .names_fixed = true,
+    .kind = MODEL_KIND_STATEFULSET,
+    .has_stable_names = true,
     .leased = true,
     .slots = slots,
     .wants = wants,

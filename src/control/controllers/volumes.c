@@ -16,22 +16,21 @@
 
 static json_t *parse(struct bytes body)
 {
-    return spec_stored_parse(body.data, body.size_bytes);
+    return model_stored_parse(body.data, body.size_bytes);
 }
 
 /* Returns the policy of the PVC's StorageClass, or Delete if it has none. A volume that replaces a
  * deleted one is retained, because the old policy is no longer known. */
-static const char *reclaim_policy(const struct store *store, const json_t *claim,
-                                  const char *volume)
+static const char *reclaim_policy(const struct store *store, const json_t *pvc, const char *volume)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    if (spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", volume) &&
-        store_last_deletion(store, spec_key_format(&key, text)) != 0)
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", volume) &&
+        store_last_deletion(store, model_key_format(&key, text)) != 0)
         return "Retain";
-    const char *name = field_text(claim, "spec.storageClassName");
-    const struct store_object *object = spec_key_set(&key, SPEC_KIND_STORAGECLASS, "", name)
-                                            ? store_object(store, spec_key_format(&key, text))
+    const char *name = field_text(pvc, "spec.storageClassName");
+    const struct store_object *object = model_key_set(&key, MODEL_KIND_STORAGECLASS, "", name)
+                                            ? store_object(store, model_key_format(&key, text))
                                             : NULL;
     json_t *class = object != NULL ? parse(object->body) : NULL;
     bool retains = strcmp(field_text(class, "reclaimPolicy"), "Retain") == 0;
@@ -39,14 +38,14 @@ static const char *reclaim_policy(const struct store *store, const json_t *claim
     return retains ? "Retain" : "Delete";
 }
 
-static json_t *volume_of(const struct store *store, const struct store_object *claim,
-                         const struct spec_binding *binding)
+static json_t *volume_of(const struct store *store, const struct store_object *pvc,
+                         const struct model_binding *binding)
 {
-    struct spec_key key;
-    char uid[SPEC_UID_TEXT_BYTES];
-    json_t *json = parse(claim->body);
+    struct model_key key;
+    char uid[MODEL_UID_TEXT_BYTES];
+    json_t *json = parse(pvc->body);
     json_t *spec = json_object_get(json, "spec");
-    (void)spec_key_parse(claim->key, &key);
+    (void)model_key_parse(pvc->key, &key);
     json_t *volume = json_pack(
         "{s:s, s:s, s:{s:s}, s:{s:{s:O*}, s:O*, s:{s:s, s:s, s:s, s:s, s:s}, s:s, s:O*,"
         " s:{s:s, s:s}, s:{s:{s:[{s:[{s:s, s:s, s:[s]}]}]}}}}",
@@ -54,9 +53,9 @@ static json_t *volume_of(const struct store *store, const struct store_object *c
         "capacity", "storage", field_at(spec, "resources.requests.storage"), "accessModes",
         json_object_get(spec, "accessModes"), "claimRef", "apiVersion", "v1", "kind",
         "PersistentVolumeClaim", "name", key.name, "namespace", key.namespace_name, "uid",
-        spec_uid_format(claim->uid, uid), "persistentVolumeReclaimPolicy",
+        model_uid_format(pvc->uid, uid), "persistentVolumeReclaimPolicy",
         reclaim_policy(store, json, binding->volume), "storageClassName",
-        json_object_get(spec, "storageClassName"), "csi", "driver", SPEC_VOLUME_DRIVER,
+        json_object_get(spec, "storageClassName"), "csi", "driver", MODEL_VOLUME_DRIVER,
         "volumeHandle", binding->volume, "nodeAffinity", "required", "nodeSelectorTerms",
         "matchExpressions", "key", "kubernetes.io/hostname", "operator", "In", "values",
         binding->node_name);
@@ -67,24 +66,24 @@ static json_t *volume_of(const struct store *store, const struct store_object *c
 /* Sets the volume's claimRef. A retained volume records its new PVC, so that it does not become
  * free once that PVC is deleted. A user-defined volume records the PVC's namespace, because its
  * files outlive the PVC. */
-static void name_claim(const struct object_view *view, const struct object_writer *writer,
-                       const struct store_object *claim, const struct spec_binding *binding)
+static void set_claim_ref(const struct object_view *view, const struct object_writer *writer,
+                          const struct store_object *pvc, const struct model_binding *binding)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object =
-        spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", binding->volume)
-            ? store_object(view->store, spec_key_format(&key, text))
+        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume)
+            ? store_object(view->store, model_key_format(&key, text))
             : NULL;
     json_t *volume = object != NULL ? parse(object->body) : NULL;
     if (field_at(volume, "spec.csi") != NULL && field_at(volume, "spec.claimRef.uid") == NULL) {
-        json_t *made = volume_of(view->store, claim, binding);
+        json_t *created = volume_of(view->store, pvc, binding);
         (void)json_object_set(json_object_get(volume, "spec"), "claimRef",
-                              field_at(made, "spec.claimRef"));
-        json_decref(made);
+                              field_at(created, "spec.claimRef"));
+        json_decref(created);
         object_change(writer, json_incref(volume));
     } else if (volume != NULL && field_at(volume, "spec.claimRef") == NULL &&
-               spec_key_parse(claim->key, &key)) {
+               model_key_parse(pvc->key, &key)) {
         (void)json_object_set_new(json_object_get(volume, "spec"), "claimRef",
                                   json_pack("{s:s}", "namespace", key.namespace_name));
         object_change(writer, json_incref(volume));
@@ -92,45 +91,45 @@ static void name_claim(const struct object_view *view, const struct object_write
     json_decref(volume);
 }
 
-static boot_ms_t make_volume(const struct object_view *view, const struct object_writer *writer)
+static boot_ms_t create_volume(const struct object_view *view, const struct object_writer *writer)
 {
-    struct spec_binding binding;
-    struct spec_owner owners[SPEC_OWNERS_MAX];
-    if (spec_owners_of(view->object->body, owners) == 0 ||
-        !spec_binding_read(view->object->body, &binding))
+    struct model_binding binding;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (model_owners_of(view->object->body, owners) == 0 ||
+        !model_binding_read(view->object->body, &binding))
         return BOOT_MS_NEVER;
-    const struct store_object *claim = store_object(view->store, owners[0].key);
-    char own[SPEC_NAME_CHARS_MAX + 1];
-    spec_binding_volume_name(binding.claim_uid, own);
-    if (claim == NULL || memcmp(claim->uid, owners[0].uid, sizeof(claim->uid)) != 0)
+    const struct store_object *pvc = store_object(view->store, owners[0].key);
+    char own[MODEL_NAME_CHARS_MAX + 1];
+    model_binding_volume_name(binding.claim_uid, own);
+    if (pvc == NULL || memcmp(pvc->uid, owners[0].uid, sizeof(pvc->uid)) != 0)
         return BOOT_MS_NEVER;
     if (strcmp(binding.volume, own) == 0)
-        object_write_once(writer, volume_of(view->store, claim, &binding));
+        object_write_once(writer, volume_of(view->store, pvc, &binding));
     else
-        name_claim(view, writer, claim, &binding);
+        set_claim_ref(view, writer, pvc, &binding);
     return BOOT_MS_NEVER;
 }
 
 /* Returns the version at which a provisioned volume's PVC was deleted, or 0. */
-static uint64_t claim_deletion(const struct object_view *view, const json_t *volume)
+static uint64_t pvc_deletion(const struct object_view *view, const json_t *volume)
 {
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     uint8_t uid[16];
-    bool deleted = spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM,
-                                field_text(volume, "spec.claimRef.namespace"),
-                                field_text(volume, "spec.claimRef.name")) &&
-                   spec_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
-                   store_is_deleted(view->store, spec_key_format(&key, text), uid);
+    bool deleted = model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
+                                 field_text(volume, "spec.claimRef.namespace"),
+                                 field_text(volume, "spec.claimRef.name")) &&
+                   model_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
+                   store_is_deleted(view->store, model_key_format(&key, text), uid);
     return deleted ? store_last_deletion(view->store, text) : 0;
 }
 
 static boot_ms_t reclaim(const struct object_view *view, const struct object_writer *writer)
 {
     json_t *volume = parse(view->object->body);
-    bool own = strcmp(field_text(volume, "spec.csi.driver"), SPEC_VOLUME_DRIVER) == 0;
+    bool own = strcmp(field_text(volume, "spec.csi.driver"), MODEL_VOLUME_DRIVER) == 0;
     bool deletes = strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Delete") == 0;
-    uint64_t hlc = own && deletes ? claim_deletion(view, volume) : 0;
+    uint64_t hlc = own && deletes ? pvc_deletion(view, volume) : 0;
     json_decref(volume);
     if (hlc == 0)
         return BOOT_MS_NEVER;
@@ -146,14 +145,14 @@ static boot_ms_t reclaim(const struct object_view *view, const struct object_wri
 
 static bool concerns(const struct object_view *view)
 {
-    const struct spec_kind_info *kind = spec_key_kind(view->object->key);
-    return kind == &spec_kind_volumebinding || kind == &spec_kind_persistentvolume;
+    const struct model_kind_info *kind = model_key_kind(view->object->key);
+    return kind == &model_kind_volumebinding || kind == &model_kind_persistentvolume;
 }
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
-    if (spec_key_kind(view->object->key) == &spec_kind_volumebinding)
-        return make_volume(view, writer);
+    if (model_key_kind(view->object->key) == &model_kind_volumebinding)
+        return create_volume(view, writer);
     return reclaim(view, writer);
 }
 

@@ -32,8 +32,8 @@ void groups_try_device_filter(struct groups *groups)
 }
 
 /* Returns false for an optional setting that this kernel does not support. */
-static bool is_offered(const struct groups *groups, const char *pod_id,
-                       const struct limit_value *value)
+static bool is_supported(const struct groups *groups, const char *pod_id,
+                         const struct limit_value *value)
 {
     char path[GROUPS_NAME_BYTES_MAX + 600];
     bool v2;
@@ -58,8 +58,8 @@ static int filter_devices(const struct groups *groups, const char *name,
     return device_filter_attach(path, rules, device_rules_of(container, rules), error);
 }
 
-int groups_make_container(const struct groups *groups, const char *pod_id, const char *leaf,
-                          const struct runtime_container *container, struct error *error)
+int groups_create_container(const struct groups *groups, const char *pod_id, const char *leaf,
+                            const struct runtime_container *container, struct error *error)
 {
     struct limit_value values[2 * LIMIT_VALUES_MAX];
     size_t kept = 0;
@@ -80,13 +80,13 @@ int groups_make_container(const struct groups *groups, const char *pod_id, const
             }
             groups_directory(groups, candidates[i].controller, pod_id, leaf, path, sizeof(path),
                              &v2);
-            if (v2 == (version == 2) && is_offered(groups, pod_id, &candidates[i]))
+            if (v2 == (version == 2) && is_supported(groups, pod_id, &candidates[i]))
                 values[kept++] = candidates[i];
         }
     }
     char name[GROUPS_NAME_BYTES_MAX];
     groups_name(groups, pod_id, leaf, name);
-    return groups_make(groups, name, false, values, kept, error) < 0
+    return groups_create(groups, name, false, values, kept, error) < 0
                ? -1
                : filter_devices(groups, name, container, error);
 }

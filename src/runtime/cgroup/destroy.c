@@ -67,7 +67,7 @@ static bool remove_by_library(const struct group_hierarchy *hierarchy, const cha
 static bool remove_one(const struct group_hierarchy *hierarchy, const char *name)
 {
     char path[GROUPS_PATH_BYTES];
-    if (!hierarchy->by_hand)
+    if (!hierarchy->unmanaged)
         return remove_by_library(hierarchy, name);
     snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
     return rmdir(path) == 0 || errno == ENOENT;
@@ -107,10 +107,10 @@ int groups_destroy(const struct groups *groups, const char *pod_id, const char *
     return remove_group(groups, name) ? 0 : 1;
 }
 
-int groups_close_down(struct groups *groups)
+int groups_remove_all(struct groups *groups)
 {
     char name[GROUPS_NAME_BYTES_MAX];
-    groups_keeper_name(groups, name);
+    groups_shim_name(groups, name);
     if (!remove_group(groups, name))
         return 1;
     /* Remove empty ancestors. A parent that is shared with others is not empty and stays. */

@@ -78,7 +78,7 @@ static void load(struct program *program, uint8_t to, size_t offset)
     add(program, BPF_LDX | BPF_MEM | BPF_W, to, BPF_REG_1, (int16_t)offset, 0);
 }
 
-static void answer(struct program *program, int32_t value)
+static void add_return(struct program *program, int32_t value)
 {
     add(program, BPF_ALU64 | BPF_MOV | BPF_K, BPF_REG_0, 0, 0, value);
     add(program, BPF_JMP | BPF_EXIT, 0, 0, 0, 0);
@@ -100,7 +100,7 @@ static void add_rule(struct program *program, const struct device_rule *rule)
         add(program, differs | BPF_K, MAJOR, 0, 0, (int32_t)rule->major);
     if (rule->minor != DEVICE_ANY)
         add(program, differs | BPF_K, MINOR, 0, 0, (int32_t)rule->minor);
-    answer(program, 1);
+    add_return(program, 1);
     for (size_t i = begin; i < program->count; i++)
         if (BPF_CLASS(program->instructions[i].code) == BPF_JMP32)
             program->instructions[i].off = (int16_t)(program->count - i - 1);
@@ -119,6 +119,6 @@ size_t device_rules_compile(const struct device_rule *rules, size_t count,
     load(&program, MINOR, offsetof(struct bpf_cgroup_dev_ctx, minor));
     for (size_t i = 0; i < count; i++)
         add_rule(&program, &rules[i]);
-    answer(&program, 0);
+    add_return(&program, 0);
     return program.count;
 }

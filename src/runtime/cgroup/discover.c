@@ -32,12 +32,12 @@ static bool is_listed(const struct groups *groups, const char *mount)
     return false;
 }
 
-static void add_by_hand(struct groups *groups, const struct mntent *entry, bool v2)
+static void add_unmanaged(struct groups *groups, const struct mntent *entry, bool v2)
 {
     if (groups->hierarchies_count == GROUPS_HIERARCHIES_MAX || is_listed(groups, entry->mnt_dir))
         return;
     struct group_hierarchy *hierarchy = &groups->hierarchies[groups->hierarchies_count++];
-    *hierarchy = (struct group_hierarchy){.v2 = v2, .used = v2, .by_hand = true};
+    *hierarchy = (struct group_hierarchy){.v2 = v2, .used = v2, .unmanaged = true};
     snprintf(hierarchy->controller, sizeof(hierarchy->controller), "%s", v2 ? "unified" : "named");
     snprintf(hierarchy->mount, sizeof(hierarchy->mount), "%s", entry->mnt_dir);
 }
@@ -55,9 +55,9 @@ static void find_unlisted(struct groups *groups)
         bool v2 = strcmp(entry.mnt_type, "cgroup2") == 0;
         if (v2 && groups->unified[0] == 0) {
             snprintf(groups->unified, sizeof(groups->unified), "%s", entry.mnt_dir);
-            add_by_hand(groups, &entry, true);
+            add_unmanaged(groups, &entry, true);
         } else if (strcmp(entry.mnt_type, "cgroup") == 0 && hasmntopt(&entry, "name") != NULL) {
-            add_by_hand(groups, &entry, false);
+            add_unmanaged(groups, &entry, false);
         }
     }
     endmntent(mounts);

@@ -39,35 +39,35 @@ void groups_name(const struct groups *groups, const char *pod_id, const char *le
     ASSERT(chars > 0 && chars < GROUPS_NAME_BYTES_MAX);
 }
 
-void groups_keeper_name(const struct groups *groups, char name[static GROUPS_NAME_BYTES_MAX])
+void groups_shim_name(const struct groups *groups, char name[static GROUPS_NAME_BYTES_MAX])
 {
     int chars = snprintf(name, GROUPS_NAME_BYTES_MAX, "%s/keeper", groups->parent);
     ASSERT(chars > 0 && chars < GROUPS_NAME_BYTES_MAX);
 }
 
-static int make_by_hand(const struct groups *groups, const char *name, bool everywhere,
-                        struct error *error)
+static int create_unmanaged(const struct groups *groups, const char *name, bool everywhere,
+                            struct error *error)
 {
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
         char path[GROUPS_NAME_BYTES_MAX + sizeof(hierarchy->mount) + 2];
-        if (!hierarchy->by_hand || (!everywhere && !hierarchy->used))
+        if (!hierarchy->unmanaged || (!everywhere && !hierarchy->used))
             continue;
         snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
-        if (fs_make_dirs(path, 0755) < 0)
+        if (fs_create_dirs(path, 0755) < 0)
             return error_set_errno(error, errno, "cgroup %s", path);
     }
     return 0;
 }
 
-int groups_make(const struct groups *groups, const char *name, bool everywhere,
-                const struct limit_value *values, size_t values_count, struct error *error)
+int groups_create(const struct groups *groups, const char *name, bool everywhere,
+                  const struct limit_value *values, size_t values_count, struct error *error)
 {
     struct cgroup *group = cgroup_new_cgroup(name);
     int code = group == NULL ? ECGFAIL : 0;
     for (unsigned i = 0; code == 0 && i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
-        if (hierarchy->by_hand || (!everywhere && !hierarchy->used))
+        if (hierarchy->unmanaged || (!everywhere && !hierarchy->used))
             continue;
         struct cgroup_controller *controller = cgroup_add_controller(group, hierarchy->controller);
         if (controller == NULL)
@@ -81,7 +81,7 @@ int groups_make(const struct groups *groups, const char *name, bool everywhere,
     cgroup_free(&group);
     if (code != 0)
         return groups_library_error(error, code, name);
-    return make_by_hand(groups, name, everywhere, error);
+    return create_unmanaged(groups, name, everywhere, error);
 }
 
 /* A new v1 cpuset is empty and cannot run processes. Copies each level's settings from its parent,
@@ -146,7 +146,7 @@ static int enable_controllers(const struct groups *groups, struct error *error)
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
         char directory[GROUPS_NAME_BYTES_MAX + 600];
         const char *at = groups->pods;
-        if (!hierarchy->v2 || hierarchy->by_hand)
+        if (!hierarchy->v2 || hierarchy->unmanaged)
             continue;
         snprintf(directory, sizeof(directory), "%s", hierarchy->mount);
         for (;;) {
@@ -158,7 +158,7 @@ static int enable_controllers(const struct groups *groups, struct error *error)
             snprintf(directory, sizeof(directory), "%s/%.*s", hierarchy->mount,
                      (int)(at - groups->pods), groups->pods);
             at += strspn(at, "/");
-            if (fs_make_dirs(directory, 0755) < 0)
+            if (fs_create_dirs(directory, 0755) < 0)
                 return error_set_errno(error, errno, "cgroup %s", directory);
         }
     }
@@ -193,7 +193,7 @@ int groups_init(struct groups *groups, const char *parent, const struct groups_l
     return 0;
 }
 
-bool groups_are_left(const struct groups *groups)
+bool groups_exist(const struct groups *groups)
 {
     static const char root[] = "/sys/fs/cgroup";
     char path[GROUPS_NAME_BYTES_MAX + NAME_MAX + 32];
@@ -230,9 +230,9 @@ static int limit_pods(const struct groups *groups, const char *controller, const
     return 0;
 }
 
-static int make_pods(const struct groups *groups, struct error *error)
+static int create_pods(const struct groups *groups, struct error *error)
 {
-    return groups_make(groups, groups->pods, false, NULL, 0, error) < 0 ||
+    return groups_create(groups, groups->pods, false, NULL, 0, error) < 0 ||
                    limit_pods(groups, "memory", "memory.limit_in_bytes", "memory.max",
                               groups->limits.memory_bytes, error) < 0 ||
                    limit_pods(groups, "pids", "pids.max", "pids.max", groups->limits.pids_count,
@@ -249,16 +249,16 @@ int groups_open(struct groups *groups, struct error *error)
     groups->hierarchies_count = 0;
     groups->unified[0] = '\0';
     if (groups_discover(groups, error) < 0 || enable_controllers(groups, error) < 0 ||
-        groups_make(groups, groups->parent, true, NULL, 0, error) < 0)
+        groups_create(groups, groups->parent, true, NULL, 0, error) < 0)
         return -1;
     for (unsigned i = 0; i < groups->hierarchies_count; i++)
         if (!groups->hierarchies[i].v2 &&
             strcmp(groups->hierarchies[i].controller, "cpuset") == 0 &&
             fill_cpuset(groups->hierarchies[i].mount, groups->parent, error) < 0)
             return -1;
-    groups_keeper_name(groups, name);
+    groups_shim_name(groups, name);
     groups->is_open =
-        make_pods(groups, error) == 0 && groups_make(groups, name, true, NULL, 0, error) == 0;
+        create_pods(groups, error) == 0 && groups_create(groups, name, true, NULL, 0, error) == 0;
     if (!groups->is_open)
         return -1;
     groups_try_device_filter(groups);
@@ -270,14 +270,14 @@ void groups_leaf_name(char *text, size_t size_bytes, const char *container, uint
     snprintf(text, size_bytes, "%s.%u", container, attempt);
 }
 
-int groups_make_pod(const struct groups *groups, const char *pod_id, struct error *error)
+int groups_create_pod(const struct groups *groups, const char *pod_id, struct error *error)
 {
     char name[GROUPS_NAME_BYTES_MAX];
     if (!groups->is_open)
         return error_set(error, ERROR_UNAVAILABLE,
                          "the node's cgroups are not ready yet; retrying");
     groups_name(groups, pod_id, "_pause", name);
-    return groups_make(groups, name, false, NULL, 0, error);
+    return groups_create(groups, name, false, NULL, 0, error);
 }
 
 bool groups_directory(const struct groups *groups, const char *controller, const char *pod_id,
@@ -343,9 +343,9 @@ static const char *exec_hierarchy(const struct groups *groups)
     return NULL;
 }
 
-int groups_make_exec(const struct groups *groups, struct arena *arena, const char *pod_id,
-                     const char *leaf, const char *what, struct launch_cgroups *ret_cgroups,
-                     const char **ret_own, struct error *error)
+int groups_create_exec(const struct groups *groups, struct arena *arena, const char *pod_id,
+                       const char *leaf, const char *what, struct launch_cgroups *ret_cgroups,
+                       const char **ret_own, struct error *error)
 {
     char path[GROUPS_NAME_BYTES_MAX + 600];
     char name[GROUPS_NAME_BYTES_MAX];
@@ -374,11 +374,11 @@ int groups_make_exec(const struct groups *groups, struct arena *arena, const cha
     return 0;
 }
 
-void groups_keeper_paths(const struct groups *groups, struct arena *arena,
-                         struct launch_cgroups *ret_cgroups)
+void groups_shim_paths(const struct groups *groups, struct arena *arena,
+                       struct launch_cgroups *ret_cgroups)
 {
     char name[GROUPS_NAME_BYTES_MAX];
-    groups_keeper_name(groups, name);
+    groups_shim_name(groups, name);
     collect_paths(groups, arena, name, true, ret_cgroups);
 }
 

@@ -23,8 +23,8 @@ struct group_hierarchy {
     char controller[64]; /* libcgroup's name, such as "memory" or "name=systemd". */
     char mount[512];
     bool v2;
-    bool used;    /* Pods get cgroups here. The shim gets one in every hierarchy. */
-    bool by_hand; /* Not managed by libcgroup: a named hierarchy, or v2 without controllers. */
+    bool used;      /* Pods get cgroups here. The shim gets one in every hierarchy. */
+    bool unmanaged; /* Not managed by libcgroup: a named hierarchy, or v2 without controllers. */
 };
 
 /* Limits for all pods together; 0 for no limit. */
@@ -55,20 +55,20 @@ int groups_init(struct groups *groups, const char *parent, const struct groups_l
                 struct error *error);
 /* Returns true if a previous agent left PARENT under /sys/fs/cgroup. Avoids libcgroup, whose tables
  * take almost a megabyte. */
-bool groups_are_left(const struct groups *groups);
+bool groups_exist(const struct groups *groups);
 /* Discovers the hierarchies and creates PARENT, PARENT/pods with its limits, and PARENT/keeper.
  * Idempotent. Fails with ERROR_UNSUPPORTED if no cgroups are mounted. */
 int groups_open(struct groups *groups, struct error *error);
 /* Removes PARENT/keeper, then PARENT/pods and its ancestors while they are empty. Returns 1 if the
  * shim is still running. */
-int groups_close_down(struct groups *groups);
+int groups_remove_all(struct groups *groups);
 
 /* Creates the cgroups of a pod and its pause process, unless they exist. */
-int groups_make_pod(const struct groups *groups, const char *pod_id, struct error *error);
+int groups_create_pod(const struct groups *groups, const char *pod_id, struct error *error);
 /* Creates a container's cgroup with its limits and device allowlist. Fails with ERROR_UNSUPPORTED
  * if a limit needs a missing controller. */
-int groups_make_container(const struct groups *groups, const char *pod_id, const char *leaf,
-                          const struct runtime_container *container, struct error *error);
+int groups_create_container(const struct groups *groups, const char *pod_id, const char *leaf,
+                            const struct runtime_container *container, struct error *error);
 
 /* Formats "<container>.<attempt>". */
 void groups_leaf_name(char *text, size_t size_bytes, const char *container, uint32_t attempt);
@@ -80,11 +80,11 @@ void groups_paths(const struct groups *groups, struct arena *arena, const char *
 /* Like groups_paths(), but for an exec. Creates a child of the container's cgroup, named after
  * `what`, so that the exec can be killed with its descendants. `ret_own` receives that
  * directory. */
-int groups_make_exec(const struct groups *groups, struct arena *arena, const char *pod_id,
-                     const char *leaf, const char *what, struct launch_cgroups *ret_cgroups,
-                     const char **ret_own, struct error *error);
-void groups_keeper_paths(const struct groups *groups, struct arena *arena,
-                         struct launch_cgroups *ret_cgroups);
+int groups_create_exec(const struct groups *groups, struct arena *arena, const char *pod_id,
+                       const char *leaf, const char *what, struct launch_cgroups *ret_cgroups,
+                       const char **ret_own, struct error *error);
+void groups_shim_paths(const struct groups *groups, struct arena *arena,
+                       struct launch_cgroups *ret_cgroups);
 /* Lists the v1 hierarchies to mount under /sys/fs/cgroup in a container. */
 size_t groups_mounts(const struct groups *groups, struct arena *arena,
                      const struct launch_cgroup_mount **ret_mounts);

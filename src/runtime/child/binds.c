@@ -28,7 +28,7 @@ static int open_source(const struct launch_bind *bind, struct step_failure *fail
     struct stat volume;
     /* Create a missing subPath with the volume's mode, as Kubernetes does. */
     if (sub_fd < 0 && errno == ENOENT && fstat(fd, &volume) == 0)
-        sub_fd = root_make_dir(fd, bind->sub_path, volume.st_mode & 07777);
+        sub_fd = root_create_dir(fd, bind->sub_path, volume.st_mode & 07777);
     if (sub_fd < 0 && errno == EROFS)
         errno = ENOENT; /* The path is missing from a read-only image volume. */
     if (sub_fd < 0)
@@ -41,7 +41,7 @@ static int open_source(const struct launch_bind *bind, struct step_failure *fail
 static bool shares_any(const struct launch_container *launch)
 {
     for (size_t i = 0; i < launch->binds_count; i++)
-        if (launch->binds[i].sharing != RUNTIME_SHARING_NONE)
+        if (launch->binds[i].propagation != RUNTIME_PROPAGATION_NONE)
             return true;
     return false;
 }
@@ -75,22 +75,22 @@ static int copy_early(const struct launch_bind *bind, int users_fd, int fd,
     return tree_fd;
 }
 
-int setup_open_binds(const struct launch_container *launch, enum runtime_sharing sharing,
+int setup_open_binds(const struct launch_container *launch, enum runtime_propagation propagation,
                      int users_fd, struct setup_binds *binds, struct step_failure *failure)
 {
-    binds->namespace_fds[sharing] =
+    binds->namespace_fds[propagation] =
         shares_any(launch) ? open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC) : -1;
     for (size_t i = 0; i < launch->binds_count; i++) {
         const struct launch_bind *bind = &launch->binds[i];
-        if (bind->sharing != sharing)
+        if (bind->propagation != propagation)
             continue;
         int fd = open_source(bind, failure);
         if (fd < 0)
             return -1;
-        if (sharing != RUNTIME_SHARING_NONE && !sharing_is_on(fd))
+        if (propagation != RUNTIME_PROPAGATION_NONE && !propagation_is_on(fd))
             return step_fail(failure, STEP_VOLUME, 0,
                              "mountPropagation of %s is Bidirectional, but %s", bind->source,
-                             sharing == RUNTIME_SHARING_NODE
+                             propagation == RUNTIME_PROPAGATION_NODE
                                  ? "its mount on the node is not shared (mount --make-rshared /)"
                                  : "the pod was not started with a Bidirectional mount");
         binds->fds[i] =
@@ -110,7 +110,7 @@ static bool is_proc(int fd)
 
 /* Bind-mounts the source on the overlayfs work directory, from where it is moved into place.
  * Nothing opens that directory by path at this point. */
-static int copy_here(const struct launch_container *launch, int source_fd)
+static int clone_in_place(const struct launch_container *launch, int source_fd)
 {
     char path[FD_PATH_BYTES_MAX];
     if (mount(fd_path(source_fd, path), launch->work_dir, NULL, MS_BIND | MS_REC, NULL) < 0)
@@ -120,13 +120,14 @@ static int copy_here(const struct launch_container *launch, int source_fd)
 
 /* Clones a shared mount in its source's mount namespace, the only place where the clone joins the
  * peer group. */
-static int copy_there(const struct setup_binds *binds, enum runtime_sharing sharing, int source_fd)
+static int clone_in_source_namespace(const struct setup_binds *binds,
+                                     enum runtime_propagation propagation, int source_fd)
 {
-    if (setns(binds->namespace_fds[sharing], CLONE_NEWNS) < 0)
+    if (setns(binds->namespace_fds[propagation], CLONE_NEWNS) < 0)
         return -1;
     int tree_fd = tree_copy(source_fd, TREE_RECURSIVE);
     int errnum = errno;
-    if (setns(binds->namespace_fds[RUNTIME_SHARING_NONE], CLONE_NEWNS) < 0)
+    if (setns(binds->namespace_fds[RUNTIME_PROPAGATION_NONE], CLONE_NEWNS) < 0)
         return -1;
     errno = errnum;
     return tree_fd;
@@ -139,9 +140,10 @@ static int attach(const struct launch_container *launch, const struct setup_bind
     int flags = (bind->read_only ? TREE_READ_ONLY : 0) | (bind->recursive ? TREE_RECURSIVE : 0) |
                 (launch->container.privileged ? 0 : TREE_NO_DEVICES);
     int fd = binds->fds[index];
-    int tree_fd = !is_copied_late(launch, bind, fd)       ? fd
-                  : bind->sharing == RUNTIME_SHARING_NONE ? copy_here(launch, fd)
-                                                          : copy_there(binds, bind->sharing, fd);
+    int tree_fd = !is_copied_late(launch, bind, fd) ? fd
+                  : bind->propagation == RUNTIME_PROPAGATION_NONE
+                      ? clone_in_place(launch, fd)
+                      : clone_in_source_namespace(binds, bind->propagation, fd);
     int result = tree_fd < 0 ? -1 : tree_attach(tree_fd, target_fd, flags);
     int errnum = errno;
     if (tree_fd >= 0 && tree_fd != fd)
@@ -177,9 +179,9 @@ int setup_attach_binds(const struct launch_container *launch, int root_fd,
         if (is_proc(target_fd))
             return step_fail(failure, STEP_MOUNT, 0,
                              "cannot mount on %s: volumes must not cover /proc", bind->target);
-        struct sharing_pause pause = SHARING_PAUSE_INIT;
-        if ((shares && sharing_pause(target_fd, &pause) < 0) ||
-            attach(launch, binds, i, target_fd) < 0 || sharing_resume(&pause) < 0)
+        struct propagation_pause pause = PROPAGATION_PAUSE_INIT;
+        if ((shares && propagation_pause(target_fd, &pause) < 0) ||
+            attach(launch, binds, i, target_fd) < 0 || propagation_resume(&pause) < 0)
             return step_fail(failure, STEP_MOUNT, errno, "cannot mount %s on %s", bind->source,
                              bind->target);
         close(target_fd);

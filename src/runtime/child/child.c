@@ -18,7 +18,7 @@
 #include "sys.h"
 #include "users.h"
 
-static _Noreturn void give_up(int error_fd, const struct step_failure *failure)
+static _Noreturn void exit_with_failure(int error_fd, const struct step_failure *failure)
 {
     ssize_t ignored = write(error_fd, failure, sizeof(*failure));
     (void)ignored;
@@ -64,7 +64,7 @@ static int set_streams(const struct runtime_container *container, const struct c
 
 /* Gives the streams to host user `uid`, because programs reopen the terminal by name and their log
  * as /dev/stdout. */
-static int own_streams(uint32_t uid, struct step_failure *failure)
+static int chown_streams(uint32_t uid, struct step_failure *failure)
 {
     if (isatty(STDIN_FILENO) && fchown(STDIN_FILENO, uid, (gid_t)-1) < 0)
         return step_fail(failure, STEP_USER, errno, "cannot change the terminal's owner to user %u",
@@ -75,10 +75,10 @@ static int own_streams(uint32_t uid, struct step_failure *failure)
 }
 
 /* Confinement settings that are not part of the container spec. */
-struct bounds {
+struct confinement {
     const char *pod_id;
     uint32_t users_base;
-    bool makes_mounts; /* True for the container's first process. */
+    bool creates_mounts; /* True for the container's first process. */
     uint64_t caps_mask;
     const uint8_t *bpf;
     size_t bpf_bytes;
@@ -88,31 +88,35 @@ struct bounds {
 /* Enters the pod's user namespace as root. A new mount namespace lets that root change the
  * container's mounts with CAP_SYS_ADMIN, except inherited ones, which are locked
  * (mount_namespaces(7)). */
-static int enter_users(const struct bounds *bounds, int users_fd, struct step_failure *failure)
+static int enter_users(const struct confinement *confinement, int users_fd,
+                       struct step_failure *failure)
 {
     if (users_fd < 0)
         return 0;
-    if (setns(users_fd, CLONE_NEWUSER) < 0 || (bounds->makes_mounts && unshare(CLONE_NEWNS) < 0))
+    if (setns(users_fd, CLONE_NEWUSER) < 0 ||
+        (confinement->creates_mounts && unshare(CLONE_NEWNS) < 0))
         return step_fail(failure, STEP_IDENTITY, errno, "cannot enter the pod's user namespace");
     return 0;
 }
 
 /* Performs the last setup steps, inside the container's mounts: user, limits, seccomp and
  * capabilities. */
-static int confine(const struct runtime_container *container, const struct bounds *bounds,
+static int confine(const struct runtime_container *container, const struct confinement *confinement,
                    const struct child_fds *fds, struct passwd_identity *ret_identity,
                    struct step_failure *failure)
 {
     struct passwd_identity identity;
     if (setup_user(container, &identity, failure) < 0 ||
-        own_streams(bounds->users_base + identity.uid, failure) < 0 || setup_limits(failure) < 0 ||
-        setup_keyring(bounds->pod_id, failure) < 0 || setup_cwd(container->cwd, failure) < 0 ||
-        enter_users(bounds, fds->users_fd, failure) < 0)
+        chown_streams(confinement->users_base + identity.uid, failure) < 0 ||
+        setup_limits(failure) < 0 || setup_keyring(confinement->pod_id, failure) < 0 ||
+        setup_cwd(container->cwd, failure) < 0 ||
+        enter_users(confinement, fds->users_fd, failure) < 0)
         return -1;
     /* Install seccomp before dropping capabilities, because it needs CAP_SYS_ADMIN unless
      * no_new_privs is set. The profile allows the remaining system calls. */
-    if ((!bounds->bpf_last && setup_seccomp(bounds->bpf, bounds->bpf_bytes, failure) < 0) ||
-        setup_identity(&identity, bounds->caps_mask, container->no_new_privs, failure) < 0)
+    if ((!confinement->bpf_last &&
+         setup_seccomp(confinement->bpf, confinement->bpf_bytes, failure) < 0) ||
+        setup_identity(&identity, confinement->caps_mask, container->no_new_privs, failure) < 0)
         return -1;
     if (write(fds->error_fd, &(char){CHILD_READY}, 1) != 1)
         return step_fail(failure, STEP_EXEC, errno, "report");
@@ -121,13 +125,13 @@ static int confine(const struct runtime_container *container, const struct bound
 }
 
 /* Returns only on failure. */
-static void run_program(const struct runtime_container *container, const struct bounds *bounds,
-                        struct setup_program *how, const struct child_fds *fds,
-                        struct step_failure *failure)
+static void run_program(const struct runtime_container *container,
+                        const struct confinement *confinement, struct setup_program *how,
+                        const struct child_fds *fds, struct step_failure *failure)
 {
-    if (bounds->bpf_last) {
-        how->bpf = bounds->bpf;
-        how->bpf_bytes = bounds->bpf_bytes;
+    if (confinement->bpf_last) {
+        how->bpf = confinement->bpf;
+        how->bpf_bytes = confinement->bpf_bytes;
     }
     (void)setup_exec(container, how, fds, failure);
 }
@@ -135,11 +139,11 @@ static void run_program(const struct runtime_container *container, const struct 
 static int enter_pod(const struct launch_container *launch, int pidfd, struct setup_binds *binds,
                      struct step_failure *failure)
 {
-    if (setup_open_binds(launch, RUNTIME_SHARING_NODE, -1, binds, failure) < 0)
+    if (setup_open_binds(launch, RUNTIME_PROPAGATION_NODE, -1, binds, failure) < 0)
         return -1;
     if (setns(pidfd, CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET) < 0)
         return step_fail(failure, STEP_NAMESPACES, errno, "cannot enter the pod's namespaces");
-    if (setup_open_binds(launch, RUNTIME_SHARING_POD, -1, binds, failure) < 0)
+    if (setup_open_binds(launch, RUNTIME_PROPAGATION_POD, -1, binds, failure) < 0)
         return -1;
     if (unshare(CLONE_NEWNS | CLONE_NEWCGROUP) < 0)
         return step_fail(failure, STEP_NAMESPACES, errno,
@@ -151,15 +155,15 @@ static int enter_pod(const struct launch_container *launch, int pidfd, struct se
     return 0;
 }
 
-static int make_root(const struct launch_container *launch, int users_fd, struct setup_binds *binds,
-                     struct step_failure *failure)
+static int create_root(const struct launch_container *launch, int users_fd,
+                       struct setup_binds *binds, struct step_failure *failure)
 {
     int root_fd;
-    if (setup_open_binds(launch, RUNTIME_SHARING_NONE, users_fd, binds, failure) < 0 ||
+    if (setup_open_binds(launch, RUNTIME_PROPAGATION_NONE, users_fd, binds, failure) < 0 ||
         setup_rootfs(launch, users_fd, &root_fd, failure) < 0)
         return -1;
     /* Files created in the root from here on belong to the pod's root user. */
-    if (users_make_files_of(launch->users_base) < 0)
+    if (users_set_fs_ids(launch->users_base) < 0)
         return step_fail(failure, STEP_IDENTITY, errno,
                          "cannot set the file system user and group IDs");
     if (setup_proc(root_fd, failure) < 0 || setup_sys(launch, root_fd, failure) < 0 ||
@@ -185,64 +189,64 @@ void child_container(const struct launch_container *launch, const struct child_f
     struct step_failure failure;
     struct setup_binds binds;
     const struct runtime_container *container = &launch->container;
-    const struct bounds bounds = {.pod_id = launch->pod_id,
-                                  .users_base = launch->users_base,
-                                  .makes_mounts = true,
-                                  .caps_mask = launch->caps_mask,
-                                  .bpf = launch->bpf,
-                                  .bpf_bytes = launch->bpf_bytes,
-                                  .bpf_last = launch->bpf_last};
+    const struct confinement confinement = {.pod_id = launch->pod_id,
+                                            .users_base = launch->users_base,
+                                            .creates_mounts = true,
+                                            .caps_mask = launch->caps_mask,
+                                            .bpf = launch->bpf,
+                                            .bpf_bytes = launch->bpf_bytes,
+                                            .bpf_last = launch->bpf_last};
     struct passwd_identity identity;
     if (begin(&launch->cgroups, fds, &failure) == 0 &&
         setup_oom_score(container->oom_score_adj, &failure) == 0 &&
         enter_pod(launch, fds->target_pidfd, &binds, &failure) == 0 &&
-        make_root(launch, fds->users_fd, &binds, &failure) == 0 &&
+        create_root(launch, fds->users_fd, &binds, &failure) == 0 &&
         freeze_root(container->read_only_rootfs, &failure) == 0 &&
         (fds->channel_fd >= 0 ? set_streams(container, fds, &failure) : set_stdio(fds, &failure)) ==
             0 &&
-        confine(container, &bounds, fds, &identity, &failure) == 0)
-        run_program(container, &bounds,
+        confine(container, &confinement, fds, &identity, &failure) == 0)
+        run_program(container, &confinement,
                     &(struct setup_program){.hostname = launch->hostname,
                                             .home = identity.home,
                                             .with_init = container->init_process},
                     fds, &failure);
-    give_up(fds->error_fd, &failure);
+    exit_with_failure(fds->error_fd, &failure);
 }
 
 void child_exec(const struct launch_exec *launch, const struct child_fds *fds)
 {
     struct step_failure failure;
-    const struct bounds bounds = {.pod_id = launch->pod_id,
-                                  .users_base = launch->users_base,
-                                  .caps_mask = launch->caps_mask,
-                                  .bpf = launch->bpf,
-                                  .bpf_bytes = launch->bpf_bytes,
-                                  .bpf_last = launch->bpf_last};
+    const struct confinement confinement = {.pod_id = launch->pod_id,
+                                            .users_base = launch->users_base,
+                                            .caps_mask = launch->caps_mask,
+                                            .bpf = launch->bpf,
+                                            .bpf_bytes = launch->bpf_bytes,
+                                            .bpf_last = launch->bpf_last};
     struct passwd_identity identity;
     /* The PID namespace applies only to children (setns(2)). */
     const int namespaces =
         CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET | CLONE_NEWCGROUP | CLONE_NEWPID;
     if (begin(&launch->cgroups, fds, &failure) < 0 ||
         setup_oom_score(launch->container.oom_score_adj, &failure) < 0)
-        give_up(fds->error_fd, &failure);
+        exit_with_failure(fds->error_fd, &failure);
     if (setns(fds->target_pidfd, namespaces) < 0) {
         step_fail(&failure, STEP_NAMESPACES, errno, "cannot enter the container's namespaces");
-        give_up(fds->error_fd, &failure);
+        exit_with_failure(fds->error_fd, &failure);
     }
-    if (users_make_files_of(launch->users_base) < 0) {
+    if (users_set_fs_ids(launch->users_base) < 0) {
         step_fail(&failure, STEP_IDENTITY, errno, "cannot set the file system user and group IDs");
-        give_up(fds->error_fd, &failure);
+        exit_with_failure(fds->error_fd, &failure);
     }
     if ((launch->streams.wanted ? setup_streams(fds->channel_fd, &launch->streams, &failure)
                                 : set_stdio(fds, &failure)) < 0)
-        give_up(fds->error_fd, &failure);
-    if (confine(&launch->container, &bounds, fds, &identity, &failure) < 0)
-        give_up(fds->error_fd, &failure);
+        exit_with_failure(fds->error_fd, &failure);
+    if (confine(&launch->container, &confinement, fds, &identity, &failure) < 0)
+        exit_with_failure(fds->error_fd, &failure);
     if (launch->copy_out != NULL || launch->copy_in != NULL)
         child_copy(launch);
-    run_program(&launch->container, &bounds,
+    run_program(&launch->container, &confinement,
                 &(struct setup_program){
                     .hostname = launch->hostname, .home = identity.home, .with_init = true},
                 fds, &failure);
-    give_up(fds->error_fd, &failure);
+    exit_with_failure(fds->error_fd, &failure);
 }

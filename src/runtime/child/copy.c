@@ -10,7 +10,7 @@
 #include "setup.h"
 #include "tarball/tarball.h"
 
-static void say(void *user, const char *text)
+static void print_note(void *user, const char *text)
 {
     (void)user;
     (void)dprintf(STDERR_FILENO, "%s\n", text);
@@ -19,13 +19,13 @@ static void say(void *user, const char *text)
 void child_copy(const struct launch_exec *launch)
 {
     struct error error = ERROR_INIT;
-    const struct tarball_notes notes = {.say = say};
+    const struct tarball_notes notes = {.warn = print_note};
     const struct tarball_target target = {.path = launch->copy_in, .into = true, .all_links = true};
     (void)close_range(STDERR_FILENO + 1, ~0u, 0);
     int result = launch->copy_out != NULL
                      ? tarball_pack(STDOUT_FILENO, launch->copy_out, &notes, &error)
                      : tarball_unpack(STDIN_FILENO, &target, &notes, &error);
     if (result < 0)
-        say(NULL, error.message);
+        print_note(NULL, error.message);
     _exit(result < 0 ? 1 : 0);
 }

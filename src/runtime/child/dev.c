@@ -78,16 +78,16 @@ static void list_nodes(const struct runtime_container *container, struct nodes *
 static const char *name_in(int dev_fd, const struct runtime_device *node)
 {
     const char *name = node->path + strlen("/dev/");
-    char folder[256];
+    char directory[256];
     for (const char *slash = strchr(name, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-        (void)snprintf(folder, sizeof(folder), "%.*s", (int)(slash - name), name);
-        (void)mkdirat(dev_fd, folder, 0755);
+        (void)snprintf(directory, sizeof(directory), "%.*s", (int)(slash - name), name);
+        (void)mkdirat(dev_fd, directory, 0755);
     }
     return name;
 }
 
-static int make_nodes(int dev_fd, const struct nodes *nodes, uint32_t users_base,
-                      struct step_failure *failure)
+static int create_nodes(int dev_fd, const struct nodes *nodes, uint32_t users_base,
+                        struct step_failure *failure)
 {
     for (size_t i = 0; i < nodes->count; i++) {
         const struct runtime_device *node = nodes->items[i];
@@ -130,14 +130,14 @@ static int attach_nodes(int dev_fd, const struct nodes *nodes, struct step_failu
     return 0;
 }
 
-static int make_safe_nodes(const struct launch_container *launch, int root_fd, int *ret_dev_fd,
-                           struct step_failure *failure)
+static int create_safe_nodes(const struct launch_container *launch, int root_fd, int *ret_dev_fd,
+                             struct step_failure *failure)
 {
     struct nodes nodes;
     char text[FD_PATH_BYTES_MAX];
     list_nodes(&launch->container, &nodes);
     int first_fd = mount_dev(root_fd, 0, failure);
-    if (first_fd < 0 || make_nodes(first_fd, &nodes, launch->users_base, failure) < 0 ||
+    if (first_fd < 0 || create_nodes(first_fd, &nodes, launch->users_base, failure) < 0 ||
         copy_nodes(first_fd, &nodes, failure) < 0)
         return -1;
     if (umount2(fd_path(first_fd, text), MNT_DETACH) < 0)
@@ -167,9 +167,9 @@ static int copy_host_devices(int from_fd, int to_fd, int depth, unsigned *count,
             if (++*count > DEV_NODES_MAX)
                 break;
             /* The devices belong to the host's root, even in a pod with a user namespace. */
-            int made = mknodat(to_fd, entry->d_name, status.st_mode, status.st_rdev);
-            if (made < 0 ? errno != EEXIST
-                         : fchownat(to_fd, entry->d_name, 0, 0, AT_SYMLINK_NOFOLLOW) < 0)
+            int mknod_result = mknodat(to_fd, entry->d_name, status.st_mode, status.st_rdev);
+            if (mknod_result < 0 ? errno != EEXIST
+                                 : fchownat(to_fd, entry->d_name, 0, 0, AT_SYMLINK_NOFOLLOW) < 0)
                 result = step_fail(failure, STEP_DEV, errno, "mknod /dev/%s", entry->d_name);
         } else if (S_ISDIR(status.st_mode) && depth < DEV_DEPTH_MAX) {
             (void)mkdirat(to_fd, entry->d_name, 0755);
@@ -184,14 +184,14 @@ static int copy_host_devices(int from_fd, int to_fd, int depth, unsigned *count,
     return result;
 }
 
-static int make_all_nodes(const struct launch_container *launch, int root_fd, int *ret_dev_fd,
-                          struct step_failure *failure)
+static int create_all_nodes(const struct launch_container *launch, int root_fd, int *ret_dev_fd,
+                            struct step_failure *failure)
 {
     unsigned count = 0;
     struct nodes nodes;
     list_nodes(&launch->container, &nodes);
     int dev_fd = mount_dev(root_fd, 0, failure);
-    if (dev_fd < 0 || make_nodes(dev_fd, &nodes, launch->users_base, failure) < 0)
+    if (dev_fd < 0 || create_nodes(dev_fd, &nodes, launch->users_base, failure) < 0)
         return -1;
     *ret_dev_fd = dev_fd;
     int host_fd = open("/dev", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -220,8 +220,9 @@ int setup_dev(const struct launch_container *launch, int root_fd, struct step_fa
     char options[64];
     int dev_fd = -1;
     mode_t mask = umask(0);
-    int result = launch->container.privileged ? make_all_nodes(launch, root_fd, &dev_fd, failure)
-                                              : make_safe_nodes(launch, root_fd, &dev_fd, failure);
+    int result = launch->container.privileged
+                     ? create_all_nodes(launch, root_fd, &dev_fd, failure)
+                     : create_safe_nodes(launch, root_fd, &dev_fd, failure);
     umask(mask);
     if (result < 0)
         return -1;

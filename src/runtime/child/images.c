@@ -23,7 +23,7 @@ static int mount_layers(const struct launch_image *image, const struct layers *l
     char path[FD_PATH_BYTES_MAX];
     struct buf options;
     buf_init(&options, OPTIONS_BYTES);
-    layers_name(layers, &options);
+    layers_append_option(layers, &options);
     if (layers->count == 1)
         buf_printf(&options, ":%s", fd_path(empty_fd, path));
     int result = 0;

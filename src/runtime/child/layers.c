@@ -45,7 +45,7 @@ int layers_open(struct layers *ret_layers, const char *const *paths, size_t coun
     return 0;
 }
 
-void layers_name(const struct layers *layers, struct buf *options)
+void layers_append_option(const struct layers *layers, struct buf *options)
 {
     char path[FD_PATH_BYTES_MAX];
     buf_append_text(options, "lowerdir=");

@@ -18,7 +18,7 @@ struct layers {
 int layers_open(struct layers *ret_layers, const char *const *paths, size_t count, int users_fd,
                 int place_fd, struct step_failure *failure);
 /* Appends the "lowerdir=..." option, which is valid while the layers are open. */
-void layers_name(const struct layers *layers, struct buf *options);
+void layers_append_option(const struct layers *layers, struct buf *options);
 void layers_close(struct layers *layers);
 
 #endif

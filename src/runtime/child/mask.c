@@ -43,7 +43,7 @@ static int open_null(int root_fd, struct step_failure *failure)
     return fd;
 }
 
-static int cover(int target_fd, const char *path, int null_fd, struct step_failure *failure)
+static int mask_path(int target_fd, const char *path, int null_fd, struct step_failure *failure)
 {
     struct stat status;
     if (fstat(target_fd, &status) < 0)
@@ -75,7 +75,7 @@ static int open_kernel_path(int root_fd, const char *path, int *ret_fd,
     return 1;
 }
 
-static int freeze(int target_fd, const char *path, struct step_failure *failure)
+static int remount_read_only(int target_fd, const char *path, struct step_failure *failure)
 {
     int tree_fd = tree_copy(target_fd, TREE_RECURSIVE);
     if (tree_fd < 0 || tree_attach(tree_fd, target_fd, TREE_READ_ONLY | TREE_RECURSIVE) < 0)
@@ -93,14 +93,14 @@ int setup_masks(struct step_failure *failure)
     for (size_t i = 0; found >= 0 && i < sizeof(masked) / sizeof(masked[0]); i++) {
         found = open_kernel_path(root_fd, masked[i], &fd, failure);
         if (found > 0) {
-            found = cover(fd, masked[i], null_fd, failure);
+            found = mask_path(fd, masked[i], null_fd, failure);
             close(fd);
         }
     }
     for (size_t i = 0; found >= 0 && i < sizeof(read_only) / sizeof(read_only[0]); i++) {
         found = open_kernel_path(root_fd, read_only[i], &fd, failure);
         if (found > 0) {
-            found = freeze(fd, read_only[i], failure);
+            found = remount_read_only(fd, read_only[i], failure);
             close(fd);
         }
     }

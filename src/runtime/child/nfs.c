@@ -104,7 +104,7 @@ static int finish_connect(int fd)
 
 /* Checks that the server accepts connections, since the kernel would retry for minutes. `ret_own`
  * receives the local address, for the clientaddr option. */
-static int reach(const char *address, uint16_t port, char ret_own[static INET6_ADDRSTRLEN])
+static int probe_server(const char *address, uint16_t port, char ret_own[static INET6_ADDRSTRLEN])
 {
     union endpoint endpoint, own;
     socklen_t own_bytes = sizeof(own);
@@ -175,7 +175,7 @@ static int mount_one(const struct launch_nfs *nfs, struct step_failure *failure)
     buf_printf(&source, is_ipv6 ? "[%s]:%s" : "%s:%s", nfs->nfs.server, nfs->nfs.path);
     buf_init(&options.text, OPTIONS_BYTES);
     read_options(nfs->nfs.options, &options);
-    if (reach(nfs->nfs.address, options.port, own) < 0)
+    if (probe_server(nfs->nfs.address, options.port, own) < 0)
         return step_fail(failure, STEP_VOLUME, errno, "cannot connect to NFS server %s (%s)",
                          nfs->nfs.server, nfs->nfs.address);
     /* Create the target here, so that under an older shim without NFS volumes the container fails

@@ -15,24 +15,24 @@
 
 #include "step.h"
 
-#define SIGNAL_INT     2
-#define SIGNAL_TERM    15
-#define SIGNAL_CHILD   17
-#define SIGNAL_SET_ALL (~0UL)
-#define SET_MASK       2 /* SIG_SETMASK */
-#define PR_DUMPABLE    4
-#define PR_NAME        15
-#define WAIT_NO_HANG   1
-#define SET_FD_FLAGS   2 /* F_SETFD */
-#define CLOSE_ON_EXEC  1
-#define SET_TERMINAL   0x540e /* TIOCSCTTY */
-#define CURRENT_DIR    (-100) /* AT_FDCWD */
-#define NO_ENTRY       2      /* ENOENT */
-#define NO_DIRECTORY   20
-#define BAD_LIBRARY    80
-#define FILTER_MODE    1     /* SECCOMP_SET_MODE_FILTER */
-#define FILTER_BYTES   32768 /* The kernel's maximum. */
-#define STEP_BYTES     8     /* Size of one BPF instruction. */
+#define SIGNAL_INT        2
+#define SIGNAL_TERM       15
+#define SIGNAL_CHILD      17
+#define SIGNAL_SET_ALL    (~0UL)
+#define SET_MASK          2 /* SIG_SETMASK */
+#define PR_DUMPABLE       4
+#define PR_NAME           15
+#define WAIT_NO_HANG      1
+#define SET_FD_FLAGS      2 /* F_SETFD */
+#define CLOSE_ON_EXEC     1
+#define SET_TERMINAL      0x540e /* TIOCSCTTY */
+#define CURRENT_DIR       (-100) /* AT_FDCWD */
+#define NO_ENTRY          2      /* ENOENT */
+#define NO_DIRECTORY      20
+#define BAD_LIBRARY       80
+#define FILTER_MODE       1     /* SECCOMP_SET_MODE_FILTER */
+#define FILTER_BYTES      32768 /* The kernel's maximum. */
+#define INSTRUCTION_BYTES 8     /* Size of one BPF instruction. */
 
 #if defined(__x86_64__)
 enum {
@@ -107,7 +107,7 @@ __asm__(".globl _start\n_start:\n mov x0,sp\n bl pause_main\n");
 __attribute__((noreturn, used)) void pause_main(const long *stack);
 
 /* Exits, or traps if the seccomp filter forbids exiting. */
-static _Noreturn void leave(long code)
+static _Noreturn void exit_process(long code)
 {
     call4(CALL_EXIT, code, 0, 0, 0);
     __builtin_trap();
@@ -127,7 +127,7 @@ static void reap(long main_pid)
         if (pid <= 0)
             return;
         if (pid == main_pid)
-            leave((status & 0x7f) != 0 ? 128 + (status & 0x7f) : (status >> 8) & 0xff);
+            exit_process((status & 0x7f) != 0 ? 128 + (status & 0x7f) : (status >> 8) & 0xff);
     }
 }
 
@@ -142,7 +142,7 @@ static _Noreturn void serve(long main_pid)
         else if (main_pid != 0 && signal > 0)
             call4(CALL_KILL, main_pid, signal, 0, 0);
         else if (signal == SIGNAL_TERM || signal == SIGNAL_INT)
-            leave(0);
+            exit_process(0);
     }
 }
 
@@ -167,7 +167,7 @@ static _Noreturn void fail(long error_fd, uint32_t step, int errnum, const char 
         length++;
     call4(CALL_WRITE, error_fd, (long)&head, sizeof(head), 0);
     call4(CALL_WRITE, error_fd, (long)text, length, 0);
-    leave(128);
+    exit_process(128);
 }
 
 /* Installs the seccomp filter. Other modes never touch the static buffer, so it costs them no
@@ -183,7 +183,7 @@ static void confine(long error_fd, long filter_fd)
     struct {
         unsigned short count;
         const char *steps;
-    } program = {(unsigned short)(size_bytes / STEP_BYTES), steps}; /* struct sock_fprog */
+    } program = {(unsigned short)(size_bytes / INSTRUCTION_BYTES), steps}; /* struct sock_fprog */
     long result = call4(CALL_SECCOMP, FILTER_MODE, 0, (long)&program, 0);
     if (result < 0)
         fail(error_fd, STEP_SECCOMP, (int)-result, "the kernel rejected the seccomp filter");

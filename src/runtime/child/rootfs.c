@@ -23,7 +23,7 @@ static int append_layers(const struct launch_container *launch, int users_fd, st
     if (layers_open(&layers, container->layers, container->layers_count, users_fd, place_fd,
                     failure) < 0)
         return -1;
-    layers_name(&layers, options);
+    layers_append_option(&layers, options);
     return 0;
 }
 

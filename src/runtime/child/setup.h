@@ -23,9 +23,9 @@ int setup_pivot(int root_fd, struct step_failure *failure);
  * mount namespace. */
 struct setup_binds {
     int fds[LAUNCH_BINDS_MAX]; /* A cloned mount, or a directory to clone later. */
-    int namespace_fds[RUNTIME_SHARING_NODE + 1]; /* Mount namespace per mode; -1 if unneeded. */
+    int namespace_fds[RUNTIME_PROPAGATION_NODE + 1]; /* Mount namespace per mode; -1 if unneeded. */
 };
-int setup_open_binds(const struct launch_container *launch, enum runtime_sharing sharing,
+int setup_open_binds(const struct launch_container *launch, enum runtime_propagation propagation,
                      int users_fd, struct setup_binds *binds, struct step_failure *failure);
 int setup_attach_binds(const struct launch_container *launch, int root_fd,
                        const struct setup_binds *binds, struct step_failure *failure);

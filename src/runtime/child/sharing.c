@@ -28,7 +28,7 @@ static int mount_id(int fd)
 }
 
 /* Parses lines like "36 35 98:0 /mnt1 /mnt2 rw master:1 shared:2 - ext3 /dev/root rw" (proc(5)). */
-bool sharing_is_on(int fd)
+bool propagation_is_on(int fd)
 {
     char *line = NULL;
     size_t size_bytes = 0;
@@ -75,10 +75,10 @@ static int open_mount_root(int fd)
     }
 }
 
-int sharing_pause(int target_fd, struct sharing_pause *ret_pause)
+int propagation_pause(int target_fd, struct propagation_pause *ret_pause)
 {
     const struct mount_attr attributes = {.propagation = MS_PRIVATE};
-    if (!sharing_is_on(target_fd))
+    if (!propagation_is_on(target_fd))
         return 0;
     ret_pause->mount_fd = open_mount_root(target_fd);
     ret_pause->peer_fd = ret_pause->mount_fd < 0 ? -1 : tree_copy(ret_pause->mount_fd, 0);
@@ -88,7 +88,7 @@ int sharing_pause(int target_fd, struct sharing_pause *ret_pause)
                          (struct mount_attr *)(uintptr_t)&attributes, sizeof(attributes));
 }
 
-int sharing_resume(struct sharing_pause *pause)
+int propagation_resume(struct propagation_pause *pause)
 {
     if (pause->mount_fd < 0)
         return 0;

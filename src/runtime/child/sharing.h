@@ -7,21 +7,21 @@
 #include <stdbool.h>
 
 /* Returns true if the mount that contains `fd` is shared. */
-bool sharing_is_on(int fd);
+bool propagation_is_on(int fd);
 
-struct sharing_pause {
+struct propagation_pause {
     int mount_fd; /* Root of the temporarily private mount; -1 if none. */
     int peer_fd;  /* A clone that stays in the peer group. */
 };
-#define SHARING_PAUSE_INIT                                                                         \
-    (struct sharing_pause)                                                                         \
+#define PROPAGATION_PAUSE_INIT                                                                     \
+    (struct propagation_pause)                                                                     \
     {                                                                                              \
         .mount_fd = -1, .peer_fd = -1                                                              \
     }
 
 /* Keeps mounts at `target_fd` from propagating until propagation_resume(). Both return 0, or -1
  * with errno set (EINVAL before Linux 5.15). */
-int sharing_pause(int target_fd, struct sharing_pause *ret_pause);
-int sharing_resume(struct sharing_pause *pause);
+int propagation_pause(int target_fd, struct propagation_pause *ret_pause);
+int propagation_resume(struct propagation_pause *pause);
 
 #endif

@@ -17,7 +17,7 @@ static int take(const int fds[static 3])
     return 0;
 }
 
-static int make_pipes(int channel_fd)
+static int create_pipes(int channel_fd)
 {
     int in[2], out[2], err[2];
     if (pipe2(in, O_CLOEXEC) < 0 || pipe2(out, O_CLOEXEC) < 0 || pipe2(err, O_CLOEXEC) < 0 ||
@@ -31,7 +31,7 @@ static int make_pipes(int channel_fd)
     return 0;
 }
 
-static int make_terminal(int channel_fd, const struct launch_streams *streams)
+static int create_terminal(int channel_fd, const struct launch_streams *streams)
 {
     const struct winsize size = {.ws_row = streams->rows, .ws_col = streams->columns};
     int locked = 0;
@@ -50,7 +50,8 @@ static int make_terminal(int channel_fd, const struct launch_streams *streams)
 int setup_streams(int channel_fd, const struct launch_streams *streams,
                   struct step_failure *failure)
 {
-    int result = streams->terminal ? make_terminal(channel_fd, streams) : make_pipes(channel_fd);
+    int result =
+        streams->terminal ? create_terminal(channel_fd, streams) : create_pipes(channel_fd);
     return result == 0 ? 0
                        : step_fail(failure, STEP_EXEC, errno,
                                    streams->terminal ? "cannot create a terminal"

@@ -54,7 +54,7 @@ static int take_over(const char *holder, int pidfd, uint32_t base, uint64_t name
     return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-int users_make(uint32_t base, uint64_t namespaces)
+int users_create(uint32_t base, uint64_t namespaces)
 {
     int ends[2], pidfd = -1;
     char holder[16] = "";
@@ -83,7 +83,7 @@ int users_make(uint32_t base, uint64_t namespaces)
 
 /* A nonzero fsuid clears the file capabilities from the effective set only (capabilities(7)), so
  * they can be raised again. */
-int users_make_files_of(uint32_t base)
+int users_set_fs_ids(uint32_t base)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct data[2];

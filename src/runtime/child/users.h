@@ -8,10 +8,10 @@
 
 /* Creates a user namespace that maps RUNTIME_USERS_COUNT IDs from 0 to host IDs from `base`, and
  * returns its descriptor. The caller enters new `namespaces` (such as CLONE_NEWNET) owned by it. */
-int users_make(uint32_t base, uint64_t namespaces);
+int users_create(uint32_t base, uint64_t namespaces);
 /* Makes new files belong to host ID `base`, the pod's root, while keeping all capabilities. Does
  * nothing if `base` is 0. */
-int users_make_files_of(uint32_t base);
+int users_set_fs_ids(uint32_t base);
 /* ID-maps a detached mount to the user namespace. Fails with EINVAL if its file system or a
  * submount does not support ID mapping. */
 int users_map_tree(int tree_fd, int users_fd, bool recursive);

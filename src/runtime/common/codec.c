@@ -214,7 +214,7 @@ static bool read_head(const uint8_t *data, size_t size_bytes, size_t *ret_head,
 
 /* Checks that all declared lengths fit in the data, because msgpack-c allocates them before it
  * validates them. O(size). */
-static bool keeps_its_promises(const uint8_t *data, size_t size_bytes)
+static bool lengths_fit(const uint8_t *data, size_t size_bytes)
 {
     uint64_t pending = 1; /* Remaining items, each at least one byte long. */
     size_t at = 0;
@@ -239,7 +239,7 @@ int decoder_init(struct decoder *decoder, struct arena *arena, const void *data,
                  struct decoded *ret_root, struct error *error)
 {
     size_t offset = 0;
-    if (!keeps_its_promises(data, size_bytes))
+    if (!lengths_fit(data, size_bytes))
         return error_set(error, ERROR_CORRUPT, "data is not a valid msgpack map (%zu bytes)",
                          size_bytes);
     msgpack_unpacked_init(&decoder->unpacked);

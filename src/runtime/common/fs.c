@@ -8,7 +8,7 @@
 
 #include <sys/stat.h>
 
-int fs_make_dirs(const char *path, mode_t mode)
+int fs_create_dirs(const char *path, mode_t mode)
 {
     char copy[FS_PATH_BYTES_MAX];
     size_t length = strlen(path);

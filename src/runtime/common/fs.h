@@ -11,7 +11,7 @@
 #define FS_PATH_BYTES_MAX 4096
 
 /* Like mkdir -p. */
-int fs_make_dirs(const char *path, mode_t mode);
+int fs_create_dirs(const char *path, mode_t mode);
 /* Reads at most `size_bytes` - 1 bytes, appends a NUL and returns the count. */
 ssize_t fs_read_text(const char *path, char *text, size_t size_bytes);
 /* Writes to an existing file, such as a kernel control file, in a single write. */

@@ -11,20 +11,20 @@
 #include "proto.h"
 
 /* How long a client may read nothing. A dead client connection can take much longer to detect. */
-#define PATIENCE_MS 10000
+#define STALL_TIMEOUT_MS 10000
 /* Output kept for the first client; a few screens. */
 #define EARLY_BYTES_MAX ((size_t)16 << 10)
 
 #define CHANNEL_OWNER(watch)                                                                       \
     ((struct instance *)(void *)((char *)(watch)-offsetof(struct instance, channel)))
 /* Returns the attachment whose output[stream] is `watch`. */
-#define ROOM_OWNER(watch, stream)                                                                  \
+#define ATTACHMENT_OWNER(watch, stream)                                                            \
     ((struct attachment *)(void *)((char *)((watch) - (stream)) -                                  \
                                    offsetof(struct attachment, output)))
 
 /* ---- Container streams */
 
-void attach_take_streams(struct keeper *keeper, struct instance *instance)
+void attach_take_streams(struct shim *shim, struct instance *instance)
 {
     int fds[UNIX_SOCKET_FDS_MAX];
     if (instance->channel.fd < 0)
@@ -32,83 +32,82 @@ void attach_take_streams(struct keeper *keeper, struct instance *instance)
     int count = unix_socket_take(instance->channel.fd, fds);
     if (count < 0 && (errno == EAGAIN || errno == EINTR))
         return;
-    watch_close(keeper, &instance->channel);
+    watch_close(shim, &instance->channel);
     if (count <= 0) /* The start failed; the error pipe reports why. */
         return;
     for (int i = 0; i < count; i++)
         (void)fcntl(fds[i], F_SETFL, O_NONBLOCK);
     instance->input_fd = instance->has_terminal ? fcntl(fds[0], F_DUPFD_CLOEXEC, 3) : fds[0];
-    keeper_read_output(keeper, instance,
-                       instance->has_terminal ? (const int[]){fds[0], -1} : fds + 1);
+    shim_read_output(shim, instance, instance->has_terminal ? (const int[]){fds[0], -1} : fds + 1);
 }
 
-static void channel_ready(struct keeper *keeper, struct watch *watch)
+static void channel_ready(struct shim *shim, struct watch *watch)
 {
-    attach_take_streams(keeper, CHANNEL_OWNER(watch));
+    attach_take_streams(shim, CHANNEL_OWNER(watch));
 }
 
-void attach_expect(struct keeper *keeper, struct instance *instance, int channel_fd,
+void attach_expect(struct shim *shim, struct instance *instance, int channel_fd,
                    const struct runtime_container *container)
 {
     instance->takes_input = container->input;
     instance->input_once = container->input_once;
     instance->has_terminal = container->terminal;
     instance->keeps_early = true;
-    (void)watch_add(keeper, &instance->channel, channel_fd, channel_ready);
+    (void)watch_add(shim, &instance->channel, channel_fd, channel_ready);
 }
 
 /* ---- Forwarding output */
 
-static void attachment_free(struct keeper *keeper, struct attachment *attachment)
+static void attachment_free(struct shim *shim, struct attachment *attachment)
 {
     for (int i = 0; i < 2; i++) {
-        watch_close(keeper, &attachment->output[i]);
+        watch_close(shim, &attachment->output[i]);
         buf_fini(&attachment->left[i]);
     }
-    LIST_REMOVE(attachment, in_keeper);
-    keeper->attachments_count--;
+    LIST_REMOVE(attachment, in_shim);
+    shim->attachments_count--;
     mem_free(attachment);
 }
 
 /* Blocks the container's output while any client is behind, and resumes it otherwise. */
-static void tend_instance(struct keeper *keeper, struct instance *instance)
+static void update_backpressure(struct shim *shim, struct instance *instance)
 {
     const struct attachment *other;
     if (instance == NULL)
         return;
-    instance->is_held = false;
-    LIST_FOREACH (other, &keeper->attachments, in_keeper)
-        if (other->instance == instance && other->patience_ms != UINT64_MAX)
-            instance->is_held = true;
-    held_instance_tend(keeper, instance);
+    instance->is_blocked = false;
+    LIST_FOREACH (other, &shim->attachments, in_shim)
+        if (other->instance == instance && other->detach_at_ms != UINT64_MAX)
+            instance->is_blocked = true;
+    instance_update_reading(shim, instance);
 }
 
 /* Ends an attachment. `why` is NULL if the container exited and all output was delivered. */
-static void attachment_end(struct keeper *keeper, struct attachment *attachment, const char *why)
+static void attachment_finish(struct shim *shim, struct attachment *attachment, const char *why)
 {
     struct instance *instance = attachment->instance;
     struct frame frame;
-    frame_begin(&frame, KEEPER_EXEC_EXITED, 0);
-    encode_u64(&frame.encoder, KEEPER_CALL_ID, attachment->call_id);
+    frame_begin(&frame, SHIM_EXEC_EXITED, 0);
+    encode_u64(&frame.encoder, SHIM_CALL_ID, attachment->call_id);
     if (why != NULL) {
-        encode_u64(&frame.encoder, KEEPER_STEP, STEP_LOG);
-        encode_text(&frame.encoder, KEEPER_TEXT, why);
+        encode_u64(&frame.encoder, SHIM_STEP, STEP_LOG);
+        encode_text(&frame.encoder, SHIM_TEXT, why);
     }
-    frame_send(keeper, &frame);
-    attachment_free(keeper, attachment);
-    tend_instance(keeper, instance);
+    frame_send(shim, &frame);
+    attachment_free(shim, attachment);
+    update_backpressure(shim, instance);
 }
 
 /* Drops an attachment whose pipe the agent has closed. */
-static void attachment_lose(struct keeper *keeper, struct attachment *attachment)
+static void attachment_drop(struct shim *shim, struct attachment *attachment)
 {
     struct instance *instance = attachment->instance;
-    attachment_free(keeper, attachment);
-    tend_instance(keeper, instance);
+    attachment_free(shim, attachment);
+    update_backpressure(shim, instance);
 }
 
 /* Writes as much buffered output as the pipes accept. May free `attachment`. */
-static void push(struct keeper *keeper, struct attachment *attachment)
+static void push(struct shim *shim, struct attachment *attachment)
 {
     bool moved = false, left = false;
     for (int i = 0; i < 2; i++) {
@@ -117,42 +116,42 @@ static void push(struct keeper *keeper, struct attachment *attachment)
             continue;
         ssize_t count = write(attachment->output[i].fd, rest->data, rest->size_bytes);
         if (count < 0 && errno != EAGAIN && errno != EINTR) {
-            attachment_lose(keeper, attachment);
+            attachment_drop(shim, attachment);
             return;
         }
         if (count > 0)
             buf_consume(rest, (size_t)count);
         moved = moved || count > 0;
         left = left || rest->size_bytes > 0;
-        watch_room(keeper, &attachment->output[i], rest->size_bytes > 0);
+        watch_writable(shim, &attachment->output[i], rest->size_bytes > 0);
     }
     if (!left)
-        attachment->patience_ms = UINT64_MAX;
-    else if (moved || attachment->patience_ms == UINT64_MAX)
-        attachment->patience_ms = keeper_boot_ms() + PATIENCE_MS;
+        attachment->detach_at_ms = UINT64_MAX;
+    else if (moved || attachment->detach_at_ms == UINT64_MAX)
+        attachment->detach_at_ms = shim_boot_ms() + STALL_TIMEOUT_MS;
     if (!left && attachment->instance == NULL)
-        attachment_end(keeper, attachment, NULL);
+        attachment_finish(shim, attachment, NULL);
     else
-        tend_instance(keeper, attachment->instance);
+        update_backpressure(shim, attachment->instance);
 }
 
 /* If nothing is buffered, the event can only be a hangup. */
-static void room_ready(struct keeper *keeper, struct attachment *attachment, int stream)
+static void on_writable(struct shim *shim, struct attachment *attachment, int stream)
 {
     if (attachment->left[stream].size_bytes > 0)
-        push(keeper, attachment);
+        push(shim, attachment);
     else
-        attachment_lose(keeper, attachment);
+        attachment_drop(shim, attachment);
 }
 
-static void stdout_room(struct keeper *keeper, struct watch *watch)
+static void stdout_writable(struct shim *shim, struct watch *watch)
 {
-    room_ready(keeper, ROOM_OWNER(watch, LOG_STDOUT), LOG_STDOUT);
+    on_writable(shim, ATTACHMENT_OWNER(watch, LOG_STDOUT), LOG_STDOUT);
 }
 
-static void stderr_room(struct keeper *keeper, struct watch *watch)
+static void stderr_writable(struct shim *shim, struct watch *watch)
 {
-    room_ready(keeper, ROOM_OWNER(watch, LOG_STDERR), LOG_STDERR);
+    on_writable(shim, ATTACHMENT_OWNER(watch, LOG_STDERR), LOG_STDERR);
 }
 
 static void keep_early(struct buf *early, const char *data, size_t size_bytes)
@@ -162,34 +161,34 @@ static void keep_early(struct buf *early, const char *data, size_t size_bytes)
         buf_consume(early, early->size_bytes - EARLY_BYTES_MAX);
 }
 
-void attach_pass(struct keeper *keeper, struct instance *instance, enum log_stream stream,
+void attach_pass(struct shim *shim, struct instance *instance, enum log_stream stream,
                  const char *data, size_t size_bytes)
 {
-    struct attachment *attachment = LIST_FIRST(&keeper->attachments);
+    struct attachment *attachment = LIST_FIRST(&shim->attachments);
     if (instance->keeps_early)
         keep_early(&instance->early[stream], data, size_bytes);
     while (attachment != NULL) {
-        struct attachment *next = LIST_NEXT(attachment, in_keeper);
+        struct attachment *next = LIST_NEXT(attachment, in_shim);
         if (attachment->instance == instance && attachment->output[stream].fd >= 0) {
             buf_append(&attachment->left[stream], data, size_bytes);
-            push(keeper, attachment);
+            push(shim, attachment);
         }
         attachment = next;
     }
 }
 
-void attach_leave(struct keeper *keeper, struct instance *instance)
+void attach_leave(struct shim *shim, struct instance *instance)
 {
-    struct attachment *attachment = LIST_FIRST(&keeper->attachments);
+    struct attachment *attachment = LIST_FIRST(&shim->attachments);
     while (attachment != NULL) {
-        struct attachment *next = LIST_NEXT(attachment, in_keeper);
+        struct attachment *next = LIST_NEXT(attachment, in_shim);
         if (attachment->instance == instance) {
             attachment->instance = NULL;
-            push(keeper, attachment);
+            push(shim, attachment);
         }
         attachment = next;
     }
-    watch_close(keeper, &instance->channel);
+    watch_close(shim, &instance->channel);
     if (instance->input_fd >= 0)
         close(instance->input_fd);
     instance->input_fd = -1;
@@ -197,27 +196,27 @@ void attach_leave(struct keeper *keeper, struct instance *instance)
     buf_fini(&instance->early[LOG_STDERR]);
 }
 
-uint64_t attach_expire(struct keeper *keeper, uint64_t now_ms)
+uint64_t attach_expire(struct shim *shim, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;
-    struct attachment *attachment = LIST_FIRST(&keeper->attachments);
+    struct attachment *attachment = LIST_FIRST(&shim->attachments);
     while (attachment != NULL) {
-        struct attachment *next = LIST_NEXT(attachment, in_keeper);
-        if (attachment->patience_ms <= now_ms)
-            attachment_end(
-                keeper, attachment,
+        struct attachment *next = LIST_NEXT(attachment, in_shim);
+        if (attachment->detach_at_ms <= now_ms)
+            attachment_finish(
+                shim, attachment,
                 "detached after not reading output for 10 seconds; see the log for the rest");
-        else if (attachment->patience_ms < next_ms)
-            next_ms = attachment->patience_ms;
+        else if (attachment->detach_at_ms < next_ms)
+            next_ms = attachment->detach_at_ms;
         attachment = next;
     }
     return next_ms;
 }
 
-void attach_forget_all(struct keeper *keeper)
+void attach_forget_all(struct shim *shim)
 {
-    while (!LIST_EMPTY(&keeper->attachments))
-        attachment_lose(keeper, LIST_FIRST(&keeper->attachments));
+    while (!LIST_EMPTY(&shim->attachments))
+        attachment_drop(shim, LIST_FIRST(&shim->attachments));
 }
 
 /* ---- The ATTACH call */
@@ -249,9 +248,10 @@ static void close_all(int fds[static 3])
 }
 
 /* Creates the pipes and sends the agent its ends. */
-static int connect_streams(struct keeper *keeper, struct attachment *attachment, bool input)
+static int connect_streams(struct shim *shim, struct attachment *attachment, bool input)
 {
-    static void (*const rooms[2])(struct keeper *, struct watch *) = {stdout_room, stderr_room};
+    static void (*const handlers[2])(struct shim *, struct watch *) = {stdout_writable,
+                                                                       stderr_writable};
     struct instance *instance = attachment->instance;
     size_t count = instance->has_terminal ? 2 : 3;
     int theirs[3] = {-1, -1, -1};
@@ -262,59 +262,58 @@ static int connect_streams(struct keeper *keeper, struct attachment *attachment,
             return -1;
         }
         theirs[i] = fds[0];
-        (void)watch_add(keeper, &attachment->output[i - 1], fds[1], rooms[i - 1]);
-        watch_room(keeper, &attachment->output[i - 1], false);
+        (void)watch_add(shim, &attachment->output[i - 1], fds[1], handlers[i - 1]);
+        watch_writable(shim, &attachment->output[i - 1], false);
     }
     theirs[0] = open_input(instance, input);
-    int result = theirs[0] >= 0 ? unix_socket_pass(keeper->passed_fd, theirs, count) : -1;
+    int result = theirs[0] >= 0 ? unix_socket_pass(shim->passed_fd, theirs, count) : -1;
     close_all(theirs);
     return result;
 }
 
-static void attach_to(struct keeper *keeper, uint64_t call_id, struct instance *instance,
-                      bool input)
+static void attach_to(struct shim *shim, uint64_t call_id, struct instance *instance, bool input)
 {
     struct frame frame;
     struct attachment *attachment = MEM_NEW(struct attachment);
     *attachment = (struct attachment){.instance = instance,
                                       .call_id = call_id,
                                       .output = {{.fd = -1}, {.fd = -1}},
-                                      .patience_ms = UINT64_MAX};
-    LIST_INSERT_HEAD(&keeper->attachments, attachment, in_keeper);
-    keeper->attachments_count++;
-    int result = connect_streams(keeper, attachment, input);
+                                      .detach_at_ms = UINT64_MAX};
+    LIST_INSERT_HEAD(&shim->attachments, attachment, in_shim);
+    shim->attachments_count++;
+    int result = connect_streams(shim, attachment, input);
     int errnum = errno;
-    close(keeper->passed_fd);
-    keeper->passed_fd = -1;
+    close(shim->passed_fd);
+    shim->passed_fd = -1;
     if (result < 0) {
         struct step_failure failure;
         step_fail(&failure, STEP_NONE, errnum, "cannot create the standard streams");
-        reply_failure(keeper, call_id, ERROR_IO, &failure);
-        attachment_free(keeper, attachment);
+        reply_failure(shim, call_id, ERROR_IO, &failure);
+        attachment_free(shim, attachment);
         return;
     }
-    frame_begin(&frame, KEEPER_REPLY, call_id);
-    frame_send(keeper, &frame);
+    frame_begin(&frame, SHIM_REPLY, call_id);
+    frame_send(shim, &frame);
     for (int i = 0; i < 2 && instance->keeps_early; i++) {
         buf_append(&attachment->left[i], instance->early[i].data, instance->early[i].size_bytes);
         buf_fini(&instance->early[i]);
     }
     instance->keeps_early = false;
-    push(keeper, attachment);
+    push(shim, attachment);
 }
 
-void attach_begin(struct keeper *keeper, uint64_t call_id, const struct decoded *call)
+void attach_begin(struct shim *shim, uint64_t call_id, const struct decoded *call)
 {
-    struct pod *pod = keeper_find_pod(keeper, decode_text(call, KEEPER_POD));
+    struct pod *pod = shim_find_pod(shim, decode_text(call, SHIM_POD));
     struct instance *instance =
-        pod != NULL ? keeper_find_instance(pod, decode_text(call, KEEPER_NAME)) : NULL;
-    if (keeper->passed_fd < 0)
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
+        pod != NULL ? shim_find_instance(pod, decode_text(call, SHIM_NAME)) : NULL;
+    if (shim->passed_fd < 0)
+        reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
     else if (instance == NULL || instance->process.pid == 0 || !instance->process.ready ||
-             instance->attempt != decode_u64(call, KEEPER_ATTEMPT, UINT32_MAX))
-        reply_error(keeper, call_id, ERROR_NOT_FOUND, "the container is not running");
-    else if (keeper->attachments_count >= KEEPER_EXECS_MAX)
-        reply_error(keeper, call_id, ERROR_LIMIT, "too many attach sessions on this node");
+             instance->attempt != decode_u64(call, SHIM_ATTEMPT, UINT32_MAX))
+        reply_error(shim, call_id, ERROR_NOT_FOUND, "the container is not running");
+    else if (shim->attachments_count >= SHIM_EXECS_MAX)
+        reply_error(shim, call_id, ERROR_LIMIT, "too many attach sessions on this node");
     else
-        attach_to(keeper, call_id, instance, decode_bool(call, KEEPER_INPUT));
+        attach_to(shim, call_id, instance, decode_bool(call, SHIM_INPUT));
 }

@@ -25,19 +25,21 @@
 /* Initial restart delay. It doubles while the proxy keeps exiting early. */
 #define PAUSE_MS     100
 #define PAUSE_MS_MAX 10000
-#define CALM_MS      30000
+#define STABLE_MS    30000
 
-void edge_init(struct edge *edge)
+void ingress_proxy_init(struct ingress_proxy *ingress_proxy)
 {
-    *edge = (struct edge){.exe_fd = -1, .restart_ms = UINT64_MAX};
-    edge->process = (struct process){.kind = PROCESS_EDGE, .pidfd = -1, .start.fd = -1};
-    for (int i = 0; i < EDGE_SOCKETS_COUNT; i++)
-        edge->sockets[i].fd = -1;
+    *ingress_proxy = (struct ingress_proxy){.exe_fd = -1, .restart_ms = UINT64_MAX};
+    ingress_proxy->process =
+        (struct process){.kind = PROCESS_INGRESS_PROXY, .pidfd = -1, .start.fd = -1};
+    for (int i = 0; i < INGRESS_PROXY_SOCKETS_COUNT; i++)
+        ingress_proxy->sockets[i].fd = -1;
 }
 
-bool edge_is_needed(const struct edge *edge)
+bool ingress_proxy_is_needed(const struct ingress_proxy *ingress_proxy)
 {
-    return edge->sockets[EDGE_HTTP].fd >= 0 || edge->sockets[EDGE_HTTPS].fd >= 0;
+    return ingress_proxy->sockets[INGRESS_PROXY_HTTP].fd >= 0 ||
+           ingress_proxy->sockets[INGRESS_PROXY_HTTPS].fd >= 0;
 }
 
 /* ---- Sockets */
@@ -73,41 +75,45 @@ static int bind_socket(int type, uint32_t ip, uint16_t port)
 
 /* Rebinds a socket if its address changed, or closes it if `port` is 0. Returns true if the socket
  * changed. Appends failures to `problem`. */
-static bool set_socket(struct edge_socket *held, int type, uint32_t ip, uint16_t port,
-                       struct buf *trouble)
+static bool set_socket(struct ingress_proxy_socket *held, int type, uint32_t ip, uint16_t port,
+                       struct buf *problem)
 {
     if (held->fd >= 0 && held->ip == ip && held->port == port)
         return false;
     bool changed = held->fd >= 0;
     if (changed)
         close(held->fd);
-    *held = (struct edge_socket){.fd = -1, .ip = ip, .port = port};
+    *held = (struct ingress_proxy_socket){.fd = -1, .ip = ip, .port = port};
     if (port == 0)
         return changed;
     held->fd = bind_socket(type, ip, port);
     if (held->fd < 0)
-        buf_printf(trouble, "%s%s port %u: %s", trouble->size_bytes > 0 ? "; " : "",
+        buf_printf(problem, "%s%s port %u: %s", problem->size_bytes > 0 ? "; " : "",
                    type == SOCK_STREAM ? "TCP" : "UDP", port, strerror(errno));
     return changed || held->fd >= 0;
 }
 
-static bool set_sockets(struct edge *edge, const struct launch_edge *launch, struct buf *trouble)
+static bool set_sockets(struct ingress_proxy *ingress_proxy,
+                        const struct launch_ingress_proxy *launch, struct buf *problem)
 {
-    struct edge_socket *sockets = edge->sockets;
+    struct ingress_proxy_socket *sockets = ingress_proxy->sockets;
     uint16_t dns_port = launch->dns_ip != 0 ? DNS_PORT : 0;
     bool changed = false;
-    if (sockets[EDGE_TABLE].fd < 0) {
+    if (sockets[INGRESS_PROXY_TABLE].fd < 0) {
         int dir_fd = open(launch->dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-        sockets[EDGE_TABLE].fd = dir_fd >= 0 ? unix_socket_listen(dir_fd, "edge") : -1;
-        if (sockets[EDGE_TABLE].fd < 0)
-            buf_printf(trouble, "%s: %s", launch->dir, strerror(errno));
+        sockets[INGRESS_PROXY_TABLE].fd = dir_fd >= 0 ? unix_socket_listen(dir_fd, "edge") : -1;
+        if (sockets[INGRESS_PROXY_TABLE].fd < 0)
+            buf_printf(problem, "%s: %s", launch->dir, strerror(errno));
         if (dir_fd >= 0)
             close(dir_fd);
     }
-    changed |= set_socket(&sockets[EDGE_DNS_UDP], SOCK_DGRAM, launch->dns_ip, dns_port, trouble);
-    changed |= set_socket(&sockets[EDGE_DNS_TCP], SOCK_STREAM, launch->dns_ip, dns_port, trouble);
-    changed |= set_socket(&sockets[EDGE_HTTP], SOCK_STREAM, 0, launch->http_port, trouble);
-    changed |= set_socket(&sockets[EDGE_HTTPS], SOCK_STREAM, 0, launch->https_port, trouble);
+    changed |=
+        set_socket(&sockets[INGRESS_PROXY_DNS_UDP], SOCK_DGRAM, launch->dns_ip, dns_port, problem);
+    changed |=
+        set_socket(&sockets[INGRESS_PROXY_DNS_TCP], SOCK_STREAM, launch->dns_ip, dns_port, problem);
+    changed |= set_socket(&sockets[INGRESS_PROXY_HTTP], SOCK_STREAM, 0, launch->http_port, problem);
+    changed |=
+        set_socket(&sockets[INGRESS_PROXY_HTTPS], SOCK_STREAM, 0, launch->https_port, problem);
     return changed;
 }
 
@@ -115,30 +121,30 @@ static bool set_sockets(struct edge *edge, const struct launch_edge *launch, str
 
 /* Executes the proxy in the child, with its sockets at descriptors 3 and up. /dev/null replaces
  * missing sockets. */
-static _Noreturn void become_edge(const struct edge *edge)
+static _Noreturn void exec_proxy(const struct ingress_proxy *ingress_proxy)
 {
     static char name[] = "shoal", role[] = "edge";
     static char *const argv[] = {name, role, NULL}, *const environment[] = {NULL};
-    int fds[EDGE_SOCKETS_COUNT];
-    int exe_fd = fcntl(edge->exe_fd, F_DUPFD_CLOEXEC, 3 + EDGE_SOCKETS_COUNT);
+    int fds[INGRESS_PROXY_SOCKETS_COUNT];
+    int exe_fd = fcntl(ingress_proxy->exe_fd, F_DUPFD_CLOEXEC, 3 + INGRESS_PROXY_SOCKETS_COUNT);
     bool placed = exe_fd >= 0;
     /* Move the sockets out of the target range first, so that dup2() cannot overwrite one. */
-    for (int i = 0; i < EDGE_SOCKETS_COUNT; i++)
-        fds[i] = fcntl(edge->sockets[i].fd >= 0 ? edge->sockets[i].fd : 0, F_DUPFD_CLOEXEC,
-                       3 + EDGE_SOCKETS_COUNT);
-    for (int i = 0; i < EDGE_SOCKETS_COUNT; i++)
+    for (int i = 0; i < INGRESS_PROXY_SOCKETS_COUNT; i++)
+        fds[i] = fcntl(ingress_proxy->sockets[i].fd >= 0 ? ingress_proxy->sockets[i].fd : 0,
+                       F_DUPFD_CLOEXEC, 3 + INGRESS_PROXY_SOCKETS_COUNT);
+    for (int i = 0; i < INGRESS_PROXY_SOCKETS_COUNT; i++)
         placed = placed && fds[i] >= 0 && dup2(fds[i], 3 + i) == 3 + i;
-    (void)close_range(3 + EDGE_SOCKETS_COUNT, ~0u, CLOSE_RANGE_CLOEXEC);
+    (void)close_range(3 + INGRESS_PROXY_SOCKETS_COUNT, ~0u, CLOSE_RANGE_CLOEXEC);
     if (placed)
         (void)sys_execveat(exe_fd, argv, environment, AT_EMPTY_PATH);
     _exit(127);
 }
 
-static void start(struct keeper *keeper)
+static void start(struct shim *shim)
 {
-    struct edge *edge = &keeper->edge;
-    edge->started_ms = keeper_boot_ms();
-    edge->restart_ms = UINT64_MAX;
+    struct ingress_proxy *ingress_proxy = &shim->ingress_proxy;
+    ingress_proxy->started_ms = shim_boot_ms();
+    ingress_proxy->restart_ms = UINT64_MAX;
     /* The child inherits SIG_IGN for SIGTERM. Blocking the signal keeps an early SIGTERM pending
      * until the child installs its handler. */
     sigset_t term, before;
@@ -147,100 +153,101 @@ static void start(struct keeper *keeper)
     (void)sigprocmask(SIG_BLOCK, &term, &before);
     pid_t pid = fork();
     if (pid == 0)
-        become_edge(edge);
+        exec_proxy(ingress_proxy);
     (void)sigprocmask(SIG_SETMASK, &before, NULL);
     if (pid < 0) {
-        edge->restart_ms = edge->started_ms + PAUSE_MS_MAX;
+        ingress_proxy->restart_ms = ingress_proxy->started_ms + PAUSE_MS_MAX;
         return;
     }
-    edge->process.pid = pid;
-    edge->process.pidfd = pidfd_open(pid, 0);
-    process_track(keeper, &edge->process);
+    ingress_proxy->process.pid = pid;
+    ingress_proxy->process.pidfd = pidfd_open(pid, 0);
+    process_track(shim, &ingress_proxy->process);
 }
 
-void edge_ended(struct keeper *keeper)
+void ingress_proxy_exited(struct shim *shim)
 {
-    struct edge *edge = &keeper->edge;
-    uint64_t now_ms = keeper_boot_ms();
-    if (edge->process.pidfd >= 0)
-        close(edge->process.pidfd);
-    edge->process.pidfd = -1;
-    edge->pause_ms = now_ms - edge->started_ms >= CALM_MS ? PAUSE_MS : 2 * edge->pause_ms;
-    if (edge->pause_ms > PAUSE_MS_MAX)
-        edge->pause_ms = PAUSE_MS_MAX;
-    edge->restart_ms = now_ms + edge->pause_ms;
+    struct ingress_proxy *ingress_proxy = &shim->ingress_proxy;
+    uint64_t now_ms = shim_boot_ms();
+    if (ingress_proxy->process.pidfd >= 0)
+        close(ingress_proxy->process.pidfd);
+    ingress_proxy->process.pidfd = -1;
+    ingress_proxy->pause_ms =
+        now_ms - ingress_proxy->started_ms >= STABLE_MS ? PAUSE_MS : 2 * ingress_proxy->pause_ms;
+    if (ingress_proxy->pause_ms > PAUSE_MS_MAX)
+        ingress_proxy->pause_ms = PAUSE_MS_MAX;
+    ingress_proxy->restart_ms = now_ms + ingress_proxy->pause_ms;
 }
 
-uint64_t edge_resume(struct keeper *keeper, uint64_t now_ms)
+uint64_t ingress_proxy_resume(struct shim *shim, uint64_t now_ms)
 {
-    if (keeper->edge.restart_ms <= now_ms)
-        start(keeper);
-    return keeper->edge.restart_ms;
+    if (shim->ingress_proxy.restart_ms <= now_ms)
+        start(shim);
+    return shim->ingress_proxy.restart_ms;
 }
 
 /* Tells the proxy to drain and exit, without waiting for it. */
-static void dismiss(struct keeper *keeper)
+static void drain_proxy(struct shim *shim)
 {
-    struct edge *edge = &keeper->edge;
-    if (edge->process.pid == 0)
+    struct ingress_proxy *ingress_proxy = &shim->ingress_proxy;
+    if (ingress_proxy->process.pid == 0)
         return;
-    process_kill(&edge->process, SIGTERM);
-    process_release(keeper, &edge->process);
+    process_kill(&ingress_proxy->process, SIGTERM);
+    process_release(shim, &ingress_proxy->process);
 }
 
-void edge_fini(struct keeper *keeper)
+void ingress_proxy_fini(struct shim *shim)
 {
-    struct edge *edge = &keeper->edge;
-    process_kill(&edge->process, SIGKILL);
-    process_release(keeper, &edge->process);
-    for (int i = 0; i < EDGE_SOCKETS_COUNT; i++)
-        if (edge->sockets[i].fd >= 0)
-            close(edge->sockets[i].fd);
-    if (edge->exe_fd >= 0)
-        close(edge->exe_fd);
+    struct ingress_proxy *ingress_proxy = &shim->ingress_proxy;
+    process_kill(&ingress_proxy->process, SIGKILL);
+    process_release(shim, &ingress_proxy->process);
+    for (int i = 0; i < INGRESS_PROXY_SOCKETS_COUNT; i++)
+        if (ingress_proxy->sockets[i].fd >= 0)
+            close(ingress_proxy->sockets[i].fd);
+    if (ingress_proxy->exe_fd >= 0)
+        close(ingress_proxy->exe_fd);
 }
 
-static void reply_serving(struct keeper *keeper, uint64_t call_id, const struct buf *trouble)
+static void reply_serving(struct shim *shim, uint64_t call_id, const struct buf *problem)
 {
     struct frame frame;
-    frame_begin(&frame, KEEPER_REPLY, call_id);
-    encode_u64(&frame.encoder, KEEPER_PID, (uint64_t)keeper->edge.process.pid);
-    if (trouble->size_bytes > 0)
-        encode_text(&frame.encoder, KEEPER_TEXT, buf_text(trouble));
-    frame_send(keeper, &frame);
+    frame_begin(&frame, SHIM_REPLY, call_id);
+    encode_u64(&frame.encoder, SHIM_PID, (uint64_t)shim->ingress_proxy.process.pid);
+    if (problem->size_bytes > 0)
+        encode_text(&frame.encoder, SHIM_TEXT, buf_text(problem));
+    frame_send(shim, &frame);
 }
 
-void edge_serve(struct keeper *keeper, uint64_t call_id, const struct decoded *body)
+void ingress_proxy_serve(struct shim *shim, uint64_t call_id, const struct decoded *body)
 {
-    struct edge *edge = &keeper->edge;
-    struct launch_edge launch;
-    struct buf trouble = BUF_INIT;
-    launch_edge_decode(body, &launch);
-    if (body->decoder->bad || strlen(launch.build) >= sizeof(edge->build)) {
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
+    struct ingress_proxy *ingress_proxy = &shim->ingress_proxy;
+    struct launch_ingress_proxy launch;
+    struct buf problem = BUF_INIT;
+    launch_ingress_proxy_decode(body, &launch);
+    if (body->decoder->bad || strlen(launch.build) >= sizeof(ingress_proxy->build)) {
+        reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
-    bool changed = set_sockets(edge, &launch, &trouble);
-    if (strcmp(edge->build, launch.build) != 0) {
+    bool changed = set_sockets(ingress_proxy, &launch, &problem);
+    if (strcmp(ingress_proxy->build, launch.build) != 0) {
         int exe_fd = open(launch.exe, O_RDONLY | O_CLOEXEC);
         if (exe_fd < 0) {
             struct step_failure failure;
             step_fail(&failure, STEP_NONE, errno, "%s", launch.exe);
-            reply_failure(keeper, call_id, ERROR_IO, &failure);
-            buf_fini(&trouble);
+            reply_failure(shim, call_id, ERROR_IO, &failure);
+            buf_fini(&problem);
             return;
         }
-        if (edge->exe_fd >= 0)
-            close(edge->exe_fd);
-        edge->exe_fd = exe_fd;
-        (void)snprintf(edge->build, sizeof(edge->build), "%s", launch.build);
+        if (ingress_proxy->exe_fd >= 0)
+            close(ingress_proxy->exe_fd);
+        ingress_proxy->exe_fd = exe_fd;
+        (void)snprintf(ingress_proxy->build, sizeof(ingress_proxy->build), "%s", launch.build);
         changed = true;
     }
-    if (changed || (edge->process.pid == 0 && edge->restart_ms == UINT64_MAX)) {
-        dismiss(keeper);
-        edge->pause_ms = PAUSE_MS / 2;
-        start(keeper);
+    if (changed || (ingress_proxy->process.pid == 0 && ingress_proxy->restart_ms == UINT64_MAX)) {
+        drain_proxy(shim);
+        ingress_proxy->pause_ms = PAUSE_MS / 2;
+        start(shim);
     }
-    reply_serving(keeper, call_id, &trouble);
-    buf_fini(&trouble);
+    reply_serving(shim, call_id, &problem);
+    buf_fini(&problem);
 }

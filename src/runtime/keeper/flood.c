@@ -11,39 +11,39 @@
 /* Reading resumes once this much of the burst is available again. */
 #define PAUSE_BYTES ((uint64_t)1 << 20)
 
-void flood_charge(struct keeper *keeper, struct instance *instance, uint64_t size_bytes)
+void throttle_charge(struct shim *shim, struct instance *instance, uint64_t size_bytes)
 {
-    uint64_t now_ms = keeper_boot_ms();
+    uint64_t now_ms = shim_boot_ms();
     uint64_t paid_bytes = (now_ms - instance->log_debt_ms) * BYTES_PER_MS;
     uint64_t debt_bytes =
         instance->log_debt_bytes > paid_bytes ? instance->log_debt_bytes - paid_bytes : 0;
     instance->log_debt_bytes = debt_bytes + size_bytes;
     instance->log_debt_ms = now_ms;
-    if (instance->is_flooding || instance->log_debt_bytes <= BURST_BYTES)
+    if (instance->is_throttled || instance->log_debt_bytes <= BURST_BYTES)
         return;
-    instance->is_flooding = true;
+    instance->is_throttled = true;
     instance->log_resume_ms =
         now_ms + (instance->log_debt_bytes - BURST_BYTES + PAUSE_BYTES) / BYTES_PER_MS;
-    LIST_INSERT_HEAD(&keeper->flooding, instance, in_flooding);
-    held_instance_tend(keeper, instance);
+    LIST_INSERT_HEAD(&shim->throttled, instance, in_throttled);
+    instance_update_reading(shim, instance);
 }
 
-void flood_forget(struct instance *instance)
+void throttle_forget(struct instance *instance)
 {
-    if (instance->is_flooding)
-        LIST_REMOVE(instance, in_flooding);
-    instance->is_flooding = false;
+    if (instance->is_throttled)
+        LIST_REMOVE(instance, in_throttled);
+    instance->is_throttled = false;
 }
 
-uint64_t flood_resume(struct keeper *keeper, uint64_t now_ms)
+uint64_t throttle_resume(struct shim *shim, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;
-    struct instance *instance = LIST_FIRST(&keeper->flooding);
+    struct instance *instance = LIST_FIRST(&shim->throttled);
     while (instance != NULL) {
-        struct instance *next = LIST_NEXT(instance, in_flooding);
+        struct instance *next = LIST_NEXT(instance, in_throttled);
         if (instance->log_resume_ms <= now_ms) {
-            flood_forget(instance);
-            held_instance_tend(keeper, instance);
+            throttle_forget(instance);
+            instance_update_reading(shim, instance);
         } else if (instance->log_resume_ms < next_ms) {
             next_ms = instance->log_resume_ms;
         }

@@ -16,29 +16,29 @@
 /* Limits reads after an exit, because another process may hold the pipe open and keep writing. */
 #define DRAIN_READS_MAX 16
 
-static int keeper_compare_pods(const struct pod *a, const struct pod *b)
+static int shim_compare_pods(const struct pod *a, const struct pod *b)
 {
     return strcmp(a->id, b->id);
 }
 
-static int keeper_compare_processes(const struct process *a, const struct process *b)
+static int shim_compare_processes(const struct process *a, const struct process *b)
 {
     return a->pid < b->pid ? -1 : a->pid > b->pid;
 }
 
-RB_GENERATE(keeper_pods, pod, by_id, keeper_compare_pods)
-RB_GENERATE(keeper_processes, process, by_pid, keeper_compare_processes)
+RB_GENERATE(shim_pods, pod, by_id, shim_compare_pods)
+RB_GENERATE(shim_processes, process, by_pid, shim_compare_processes)
 
-struct pod *keeper_find_pod(struct keeper *keeper, const char *id)
+struct pod *shim_find_pod(struct shim *shim, const char *id)
 {
     struct pod key = {0};
     if (id == NULL || strlen(id) >= sizeof(key.id))
         return NULL;
     strcpy(key.id, id); /* NOLINT: bounded by the line above */
-    return RB_FIND(keeper_pods, &keeper->pods, &key);
+    return RB_FIND(shim_pods, &shim->pods, &key);
 }
 
-struct instance *keeper_find_instance(struct pod *pod, const char *name)
+struct instance *shim_find_instance(struct pod *pod, const char *name)
 {
     struct instance *instance;
     LIST_FOREACH (instance, &pod->instances, in_pod)
@@ -53,157 +53,157 @@ void process_kill(const struct process *process, int signal)
         (void)pidfd_send_signal(process->pidfd, signal, NULL, 0);
 }
 
-void process_track(struct keeper *keeper, struct process *process)
+void process_track(struct shim *shim, struct process *process)
 {
-    struct process *other = RB_INSERT(keeper_processes, &keeper->processes, process);
+    struct process *other = RB_INSERT(shim_processes, &shim->processes, process);
     ASSERT(other == NULL);
 }
 
-void process_release(struct keeper *keeper, struct process *process)
+void process_release(struct shim *shim, struct process *process)
 {
     if (process->pid > 0)
-        RB_REMOVE(keeper_processes, &keeper->processes, process);
+        RB_REMOVE(shim_processes, &shim->processes, process);
     if (process->pidfd >= 0)
         close(process->pidfd);
-    watch_close(keeper, &process->start);
+    watch_close(shim, &process->start);
     process->pid = 0;
     process->pidfd = -1;
 }
 
-void held_instance_tend(struct keeper *keeper, struct instance *instance)
+void instance_update_reading(struct shim *shim, struct instance *instance)
 {
-    bool waits = instance->is_flooding || instance->is_held;
-    for (int i = 0; i < 2 && waits != instance->output_waits; i++)
+    bool waits = instance->is_throttled || instance->is_blocked;
+    for (int i = 0; i < 2 && waits != instance->output_paused; i++)
         if (waits)
-            watch_pause(keeper, &instance->output[i]);
+            watch_pause(shim, &instance->output[i]);
         else
-            watch_resume(keeper, &instance->output[i]);
-    instance->output_waits = waits;
+            watch_resume(shim, &instance->output[i]);
+    instance->output_paused = waits;
 }
 
-void held_instance_free(struct keeper *keeper, struct instance *instance)
+void instance_free(struct shim *shim, struct instance *instance)
 {
-    flood_forget(instance);
-    attach_leave(keeper, instance);
-    process_release(keeper, &instance->process);
-    watch_close(keeper, &instance->output[LOG_STDOUT]);
-    watch_close(keeper, &instance->output[LOG_STDERR]);
+    throttle_forget(instance);
+    attach_leave(shim, instance);
+    process_release(shim, &instance->process);
+    watch_close(shim, &instance->output[LOG_STDOUT]);
+    watch_close(shim, &instance->output[LOG_STDERR]);
     logger_close(&instance->logger);
     LIST_REMOVE(instance, in_pod);
     mem_free(instance);
 }
 
 /* Kills the pod's processes and frees it. The pause process is later reaped as an unknown child. */
-void held_pod_free(struct keeper *keeper, struct pod *pod)
+void shim_pod_free(struct shim *shim, struct pod *pod)
 {
     while (!LIST_EMPTY(&pod->instances)) {
         struct instance *instance = LIST_FIRST(&pod->instances);
         process_kill(&instance->process, SIGKILL);
-        held_instance_free(keeper, instance);
+        instance_free(shim, instance);
     }
     process_kill(&pod->process, SIGKILL);
-    process_release(keeper, &pod->process);
-    RB_REMOVE(keeper_pods, &keeper->pods, pod);
-    keeper->pods_count--;
+    process_release(shim, &pod->process);
+    RB_REMOVE(shim_pods, &shim->pods, pod);
+    shim->pods_count--;
     mem_free(pod);
 }
 
-void held_exec_kill(const struct exec *exec)
+void exec_kill(const struct exec *exec)
 {
     if (exec->cgroup != NULL)
         groups_kill(exec->cgroup, exec->cgroup_name);
     process_kill(&exec->process, SIGKILL);
 }
 
-void held_exec_free(struct keeper *keeper, struct exec *exec)
+void exec_free(struct shim *shim, struct exec *exec)
 {
     if (exec->process.pid > 0)
-        held_exec_kill(exec);
-    process_release(keeper, &exec->process);
-    watch_close(keeper, &exec->channel);
-    watch_close(keeper, &exec->output[LOG_STDOUT]);
-    watch_close(keeper, &exec->output[LOG_STDERR]);
+        exec_kill(exec);
+    process_release(shim, &exec->process);
+    watch_close(shim, &exec->channel);
+    watch_close(shim, &exec->output[LOG_STDOUT]);
+    watch_close(shim, &exec->output[LOG_STDERR]);
     buf_fini(&exec->text);
     mem_free(exec->cgroup);
-    LIST_REMOVE(exec, in_keeper);
-    keeper->execs_count--;
+    LIST_REMOVE(exec, in_shim);
+    shim->execs_count--;
     mem_free(exec);
 }
 
-static void instance_ended(struct keeper *keeper, struct instance *instance)
+static void instance_exited(struct shim *shim, struct instance *instance)
 {
-    attach_take_streams(keeper, instance);
+    attach_take_streams(shim, instance);
     for (int i = 0; i < 2; i++)
         for (int reads = 0; instance->output[i].fd >= 0 && reads < DRAIN_READS_MAX; reads++)
-            instance->output[i].ready(keeper, &instance->output[i]);
-    watch_close(keeper, &instance->output[LOG_STDOUT]);
-    watch_close(keeper, &instance->output[LOG_STDERR]);
-    attach_leave(keeper, instance);
+            instance->output[i].ready(shim, &instance->output[i]);
+    watch_close(shim, &instance->output[LOG_STDOUT]);
+    watch_close(shim, &instance->output[LOG_STDERR]);
+    attach_leave(shim, instance);
     logger_close(&instance->logger);
     struct process *process = &instance->process;
     struct frame frame;
-    frame_begin(&frame, KEEPER_EXITED, 0);
-    encode_text(&frame.encoder, KEEPER_POD, instance->pod->id);
-    encode_text(&frame.encoder, KEEPER_NAME, instance->name);
-    encode_u64(&frame.encoder, KEEPER_ATTEMPT, instance->attempt);
-    encode_u64(&frame.encoder, KEEPER_STATUS, (uint64_t)process->wait_status);
-    encode_u64(&frame.encoder, KEEPER_WALL, process->ended_wall_ms);
-    keeper_explain_start(process, &frame.encoder);
-    frame_send(keeper, &frame);
+    frame_begin(&frame, SHIM_EXITED, 0);
+    encode_text(&frame.encoder, SHIM_POD, instance->pod->id);
+    encode_text(&frame.encoder, SHIM_NAME, instance->name);
+    encode_u64(&frame.encoder, SHIM_ATTEMPT, instance->attempt);
+    encode_u64(&frame.encoder, SHIM_STATUS, (uint64_t)process->wait_status);
+    encode_u64(&frame.encoder, SHIM_WALL, process->exited_wall_ms);
+    shim_explain_start(process, &frame.encoder);
+    frame_send(shim, &frame);
 }
 
-static void pod_ended(struct keeper *keeper, struct pod *pod)
+static void pod_exited(struct shim *shim, struct pod *pod)
 {
     struct frame frame;
-    frame_begin(&frame, KEEPER_POD_EXITED, 0);
-    encode_text(&frame.encoder, KEEPER_POD, pod->id);
-    keeper_explain_start(&pod->process, &frame.encoder);
-    frame_send(keeper, &frame);
-    held_pod_free(keeper, pod);
+    frame_begin(&frame, SHIM_POD_EXITED, 0);
+    encode_text(&frame.encoder, SHIM_POD, pod->id);
+    shim_explain_start(&pod->process, &frame.encoder);
+    frame_send(shim, &frame);
+    shim_pod_free(shim, pod);
 }
 
-static void exec_ended(struct keeper *keeper, struct exec *exec)
+static void exec_exited(struct shim *shim, struct exec *exec)
 {
     for (int i = 0; i < 2; i++)
         for (int reads = 0; exec->output[i].fd >= 0 && reads < DRAIN_READS_MAX; reads++)
-            exec->output[i].ready(keeper, &exec->output[i]);
+            exec->output[i].ready(shim, &exec->output[i]);
     struct frame frame;
-    frame_begin(&frame, KEEPER_EXEC_EXITED, 0);
-    encode_u64(&frame.encoder, KEEPER_CALL_ID, exec->call_id);
-    encode_u64(&frame.encoder, KEEPER_STATUS, (uint64_t)exec->process.wait_status);
-    encode_bool(&frame.encoder, KEEPER_TIMED_OUT, exec->timed_out);
-    encode_bytes(&frame.encoder, KEEPER_OUTPUT, exec->text.data, exec->text.size_bytes);
-    keeper_explain_start(&exec->process, &frame.encoder);
-    frame_send(keeper, &frame);
-    held_exec_free(keeper, exec);
+    frame_begin(&frame, SHIM_EXEC_EXITED, 0);
+    encode_u64(&frame.encoder, SHIM_CALL_ID, exec->call_id);
+    encode_u64(&frame.encoder, SHIM_STATUS, (uint64_t)exec->process.wait_status);
+    encode_bool(&frame.encoder, SHIM_TIMED_OUT, exec->timed_out);
+    encode_bytes(&frame.encoder, SHIM_OUTPUT, exec->text.data, exec->text.size_bytes);
+    shim_explain_start(&exec->process, &frame.encoder);
+    frame_send(shim, &frame);
+    exec_free(shim, exec);
 }
 
-static void process_ended(struct keeper *keeper, struct process *process, int wait_status)
+static void process_exited(struct shim *shim, struct process *process, int wait_status)
 {
-    RB_REMOVE(keeper_processes, &keeper->processes, process);
+    RB_REMOVE(shim_processes, &shim->processes, process);
     process->pid = 0;
     process->wait_status = wait_status;
-    process->ended_wall_ms = keeper_wall_ns() / 1000000;
+    process->exited_wall_ms = shim_wall_ns() / 1000000;
     if (process->start.fd >= 0)
-        keeper_finish_start(keeper, process);
+        shim_finish_start(shim, process);
     switch (process->kind) {
     case PROCESS_POD:
-        pod_ended(keeper, PROCESS_OWNER(process, struct pod));
+        pod_exited(shim, PROCESS_OWNER(process, struct pod));
         return;
     case PROCESS_INSTANCE:
-        instance_ended(keeper, PROCESS_OWNER(process, struct instance));
+        instance_exited(shim, PROCESS_OWNER(process, struct instance));
         return;
     case PROCESS_EXEC:
-        exec_ended(keeper, PROCESS_OWNER(process, struct exec));
+        exec_exited(shim, PROCESS_OWNER(process, struct exec));
         return;
-    case PROCESS_EDGE:
-        edge_ended(keeper);
+    case PROCESS_INGRESS_PROXY:
+        ingress_proxy_exited(shim);
         return;
     }
     UNREACHABLE();
 }
 
-void keeper_reap(struct keeper *keeper)
+void shim_reap(struct shim *shim)
 {
     for (;;) {
         int wait_status;
@@ -213,8 +213,8 @@ void keeper_reap(struct keeper *keeper)
         if (pid <= 0)
             return;
         struct process *process =
-            RB_FIND(keeper_processes, &keeper->processes, &(struct process){.pid = pid});
+            RB_FIND(shim_processes, &shim->processes, &(struct process){.pid = pid});
         if (process != NULL)
-            process_ended(keeper, process, wait_status);
+            process_exited(shim, process, wait_status);
     }
 }

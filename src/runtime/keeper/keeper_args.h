@@ -6,20 +6,20 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#define KEEPER_ROLE            "keeper"
-#define KEEPER_ARGUMENTS_COUNT 4 /* argv[0], role, build ID and idle timeout in milliseconds. */
-#define KEEPER_LISTEN_FD       3 /* A listening Unix socket. */
+#define SHIM_ROLE            "keeper"
+#define SHIM_ARGUMENTS_COUNT 4 /* argv[0], role, build ID and idle timeout in milliseconds. */
+#define SHIM_LISTEN_FD       3 /* A listening Unix socket. */
 
-struct keeper_args {
+struct shim_args {
     const char *build;
     uint64_t idle_ms;
 };
 
-static inline int keeper_args_parse(int argc, char **argv, struct keeper_args *ret_args)
+static inline int shim_args_parse(int argc, char **argv, struct shim_args *ret_args)
 {
-    if (argc != KEEPER_ARGUMENTS_COUNT)
+    if (argc != SHIM_ARGUMENTS_COUNT)
         return -1;
-    *ret_args = (struct keeper_args){argv[2], strtoull(argv[3], NULL, 10)};
+    *ret_args = (struct shim_args){argv[2], strtoull(argv[3], NULL, 10)};
     return 0;
 }
 

@@ -4,11 +4,11 @@
 
 #include "keeper_internal.h"
 
-void limit_pod(struct keeper *keeper, struct pod *pod, uint64_t until_ms)
+void limit_pod(struct shim *shim, struct pod *pod, uint64_t until_ms)
 {
     pod->until_ms = until_ms;
-    if (until_ms < keeper->limit_ms)
-        keeper->limit_ms = until_ms;
+    if (until_ms < shim->limit_ms)
+        shim->limit_ms = until_ms;
 }
 
 /* Kills the pod's processes. Their exits are reported as usual. */
@@ -20,19 +20,19 @@ static void kill_pod(struct pod *pod)
     process_kill(&pod->process, SIGKILL);
 }
 
-uint64_t limit_enforce(struct keeper *keeper, uint64_t now_ms)
+uint64_t limit_enforce(struct shim *shim, uint64_t now_ms)
 {
     struct pod *pod;
-    if (now_ms < keeper->limit_ms)
-        return keeper->limit_ms;
-    keeper->limit_ms = UINT64_MAX;
-    RB_FOREACH (pod, keeper_pods, &keeper->pods) {
-        if (pod->until_ms <= now_ms && !pod->is_late) {
-            pod->is_late = true;
+    if (now_ms < shim->limit_ms)
+        return shim->limit_ms;
+    shim->limit_ms = UINT64_MAX;
+    RB_FOREACH (pod, shim_pods, &shim->pods) {
+        if (pod->until_ms <= now_ms && !pod->is_expired) {
+            pod->is_expired = true;
             kill_pod(pod);
         }
-        if (pod->until_ms < keeper->limit_ms && !pod->is_late)
-            keeper->limit_ms = pod->until_ms;
+        if (pod->until_ms < shim->limit_ms && !pod->is_expired)
+            shim->limit_ms = pod->until_ms;
     }
-    return keeper->limit_ms;
+    return shim->limit_ms;
 }

@@ -27,69 +27,69 @@ static uint64_t clock_ns(clockid_t clock)
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-uint64_t keeper_boot_ms(void)
+uint64_t shim_boot_ms(void)
 {
     return clock_ns(CLOCK_BOOTTIME) / 1000000;
 }
 
-uint64_t keeper_wall_ns(void)
+uint64_t shim_wall_ns(void)
 {
     return clock_ns(CLOCK_REALTIME);
 }
 
-int watch_add(struct keeper *keeper, struct watch *watch, int fd,
-              void (*ready)(struct keeper *keeper, struct watch *watch))
+int watch_add(struct shim *shim, struct watch *watch, int fd,
+              void (*ready)(struct shim *shim, struct watch *watch))
 {
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = watch};
     *watch = (struct watch){.fd = fd, .ready = ready};
-    if (epoll_ctl(keeper->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0)
+    if (epoll_ctl(shim->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0)
         return 0;
     close(fd);
     watch->fd = -1;
     return -1;
 }
 
-void watch_close(struct keeper *keeper, struct watch *watch)
+void watch_close(struct shim *shim, struct watch *watch)
 {
     if (watch->fd < 0)
         return;
     /* Deregister explicitly, because a starting child may still hold a copy of the descriptor. */
-    (void)epoll_ctl(keeper->epoll_fd, EPOLL_CTL_DEL, watch->fd, NULL);
+    (void)epoll_ctl(shim->epoll_fd, EPOLL_CTL_DEL, watch->fd, NULL);
     close(watch->fd);
     watch->fd = -1;
 }
 
-void watch_pause(struct keeper *keeper, const struct watch *watch)
+void watch_pause(struct shim *shim, const struct watch *watch)
 {
     if (watch->fd >= 0)
-        (void)epoll_ctl(keeper->epoll_fd, EPOLL_CTL_DEL, watch->fd, NULL);
+        (void)epoll_ctl(shim->epoll_fd, EPOLL_CTL_DEL, watch->fd, NULL);
 }
 
-void watch_resume(struct keeper *keeper, struct watch *watch)
+void watch_resume(struct shim *shim, struct watch *watch)
 {
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = watch};
-    if (watch->fd >= 0 && epoll_ctl(keeper->epoll_fd, EPOLL_CTL_ADD, watch->fd, &event) < 0)
-        watch_close(keeper, watch);
+    if (watch->fd >= 0 && epoll_ctl(shim->epoll_fd, EPOLL_CTL_ADD, watch->fd, &event) < 0)
+        watch_close(shim, watch);
 }
 
-static void signals_ready(struct keeper *keeper, struct watch *watch)
+static void signals_ready(struct shim *shim, struct watch *watch)
 {
     struct signalfd_siginfo info[8];
     ssize_t ignored = read(watch->fd, info, sizeof(info));
     (void)ignored;
-    keeper_reap(keeper);
+    shim_reap(shim);
 }
 
-void watch_room(struct keeper *keeper, struct watch *watch, bool wanted)
+void watch_writable(struct shim *shim, struct watch *watch, bool wanted)
 {
     struct epoll_event event = {.events = wanted ? EPOLLOUT : 0, .data.ptr = watch};
     if (watch->fd >= 0)
-        (void)epoll_ctl(keeper->epoll_fd, EPOLL_CTL_MOD, watch->fd, &event);
+        (void)epoll_ctl(shim->epoll_fd, EPOLL_CTL_MOD, watch->fd, &event);
 }
 
 /* Loads the embedded pause program into a sealed memfd that containers cannot modify
  * (CVE-2019-5736). */
-static int make_pause_image(void)
+static int create_pause_image(void)
 {
     int fd = memfd_create("pause", MFD_CLOEXEC | MFD_ALLOW_SEALING);
     if (fd < 0 || write(fd, pause_image, sizeof(pause_image)) != (ssize_t)sizeof(pause_image) ||
@@ -126,65 +126,66 @@ static void raise_limits(void)
     }
 }
 
-static int keeper_init(struct keeper *keeper, const struct keeper_args *args)
+static int shim_init(struct shim *shim, const struct shim_args *args)
 {
-    *keeper = (struct keeper){
+    *shim = (struct shim){
         .idle_max_ms = args->idle_ms, .limit_ms = UINT64_MAX, .connection.fd = -1, .passed_fd = -1};
-    RB_INIT(&keeper->pods);
-    RB_INIT(&keeper->processes);
-    LIST_INIT(&keeper->execs);
-    LIST_INIT(&keeper->attachments);
-    LIST_INIT(&keeper->flooding);
-    edge_init(&keeper->edge);
-    buf_init(&keeper->input, 2 * KEEPER_FRAME_BYTES_MAX);
-    buf_init(&keeper->output, KEEPER_QUEUE_BYTES_MAX);
-    snprintf(keeper->build, sizeof(keeper->build), "%s", args->build);
-    keeper->idle_since_ms = keeper_boot_ms();
-    keeper->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    keeper->pause_image_fd = make_pause_image();
+    RB_INIT(&shim->pods);
+    RB_INIT(&shim->processes);
+    LIST_INIT(&shim->execs);
+    LIST_INIT(&shim->attachments);
+    LIST_INIT(&shim->throttled);
+    ingress_proxy_init(&shim->ingress_proxy);
+    buf_init(&shim->input, 2 * SHIM_FRAME_BYTES_MAX);
+    buf_init(&shim->output, SHIM_QUEUE_BYTES_MAX);
+    snprintf(shim->build, sizeof(shim->build), "%s", args->build);
+    shim->idle_since_ms = shim_boot_ms();
+    shim->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    shim->pause_image_fd = create_pause_image();
     int signal_fd = open_signals();
-    if (keeper->epoll_fd < 0 || keeper->pause_image_fd < 0 || signal_fd < 0)
+    if (shim->epoll_fd < 0 || shim->pause_image_fd < 0 || signal_fd < 0)
         return -1;
-    if (fcntl(KEEPER_LISTEN_FD, F_SETFD, FD_CLOEXEC) < 0 ||
-        fcntl(KEEPER_LISTEN_FD, F_SETFL, O_NONBLOCK) < 0 ||
+    if (fcntl(SHIM_LISTEN_FD, F_SETFD, FD_CLOEXEC) < 0 ||
+        fcntl(SHIM_LISTEN_FD, F_SETFL, O_NONBLOCK) < 0 ||
         prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0)
         return -1;
     (void)prctl(PR_SET_NAME, "shoal-keeper", 0, 0, 0);
     raise_limits();
-    if (watch_add(keeper, &keeper->listener, KEEPER_LISTEN_FD, serve_accept) < 0 ||
-        watch_add(keeper, &keeper->signals, signal_fd, signals_ready) < 0)
+    if (watch_add(shim, &shim->listener, SHIM_LISTEN_FD, serve_accept) < 0 ||
+        watch_add(shim, &shim->signals, signal_fd, signals_ready) < 0)
         return -1;
     return 0;
 }
 
 /* Runs expired timers and returns the timeout for epoll_wait(). */
-static int next_timeout_ms(struct keeper *keeper)
+static int next_timeout_ms(struct shim *shim)
 {
-    uint64_t now_ms = keeper_boot_ms();
-    uint64_t next_ms = flood_resume(keeper, now_ms);
-    uint64_t edge_ms = edge_resume(keeper, now_ms);
-    uint64_t attach_ms = attach_expire(keeper, now_ms);
+    uint64_t now_ms = shim_boot_ms();
+    uint64_t next_ms = throttle_resume(shim, now_ms);
+    uint64_t ingress_proxy_ms = ingress_proxy_resume(shim, now_ms);
+    uint64_t attach_ms = attach_expire(shim, now_ms);
     struct exec *exec;
-    uint64_t limit_ms = limit_enforce(keeper, now_ms);
-    if (edge_ms < next_ms)
-        next_ms = edge_ms;
+    uint64_t limit_ms = limit_enforce(shim, now_ms);
+    if (ingress_proxy_ms < next_ms)
+        next_ms = ingress_proxy_ms;
     if (attach_ms < next_ms)
         next_ms = attach_ms;
     if (limit_ms < next_ms)
         next_ms = limit_ms;
-    LIST_FOREACH (exec, &keeper->execs, in_keeper) {
+    LIST_FOREACH (exec, &shim->execs, in_shim) {
         if (exec->deadline_ms <= now_ms) {
             exec->timed_out = true;
             exec->deadline_ms = UINT64_MAX;
-            held_exec_kill(exec);
+            exec_kill(exec);
         }
         if (exec->deadline_ms < next_ms)
             next_ms = exec->deadline_ms;
     }
-    if (keeper->connection.fd < 0 && keeper->pods_count == 0 && !edge_is_needed(&keeper->edge)) {
-        uint64_t end_ms = keeper->idle_since_ms + keeper->idle_max_ms;
+    if (shim->connection.fd < 0 && shim->pods_count == 0 &&
+        !ingress_proxy_is_needed(&shim->ingress_proxy)) {
+        uint64_t end_ms = shim->idle_since_ms + shim->idle_max_ms;
         if (end_ms <= now_ms)
-            keeper->quit = true;
+            shim->quit = true;
         if (end_ms < next_ms)
             next_ms = end_ms;
     }
@@ -194,57 +195,57 @@ static int next_timeout_ms(struct keeper *keeper)
     return wait_ms > 60000 ? 60000 : (int)wait_ms;
 }
 
-static void keeper_run(struct keeper *keeper)
+static void shim_run(struct shim *shim)
 {
-    while (!keeper->quit) {
+    while (!shim->quit) {
         struct epoll_event event;
-        int timeout_ms = next_timeout_ms(keeper);
-        if (keeper->quit)
+        int timeout_ms = next_timeout_ms(shim);
+        if (shim->quit)
             break;
-        int count = epoll_wait(keeper->epoll_fd, &event, 1, timeout_ms);
+        int count = epoll_wait(shim->epoll_fd, &event, 1, timeout_ms);
         if (count == 1) {
             struct watch *watch = event.data.ptr;
             if (watch->fd >= 0)
-                watch->ready(keeper, watch);
+                watch->ready(shim, watch);
         }
-        serve_flush(keeper);
+        serve_flush(shim);
     }
 }
 
 /* Called only when the shim has no pods. */
-static void keeper_fini(struct keeper *keeper)
+static void shim_fini(struct shim *shim)
 {
-    if (keeper->connection.fd >= 0)
-        serve_disconnect(keeper);
-    edge_fini(keeper);
-    watch_close(keeper, &keeper->listener);
-    watch_close(keeper, &keeper->signals);
-    buf_fini(&keeper->input);
-    buf_fini(&keeper->output);
-    close(keeper->pause_image_fd);
-    close(keeper->epoll_fd);
+    if (shim->connection.fd >= 0)
+        serve_disconnect(shim);
+    ingress_proxy_fini(shim);
+    watch_close(shim, &shim->listener);
+    watch_close(shim, &shim->signals);
+    buf_fini(&shim->input);
+    buf_fini(&shim->output);
+    close(shim->pause_image_fd);
+    close(shim->epoll_fd);
 }
 
-bool keeper_wanted(int argc, char **argv)
+bool shim_wanted(int argc, char **argv)
 {
-    return argc == KEEPER_ARGUMENTS_COUNT && strcmp(argv[1], KEEPER_ROLE) == 0;
+    return argc == SHIM_ARGUMENTS_COUNT && strcmp(argv[1], SHIM_ROLE) == 0;
 }
 
-int keeper_main(int argc, char **argv)
+int shim_main(int argc, char **argv)
 {
-    struct keeper keeper;
-    struct keeper_args args;
-    if (keeper_args_parse(argc, argv, &args) < 0)
+    struct shim shim;
+    struct shim_args args;
+    if (shim_args_parse(argc, argv, &args) < 0)
         return 2;
     /* Daemonize. The agent waits only for this first process, and init adopts the child. */
     pid_t child = fork();
     if (child != 0)
         _exit(child < 0 ? 1 : 0);
-    if (keeper_init(&keeper, &args) < 0) {
+    if (shim_init(&shim, &args) < 0) {
         perror("keeper");
         return 1;
     }
-    keeper_run(&keeper);
-    keeper_fini(&keeper);
+    shim_run(&shim);
+    shim_fini(&shim);
     return 0;
 }

@@ -89,14 +89,14 @@ static pid_t clone_process(const struct launch_cgroups *cgroups, uint64_t flags,
     if (pid > 0) {
         process->pid = pid;
         process->pidfd = pidfd;
-        process->started_wall_ms = keeper_wall_ns() / 1000000;
+        process->started_wall_ms = shim_wall_ns() / 1000000;
     }
     return pid;
 }
 
 /* Closes the child's ends in the parent and returns the shim's ends. Closes both if `pid` is
  * negative. */
-static int settle(pid_t pid, struct pipes *pipes, struct spawn_fds *ret_fds)
+static int finish_spawn(pid_t pid, struct pipes *pipes, struct spawn_fds *ret_fds)
 {
     close_end(pipes, 1);
     if (pid < 0) {
@@ -124,20 +124,20 @@ static int open_users(const struct process *process, struct pipes *pipes,
     return -1;
 }
 
-static struct child_fds fds_for_child(const struct keeper *keeper, const struct pipes *pipes,
+static struct child_fds fds_for_child(const struct shim *shim, const struct pipes *pipes,
                                       int target_pidfd)
 {
     return (struct child_fds){.error_fd = pipes->error[1],
                               .stdout_fd = pipes->output[0][1],
                               .stderr_fd = pipes->output[1][1],
                               .target_pidfd = target_pidfd,
-                              .pause_image_fd = keeper->pause_image_fd,
+                              .pause_image_fd = shim->pause_image_fd,
                               .node_net_fd = -1,
                               .channel_fd = pipes->channel[1],
                               .users_fd = pipes->users_fd};
 }
 
-int spawn_pod(struct keeper *keeper, const struct launch_pod *launch, struct process *process,
+int spawn_pod(struct shim *shim, const struct launch_pod *launch, struct process *process,
               struct spawn_fds *ret_fds, struct step_failure *failure)
 {
     struct pipes pipes;
@@ -153,19 +153,19 @@ int spawn_pod(struct keeper *keeper, const struct launch_pod *launch, struct pro
                           : -1;
     pid_t pid = clone_process(&launch->cgroups, flags, process, failure);
     if (pid == 0) {
-        struct child_fds fds = fds_for_child(keeper, &pipes, -1);
+        struct child_fds fds = fds_for_child(shim, &pipes, -1);
         fds.node_net_fd = node_net_fd;
         child_pod(launch, &fds);
     }
     if (node_net_fd >= 0)
         close(node_net_fd);
-    return settle(pid, &pipes, ret_fds);
+    return finish_spawn(pid, &pipes, ret_fds);
 }
 
 /* Clones a child into the PID namespace of `pidfd` by temporarily switching the namespace for the
  * shim's children (setns(2), CLONE_NEWPID). */
-static pid_t clone_among(const struct launch_cgroups *cgroups, int pidfd, struct process *process,
-                         struct step_failure *failure)
+static pid_t clone_in_pid_namespace(const struct launch_cgroups *cgroups, int pidfd,
+                                    struct process *process, struct step_failure *failure)
 {
     int own_fd = open("/proc/self/ns/pid", O_RDONLY | O_CLOEXEC);
     if (own_fd < 0 || setns(pidfd, CLONE_NEWPID) < 0) {
@@ -180,33 +180,33 @@ static pid_t clone_among(const struct launch_cgroups *cgroups, int pidfd, struct
     return pid;
 }
 
-int spawn_container(struct keeper *keeper, const struct launch_container *launch,
+int spawn_container(struct shim *shim, const struct launch_container *launch,
                     const struct process *pause, int target_pidfd, struct process *process,
                     struct spawn_fds *ret_fds, struct step_failure *failure)
 {
     struct pipes pipes;
-    bool talks = launch->container.input || launch->container.terminal;
-    if (open_pipes(&pipes, talks ? OUTPUT_CHANNEL : OUTPUT_PIPES, failure) < 0 ||
+    bool is_interactive = launch->container.input || launch->container.terminal;
+    if (open_pipes(&pipes, is_interactive ? OUTPUT_CHANNEL : OUTPUT_PIPES, failure) < 0 ||
         (launch->users_base != 0 && open_users(pause, &pipes, failure) < 0))
         return -1;
     enum runtime_pids pids = launch->container.pids;
-    int sees_pidfd = target_pidfd >= 0          ? target_pidfd
-                     : pids == RUNTIME_PIDS_POD ? pause->pidfd
-                                                : -1;
-    pid_t pid = sees_pidfd >= 0
-                    ? clone_among(&launch->cgroups, sees_pidfd, process, failure)
+    int namespace_pidfd = target_pidfd >= 0          ? target_pidfd
+                          : pids == RUNTIME_PIDS_POD ? pause->pidfd
+                                                     : -1;
+    pid_t pid = namespace_pidfd >= 0
+                    ? clone_in_pid_namespace(&launch->cgroups, namespace_pidfd, process, failure)
                     : clone_process(&launch->cgroups, pids == RUNTIME_PIDS_HOST ? 0 : CLONE_NEWPID,
                                     process, failure);
     if (pid == 0) {
-        struct child_fds fds = fds_for_child(keeper, &pipes, pause->pidfd);
+        struct child_fds fds = fds_for_child(shim, &pipes, pause->pidfd);
         child_container(launch, &fds);
     }
-    return settle(pid, &pipes, ret_fds);
+    return finish_spawn(pid, &pipes, ret_fds);
 }
 
-int spawn_exec(struct keeper *keeper, const struct launch_exec *launch,
-               const struct process *target, int channel_fd, struct process *process,
-               struct spawn_fds *ret_fds, struct step_failure *failure)
+int spawn_exec(struct shim *shim, const struct launch_exec *launch, const struct process *target,
+               int channel_fd, struct process *process, struct spawn_fds *ret_fds,
+               struct step_failure *failure)
 {
     struct pipes pipes;
     if (open_pipes(&pipes, channel_fd < 0 ? OUTPUT_PIPES : OUTPUT_NONE, failure) < 0 ||
@@ -214,9 +214,9 @@ int spawn_exec(struct keeper *keeper, const struct launch_exec *launch,
         return -1;
     pid_t pid = clone_process(&launch->cgroups, 0, process, failure);
     if (pid == 0) {
-        struct child_fds fds = fds_for_child(keeper, &pipes, target->pidfd);
+        struct child_fds fds = fds_for_child(shim, &pipes, target->pidfd);
         fds.channel_fd = channel_fd;
         child_exec(launch, &fds);
     }
-    return settle(pid, &pipes, ret_fds);
+    return finish_spawn(pid, &pipes, ret_fds);
 }

@@ -24,52 +24,52 @@ static char read_buffer[READ_BYTES];
 #define OUTPUT_OWNER(watch, stream, type)                                                          \
     ((type *)(void *)((char *)((watch) - (stream)) - offsetof(type, output)))
 
-void keeper_explain_start(const struct process *process, struct encoder *encoder)
+void shim_explain_start(const struct process *process, struct encoder *encoder)
 {
     if (process->ready)
         return;
     struct step_failure failure = process->failure;
     int status = process->wait_status;
-    bool has_words = process->failure_bytes >= offsetof(struct step_failure, text);
+    bool has_report = process->failure_bytes >= offsetof(struct step_failure, text);
     failure.text[sizeof(failure.text) - 1] = 0;
-    if (has_words && failure.step == STEP_PROGRAM)
+    if (has_report && failure.step == STEP_PROGRAM)
         program_explain(&failure);
-    else if (!has_words && WIFSIGNALED(status))
+    else if (!has_report && WIFSIGNALED(status))
         step_fail(&failure, STEP_FORK, 0, "killed by signal %d during startup%s", WTERMSIG(status),
                   WTERMSIG(status) == SIGKILL ? " (is the memory limit too small?)" : "");
-    else if (!has_words)
+    else if (!has_report)
         step_fail(&failure, STEP_FORK, 0, "exited with code %d during startup",
                   WEXITSTATUS(status));
-    encode_u64(encoder, KEEPER_STEP, failure.step);
-    encode_u64(encoder, KEEPER_ERRNO, (uint64_t)failure.errnum);
-    encode_text(encoder, KEEPER_TEXT, failure.text);
+    encode_u64(encoder, SHIM_STEP, failure.step);
+    encode_u64(encoder, SHIM_ERRNO, (uint64_t)failure.errnum);
+    encode_text(encoder, SHIM_TEXT, failure.text);
 }
 
 /* Reports that a pod or container reached execve(). Execs are reported only when they exit. */
-static void report_started(struct keeper *keeper, struct process *process)
+static void report_started(struct shim *shim, struct process *process)
 {
     struct frame frame;
     if (process->kind == PROCESS_INSTANCE) {
         const struct instance *instance = PROCESS_OWNER(process, struct instance);
-        frame_begin(&frame, KEEPER_STARTED, 0);
-        encode_text(&frame.encoder, KEEPER_POD, instance->pod->id);
-        encode_text(&frame.encoder, KEEPER_NAME, instance->name);
-        encode_u64(&frame.encoder, KEEPER_ATTEMPT, instance->attempt);
-        frame_send(keeper, &frame);
+        frame_begin(&frame, SHIM_STARTED, 0);
+        encode_text(&frame.encoder, SHIM_POD, instance->pod->id);
+        encode_text(&frame.encoder, SHIM_NAME, instance->name);
+        encode_u64(&frame.encoder, SHIM_ATTEMPT, instance->attempt);
+        frame_send(shim, &frame);
     } else if (process->kind == PROCESS_POD) {
-        frame_begin(&frame, KEEPER_POD_STARTED, 0);
-        encode_text(&frame.encoder, KEEPER_POD, PROCESS_OWNER(process, struct pod)->id);
-        frame_send(keeper, &frame);
+        frame_begin(&frame, SHIM_POD_STARTED, 0);
+        encode_text(&frame.encoder, SHIM_POD, PROCESS_OWNER(process, struct pod)->id);
+        frame_send(shim, &frame);
     }
 }
 
-static void reply_accepted(struct keeper *keeper, uint64_t call_id, const struct process *process)
+static void reply_accepted(struct shim *shim, uint64_t call_id, const struct process *process)
 {
     struct frame frame;
-    frame_begin(&frame, KEEPER_REPLY, call_id);
-    encode_u64(&frame.encoder, KEEPER_PID, (uint64_t)process->pid);
-    encode_u64(&frame.encoder, KEEPER_WALL, process->started_wall_ms);
-    frame_send(keeper, &frame);
+    frame_begin(&frame, SHIM_REPLY, call_id);
+    encode_u64(&frame.encoder, SHIM_PID, (uint64_t)process->pid);
+    encode_u64(&frame.encoder, SHIM_WALL, process->started_wall_ms);
+    frame_send(shim, &frame);
 }
 
 /* Reads from the error pipe. Returns true at EOF. */
@@ -89,37 +89,37 @@ static bool read_start(struct process *process)
             process->ready = true;
             at = 1;
         }
-        size_t room = sizeof(process->failure) - process->failure_bytes;
-        size_t taken = (size_t)count - at < room ? (size_t)count - at : room;
+        size_t free_bytes = sizeof(process->failure) - process->failure_bytes;
+        size_t taken = (size_t)count - at < free_bytes ? (size_t)count - at : free_bytes;
         memcpy((char *)&process->failure + process->failure_bytes, bytes + at, taken);
         process->failure_bytes += taken;
     }
 }
 
-void keeper_finish_start(struct keeper *keeper, struct process *process)
+void shim_finish_start(struct shim *shim, struct process *process)
 {
     (void)read_start(process);
-    watch_close(keeper, &process->start);
+    watch_close(shim, &process->start);
     if (process->failure_bytes > 0)
         process->ready = false;
     if (process->ready)
-        report_started(keeper, process);
+        report_started(shim, process);
 }
 
 /* EOF means that execve() succeeded or that the process is exiting. */
-static void start_ready(struct keeper *keeper, struct watch *watch)
+static void start_ready(struct shim *shim, struct watch *watch)
 {
     struct process *process = PROCESS_OF(watch);
     if (read_start(process))
-        keeper_finish_start(keeper, process);
+        shim_finish_start(shim, process);
 }
 
-static void process_begin(struct keeper *keeper, struct process *process, uint64_t call_id,
+static void process_begin(struct shim *shim, struct process *process, uint64_t call_id,
                           int error_fd)
 {
-    process_track(keeper, process);
-    (void)watch_add(keeper, &process->start, error_fd, start_ready);
-    reply_accepted(keeper, call_id, process);
+    process_track(shim, process);
+    (void)watch_add(shim, &process->start, error_fd, start_ready);
+    reply_accepted(shim, call_id, process);
 }
 
 static void process_init(struct process *process, enum process_kind kind)
@@ -127,22 +127,22 @@ static void process_init(struct process *process, enum process_kind kind)
     *process = (struct process){.kind = kind, .pidfd = -1, .start.fd = -1};
 }
 
-void keeper_start_pod(struct keeper *keeper, uint64_t call_id, const struct decoded *body)
+void shim_start_pod(struct shim *shim, uint64_t call_id, const struct decoded *body)
 {
     struct launch_pod launch;
     struct step_failure failure;
     struct spawn_fds fds;
     launch_pod_decode(body, &launch);
     if (body->decoder->bad || strlen(launch.pod_id) != RUNTIME_POD_ID_CHARS) {
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
+        reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
-    if (keeper_find_pod(keeper, launch.pod_id) != NULL) {
-        reply_error(keeper, call_id, ERROR_EXISTS, "the pod already exists");
+    if (shim_find_pod(shim, launch.pod_id) != NULL) {
+        reply_error(shim, call_id, ERROR_EXISTS, "the pod already exists");
         return;
     }
-    if (keeper->pods_count >= KEEPER_PODS_MAX) {
-        reply_error(keeper, call_id, ERROR_LIMIT, "too many pods on this node");
+    if (shim->pods_count >= SHIM_PODS_MAX) {
+        reply_error(shim, call_id, ERROR_LIMIT, "too many pods on this node");
         return;
     }
     struct pod *pod = MEM_NEW(struct pod);
@@ -150,18 +150,18 @@ void keeper_start_pod(struct keeper *keeper, uint64_t call_id, const struct deco
     LIST_INIT(&pod->instances);
     pod->until_ms = UINT64_MAX;
     strcpy(pod->id, launch.pod_id); /* NOLINT: length checked above */
-    if (spawn_pod(keeper, &launch, &pod->process, &fds, &failure) < 0) {
-        reply_failure(keeper, call_id, ERROR_IO, &failure);
+    if (spawn_pod(shim, &launch, &pod->process, &fds, &failure) < 0) {
+        reply_failure(shim, call_id, ERROR_IO, &failure);
         mem_free(pod);
         return;
     }
-    RB_INSERT(keeper_pods, &keeper->pods, pod);
-    keeper->pods_count++;
-    process_begin(keeper, &pod->process, call_id, fds.error_fd);
+    RB_INSERT(shim_pods, &shim->pods, pod);
+    shim->pods_count++;
+    process_begin(shim, &pod->process, call_id, fds.error_fd);
 }
 
 /* Reads one chunk of output. Closes the watch at EOF. */
-static void read_log(struct keeper *keeper, struct watch *watch, enum log_stream stream)
+static void read_log(struct shim *shim, struct watch *watch, enum log_stream stream)
 {
     struct instance *instance = OUTPUT_OWNER(watch, stream, struct instance);
     ssize_t count = read(watch->fd, read_buffer, sizeof(read_buffer));
@@ -169,32 +169,32 @@ static void read_log(struct keeper *keeper, struct watch *watch, enum log_stream
         uint64_t written_bytes = instance->logger.written_bytes;
         logger_feed(&instance->logger, stream, read_buffer, (size_t)count);
         written_bytes = instance->logger.written_bytes - written_bytes;
-        flood_charge(keeper, instance,
-                     written_bytes > (uint64_t)count ? written_bytes : (uint64_t)count);
-        attach_pass(keeper, instance, stream, read_buffer, (size_t)count);
+        throttle_charge(shim, instance,
+                        written_bytes > (uint64_t)count ? written_bytes : (uint64_t)count);
+        attach_pass(shim, instance, stream, read_buffer, (size_t)count);
     } else if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
-        watch_close(keeper, watch);
+        watch_close(shim, watch);
     }
 }
 
-static void stdout_ready(struct keeper *keeper, struct watch *watch)
+static void stdout_ready(struct shim *shim, struct watch *watch)
 {
-    read_log(keeper, watch, LOG_STDOUT);
+    read_log(shim, watch, LOG_STDOUT);
 }
 
-static void stderr_ready(struct keeper *keeper, struct watch *watch)
+static void stderr_ready(struct shim *shim, struct watch *watch)
 {
-    read_log(keeper, watch, LOG_STDERR);
+    read_log(shim, watch, LOG_STDERR);
 }
 
-void keeper_read_output(struct keeper *keeper, struct instance *instance, const int fds[static 2])
+void shim_read_output(struct shim *shim, struct instance *instance, const int fds[static 2])
 {
-    (void)watch_add(keeper, &instance->output[LOG_STDOUT], fds[0], stdout_ready);
+    (void)watch_add(shim, &instance->output[LOG_STDOUT], fds[0], stdout_ready);
     if (fds[1] >= 0)
-        (void)watch_add(keeper, &instance->output[LOG_STDERR], fds[1], stderr_ready);
+        (void)watch_add(shim, &instance->output[LOG_STDERR], fds[1], stderr_ready);
 }
 
-static void start_instance(struct keeper *keeper, uint64_t call_id, struct pod *pod,
+static void start_instance(struct shim *shim, uint64_t call_id, struct pod *pod,
                            const struct launch_container *launch, int target_pidfd)
 {
     struct step_failure failure;
@@ -210,82 +210,83 @@ static void start_instance(struct keeper *keeper, uint64_t call_id, struct pod *
     if (logger_open(&instance->logger, launch->log_path, launch->log_bytes_max,
                     launch->log_files_max) < 0)
         step_fail(&failure, STEP_LOG, errno, "%s", launch->log_path);
-    else if (spawn_container(keeper, launch, &pod->process, target_pidfd, &instance->process, &fds,
+    else if (spawn_container(shim, launch, &pod->process, target_pidfd, &instance->process, &fds,
                              &failure) == 0) {
-        process_begin(keeper, &instance->process, call_id, fds.error_fd);
+        process_begin(shim, &instance->process, call_id, fds.error_fd);
         if (fds.channel_fd >= 0)
-            attach_expect(keeper, instance, fds.channel_fd, &launch->container);
+            attach_expect(shim, instance, fds.channel_fd, &launch->container);
         else
-            keeper_read_output(keeper, instance, fds.output_fds);
+            shim_read_output(shim, instance, fds.output_fds);
         return;
     }
-    reply_failure(keeper, call_id, ERROR_IO, &failure);
-    held_instance_free(keeper, instance);
+    reply_failure(shim, call_id, ERROR_IO, &failure);
+    instance_free(shim, instance);
 }
 
-void keeper_start_container(struct keeper *keeper, uint64_t call_id, const struct decoded *body)
+void shim_start_container(struct shim *shim, uint64_t call_id, const struct decoded *body)
 {
     struct launch_container launch;
     launch_container_decode(body, &launch);
     if (body->decoder->bad || strlen(launch.container.name) > RUNTIME_NAME_CHARS_MAX) {
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
+        reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
-    struct pod *pod = keeper_find_pod(keeper, launch.pod_id);
+    struct pod *pod = shim_find_pod(shim, launch.pod_id);
     if (pod == NULL || pod->process.pid == 0) {
-        reply_error(keeper, call_id, ERROR_NOT_FOUND, "the pod is not running");
+        reply_error(shim, call_id, ERROR_NOT_FOUND, "the pod is not running");
         return;
     }
-    struct instance *old = keeper_find_instance(pod, launch.container.name);
+    struct instance *old = shim_find_instance(pod, launch.container.name);
     if (old != NULL && old->process.pid != 0) {
-        reply_error(keeper, call_id, ERROR_EXISTS, "the container is already running");
+        reply_error(shim, call_id, ERROR_EXISTS, "the container is already running");
         return;
     }
     const char *target_name = launch.container.target;
     const struct instance *target =
-        target_name != NULL ? keeper_find_instance(pod, target_name) : NULL;
+        target_name != NULL ? shim_find_instance(pod, target_name) : NULL;
     if (target_name != NULL && (target == NULL || target->process.pid == 0)) {
-        reply_error(keeper, call_id, ERROR_NOT_FOUND, "the target container is not running");
+        reply_error(shim, call_id, ERROR_NOT_FOUND, "the target container is not running");
         return;
     }
     if (old != NULL)
-        held_instance_free(keeper, old);
-    start_instance(keeper, call_id, pod, &launch, target != NULL ? target->process.pidfd : -1);
+        instance_free(shim, old);
+    start_instance(shim, call_id, pod, &launch, target != NULL ? target->process.pidfd : -1);
 }
 
-static void read_exec(struct keeper *keeper, struct watch *watch, int stream)
+static void read_exec(struct shim *shim, struct watch *watch, int stream)
 {
     struct exec *exec = OUTPUT_OWNER(watch, stream, struct exec);
     ssize_t count = read(watch->fd, read_buffer, sizeof(read_buffer));
     if (count > 0) {
-        size_t room = exec->text_bytes_max - exec->text.size_bytes;
-        buf_append(&exec->text, read_buffer, (size_t)count < room ? (size_t)count : room);
+        size_t free_bytes = exec->text_bytes_max - exec->text.size_bytes;
+        buf_append(&exec->text, read_buffer,
+                   (size_t)count < free_bytes ? (size_t)count : free_bytes);
     } else if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
-        watch_close(keeper, watch);
+        watch_close(shim, watch);
     }
 }
 
-static void exec_stdout_ready(struct keeper *keeper, struct watch *watch)
+static void exec_stdout_ready(struct shim *shim, struct watch *watch)
 {
-    read_exec(keeper, watch, 0);
+    read_exec(shim, watch, 0);
 }
 
-static void exec_stderr_ready(struct keeper *keeper, struct watch *watch)
+static void exec_stderr_ready(struct shim *shim, struct watch *watch)
 {
-    read_exec(keeper, watch, 1);
+    read_exec(shim, watch, 1);
 }
 
 #define CHANNEL_OWNER(watch)                                                                       \
     ((struct exec *)(void *)((char *)(watch)-offsetof(struct exec, channel)))
 
 /* The only event on the channel is EOF, which means that the client has disconnected. */
-static void channel_ready(struct keeper *keeper, struct watch *watch)
+static void channel_ready(struct shim *shim, struct watch *watch)
 {
     process_kill(&CHANNEL_OWNER(watch)->process, SIGHUP);
-    watch_close(keeper, watch);
+    watch_close(shim, watch);
 }
 
-static void start_exec(struct keeper *keeper, uint64_t call_id, struct instance *instance,
+static void start_exec(struct shim *shim, uint64_t call_id, struct instance *instance,
                        const struct launch_exec *launch)
 {
     struct step_failure failure;
@@ -299,47 +300,47 @@ static void start_exec(struct keeper *keeper, uint64_t call_id, struct instance 
         exec->cgroup = mem_strdup(launch->own_cgroup);
         exec->cgroup_name = strstr(exec->cgroup, launch->pod_id);
     }
-    exec->deadline_ms = launch->timeout_ms ? keeper_boot_ms() + launch->timeout_ms : UINT64_MAX;
-    LIST_INSERT_HEAD(&keeper->execs, exec, in_keeper);
-    keeper->execs_count++;
+    exec->deadline_ms = launch->timeout_ms ? shim_boot_ms() + launch->timeout_ms : UINT64_MAX;
+    LIST_INSERT_HEAD(&shim->execs, exec, in_shim);
+    shim->execs_count++;
     if (launch->streams.wanted) {
-        (void)watch_add(keeper, &exec->channel, keeper->passed_fd, channel_ready);
-        keeper->passed_fd = -1;
+        (void)watch_add(shim, &exec->channel, shim->passed_fd, channel_ready);
+        shim->passed_fd = -1;
     }
-    if (spawn_exec(keeper, launch, &instance->process, exec->channel.fd, &exec->process, &fds,
+    if (spawn_exec(shim, launch, &instance->process, exec->channel.fd, &exec->process, &fds,
                    &failure) < 0) {
-        reply_failure(keeper, call_id, ERROR_IO, &failure);
-        held_exec_free(keeper, exec);
+        reply_failure(shim, call_id, ERROR_IO, &failure);
+        exec_free(shim, exec);
         return;
     }
-    process_begin(keeper, &exec->process, call_id, fds.error_fd);
+    process_begin(shim, &exec->process, call_id, fds.error_fd);
     if (launch->streams.wanted)
         return;
-    (void)watch_add(keeper, &exec->output[0], fds.output_fds[0], exec_stdout_ready);
-    (void)watch_add(keeper, &exec->output[1], fds.output_fds[1], exec_stderr_ready);
+    (void)watch_add(shim, &exec->output[0], fds.output_fds[0], exec_stdout_ready);
+    (void)watch_add(shim, &exec->output[1], fds.output_fds[1], exec_stderr_ready);
 }
 
-void keeper_start_exec(struct keeper *keeper, uint64_t call_id, const struct decoded *body)
+void shim_start_exec(struct shim *shim, uint64_t call_id, const struct decoded *body)
 {
     struct launch_exec launch;
     launch_exec_decode(body, &launch);
-    if (body->decoder->bad || (launch.streams.wanted && keeper->passed_fd < 0) ||
+    if (body->decoder->bad || (launch.streams.wanted && shim->passed_fd < 0) ||
         (launch.own_cgroup != NULL && strstr(launch.own_cgroup, launch.pod_id) == NULL)) {
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
+        reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
-    struct pod *pod = keeper_find_pod(keeper, launch.pod_id);
-    struct instance *instance = pod ? keeper_find_instance(pod, launch.container_name) : NULL;
+    struct pod *pod = shim_find_pod(shim, launch.pod_id);
+    struct instance *instance = pod ? shim_find_instance(pod, launch.container_name) : NULL;
     if (instance == NULL || instance->attempt != launch.attempt || instance->process.pid == 0 ||
         !instance->process.ready) {
-        reply_error(keeper, call_id, ERROR_NOT_FOUND, "the container is not running");
+        reply_error(shim, call_id, ERROR_NOT_FOUND, "the container is not running");
         return;
     }
     /* Probes and hooks are limited by the number of containers. If they could be rejected here, one
      * pod's processes would make the liveness probes of all others fail. */
-    if (launch.streams.wanted && keeper->execs_count >= KEEPER_EXECS_MAX) {
-        reply_error(keeper, call_id, ERROR_LIMIT, "too many exec sessions on this node");
+    if (launch.streams.wanted && shim->execs_count >= SHIM_EXECS_MAX) {
+        reply_error(shim, call_id, ERROR_LIMIT, "too many exec sessions on this node");
         return;
     }
-    start_exec(keeper, call_id, instance, &launch);
+    start_exec(shim, call_id, instance, &launch);
 }

@@ -28,11 +28,18 @@ enum {
     BIND_READ_ONLY,
     BIND_RECURSIVE,
     BIND_NODE_IDS,
-    BIND_SHARING,
+    BIND_PROPAGATION,
     BIND_SHARED_SOURCE, /* Replaces BIND_SOURCE, so that older shims reject the mount. */
 };
 enum { CGROUP_MOUNT_NAME = 1, CGROUP_MOUNT_OPTIONS };
-enum { EDGE_EXE = 1, EDGE_BUILD, EDGE_DIR, EDGE_DNS_IP, EDGE_HTTP_PORT, EDGE_HTTPS_PORT };
+enum {
+    INGRESS_PROXY_EXE = 1,
+    INGRESS_PROXY_BUILD,
+    INGRESS_PROXY_DIR,
+    INGRESS_PROXY_DNS_IP,
+    INGRESS_PROXY_HTTP_PORT,
+    INGRESS_PROXY_HTTPS_PORT
+};
 
 enum {
     START_POD_ID = 1,
@@ -210,9 +217,9 @@ static void encode_binds(const struct launch_container *launch, struct encoder *
     encode_array_begin(encoder, START_BINDS);
     for (size_t i = 0; i < launch->binds_count; i++) {
         encode_map_begin(encoder);
-        bool is_shared = launch->binds[i].sharing != RUNTIME_SHARING_NONE;
+        bool is_shared = launch->binds[i].propagation != RUNTIME_PROPAGATION_NONE;
         encode_text(encoder, is_shared ? BIND_SHARED_SOURCE : BIND_SOURCE, launch->binds[i].source);
-        encode_u64(encoder, BIND_SHARING, launch->binds[i].sharing);
+        encode_u64(encoder, BIND_PROPAGATION, launch->binds[i].propagation);
         encode_text(encoder, BIND_SUB_PATH, launch->binds[i].sub_path);
         encode_text(encoder, BIND_TARGET, launch->binds[i].target);
         encode_bool(encoder, BIND_READ_ONLY, launch->binds[i].read_only);
@@ -260,9 +267,9 @@ static void decode_binds(const struct decoded *from, struct launch_container *la
     struct launch_bind *binds = ARENA_NEW_ARRAY(from->decoder->arena, struct launch_bind, count);
     for (size_t i = 0; i < count; i++) {
         struct decoded map = decode_array_at(from, START_BINDS, i);
-        binds[i].sharing =
-            (enum runtime_sharing)decode_u64(&map, BIND_SHARING, RUNTIME_SHARING_NODE);
-        bool is_shared = binds[i].sharing != RUNTIME_SHARING_NONE;
+        binds[i].propagation =
+            (enum runtime_propagation)decode_u64(&map, BIND_PROPAGATION, RUNTIME_PROPAGATION_NODE);
+        bool is_shared = binds[i].propagation != RUNTIME_PROPAGATION_NONE;
         binds[i].source = required(&map, is_shared ? BIND_SHARED_SOURCE : BIND_SOURCE);
         binds[i].sub_path = decode_text(&map, BIND_SUB_PATH);
         binds[i].target = required(&map, BIND_TARGET);
@@ -372,22 +379,23 @@ void launch_exec_decode(const struct decoded *from, struct launch_exec *ret_laun
                                 .columns = (uint16_t)decode_u64(from, START_COLUMNS, UINT16_MAX)};
 }
 
-void launch_edge_encode(const struct launch_edge *launch, struct encoder *encoder)
+void launch_ingress_proxy_encode(const struct launch_ingress_proxy *launch, struct encoder *encoder)
 {
-    encode_text(encoder, EDGE_EXE, launch->exe);
-    encode_text(encoder, EDGE_BUILD, launch->build);
-    encode_text(encoder, EDGE_DIR, launch->dir);
-    encode_u64(encoder, EDGE_DNS_IP, launch->dns_ip);
-    encode_u64(encoder, EDGE_HTTP_PORT, launch->http_port);
-    encode_u64(encoder, EDGE_HTTPS_PORT, launch->https_port);
+    encode_text(encoder, INGRESS_PROXY_EXE, launch->exe);
+    encode_text(encoder, INGRESS_PROXY_BUILD, launch->build);
+    encode_text(encoder, INGRESS_PROXY_DIR, launch->dir);
+    encode_u64(encoder, INGRESS_PROXY_DNS_IP, launch->dns_ip);
+    encode_u64(encoder, INGRESS_PROXY_HTTP_PORT, launch->http_port);
+    encode_u64(encoder, INGRESS_PROXY_HTTPS_PORT, launch->https_port);
 }
 
-void launch_edge_decode(const struct decoded *from, struct launch_edge *ret_launch)
+void launch_ingress_proxy_decode(const struct decoded *from,
+                                 struct launch_ingress_proxy *ret_launch)
 {
-    *ret_launch = (struct launch_edge){.exe = required(from, EDGE_EXE)};
-    ret_launch->build = required(from, EDGE_BUILD);
-    ret_launch->dir = required(from, EDGE_DIR);
-    ret_launch->dns_ip = (uint32_t)decode_u64(from, EDGE_DNS_IP, UINT32_MAX);
-    ret_launch->http_port = (uint16_t)decode_u64(from, EDGE_HTTP_PORT, UINT16_MAX);
-    ret_launch->https_port = (uint16_t)decode_u64(from, EDGE_HTTPS_PORT, UINT16_MAX);
+    *ret_launch = (struct launch_ingress_proxy){.exe = required(from, INGRESS_PROXY_EXE)};
+    ret_launch->build = required(from, INGRESS_PROXY_BUILD);
+    ret_launch->dir = required(from, INGRESS_PROXY_DIR);
+    ret_launch->dns_ip = (uint32_t)decode_u64(from, INGRESS_PROXY_DNS_IP, UINT32_MAX);
+    ret_launch->http_port = (uint16_t)decode_u64(from, INGRESS_PROXY_HTTP_PORT, UINT16_MAX);
+    ret_launch->https_port = (uint16_t)decode_u64(from, INGRESS_PROXY_HTTPS_PORT, UINT16_MAX);
 }

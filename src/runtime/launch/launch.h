@@ -73,7 +73,7 @@ struct launch_bind {
     /* Skip ID mapping, because the files already have shifted IDs or their owner does not
      * matter. */
     bool has_node_ids;
-    enum runtime_sharing sharing;
+    enum runtime_propagation propagation;
 };
 
 /* A v1 hierarchy to mount under /sys/fs/cgroup. */
@@ -138,7 +138,7 @@ struct launch_exec {
 };
 
 /* The ingress proxy (edge/process.h) and its listen addresses. */
-struct launch_edge {
+struct launch_ingress_proxy {
     const char *exe;                /* Absolute path of the executable. */
     const char *build;              /* Build ID of `exe`. */
     const char *dir;                /* Directory for the "edge" socket. */
@@ -149,12 +149,14 @@ struct launch_edge {
 void launch_pod_encode(const struct launch_pod *launch, struct encoder *encoder);
 void launch_container_encode(const struct launch_container *launch, struct encoder *encoder);
 void launch_exec_encode(const struct launch_exec *launch, struct encoder *encoder);
-void launch_edge_encode(const struct launch_edge *launch, struct encoder *encoder);
+void launch_ingress_proxy_encode(const struct launch_ingress_proxy *launch,
+                                 struct encoder *encoder);
 
 /* Decode a launch spec from a map. A missing or invalid field sets the decoder's `bad` flag. */
 void launch_pod_decode(const struct decoded *from, struct launch_pod *ret_launch);
 void launch_container_decode(const struct decoded *from, struct launch_container *ret_launch);
 void launch_exec_decode(const struct decoded *from, struct launch_exec *ret_launch);
-void launch_edge_decode(const struct decoded *from, struct launch_edge *ret_launch);
+void launch_ingress_proxy_decode(const struct decoded *from,
+                                 struct launch_ingress_proxy *ret_launch);
 
 #endif

@@ -8,7 +8,7 @@ enum { FILE_SOURCE = 1, FILE_TARGET, FILE_WRITABLE };
 void devices_encode(const struct runtime_container *container, uint32_t key,
                     struct encoder *encoder)
 {
-    if (container->devices_count + container->files_count + container->held_count == 0)
+    if (container->devices_count + container->files_count + container->allocated_devices_count == 0)
         return;
     encode_map_key_begin(encoder, key);
     encode_array_begin(encoder, DEVICES_NODES);
@@ -34,7 +34,8 @@ void devices_encode(const struct runtime_container *container, uint32_t key,
         encode_end(encoder);
     }
     encode_end(encoder);
-    encode_texts(encoder, DEVICES_HELD, container->held, container->held_count);
+    encode_texts(encoder, DEVICES_HELD, container->allocated_devices,
+                 container->allocated_devices_count);
     encode_end(encoder);
 }
 
@@ -82,5 +83,6 @@ void devices_decode(const struct decoded *from, uint32_t key, struct runtime_con
     struct decoded map = decode_map(from, key);
     decode_nodes(&map, container);
     decode_files(&map, container);
-    container->held = decode_texts(&map, DEVICES_HELD, RUNTIME_DEVICES_MAX, &container->held_count);
+    container->allocated_devices =
+        decode_texts(&map, DEVICES_HELD, RUNTIME_DEVICES_MAX, &container->allocated_devices_count);
 }

@@ -15,7 +15,7 @@
 #include "shelf.h"
 
 /* Allows for the pods that were removed since the last pruning. */
-#define ENTRIES_MAX     (4 * ENDED_PODS_MAX)
+#define ENTRIES_MAX     (4 * RETAINED_PODS_MAX)
 #define MEASURE_MS_MAX  20
 #define ABOUT_BYTES_MAX 1024 /* Namespace, pod name and container name. */
 
@@ -75,10 +75,10 @@ static void describe(const struct runtime_pod *pod, char text[static ABOUT_BYTES
                    mains_count == 1 ? main_container : "");
 }
 
-void ended_keep(const char *data_dir, const struct runtime_pod *pod)
+void retained_logs_keep(const char *data_dir, const struct runtime_pod *pod)
 {
     char from[FS_PATH_BYTES_MAX], to[FS_PATH_BYTES_MAX], about[ABOUT_BYTES_MAX];
-    shelf_path(from, sizeof(from), data_dir, pod->id, "logs");
+    pod_store_path(from, sizeof(from), data_dir, pod->id, "logs");
     (void)snprintf(to, sizeof(to), "%s/ended/%s", data_dir, pod->id);
     if (pod->namespace_name == NULL || rename(from, to) < 0)
         return;
@@ -87,16 +87,16 @@ void ended_keep(const char *data_dir, const struct runtime_pod *pod)
     (void)fs_write_text(to, about, 0600);
 }
 
-void ended_prune(const char *data_dir)
+void retained_logs_prune(const char *data_dir)
 {
     struct entry entries[ENTRIES_MAX];
     struct dirtree_size size = {0};
     int dir_fd = open_all(data_dir);
     size_t count = dir_fd >= 0 ? list(dir_fd, entries) : 0;
     for (size_t i = 0; i < count; i++) {
-        if (i < ENDED_PODS_MAX && size.bytes <= ENDED_BYTES_MAX)
+        if (i < RETAINED_PODS_MAX && size.bytes <= RETAINED_BYTES_MAX)
             dirtree_measure(dir_fd, entries[i].id, MEASURE_MS_MAX, &size);
-        if (i >= ENDED_PODS_MAX || size.bytes > ENDED_BYTES_MAX)
+        if (i >= RETAINED_PODS_MAX || size.bytes > RETAINED_BYTES_MAX)
             (void)dirtree_remove(dir_fd, entries[i].id);
     }
     if (dir_fd >= 0)
@@ -107,8 +107,8 @@ void ended_prune(const char *data_dir)
 
 /* Returns true if entry `id` belongs to the named pod. `ret_main` receives its main container's
  * name. */
-static bool is_of(const char *data_dir, const char *id, const char *namespace_name,
-                  const char *name, char ret_main[static ABOUT_BYTES_MAX])
+static bool belongs_to_pod(const char *data_dir, const char *id, const char *namespace_name,
+                           const char *name, char ret_main[static ABOUT_BYTES_MAX])
 {
     char path[FS_PATH_BYTES_MAX], about[ABOUT_BYTES_MAX], wanted[ABOUT_BYTES_MAX];
     (void)snprintf(path, sizeof(path), "%s/ended/%s/pod", data_dir, id);
@@ -129,14 +129,15 @@ static bool find(const char *data_dir, const char *namespace_name, const char *n
     if (dir_fd >= 0)
         close(dir_fd);
     for (size_t i = 0; i < count; i++)
-        if (is_of(data_dir, entries[i].id, namespace_name, name, ret_main)) {
+        if (belongs_to_pod(data_dir, entries[i].id, namespace_name, name, ret_main)) {
             *ret_entry = entries[i];
             return true;
         }
     return false;
 }
 
-wall_ms_t ended_when(const char *data_dir, const char *namespace_name, const char *name)
+wall_ms_t retained_logs_removed_at(const char *data_dir, const char *namespace_name,
+                                   const char *name)
 {
     struct entry entry;
     char container[ABOUT_BYTES_MAX];
@@ -145,8 +146,9 @@ wall_ms_t ended_when(const char *data_dir, const char *namespace_name, const cha
     return (wall_ms_t)entry.ended.tv_sec * 1000 + (wall_ms_t)entry.ended.tv_nsec / 1000000;
 }
 
-int ended_find(const char *data_dir, const char *namespace_name, const char *name,
-               const char *container, char *ret_path, size_t size_bytes, struct error *error)
+int retained_logs_find(const char *data_dir, const char *namespace_name, const char *name,
+                       const char *container, char *ret_path, size_t size_bytes,
+                       struct error *error)
 {
     struct entry entry;
     char only[ABOUT_BYTES_MAX];

@@ -8,20 +8,22 @@
 #include "base/error.h"
 #include "runtime/pod.h"
 
-#define ENDED_PODS_MAX  200
-#define ENDED_BYTES_MAX ((uint64_t)64 << 20)
+#define RETAINED_PODS_MAX  200
+#define RETAINED_BYTES_MAX ((uint64_t)64 << 20)
 
 /* Moves the logs out of a pod's directory before it is discarded. A failure loses only the logs. */
-void ended_keep(const char *data_dir, const struct runtime_pod *pod);
+void retained_logs_keep(const char *data_dir, const struct runtime_pod *pod);
 /* Deletes the oldest logs that exceed the limits. */
-void ended_prune(const char *data_dir);
+void retained_logs_prune(const char *data_dir);
 
 /* Finds a container's log directory in the most recent pod with this name. A NULL `container`
  * selects the only main container. Fails with ERROR_NOT_FOUND, or ERROR_INVALID if the container is
  * ambiguous. */
-int ended_find(const char *data_dir, const char *namespace_name, const char *name,
-               const char *container, char *ret_path, size_t size_bytes, struct error *error);
+int retained_logs_find(const char *data_dir, const char *namespace_name, const char *name,
+                       const char *container, char *ret_path, size_t size_bytes,
+                       struct error *error);
 /* Returns when the last pod with this name was removed, or 0 if no logs are retained. */
-wall_ms_t ended_when(const char *data_dir, const char *namespace_name, const char *name);
+wall_ms_t retained_logs_removed_at(const char *data_dir, const char *namespace_name,
+                                   const char *name);
 
 #endif

@@ -40,7 +40,7 @@ enum {
     VOLUME_NFS,
     VOLUME_LAYERS,
 };
-enum { MOUNT_VOLUME = 1, MOUNT_TARGET, MOUNT_SUB_PATH, MOUNT_READ_ONLY, MOUNT_SHARING };
+enum { MOUNT_VOLUME = 1, MOUNT_TARGET, MOUNT_SUB_PATH, MOUNT_READ_ONLY, MOUNT_PROPAGATION };
 enum { PAIR_NAME = 1, PAIR_VALUE };
 enum {
     ACTION_KIND = 1,
@@ -213,7 +213,7 @@ static void encode_mounts(const struct runtime_container *container, struct enco
         encode_text(encoder, MOUNT_TARGET, mount->target);
         encode_text(encoder, MOUNT_SUB_PATH, mount->sub_path);
         encode_bool(encoder, MOUNT_READ_ONLY, mount->read_only);
-        encode_u64(encoder, MOUNT_SHARING, mount->sharing);
+        encode_u64(encoder, MOUNT_PROPAGATION, mount->propagation);
         encode_end(encoder);
     }
     encode_end(encoder);
@@ -298,8 +298,8 @@ static void decode_mounts(const struct decoded *from, struct runtime_container *
         mounts[i].target = decode_text(&map, MOUNT_TARGET);
         mounts[i].sub_path = decode_text(&map, MOUNT_SUB_PATH);
         mounts[i].read_only = decode_bool(&map, MOUNT_READ_ONLY);
-        mounts[i].sharing =
-            (enum runtime_sharing)decode_u64(&map, MOUNT_SHARING, RUNTIME_SHARING_NODE);
+        mounts[i].propagation =
+            (enum runtime_propagation)decode_u64(&map, MOUNT_PROPAGATION, RUNTIME_PROPAGATION_NODE);
         if (mounts[i].volume == NULL || mounts[i].target == NULL)
             from->decoder->bad = true;
     }
@@ -320,7 +320,7 @@ static void decode_security(const struct decoded *from, struct runtime_container
     container->no_new_privs = decode_bool(from, CONTAINER_NO_NEW_PRIVS);
     container->init_process = decode_bool(from, CONTAINER_INIT_PROCESS);
     container->seccomp =
-        (enum runtime_seccomp)decode_u64(from, CONTAINER_SECCOMP, RUNTIME_SECCOMP_OWN);
+        (enum runtime_seccomp)decode_u64(from, CONTAINER_SECCOMP, RUNTIME_SECCOMP_LOCALHOST);
     container->seccomp_profile = decode_text(from, CONTAINER_SECCOMP_PROFILE);
     container->caps_add =
         decode_texts(from, CONTAINER_CAPS_ADD, RUNTIME_CAPS_MAX, &container->caps_add_count);

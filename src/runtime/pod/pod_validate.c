@@ -132,7 +132,7 @@ static int validate_mounts(const struct runtime_pod *pod, const struct runtime_c
         if (mount->volume == NULL || !has_volume(pod, mount->volume))
             return error_set(error, ERROR_INVALID, "mount %zu: no volume named %s", i,
                              mount->volume ? mount->volume : "(none)");
-        if (mount->sharing != RUNTIME_SHARING_NONE &&
+        if (mount->propagation != RUNTIME_PROPAGATION_NONE &&
             (!container->privileged || pod->users_base != 0))
             return error_set(error, ERROR_INVALID,
                              "mount of %s: Bidirectional propagation requires a privileged "
@@ -152,7 +152,8 @@ static int validate_mounts(const struct runtime_pod *pod, const struct runtime_c
 static int validate_devices(const struct runtime_container *container, struct error *error)
 {
     if (container->devices_count > RUNTIME_DEVICES_MAX ||
-        container->held_count > RUNTIME_DEVICES_MAX || container->files_count > RUNTIME_FILES_MAX)
+        container->allocated_devices_count > RUNTIME_DEVICES_MAX ||
+        container->files_count > RUNTIME_FILES_MAX)
         return error_set(error, ERROR_LIMIT, "more than %d devices or %d device mounts",
                          RUNTIME_DEVICES_MAX, RUNTIME_FILES_MAX);
     for (size_t i = 0; i < container->devices_count; i++)
@@ -191,7 +192,7 @@ static int validate_process(const struct runtime_container *container, struct er
         return error_set(error, ERROR_INVALID, "invalid stop signal %d", container->stop_signal);
     if (container->oom_score_adj < -1000 || container->oom_score_adj > 1000)
         return error_set(error, ERROR_INVALID, "oom_score_adj out of range");
-    if (container->seccomp == RUNTIME_SECCOMP_OWN &&
+    if (container->seccomp == RUNTIME_SECCOMP_LOCALHOST &&
         (container->seccomp_profile == NULL || !stays_below(container->seccomp_profile)))
         return error_set(error, ERROR_INVALID, "the seccomp profile must be a relative path");
     uint64_t mask;

@@ -13,7 +13,7 @@ enum {
     RECORD_REASON,
     RECORD_CONTAINERS,
     RECORD_EVICTED,
-    RECORD_OVERDUE,
+    RECORD_ACTIVE_DEADLINE,
 };
 enum {
     CONTAINER_ATTEMPT = 1,
@@ -52,7 +52,7 @@ void record_encode(const struct pod_record *record, struct buf *out)
     encode_u64(&encoder, RECORD_GRACE, record->stop_grace_ms);
     encode_text(&encoder, RECORD_REASON, record->stop_reason);
     encode_text(&encoder, RECORD_EVICTED, record->evicted);
-    encode_bool(&encoder, RECORD_OVERDUE, record->overdue);
+    encode_bool(&encoder, RECORD_ACTIVE_DEADLINE, record->active_deadline);
     encode_array_begin(&encoder, RECORD_CONTAINERS);
     for (size_t i = 0; i < record->containers_count; i++) {
         const struct container_record *container = &record->containers[i];
@@ -104,7 +104,7 @@ static void decode_pod(const struct decoded *root, struct pod_record *record)
     record->stop_grace_ms = (uint32_t)decode_u64(root, RECORD_GRACE, UINT32_MAX);
     decode_text_into(root, RECORD_REASON, record->stop_reason, sizeof(record->stop_reason));
     decode_text_into(root, RECORD_EVICTED, record->evicted, sizeof(record->evicted));
-    record->overdue = decode_bool(root, RECORD_OVERDUE);
+    record->active_deadline = decode_bool(root, RECORD_ACTIVE_DEADLINE);
 }
 
 int record_decode(const void *data, size_t size_bytes, struct pod_record *record,

@@ -33,7 +33,7 @@ struct pod_record {
     uint32_t stop_grace_ms;
     char stop_reason[RUNTIME_REASON_BYTES_MAX];
     char evicted[RUNTIME_MESSAGE_BYTES_MAX]; /* The eviction message, or "" if not evicted. */
-    bool overdue;                            /* The eviction was for `active_ms_max`. */
+    bool active_deadline;                    /* The eviction was for `active_ms_max`. */
     struct container_record *containers;     /* Freed by the record's owner. */
     size_t containers_count;
 };

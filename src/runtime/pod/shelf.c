@@ -24,8 +24,8 @@
 #define LOCK_PAUSE_MS  10
 #define FILE_BYTES_MAX (RUNTIME_POD_BYTES_MAX + HEADER_BYTES)
 
-void shelf_path(char *path, size_t size_bytes, const char *data_dir, const char *pod_id,
-                const char *rest)
+void pod_store_path(char *path, size_t size_bytes, const char *data_dir, const char *pod_id,
+                    const char *rest)
 {
     snprintf(path, size_bytes, "%s/pods/%s%s%s", data_dir, pod_id, rest ? "/" : "",
              rest ? rest : "");
@@ -81,15 +81,15 @@ static int write_fresh(int dir_fd, const char *name, const struct buf *contents)
     return result;
 }
 
-int shelf_write(const char *data_dir, const char *pod_id, const char *name,
-                const struct buf *contents, struct error *error)
+int pod_store_write(const char *data_dir, const char *pod_id, const char *name,
+                    const struct buf *contents, struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
     char temporary[64];
     if (contents->overflowed || contents->size_bytes > RUNTIME_POD_BYTES_MAX)
         return error_set(error, ERROR_LIMIT, "pod %s is larger than %zu bytes", pod_id,
                          RUNTIME_POD_BYTES_MAX);
-    shelf_path(path, sizeof(path), data_dir, pod_id, NULL);
+    pod_store_path(path, sizeof(path), data_dir, pod_id, NULL);
     snprintf(temporary, sizeof(temporary), "%s.new", name);
     int dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir_fd < 0)
@@ -104,13 +104,13 @@ int shelf_write(const char *data_dir, const char *pod_id, const char *name,
     return result;
 }
 
-int shelf_read(const char *data_dir, const char *pod_id, const char *name, struct buf *ret_contents,
-               struct error *error)
+int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
+                   struct buf *ret_contents, struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
     struct buf file;
     buf_init(&file, FILE_BYTES_MAX + 16384);
-    shelf_path(path, sizeof(path), data_dir, pod_id, name);
+    pod_store_path(path, sizeof(path), data_dir, pod_id, name);
     if (fs_read_all(path, FILE_BYTES_MAX, &file, error) < 0) {
         buf_fini(&file);
         return -1;
@@ -146,7 +146,7 @@ static int move_away(const char *data_dir, const char *pod_id, const char *place
 {
     char from[FS_PATH_BYTES_MAX];
     char to[FS_PATH_BYTES_MAX];
-    shelf_path(from, sizeof(from), data_dir, pod_id, NULL);
+    pod_store_path(from, sizeof(from), data_dir, pod_id, NULL);
     for (unsigned i = 0; i < 10000; i++) {
         snprintf(to, sizeof(to), "%s/%s/%s.%u", data_dir, place, pod_id, i);
         if (rename(from, to) == 0 || errno == ENOENT)
@@ -160,17 +160,17 @@ static int move_away(const char *data_dir, const char *pod_id, const char *place
     return 0;
 }
 
-int shelf_discard(const char *data_dir, const char *pod_id, struct error *error)
+int pod_store_discard(const char *data_dir, const char *pod_id, struct error *error)
 {
     return move_away(data_dir, pod_id, "trash", error);
 }
 
-int shelf_set_aside(const char *data_dir, const char *pod_id, struct error *error)
+int pod_store_set_aside(const char *data_dir, const char *pod_id, struct error *error)
 {
     return move_away(data_dir, pod_id, "corrupt", error);
 }
 
-int shelf_empty_trash(const char *data_dir, uint32_t time_ms_max, struct error *error)
+int pod_store_empty_trash(const char *data_dir, uint32_t time_ms_max, struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
     snprintf(path, sizeof(path), "%s/trash", data_dir);
@@ -183,8 +183,8 @@ int shelf_empty_trash(const char *data_dir, uint32_t time_ms_max, struct error *
     return result;
 }
 
-int shelf_each(const char *data_dir, void (*each)(void *user, const char *pod_id), void *user,
-               struct error *error)
+int pod_store_each(const char *data_dir, void (*each)(void *user, const char *pod_id), void *user,
+                   struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
     snprintf(path, sizeof(path), "%s/pods", data_dir);
@@ -212,13 +212,13 @@ static int lock(int fd)
     return 0;
 }
 
-int shelf_open(const char *data_dir, struct error *error)
+int pod_store_open(const char *data_dir, struct error *error)
 {
     static const char *const places[] = {"pods", "trash", "corrupt", "ended"};
     char path[FS_PATH_BYTES_MAX];
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
         snprintf(path, sizeof(path), "%s/%s", data_dir, places[i]);
-        if (fs_make_dirs(path, 0755) < 0 || chmod(path, 0711) < 0)
+        if (fs_create_dirs(path, 0755) < 0 || chmod(path, 0711) < 0)
             return error_set_errno(error, errno, "%s", path);
     }
     snprintf(path, sizeof(path), "%s/pods/lock", data_dir);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 /* Evicting a pod that uses less than 1/1000 of the disk would not help. */
-#define PART_THAT_MATTERS 1000
+#define MIN_SHARE_DIVISOR 1000
 
 #define QUANTITY_BYTES 32
 
@@ -94,14 +94,14 @@ uint64_t evict_spare_bytes(const struct evict_pod *pod)
 }
 
 /* Returns the disk statistics after the trash and terminating pods are deleted. */
-static struct evict_disk foreseen(const struct evict_disk *disk, const struct evict_pod *pods,
-                                  size_t count)
+static struct evict_disk project_free_space(const struct evict_disk *disk,
+                                            const struct evict_pod *pods, size_t count)
 {
     struct evict_disk later = *disk;
     later.free_bytes += disk->trash_bytes;
     later.free_files += disk->trash_files;
     for (size_t i = 0; i < count; i++) {
-        if (!pods[i].is_going)
+        if (!pods[i].is_terminating)
             continue;
         later.free_bytes += used_bytes(&pods[i]);
         later.free_files += pods[i].files_count;
@@ -112,15 +112,15 @@ static struct evict_disk foreseen(const struct evict_disk *disk, const struct ev
 size_t evict_largest(const struct evict_disk *disk, const struct evict_pod *pods, size_t count,
                      char *why, size_t why_bytes)
 {
-    const struct evict_disk later = foreseen(disk, pods, count);
+    const struct evict_disk later = project_free_space(disk, pods, count);
     bool by_files = !is_below(later.free_bytes, later.total_bytes, EVICT_FREE_PERCENT);
-    uint64_t most = (by_files ? disk->total_files : disk->total_bytes) / PART_THAT_MATTERS;
+    uint64_t most = (by_files ? disk->total_files : disk->total_bytes) / MIN_SHARE_DIVISOR;
     size_t largest = count;
     if (!evict_is_low(&later))
         return count;
     for (size_t i = 0; i < count; i++) {
         uint64_t used = by_files ? pods[i].files_count : used_bytes(&pods[i]);
-        if (pods[i].is_going || used <= most)
+        if (pods[i].is_terminating || used <= most)
             continue;
         most = used;
         largest = i;

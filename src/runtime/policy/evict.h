@@ -24,7 +24,7 @@ struct evict_pod {
     struct evict_part *parts;
     size_t parts_count;
     uint64_t files_count;
-    bool is_going; /* Already evicted or stopping, so its space counts as free. */
+    bool is_terminating; /* Already evicted or stopping, so its space counts as free. */
 };
 
 /* File system statistics. */

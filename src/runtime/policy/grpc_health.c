@@ -94,7 +94,7 @@ static void append_message(const char *service, struct buf *out)
     buf_fini(&data);
 }
 
-void grpc_health_ask(const char *authority, const char *service, struct buf *out)
+void grpc_health_request(const char *authority, const char *service, struct buf *out)
 {
     const struct buf none = BUF_INIT;
     buf_append_text(out, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
@@ -118,21 +118,22 @@ static bool read_status(const uint8_t *message, size_t size_bytes, uint8_t *ret_
     return true;
 }
 
-static enum grpc_health_verdict judge(const struct grpc_health *health, const char **ret_message)
+static enum grpc_health_verdict parse_response(const struct grpc_health *health,
+                                               const char **ret_message)
 {
     static const char *const states[] = {"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"};
-    const uint8_t *answer = health->answer;
+    const uint8_t *response = health->response;
     uint8_t status = 0;
-    if (health->answer_bytes < MESSAGE_PREFIX_BYTES)
+    if (health->response_bytes < MESSAGE_PREFIX_BYTES)
         return GRPC_HEALTH_MORE;
-    size_t size_bytes =
-        (size_t)answer[1] << 24 | (size_t)answer[2] << 16 | (size_t)answer[3] << 8 | answer[4];
+    size_t size_bytes = (size_t)response[1] << 24 | (size_t)response[2] << 16 |
+                        (size_t)response[3] << 8 | response[4];
     *ret_message = "invalid grpc.health.v1 response";
-    if (answer[0] != 0 || size_bytes > sizeof(health->answer) - MESSAGE_PREFIX_BYTES)
+    if (response[0] != 0 || size_bytes > sizeof(health->response) - MESSAGE_PREFIX_BYTES)
         return GRPC_HEALTH_FAILED;
-    if (health->answer_bytes < MESSAGE_PREFIX_BYTES + size_bytes)
+    if (health->response_bytes < MESSAGE_PREFIX_BYTES + size_bytes)
         return GRPC_HEALTH_MORE;
-    if (!read_status(answer + MESSAGE_PREFIX_BYTES, size_bytes, &status) || status > 3)
+    if (!read_status(response + MESSAGE_PREFIX_BYTES, size_bytes, &status) || status > 3)
         return GRPC_HEALTH_FAILED;
     *ret_message = states[status];
     return status == 1 ? GRPC_HEALTH_SERVING : GRPC_HEALTH_FAILED;
@@ -150,14 +151,14 @@ static enum grpc_health_verdict begin_frame(struct grpc_health *health, const ch
         return GRPC_HEALTH_FAILED;
     *ret_message = "the server rejected the request: it does not implement grpc.health.v1.Health "
                    "or does not know the service";
-    bool refused = header[3] == FRAME_RST_STREAM || header[3] == FRAME_GOAWAY ||
-                   (header[3] == FRAME_HEADERS && (header[4] & FLAG_END_STREAM) != 0);
-    return refused ? GRPC_HEALTH_FAILED : GRPC_HEALTH_MORE;
+    bool rejected = header[3] == FRAME_RST_STREAM || header[3] == FRAME_GOAWAY ||
+                    (header[3] == FRAME_HEADERS && (header[4] & FLAG_END_STREAM) != 0);
+    return rejected ? GRPC_HEALTH_FAILED : GRPC_HEALTH_MORE;
 }
 
 static void take_data(struct grpc_health *health, const uint8_t *data, size_t size_bytes)
 {
-    size_t room_bytes = sizeof(health->answer) - health->answer_bytes;
+    size_t free_bytes = sizeof(health->response) - health->response_bytes;
     if (health->header[3] != FRAME_DATA)
         return;
     if (health->skip_pad_length && size_bytes > 0) {
@@ -165,13 +166,13 @@ static void take_data(struct grpc_health *health, const uint8_t *data, size_t si
         data++;
         size_bytes--;
     }
-    if (size_bytes > room_bytes)
-        size_bytes = room_bytes;
-    memcpy(health->answer + health->answer_bytes, data, size_bytes);
-    health->answer_bytes += size_bytes;
+    if (size_bytes > free_bytes)
+        size_bytes = free_bytes;
+    memcpy(health->response + health->response_bytes, data, size_bytes);
+    health->response_bytes += size_bytes;
 }
 
-enum grpc_health_verdict grpc_health_take(struct grpc_health *health, struct bytes data,
+enum grpc_health_verdict grpc_health_feed(struct grpc_health *health, struct bytes data,
                                           const char **ret_message)
 {
     enum grpc_health_verdict verdict = GRPC_HEALTH_MORE;
@@ -186,7 +187,7 @@ enum grpc_health_verdict grpc_health_take(struct grpc_health *health, struct byt
                                                                       : health->payload_left_bytes;
             take_data(health, data.data, size_bytes);
             health->payload_left_bytes -= (uint32_t)size_bytes;
-            verdict = judge(health, ret_message);
+            verdict = parse_response(health, ret_message);
         }
         if (health->header_bytes == FRAME_HEADER_BYTES && health->payload_left_bytes == 0)
             health->header_bytes = 0;

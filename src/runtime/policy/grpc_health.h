@@ -15,7 +15,7 @@
 
 /* Appends the complete request. `authority` is "IP:port". `service` has at most
  * POD_GRPC_SERVICE_BYTES_MAX bytes, and "" checks the whole server. */
-void grpc_health_ask(const char *authority, const char *service, struct buf *out);
+void grpc_health_request(const char *authority, const char *service, struct buf *out);
 
 enum grpc_health_verdict {
     GRPC_HEALTH_MORE, /* The response is incomplete. */
@@ -29,11 +29,11 @@ struct grpc_health {
     size_t header_bytes;
     uint32_t payload_left_bytes;
     bool skip_pad_length;
-    uint8_t answer[64]; /* The message, including its 5-byte prefix. */
-    size_t answer_bytes;
+    uint8_t response[64]; /* The message, including its 5-byte prefix. */
+    size_t response_bytes;
 };
 
-enum grpc_health_verdict grpc_health_take(struct grpc_health *health, struct bytes data,
+enum grpc_health_verdict grpc_health_feed(struct grpc_health *health, struct bytes data,
                                           const char **ret_message);
 
 #endif

@@ -10,21 +10,21 @@
 
 /* A ring buffer of at most USAGE_POINTS_MAX points. Once it is full, `next` indexes the oldest.
  * Zero-initialize it. */
-struct hour {
+struct history {
     struct usage_point *points;
     size_t count, capacity, next;
     uint64_t last_ms, last_received_bytes, last_sent_bytes; /* The previous sample. */
 };
 
-struct hour_reading {
+struct history_reading {
     uint64_t cpu_milli, memory_kib;
     uint64_t received_bytes, sent_bytes; /* Cumulative. */
 };
 
-void hour_add(struct hour *hour, uint64_t now_ms, const struct hour_reading *reading);
+void history_add(struct history *history, uint64_t now_ms, const struct history_reading *reading);
 /* Copies the points after `since_s` (wall clock), oldest first, and returns their number. */
-size_t hour_copy(const struct hour *hour, uint32_t since_s,
-                 struct usage_point ret_points[static USAGE_POINTS_MAX]);
-void hour_fini(struct hour *hour);
+size_t history_copy(const struct history *history, uint32_t since_s,
+                    struct usage_point ret_points[static USAGE_POINTS_MAX]);
+void history_fini(struct history *history);
 
 #endif

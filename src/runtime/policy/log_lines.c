@@ -40,8 +40,8 @@ void log_splitter_feed(struct log_splitter *splitter, const char *data, size_t s
                        log_record_fn *record, void *user)
 {
     while (size_bytes > 0) {
-        size_t room_bytes = LOG_PIECE_BYTES_MAX - splitter->partial.size_bytes;
-        size_t window_bytes = size_bytes < room_bytes ? size_bytes : room_bytes;
+        size_t free_bytes = LOG_PIECE_BYTES_MAX - splitter->partial.size_bytes;
+        size_t window_bytes = size_bytes < free_bytes ? size_bytes : free_bytes;
         const char *newline = memchr(data, '\n', window_bytes);
         /* A line of exactly the maximum length becomes one F record, with no empty record after
          * it. */
@@ -52,10 +52,10 @@ void log_splitter_feed(struct log_splitter *splitter, const char *data, size_t s
             emit(splitter, true, data, piece_bytes, record, user);
             data += piece_bytes + 1;
             size_bytes -= piece_bytes + 1;
-        } else if (size_bytes > room_bytes) {
-            emit(splitter, false, data, room_bytes, record, user);
-            data += room_bytes;
-            size_bytes -= room_bytes;
+        } else if (size_bytes > free_bytes) {
+            emit(splitter, false, data, free_bytes, record, user);
+            data += free_bytes;
+            size_bytes -= free_bytes;
         } else {
             buf_append(&splitter->partial, data, size_bytes);
             size_bytes = 0;

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-static uint32_t limited(uint64_t value)
+static uint32_t clamp_u32(uint64_t value)
 {
     return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
 }
@@ -35,8 +35,8 @@ void meter_add(struct meter *meter, uint64_t now_ms, uint64_t started_ms,
     meter->cpu_nano = used_ns * 1000 / meter->window_ms;
     meter->last = *reading;
     meter->last_ms = now_ms;
-    keep(meter, (struct meter_point){.cpu_milli = limited((meter->cpu_nano + 999999) / 1000000),
-                                     .memory_kib = limited(reading->memory_bytes >> 10)});
+    keep(meter, (struct meter_point){.cpu_milli = clamp_u32((meter->cpu_nano + 999999) / 1000000),
+                                     .memory_kib = clamp_u32(reading->memory_bytes >> 10)});
 }
 
 void meter_restart(struct meter *meter)

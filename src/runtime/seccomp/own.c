@@ -22,13 +22,13 @@ struct compiler {
     scmp_filter_ctx context;
     uint64_t caps_mask;
     uint32_t default_action;
-    bool lets_begin; /* The profile allows execve(2). */
+    bool allows_execve; /* The profile allows execve(2). */
     struct error *error;
 };
 
 /* ---- JSON */
 
-static int complain(const struct compiler *compiler, const char *where, const char *what)
+static int profile_error(const struct compiler *compiler, const char *where, const char *what)
 {
     return error_set(compiler->error, ERROR_INVALID, "%s %s", where, what);
 }
@@ -40,7 +40,7 @@ static int check_keys(const struct compiler *compiler, json_t *object, const cha
     const char *key;
     json_t *value;
     if (!json_is_object(object))
-        return complain(compiler, where, "is not an object");
+        return profile_error(compiler, where, "is not an object");
     json_object_foreach(object, key, value)
     {
         size_t i = 0;
@@ -60,17 +60,17 @@ static const json_t *member(const json_t *object, const char *key)
     return json_is_null(value) ? NULL : value;
 }
 
-static int check_texts(const struct compiler *compiler, const json_t *list, const char *where)
+static int check_strings(const struct compiler *compiler, const json_t *list, const char *where)
 {
     if (list != NULL && !json_is_array(list))
-        return complain(compiler, where, "is not a list");
+        return profile_error(compiler, where, "is not a list");
     for (size_t i = 0; i < json_array_size(list); i++)
         if (!json_is_string(json_array_get(list, i)))
-            return complain(compiler, where, "must contain only strings");
+            return profile_error(compiler, where, "must contain only strings");
     return 0;
 }
 
-static bool has_text(const json_t *list, const char *text)
+static bool has_string(const json_t *list, const char *text)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
         if (strcmp(json_text(json_array_get(list, i)), text) == 0)
@@ -137,7 +137,7 @@ static int add_architectures(const struct compiler *compiler, const json_t *name
 #endif
     };
     for (size_t i = 0; i < COUNT(others); i++) {
-        int result = has_text(names, others[i].name)
+        int result = has_string(names, others[i].name)
                          ? seccomp_arch_add(compiler->context, others[i].arch)
                          : 0;
         if (result < 0 && result != -EEXIST)
@@ -150,18 +150,18 @@ static int read_architectures(const struct compiler *compiler, const json_t *roo
 {
     static const char *const keys[] = {"architecture", "subArchitectures", NULL};
     const json_t *names = member(root, "architectures"), *map = member(root, "archMap");
-    if (check_texts(compiler, names, "architectures") < 0)
+    if (check_strings(compiler, names, "architectures") < 0)
         return -1;
     if (names != NULL && map != NULL)
-        return complain(compiler, "the profile", "has both architectures and archMap");
+        return profile_error(compiler, "the profile", "has both architectures and archMap");
     if (map != NULL && !json_is_array(map))
-        return complain(compiler, "archMap", "is not a list");
+        return profile_error(compiler, "archMap", "is not a list");
     for (size_t i = 0; i < json_array_size(map); i++) {
         json_t *entry = json_array_get(map, i);
         const char *name = json_string_value(member(entry, "architecture"));
         const json_t *others = member(entry, "subArchitectures");
         if (check_keys(compiler, entry, keys, "archMap") < 0 ||
-            check_texts(compiler, others, "subArchitectures") < 0)
+            check_strings(compiler, others, "subArchitectures") < 0)
             return -1;
         if (name != NULL && strcmp(name, NATIVE) == 0)
             names = others;
@@ -198,14 +198,14 @@ static int count_conditions(const struct compiler *compiler, json_t *object, con
     *ret_held = *ret_count = 0;
     if (object == NULL || json_is_null(object))
         return 0;
-    if (check_keys(compiler, object, keys, where) < 0 || check_texts(compiler, caps, "caps") < 0 ||
-        check_texts(compiler, arches, "arches") < 0)
+    if (check_keys(compiler, object, keys, where) < 0 ||
+        check_strings(compiler, caps, "caps") < 0 || check_strings(compiler, arches, "arches") < 0)
         return -1;
     if (kernel != NULL && !json_is_string(kernel))
-        return complain(compiler, "minKernel", "is not a string");
+        return profile_error(compiler, "minKernel", "is not a string");
     for (size_t i = 0; i < json_array_size(caps); i++)
         *ret_held += has_cap(compiler, json_text(json_array_get(caps, i)));
-    *ret_held += json_array_size(arches) > 0 && has_text(arches, ARCHITECTURE);
+    *ret_held += json_array_size(arches) > 0 && has_string(arches, ARCHITECTURE);
     *ret_held += kernel != NULL && is_newer(json_text(kernel));
     *ret_count = json_array_size(caps) + (json_array_size(arches) > 0) + (kernel != NULL);
     return 0;
@@ -248,7 +248,7 @@ static int read_condition(const struct compiler *compiler, json_t *argument, con
     if (!json_is_integer(index) || json_integer_value(index) < 0 ||
         json_integer_value(index) >= ARGUMENTS_COUNT ||
         (value != NULL && !json_is_integer(value)) || (second != NULL && !json_is_integer(second)))
-        return complain(compiler, where, "args need an index from 0 to 5 and integer values");
+        return profile_error(compiler, where, "args need an index from 0 to 5 and integer values");
     for (size_t i = 0; op != NULL && i < COUNT(ops); i++)
         if (strcmp(ops[i].name, op) == 0) {
             *ret_condition = (struct scmp_arg_cmp){.arg = (unsigned)json_integer_value(index),
@@ -257,7 +257,7 @@ static int read_condition(const struct compiler *compiler, json_t *argument, con
                                                    .datum_b = (uint64_t)json_integer_value(second)};
             return 0;
         }
-    return complain(compiler, where, "args need an op, for example SCMP_CMP_EQ");
+    return profile_error(compiler, where, "args need an op, for example SCMP_CMP_EQ");
 }
 
 struct rule {
@@ -273,9 +273,9 @@ static int read_conditions(const struct compiler *compiler, const json_t *object
     const json_t *list = member(object, "args");
     unsigned seen = 0;
     if (list != NULL && !json_is_array(list))
-        return complain(compiler, where, "args is not a list");
+        return profile_error(compiler, where, "args is not a list");
     if (json_array_size(list) > COUNT(rule->conditions))
-        return complain(compiler, where, "has too many args");
+        return profile_error(compiler, where, "has too many args");
     for (size_t i = 0; i < json_array_size(list); i++) {
         struct scmp_arg_cmp *condition = &rule->conditions[rule->conditions_count++];
         if (read_condition(compiler, json_array_get(list, i), where, condition) < 0)
@@ -286,7 +286,7 @@ static int read_conditions(const struct compiler *compiler, const json_t *object
     return 0;
 }
 
-static bool lets_pass(uint32_t action)
+static bool is_allowing(uint32_t action)
 {
     return action == SCMP_ACT_ALLOW || action == SCMP_ACT_LOG;
 }
@@ -296,8 +296,8 @@ static int add_call(struct compiler *compiler, const struct rule *rule, const ch
 {
     int call = seccomp_syscall_resolve_name(name);
     int result = 0;
-    if (call == SCMP_SYS(execve) && (lets_pass(rule->action) || rule->conditions_count == 0))
-        compiler->lets_begin = lets_pass(rule->action);
+    if (call == SCMP_SYS(execve) && (is_allowing(rule->action) || rule->conditions_count == 0))
+        compiler->allows_execve = is_allowing(rule->action);
     if (call == __NR_SCMP_ERROR || rule->action == compiler->default_action)
         return 0;
     if (!rule->separate)
@@ -321,12 +321,12 @@ static int add_rule(struct compiler *compiler, json_t *object, const char *where
     const json_t *names = member(object, "names");
     const char *name = json_string_value(member(object, "name"));
     bool has_name = name != NULL && name[0] != '\0';
-    if (check_texts(compiler, names, where) < 0 ||
+    if (check_strings(compiler, names, where) < 0 ||
         read_action(compiler, object, "action", "errnoRet", where, &rule.action) < 0 ||
         read_conditions(compiler, object, where, &rule) < 0)
         return -1;
     if (has_name == (json_array_size(names) > 0))
-        return complain(compiler, where, "must have exactly one of name and names");
+        return profile_error(compiler, where, "must have exactly one of name and names");
     int counts = applies(compiler, object, where);
     if (counts <= 0)
         return counts;
@@ -343,7 +343,7 @@ static int add_rules(struct compiler *compiler, const json_t *root)
     const json_t *list = member(root, "syscalls");
     char where[40];
     if (list != NULL && !json_is_array(list))
-        return complain(compiler, "syscalls", "is not a list");
+        return profile_error(compiler, "syscalls", "is not a list");
     for (size_t i = 0; i < json_array_size(list); i++) {
         (void)snprintf(where, sizeof(where), "syscalls[%zu]", i);
         if (add_rule(compiler, json_array_get(list, i), where) < 0)
@@ -359,7 +359,7 @@ static int add_rules(struct compiler *compiler, const json_t *root)
 static int check_flags(const struct compiler *compiler, const json_t *root)
 {
     const json_t *flags = member(root, "flags");
-    if (check_texts(compiler, flags, "flags") < 0)
+    if (check_strings(compiler, flags, "flags") < 0)
         return -1;
     for (size_t i = 0; i < json_array_size(flags); i++) {
         const char *flag = json_text(json_array_get(flags, i));
@@ -383,23 +383,25 @@ static int compile(struct compiler *compiler, json_t *root, struct buf *out)
         return -1;
     compiler->context = seccomp_init(compiler->default_action);
     if (compiler->context == NULL)
-        return complain(compiler, where, "has a defaultAction that this kernel does not support");
-    compiler->lets_begin = lets_pass(compiler->default_action);
+        return profile_error(compiler, where,
+                             "has a defaultAction that this kernel does not support");
+    compiler->allows_execve = is_allowing(compiler->default_action);
     int result = read_architectures(compiler, root);
     if (result == 0)
         result = add_rules(compiler, root);
-    if (result == 0 && !compiler->lets_begin)
-        result = complain(compiler, where, "must allow execve, or no program can start");
+    if (result == 0 && !compiler->allows_execve)
+        result = profile_error(compiler, where, "must allow execve, or no program can start");
     /* A binary tree needs about ten comparisons per system call instead of hundreds. */
     if (result == 0 && seccomp_attr_set(compiler->context, SCMP_FLTATR_CTL_OPTIMIZE, 2) < 0)
-        result = complain(compiler, where, "cannot be compiled to a binary tree");
+        result = profile_error(compiler, where, "cannot be compiled to a binary tree");
     if (result == 0)
         result = seccomp_program_export(compiler->context, out, compiler->error);
     seccomp_release(compiler->context);
     return result;
 }
 
-int seccomp_own_compile(struct bytes text, uint64_t caps_mask, struct buf *out, struct error *error)
+int seccomp_localhost_compile(struct bytes text, uint64_t caps_mask, struct buf *out,
+                              struct error *error)
 {
     struct compiler compiler = {.caps_mask = caps_mask, .error = error};
     json_error_t fault;

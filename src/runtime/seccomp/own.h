@@ -10,11 +10,11 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-#define SECCOMP_OWN_BYTES_MAX ((size_t)1 << 20)
+#define SECCOMP_LOCALHOST_BYTES_MAX ((size_t)1 << 20)
 
 /* Appends the BPF program for a process with `caps_mask`. Fails with ERROR_INVALID, and the
  * location, if `text` is not a valid profile. */
-int seccomp_own_compile(struct bytes text, uint64_t caps_mask, struct buf *out,
-                        struct error *error);
+int seccomp_localhost_compile(struct bytes text, uint64_t caps_mask, struct buf *out,
+                              struct error *error);
 
 #endif

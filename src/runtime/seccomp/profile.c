@@ -126,13 +126,13 @@ static uint32_t newest_known_call(void)
  *   create sockets. Those programs have had socket(2) since Linux 4.3. */
 #define LOAD(field)              BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
 #define IF(test, value, yes, no) BPF_JUMP(BPF_JMP | (test) | BPF_K, value, yes, no)
-#define REFUSE(errnum)           BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | (errnum))
+#define REJECT(errnum)           BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | (errnum))
 
-static const uint32_t families_refused[] = {AF_DECnet, AF_ECONET, AF_ATMSVC, AF_IRDA, AF_WANPIPE,
-                                            AF_ISDN,   AF_CAIF,   AF_ALG,    AF_VSOCK};
-#define FAMILIES_REFUSED_COUNT (sizeof(families_refused) / sizeof(families_refused[0]))
-#define FAMILIES_COUNT         46 /* Families after AF_MCTP are rejected. */
-#define FAMILY_STEPS_COUNT     (FAMILIES_REFUSED_COUNT + 3)
+static const uint32_t families_rejected[] = {AF_DECnet, AF_ECONET, AF_ATMSVC, AF_IRDA, AF_WANPIPE,
+                                             AF_ISDN,   AF_CAIF,   AF_ALG,    AF_VSOCK};
+#define FAMILIES_REJECTED_COUNT (sizeof(families_rejected) / sizeof(families_rejected[0]))
+#define FAMILIES_COUNT          46 /* Families after AF_MCTP are rejected. */
+#define FAMILY_STEPS_COUNT      (FAMILIES_REJECTED_COUNT + 3)
 
 #if defined(__x86_64__)
 /* arch/x86/entry/syscalls/syscall_32.tbl; linux/net.h */
@@ -142,7 +142,7 @@ static const uint32_t families_refused[] = {AF_DECnet, AF_ECONET, AF_ATMSVC, AF_
 #endif
 
 /* Appends code that continues to the family check for socket(2) and skips it for other calls. */
-static void append_choice(struct buf *out)
+static void append_dispatch(struct buf *out)
 {
     const uint32_t newest_call = newest_known_call();
     const struct sock_filter steps[] = {
@@ -159,13 +159,13 @@ static void append_choice(struct buf *out)
         /*  9 */ IF(BPF_JEQ, I386_SOCKETCALL, 0, 3),
         /* 10 */ LOAD(args[0]),
         /* 11 */ IF(BPF_JEQ, CALL_SOCKET, 0, 1),
-        /* 12 */ REFUSE(ENOSYS),
+        /* 12 */ REJECT(ENOSYS),
         /* 13 */ BPF_STMT(BPF_JMP | BPF_JA, FAMILY_STEPS_COUNT),
 #else
         /*  0 */ LOAD(nr),
         /*  1 */ IF(BPF_JGT, newest_call, 1, 0),
         /*  2 */ IF(BPF_JEQ, SYS_socket, 2, 1),
-        /*  3 */ REFUSE(ENOSYS),
+        /*  3 */ REJECT(ENOSYS),
         /*  4 */ BPF_STMT(BPF_JMP | BPF_JA, FAMILY_STEPS_COUNT),
 #endif
     };
@@ -176,16 +176,16 @@ static void append_prologue(struct buf *out)
 {
     struct sock_filter steps[FAMILY_STEPS_COUNT] = {
         LOAD(args[0]), /* The lower 32 bits, on little-endian CPUs. */
-        IF(BPF_JGE, FAMILIES_COUNT, FAMILIES_REFUSED_COUNT, 0),
-        [FAMILY_STEPS_COUNT - 1] = REFUSE(EPERM),
+        IF(BPF_JGE, FAMILIES_COUNT, FAMILIES_REJECTED_COUNT, 0),
+        [FAMILY_STEPS_COUNT - 1] = REJECT(EPERM),
     };
-    for (size_t i = 0; i < FAMILIES_REFUSED_COUNT; i++) {
+    for (size_t i = 0; i < FAMILIES_REJECTED_COUNT; i++) {
         /* Distance to the reject instruction. */
-        uint8_t left = (uint8_t)(FAMILIES_REFUSED_COUNT - 1 - i);
+        uint8_t left = (uint8_t)(FAMILIES_REJECTED_COUNT - 1 - i);
         steps[2 + i] =
-            (struct sock_filter)IF(BPF_JEQ, families_refused[i], left, left == 0 ? 1 : 0);
+            (struct sock_filter)IF(BPF_JEQ, families_rejected[i], left, left == 0 ? 1 : 0);
     }
-    append_choice(out);
+    append_dispatch(out);
     buf_append(out, steps, sizeof(steps));
 }
 

@@ -21,12 +21,12 @@ void action_free(struct action_run *run)
     if (run->socket != NULL)
         socket_cancel(run->socket);
     if (runtime->client != NULL)
-        keeper_client_forget(runtime->client, run);
+        shim_client_forget(runtime->client, run);
     if (run->channel_fd >= 0)
         close(run->channel_fd);
-    for (size_t i = 0; i < run->talk.argv_count; i++)
-        mem_free((char *)(uintptr_t)run->talk.argv[i]);
-    mem_free((void *)(uintptr_t)run->talk.argv);
+    for (size_t i = 0; i < run->session_action.argv_count; i++)
+        mem_free((char *)(uintptr_t)run->session_action.argv[i]);
+    mem_free((void *)(uintptr_t)run->session_action.argv);
     LIST_REMOVE(run, in_runtime);
     mem_free(run);
 }
@@ -75,7 +75,7 @@ static void on_deadline(void *user)
     action_finish(run, false, message);
 }
 
-static struct action_run *new_run(struct container_life *container, const char *what,
+static struct action_run *new_run(struct managed_container *container, const char *what,
                                   const struct runtime_action *action, action_done_fn *done,
                                   void *user)
 {
@@ -94,9 +94,9 @@ static struct action_run *new_run(struct container_life *container, const char *
 /* Placeholder argv[0] for copies. A shim that predates copy support reports it as not found. */
 static const char no_program[] = "copy-of-a-newer-shoal";
 
-struct action_run *action_talk(struct container_life *container,
-                               const struct runtime_exec_options *options, int channel_fd,
-                               action_done_fn *done, void *user)
+struct action_run *action_start_session(struct managed_container *container,
+                                        const struct runtime_exec_options *options, int channel_fd,
+                                        action_done_fn *done, void *user)
 {
     struct action_run *run = new_run(container, "session", NULL, done, user);
     size_t before = options->copy != RUNTIME_COPY_NONE ? 1 : 0;
@@ -105,9 +105,9 @@ struct action_run *action_talk(struct container_life *container,
         argv[0] = mem_strdup(no_program);
     for (size_t i = 0; i < options->argv_count; i++)
         argv[before + i] = mem_strdup(options->argv[i]);
-    run->talk = (struct runtime_action){
+    run->session_action = (struct runtime_action){
         .kind = RUNTIME_ACTION_EXEC, .argv = argv, .argv_count = options->argv_count + before};
-    run->action = &run->talk;
+    run->action = &run->session_action;
     run->copy = options->copy;
     run->streams = (struct launch_streams){.wanted = true,
                                            .terminal = options->terminal,
@@ -119,7 +119,7 @@ struct action_run *action_talk(struct container_life *container,
     return run;
 }
 
-struct action_run *action_start(struct container_life *container, const char *what,
+struct action_run *action_start(struct managed_container *container, const char *what,
                                 const struct runtime_action *action, uint32_t timeout_ms,
                                 action_done_fn *done, void *user)
 {
@@ -159,8 +159,8 @@ static void on_exec_reply(void *user, const struct decoded *reply, const struct 
 
 void exec_prepared(struct action_run *run, struct buf *launch, const struct error *error)
 {
-    struct keeper_client *client = runtime_of(run)->client;
-    struct keeper_call call;
+    struct shim_client *client = runtime_of(run)->client;
+    struct shim_call call;
     run->exec_preparing = false;
     if (run->cancelled) {
         action_free(run);
@@ -170,34 +170,34 @@ void exec_prepared(struct action_run *run, struct buf *launch, const struct erro
         action_finish(run, false, error ? error->message : "lost the connection to the shim");
         return;
     }
-    keeper_call_begin(client, &call, KEEPER_EXEC);
-    encode_raw(&call.encoder, KEEPER_BODY, launch);
+    shim_call_begin(client, &call, SHIM_EXEC);
+    encode_raw(&call.encoder, SHIM_BODY, launch);
     int channel_fd = run->channel_fd;
     run->channel_fd = -1;
-    run->exec_call_id = keeper_call_send_with(client, &call, channel_fd, on_exec_reply, run);
+    run->exec_call_id = shim_call_send_with(client, &call, channel_fd, on_exec_reply, run);
 }
 
-struct action_run *action_attach(struct container_life *container, bool input, int channel_fd,
+struct action_run *action_attach(struct managed_container *container, bool input, int channel_fd,
                                  action_done_fn *done, void *user)
 {
     struct action_run *run = new_run(container, "attach", NULL, done, user);
-    struct keeper_client *client = runtime_of(run)->client;
-    struct keeper_call call;
-    run->action = &run->talk;
-    keeper_call_begin(client, &call, KEEPER_ATTACH);
-    encode_text(&call.encoder, KEEPER_POD, container->pod->spec.id);
-    encode_text(&call.encoder, KEEPER_NAME, container_spec(container)->name);
-    encode_u64(&call.encoder, KEEPER_ATTEMPT, container_record(container)->attempt);
-    encode_bool(&call.encoder, KEEPER_INPUT, input);
-    run->exec_call_id = keeper_call_send_with(client, &call, channel_fd, on_exec_reply, run);
+    struct shim_client *client = runtime_of(run)->client;
+    struct shim_call call;
+    run->action = &run->session_action;
+    shim_call_begin(client, &call, SHIM_ATTACH);
+    encode_text(&call.encoder, SHIM_POD, container->pod->spec.id);
+    encode_text(&call.encoder, SHIM_NAME, container_spec(container)->name);
+    encode_u64(&call.encoder, SHIM_ATTEMPT, container_record(container)->attempt);
+    encode_bool(&call.encoder, SHIM_INPUT, input);
+    run->exec_call_id = shim_call_send_with(client, &call, channel_fd, on_exec_reply, run);
     return run;
 }
 
-static void describe_end(const struct decoded *event, int wait_status, char *message,
-                         size_t size_bytes)
+static void describe_exit(const struct decoded *event, int wait_status, char *message,
+                          size_t size_bytes)
 {
     size_t output_bytes;
-    const uint8_t *output = decode_bytes(event, KEEPER_OUTPUT, SIZE_MAX, &output_bytes);
+    const uint8_t *output = decode_bytes(event, SHIM_OUTPUT, SIZE_MAX, &output_bytes);
     int chars;
     if (WIFSIGNALED(wait_status))
         chars = snprintf(message, size_bytes, "command killed by signal %d", WTERMSIG(wait_status));
@@ -211,7 +211,7 @@ static void describe_end(const struct decoded *event, int wait_status, char *mes
 
 void action_on_exec_exited(struct runtime *runtime, const struct decoded *event)
 {
-    uint64_t call_id = decode_u64(event, KEEPER_CALL_ID, UINT64_MAX);
+    uint64_t call_id = decode_u64(event, SHIM_CALL_ID, UINT64_MAX);
     struct action_run *run;
     LIST_FOREACH (run, &runtime->actions, in_runtime)
         if (run->exec_call_id == call_id && call_id != 0)
@@ -219,14 +219,14 @@ void action_on_exec_exited(struct runtime *runtime, const struct decoded *event)
     if (run == NULL)
         return;
     char message[RUNTIME_MESSAGE_BYTES_MAX];
-    int wait_status = (int)decode_u64(event, KEEPER_STATUS, INT32_MAX);
-    if (decode_u64(event, KEEPER_STEP, UINT32_MAX) != 0) {
-        decode_text_into(event, KEEPER_TEXT, message, sizeof(message));
+    int wait_status = (int)decode_u64(event, SHIM_STATUS, INT32_MAX);
+    if (decode_u64(event, SHIM_STEP, UINT32_MAX) != 0) {
+        decode_text_into(event, SHIM_TEXT, message, sizeof(message));
         action_finish(run, false, message);
-    } else if (decode_bool(event, KEEPER_TIMED_OUT)) {
+    } else if (decode_bool(event, SHIM_TIMED_OUT)) {
         action_finish(run, false, "the command timed out");
     } else {
-        describe_end(event, wait_status, message, sizeof(message));
+        describe_exit(event, wait_status, message, sizeof(message));
         finish(run, wait_status == 0,
                WIFSIGNALED(wait_status) ? 128 + WTERMSIG(wait_status) : WEXITSTATUS(wait_status),
                message);

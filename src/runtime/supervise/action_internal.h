@@ -12,7 +12,7 @@ struct socket_run;
 
 struct action_run {
     LIST_ENTRY(action_run) in_runtime;
-    struct container_life *container;
+    struct managed_container *container;
     const char *what;
     const struct runtime_action *action; /* Points into the pod spec. */
     uint32_t timeout_ms;
@@ -26,17 +26,18 @@ struct action_run {
     struct error failure;          /* A start error that has not been reported yet. */
     enum runtime_copy copy;        /* Sessions only. */
     struct launch_streams streams; /* `wanted` is set for interactive sessions (session.c). */
-    struct runtime_action talk;    /* Sessions only: the target of `action`. Owns its argv. */
-    int channel_fd; /* Sessions only: the shim's end until it is sent; otherwise -1. */
+    struct runtime_action
+        session_action; /* Sessions only: the target of `action`. Owns its argv. */
+    int channel_fd;     /* Sessions only: the shim's end until it is sent; otherwise -1. */
 };
 
 /* Starts an interactive exec, whose streams arrive on the peer of `channel_fd`. Takes ownership of
  * `channel_fd` and copies `options`. */
-struct action_run *action_talk(struct container_life *container,
-                               const struct runtime_exec_options *options, int channel_fd,
-                               action_done_fn *done, void *user);
+struct action_run *action_start_session(struct managed_container *container,
+                                        const struct runtime_exec_options *options, int channel_fd,
+                                        action_done_fn *done, void *user);
 /* Like action_start_session(), but attaches to the container's main process until it exits. */
-struct action_run *action_attach(struct container_life *container, bool input, int channel_fd,
+struct action_run *action_attach(struct managed_container *container, bool input, int channel_fd,
                                  action_done_fn *done, void *user);
 /* Reports the result and frees `run`. */
 void action_finish(struct action_run *run, bool success, const char *message);

@@ -19,57 +19,58 @@
 static const char lost_text[] =
     "the pod's processes were lost because the node or its shim went down";
 
-static void put_aside(struct runtime *runtime, const char *pod_id, struct error *error)
+static void set_aside(struct runtime *runtime, const char *pod_id, struct error *error)
 {
     struct error second;
     error_prefix(error, "pod %s was moved to the corrupt directory", pod_id);
     runtime_problem(runtime, pod_id, error);
-    if (shelf_set_aside(runtime->data_dir, pod_id, &second) < 0)
+    if (pod_store_set_aside(runtime->data_dir, pod_id, &second) < 0)
         runtime_problem(runtime, pod_id, &second);
 }
 
 /* Decrypts a stored spec in place. Data that does not decrypt is either an old plaintext spec or
  * corrupt, which decoding detects. */
-static void open_description(const struct runtime *runtime, const char *pod_id, struct buf *bytes)
+static void decrypt_spec(const struct runtime *runtime, const char *pod_id, struct buf *bytes)
 {
-    const struct runtime_vault *vault = &runtime->vault;
+    const struct runtime_cipher *cipher = &runtime->cipher;
     struct buf plain;
     buf_init(&plain, RUNTIME_POD_BYTES_MAX);
-    if (vault->open != NULL &&
-        vault->open(vault->user, pod_id, (struct bytes){bytes->data, bytes->size_bytes}, &plain)) {
+    if (cipher->open != NULL &&
+        cipher->open(cipher->user, pod_id, (struct bytes){bytes->data, bytes->size_bytes},
+                     &plain)) {
         buf_clear(bytes);
         buf_append(bytes, plain.data, plain.size_bytes);
     }
     buf_fini(&plain);
 }
 
-static int read_description(struct runtime *runtime, const char *pod_id, struct pod_life **ret_pod,
-                            struct error *error)
+static int read_spec(struct runtime *runtime, const char *pod_id, struct managed_pod **ret_pod,
+                     struct error *error)
 {
     struct buf bytes;
     struct arena arena;
     struct runtime_pod spec;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
     arena_init(&arena, SIZE_MAX); /* Bounded by the file size. */
-    int result = shelf_read(runtime->data_dir, pod_id, "pod", &bytes, error);
+    int result = pod_store_read(runtime->data_dir, pod_id, "pod", &bytes, error);
     if (result == 0)
-        open_description(runtime, pod_id, &bytes);
+        decrypt_spec(runtime, pod_id, &bytes);
     if (result == 0)
         result = pod_decode(bytes.data, bytes.size_bytes, &arena, &spec, error);
     if (result == 0 && strcmp(spec.id, pod_id) != 0)
         result = error_set(error, ERROR_CORRUPT, "the stored spec belongs to pod %s", spec.id);
-    if (result == 0 && (*ret_pod = pod_life_new(runtime, &spec)) == NULL)
+    if (result == 0 && (*ret_pod = managed_pod_new(runtime, &spec)) == NULL)
         result = error_set(error, ERROR_CORRUPT, "cannot copy the stored pod spec");
     arena_fini(&arena);
     buf_fini(&bytes);
     return result;
 }
 
-static int read_record(struct pod_life *pod, struct error *error)
+static int read_record(struct managed_pod *pod, struct error *error)
 {
     struct buf bytes;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
-    int result = shelf_read(pod->runtime->data_dir, pod->spec.id, "record", &bytes, error);
+    int result = pod_store_read(pod->runtime->data_dir, pod->spec.id, "record", &bytes, error);
     if (result == 0)
         result = record_decode(bytes.data, bytes.size_bytes, &pod->record, error);
     buf_fini(&bytes);
@@ -89,15 +90,15 @@ static enum container_stage stage_of(const struct container_record *record)
 static void load_one(void *user, const char *pod_id)
 {
     struct runtime *runtime = user;
-    struct pod_life *pod = NULL;
+    struct managed_pod *pod = NULL;
     struct error error;
     if (runtime->pods_count >= RUNTIME_PODS_MAX)
         return;
-    if (read_description(runtime, pod_id, &pod, &error) < 0) {
+    if (read_spec(runtime, pod_id, &pod, &error) < 0) {
         if (error.code == ERROR_NOT_FOUND) /* The agent died before it stored the spec. */
-            (void)shelf_discard(runtime->data_dir, pod_id, &error);
+            (void)pod_store_discard(runtime->data_dir, pod_id, &error);
         else
-            put_aside(runtime, pod_id, &error);
+            set_aside(runtime, pod_id, &error);
         return;
     }
     pod->stored = true;
@@ -107,14 +108,14 @@ static void load_one(void *user, const char *pod_id)
         runtime_problem(runtime, pod_id, &error);
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
         pod->containers[i].stage = stage_of(&pod->record.containers[i]);
-        container_recall(&pod->containers[i]);
+        container_reload_message(&pod->containers[i]);
     }
     pod->stage = POD_UP;
 }
 
 int adopt_load(struct runtime *runtime, struct error *error)
 {
-    return shelf_each(runtime->data_dir, load_one, runtime, error);
+    return pod_store_each(runtime->data_dir, load_one, runtime, error);
 }
 
 static wall_ms_t wall_now_ms(void)
@@ -126,7 +127,7 @@ static wall_ms_t wall_now_ms(void)
 
 /* Resumes the previous agent's backoff. The current delay is half of the next one
  * (policy/backoff.h). */
-static void resume_backoff(struct container_life *container)
+static void resume_backoff(struct managed_container *container)
 {
     const struct container_record *record = container_record(container);
     uint32_t next_ms = record->backoff_ms;
@@ -139,11 +140,11 @@ static void resume_backoff(struct container_life *container)
 }
 
 /* `from` is the shim's entry for the container, or a NULL map. */
-static void adopt_container(struct container_life *container, const struct decoded *from)
+static void adopt_container(struct managed_container *container, const struct decoded *from)
 {
     struct container_record *record = container_record(container);
     bool known = from->map != NULL &&
-                 decode_u64(from, KEEPER_ATTEMPT, UINT32_MAX) == record->attempt && record->begun;
+                 decode_u64(from, SHIM_ATTEMPT, UINT32_MAX) == record->attempt && record->begun;
     if (container->stage == CONTAINER_DONE || container->stage == CONTAINER_WAIT ||
         container->stage == CONTAINER_FINISH || container->stage == CONTAINER_PREPARE)
         return;
@@ -159,33 +160,33 @@ static void adopt_container(struct container_life *container, const struct decod
         container->stage = CONTAINER_WAIT;
         return;
     }
-    pid_t pid = (pid_t)decode_u64(from, KEEPER_PID, INT32_MAX);
-    wall_ms_t started_wall_ms = decode_u64(from, KEEPER_WALL, UINT64_MAX);
+    pid_t pid = (pid_t)decode_u64(from, SHIM_PID, INT32_MAX);
+    wall_ms_t started_wall_ms = decode_u64(from, SHIM_WALL, UINT64_MAX);
     container->started_wall_ms = started_wall_ms;
-    if (decode_bool(from, KEEPER_ENDED)) {
-        struct container_end end;
-        calls_read_end(from, KEEPER_END_WALL, &end);
+    if (decode_bool(from, SHIM_HAS_EXITED)) {
+        struct container_exit end;
+        calls_read_exit(from, SHIM_END_WALL, &end);
         container_on_exited(container, &end);
-    } else if (decode_bool(from, KEEPER_READY)) {
+    } else if (decode_bool(from, SHIM_READY)) {
         container_set_running(container, pid, started_wall_ms);
         container_stop_again(container);
     }
 }
 
-static void adopt_pod(struct pod_life *pod, const struct decoded *from)
+static void adopt_pod(struct managed_pod *pod, const struct decoded *from)
 {
-    size_t count = decode_array_count(from, KEEPER_CONTAINERS, RUNTIME_CONTAINERS_MAX);
-    pod->pause_pid = (pid_t)decode_u64(from, KEEPER_PID, INT32_MAX);
+    size_t count = decode_array_count(from, SHIM_CONTAINERS, RUNTIME_CONTAINERS_MAX);
+    pod->pause_pid = (pid_t)decode_u64(from, SHIM_PID, INT32_MAX);
     pod->pause_started = true;
     pod->network_done = true;
     pod->stage = POD_UP;
     if (pod->until_boot_ms == 0) /* Keep the previous agent's deadline. */
-        pod->until_boot_ms = decode_u64(from, KEEPER_UNTIL, UINT64_MAX);
+        pod->until_boot_ms = decode_u64(from, SHIM_UNTIL, UINT64_MAX);
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
         struct decoded map = {from->decoder, NULL};
         for (size_t j = 0; j < count; j++) {
-            struct decoded candidate = decode_array_at(from, KEEPER_CONTAINERS, j);
-            const char *name = decode_text(&candidate, KEEPER_NAME);
+            struct decoded candidate = decode_array_at(from, SHIM_CONTAINERS, j);
+            const char *name = decode_text(&candidate, SHIM_NAME);
             if (name != NULL && strcmp(name, pod->spec.containers[i].name) == 0)
                 map = candidate;
         }
@@ -195,15 +196,15 @@ static void adopt_pod(struct pod_life *pod, const struct decoded *from)
         for (size_t i = 0; i < pod->spec.containers_count; i++)
             container_stop(&pod->containers[i], pod->record.stop_grace_ms);
     else if (pod->record.evicted[0] != 0)
-        pod_life_end_evicted(pod);
-    pod_life_watch_time(pod);
-    pod_life_check(pod);
+        managed_pod_stop_evicted(pod);
+    managed_pod_arm_deadline(pod);
+    managed_pod_check(pod);
 }
 
 /* Advances a pod after a reconnect, depending on whether the shim still has it. */
-static void reconcile(struct pod_life *pod, const struct decoded *from)
+static void reconcile(struct managed_pod *pod, const struct decoded *from)
 {
-    bool held = from->map != NULL && decode_bool(from, KEEPER_READY);
+    bool held = from->map != NULL && decode_bool(from, SHIM_READY);
     switch (pod->stage) {
     case POD_PREPARE:
     case POD_RETRY:
@@ -212,18 +213,18 @@ static void reconcile(struct pod_life *pod, const struct decoded *from)
     case POD_CLEAR:
         return; /* The pending clear job kills the processes through the cgroup. */
     case POD_PAUSE:
-        pod_life_on_exited(pod, "the shim exited");
+        managed_pod_on_exited(pod, "the shim exited");
         return;
     case POD_UP:
         if (held)
             adopt_pod(pod, from);
         else
-            pod_life_lost(pod, lost_text);
+            managed_pod_lost(pod, lost_text);
         return;
     }
 }
 
-static bool is_over(const struct pod_life *pod)
+static bool is_finished(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
         if (!pod->record.containers[i].final)
@@ -231,7 +232,7 @@ static bool is_over(const struct pod_life *pod)
     return true;
 }
 
-static void report_adoption(struct pod_life *pod, bool lost)
+static void report_adoption(struct managed_pod *pod, bool lost)
 {
     struct runtime *runtime = pod->runtime;
     struct runtime_status status;
@@ -243,8 +244,8 @@ static void report_adoption(struct pod_life *pod, bool lost)
 static struct decoded find_listed(const struct decoded *root, size_t count, const char *pod_id)
 {
     for (size_t i = 0; i < count; i++) {
-        struct decoded map = decode_array_at(root, KEEPER_PODS, i);
-        const char *id = decode_text(&map, KEEPER_POD);
+        struct decoded map = decode_array_at(root, SHIM_PODS, i);
+        const char *id = decode_text(&map, SHIM_POD);
         if (id != NULL && strcmp(id, pod_id) == 0)
             return map;
     }
@@ -252,62 +253,62 @@ static struct decoded find_listed(const struct decoded *root, size_t count, cons
 }
 
 /* Stops the shim's pods that have no record. */
-static void stop_strangers(struct runtime *runtime, const struct decoded *root, size_t count)
+static void stop_unknown_pods(struct runtime *runtime, const struct decoded *root, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        struct decoded map = decode_array_at(root, KEEPER_PODS, i);
-        const char *id = decode_text(&map, KEEPER_POD);
-        struct keeper_call call;
+        struct decoded map = decode_array_at(root, SHIM_PODS, i);
+        const char *id = decode_text(&map, SHIM_POD);
+        struct shim_call call;
         if (id == NULL || runtime_find(runtime, id) != NULL)
             continue;
-        keeper_call_begin(runtime->client, &call, KEEPER_STOP_POD);
-        encode_text(&call.encoder, KEEPER_POD, id);
-        keeper_call_send(runtime->client, &call, NULL, NULL);
+        shim_call_begin(runtime->client, &call, SHIM_STOP_POD);
+        encode_text(&call.encoder, SHIM_POD, id);
+        shim_call_send(runtime->client, &call, NULL, NULL);
     }
 }
 
 /* Adopts a stored pod that the shim does not have. While `adopting` is set, a stop from the
  * callback is only recorded. */
-static void adopt_unheld(struct pod_life *pod)
+static void adopt_missing(struct managed_pod *pod)
 {
-    bool over = is_over(pod);
+    bool finished = is_finished(pod);
     pod->stage = POD_REST;
-    for (size_t i = 0; !over && i < pod->spec.containers_count; i++)
+    for (size_t i = 0; !finished && i < pod->spec.containers_count; i++)
         container_on_lost(&pod->containers[i], lost_text);
-    report_adoption(pod, !over);
+    report_adoption(pod, !finished);
     pod->adopting = false;
-    if (over && !pod->record.stopping)
+    if (finished && !pod->record.stopping)
         return;
     job_save_record(pod, NULL);
-    pod_life_clear(pod);
+    managed_pod_clear(pod);
 }
 
-static void resume(struct pod_life *pod, const struct decoded *from)
+static void resume(struct managed_pod *pod, const struct decoded *from)
 {
     if (!pod->adopting) {
         reconcile(pod, from);
-    } else if (from->map != NULL && decode_bool(from, KEEPER_READY)) {
+    } else if (from->map != NULL && decode_bool(from, SHIM_READY)) {
         adopt_pod(pod, from);
         pod->adopting = false;
         report_adoption(pod, false);
     } else {
-        adopt_unheld(pod);
+        adopt_missing(pod);
     }
-    pod_life_mark(pod);
+    managed_pod_mark_dirty(pod);
 }
 
 static void resume_all(struct runtime *runtime, const struct decoded *root, size_t count)
 {
-    struct pod_life *pod;
-    struct pod_life *next;
-    RB_FOREACH_SAFE (pod, pod_lives, &runtime->pods, next) {
+    struct managed_pod *pod;
+    struct managed_pod *next;
+    RB_FOREACH_SAFE (pod, pod_tree, &runtime->pods, next) {
         struct decoded from = find_listed(root, count, pod->spec.id);
         resume(pod, &from);
     }
 }
 
 /* Reconciles all pods with the shim's list, which is empty if there is no shim. */
-static void work_through(struct runtime *runtime, const struct buf *list)
+static void reconcile_list(struct runtime *runtime, const struct buf *list)
 {
     struct arena arena;
     struct decoder decoder;
@@ -323,32 +324,32 @@ static void work_through(struct runtime *runtime, const struct buf *list)
         arena_fini(&arena);
         return;
     }
-    size_t count = decode_array_count(&root, KEEPER_PODS, RUNTIME_PODS_MAX);
+    size_t count = decode_array_count(&root, SHIM_PODS, RUNTIME_PODS_MAX);
     resume_all(runtime, &root, count);
-    stop_strangers(runtime, &root, count);
+    stop_unknown_pods(runtime, &root, count);
     decoder_fini(&decoder);
     arena_fini(&arena);
 }
 
 void adopt_first(struct runtime *runtime)
 {
-    work_through(runtime, &runtime->first_list);
+    reconcile_list(runtime, &runtime->first_list);
     buf_fini(&runtime->first_list);
     if (runtime->callbacks.on_adoption_done != NULL)
         runtime->callbacks.on_adoption_done(runtime->callbacks.user);
 }
 
-void adopt_lost_keeper(void *user)
+void adopt_lost_shim(void *user)
 {
     struct runtime *runtime = user;
     struct error error;
-    keeper_client_close(runtime->client);
+    shim_client_close(runtime->client);
     runtime->client = NULL;
     if (runtime->quitting && runtime->pods_count == 0) {
         runtime_check_quit(runtime);
         return;
     }
-    if (runtime->pods_count == 0 && !runtime->edge_wanted)
+    if (runtime->pods_count == 0 && !runtime->ingress_proxy_wanted)
         return; /* The next pod starts a new shim. */
     error_set(&error, ERROR_UNAVAILABLE,
               "lost the connection to the shim; its pods will be restarted");
@@ -375,10 +376,10 @@ static void run_link(struct worker_job *worker_job)
         return;
     arena_init(&arena, 0);
     struct link_config config = {.run_dir = job->runtime->run_dir,
-                                 .keeper_exe = job->runtime->keeper_exe,
-                                 .idle_ms = RUNTIME_KEEPER_IDLE_MS};
-    groups_keeper_paths(&job->runtime->groups, &arena, &config.cgroups);
-    job->failed = keeper_link_open(&config, &job->link, &job->error) < 0;
+                                 .shim_exe = job->runtime->shim_exe,
+                                 .idle_ms = RUNTIME_SHIM_IDLE_MS};
+    groups_shim_paths(&job->runtime->groups, &arena, &config.cgroups);
+    job->failed = shim_link_open(&config, &job->link, &job->error) < 0;
     arena_fini(&arena);
 }
 
@@ -392,7 +393,7 @@ static void done_link(struct worker_job *worker_job, bool closing)
         buf_fini(&job->link.list);
     } else if (!job->failed) {
         runtime_use_link(runtime, &job->link);
-        work_through(runtime, &job->link.list);
+        reconcile_list(runtime, &job->link.list);
         buf_fini(&job->link.list);
         runtime_use_groups(runtime);
         runtime_check_quit(runtime);

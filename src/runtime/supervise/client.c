@@ -13,15 +13,15 @@
 struct pending {
     LIST_ENTRY(pending) next;
     uint64_t id;
-    keeper_reply_fn *on_reply;
+    shim_reply_fn *on_reply;
     const void *user;
 };
 
 LIST_HEAD(pending_list, pending);
 
-struct keeper_client {
+struct shim_client {
     uv_pipe_t pipe;
-    struct keeper_client_callbacks callbacks;
+    struct shim_client_callbacks callbacks;
     struct pending_list pending;
     uint64_t last_id;
     struct buf input;
@@ -33,18 +33,18 @@ struct keeper_client {
 
 struct write_request {
     uv_write_t request;
-    struct keeper_client *client;
+    struct shim_client *client;
     uint8_t *data;
     uv_pipe_t passed; /* Sent with the data if `has_passed` is set. */
     bool has_passed;
 };
 
-static void lose(struct keeper_client *client);
+static void lose(struct shim_client *client);
 
-static void deliver(struct keeper_client *client, struct pending *pending,
+static void deliver(struct shim_client *client, struct pending *pending,
                     const struct decoded *reply, const struct error *error)
 {
-    keeper_reply_fn *on_reply = pending->on_reply;
+    shim_reply_fn *on_reply = pending->on_reply;
     /* Cast away const, which exists only for shim_client_forget(). */
     void *user;
     memcpy(&user, &pending->user, sizeof(user));
@@ -55,29 +55,29 @@ static void deliver(struct keeper_client *client, struct pending *pending,
         on_reply(user, reply, error);
 }
 
-static void handle_reply(struct keeper_client *client, const struct decoded *root)
+static void handle_reply(struct shim_client *client, const struct decoded *root)
 {
-    uint64_t id = decode_u64(root, KEEPER_ID, UINT64_MAX);
+    uint64_t id = decode_u64(root, SHIM_ID, UINT64_MAX);
     struct pending *pending = LIST_FIRST(&client->pending);
     while (pending != NULL && pending->id != id)
         pending = LIST_NEXT(pending, next);
     if (pending == NULL)
         return;
-    uint64_t code = decode_u64(root, KEEPER_ERROR, UINT32_MAX);
+    uint64_t code = decode_u64(root, SHIM_ERROR, UINT32_MAX);
     if (code == 0) {
         deliver(client, pending, root, NULL);
         return;
     }
     struct error error = {.code = code <= ERROR_INTERNAL ? (enum error_code)code : ERROR_IO};
-    error.errnum = (int)decode_u64(root, KEEPER_ERRNO, INT32_MAX);
-    decode_text_into(root, KEEPER_TEXT, error.message, sizeof(error.message));
-    uint32_t step = (uint32_t)decode_u64(root, KEEPER_STEP, UINT32_MAX);
+    error.errnum = (int)decode_u64(root, SHIM_ERRNO, INT32_MAX);
+    decode_text_into(root, SHIM_TEXT, error.message, sizeof(error.message));
+    uint32_t step = (uint32_t)decode_u64(root, SHIM_STEP, UINT32_MAX);
     if (step != STEP_NONE)
         error_prefix(&error, "%s", step_name(step));
     deliver(client, pending, NULL, &error);
 }
 
-static bool handle_frame(struct keeper_client *client, const uint8_t *data, size_t size_bytes)
+static bool handle_frame(struct shim_client *client, const uint8_t *data, size_t size_bytes)
 {
     struct arena arena;
     struct decoder decoder;
@@ -86,8 +86,8 @@ static bool handle_frame(struct keeper_client *client, const uint8_t *data, size
     arena_init(&arena, 0);
     bool good = decoder_init(&decoder, &arena, data, size_bytes, &root, &error) == 0;
     if (good) {
-        uint64_t type = decode_u64(&root, KEEPER_TYPE, UINT32_MAX);
-        if (type == KEEPER_REPLY)
+        uint64_t type = decode_u64(&root, SHIM_TYPE, UINT32_MAX);
+        if (type == SHIM_REPLY)
             handle_reply(client, &root);
         else
             client->callbacks.on_event(client->callbacks.user, type, &root);
@@ -98,21 +98,21 @@ static bool handle_frame(struct keeper_client *client, const uint8_t *data, size
 }
 
 /* Returns false if the input is malformed. */
-static bool handle_input(struct keeper_client *client)
+static bool handle_input(struct shim_client *client)
 {
-    while (client->input.size_bytes >= KEEPER_HEADER_BYTES) {
+    while (client->input.size_bytes >= SHIM_HEADER_BYTES) {
         const uint8_t *data = client->input.data;
         size_t body_bytes =
             (size_t)data[0] << 24 | (size_t)data[1] << 16 | (size_t)data[2] << 8 | (size_t)data[3];
-        if (body_bytes > KEEPER_FRAME_BYTES_MAX)
+        if (body_bytes > SHIM_FRAME_BYTES_MAX)
             return false;
-        if (client->input.size_bytes - KEEPER_HEADER_BYTES < body_bytes)
+        if (client->input.size_bytes - SHIM_HEADER_BYTES < body_bytes)
             break;
-        if (!handle_frame(client, data + KEEPER_HEADER_BYTES, body_bytes))
+        if (!handle_frame(client, data + SHIM_HEADER_BYTES, body_bytes))
             return false;
         if (client->lost)
             return true;
-        buf_consume(&client->input, KEEPER_HEADER_BYTES + body_bytes);
+        buf_consume(&client->input, SHIM_HEADER_BYTES + body_bytes);
     }
     if (client->input.size_bytes == 0)
         buf_fini(&client->input);
@@ -121,14 +121,14 @@ static bool handle_input(struct keeper_client *client)
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
-    struct keeper_client *client = handle->data;
+    struct shim_client *client = handle->data;
     (void)suggested_bytes;
     *ret_buffer = uv_buf_init(client->read_bytes, sizeof(client->read_bytes));
 }
 
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
-    struct keeper_client *client = stream->data;
+    struct shim_client *client = stream->data;
     if (count > 0) {
         buf_append(&client->input, buffer->base, (size_t)count);
         if (!client->input.overflowed && handle_input(client))
@@ -138,9 +138,9 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
         lose(client);
 }
 
-static void check_closed(struct keeper_client *client)
+static void check_closed(struct shim_client *client)
 {
-    struct keeper_client_callbacks callbacks = client->callbacks;
+    struct shim_client_callbacks callbacks = client->callbacks;
     if (!client->closed || client->passing_count > 0)
         return;
     buf_fini(&client->input);
@@ -150,12 +150,12 @@ static void check_closed(struct keeper_client *client)
 
 static void on_closed(uv_handle_t *handle)
 {
-    struct keeper_client *client = handle->data;
+    struct shim_client *client = handle->data;
     client->closed = true;
     check_closed(client);
 }
 
-static void answer_all(struct keeper_client *client)
+static void fail_pending(struct shim_client *client)
 {
     struct error error;
     struct pending *pending;
@@ -164,21 +164,21 @@ static void answer_all(struct keeper_client *client)
         deliver(client, pending, NULL, &error);
 }
 
-static void lose(struct keeper_client *client)
+static void lose(struct shim_client *client)
 {
     client->lost = true;
     uv_read_stop((uv_stream_t *)&client->pipe);
-    answer_all(client);
+    fail_pending(client);
     client->callbacks.on_lost(client->callbacks.user);
 }
 
-struct keeper_client *keeper_client_new(uv_loop_t *loop, int fd,
-                                        const struct keeper_client_callbacks *callbacks)
+struct shim_client *shim_client_new(uv_loop_t *loop, int fd,
+                                    const struct shim_client_callbacks *callbacks)
 {
-    struct keeper_client *client = MEM_NEW(struct keeper_client);
+    struct shim_client *client = MEM_NEW(struct shim_client);
     client->callbacks = *callbacks;
     LIST_INIT(&client->pending);
-    buf_init(&client->input, 2 * KEEPER_FRAME_BYTES_MAX);
+    buf_init(&client->input, 2 * SHIM_FRAME_BYTES_MAX);
     ASSERT(uv_pipe_init(loop, &client->pipe, 1) == 0);
     client->pipe.data = client;
     ASSERT(uv_pipe_open(&client->pipe, fd) == 0);
@@ -186,7 +186,7 @@ struct keeper_client *keeper_client_new(uv_loop_t *loop, int fd,
     return client;
 }
 
-void keeper_client_close(struct keeper_client *client)
+void shim_client_close(struct shim_client *client)
 {
     if (client == NULL)
         return;
@@ -199,21 +199,21 @@ void keeper_client_close(struct keeper_client *client)
     uv_close((uv_handle_t *)&client->pipe, on_closed);
 }
 
-void keeper_call_begin(struct keeper_client *client, struct keeper_call *call, uint64_t type)
+void shim_call_begin(struct shim_client *client, struct shim_call *call, uint64_t type)
 {
     call->id = ++client->last_id;
-    buf_init(&call->frame, KEEPER_FRAME_BYTES_MAX);
-    buf_append(&call->frame, (const uint8_t[KEEPER_HEADER_BYTES]){0}, KEEPER_HEADER_BYTES);
+    buf_init(&call->frame, SHIM_FRAME_BYTES_MAX);
+    buf_append(&call->frame, (const uint8_t[SHIM_HEADER_BYTES]){0}, SHIM_HEADER_BYTES);
     encoder_init(&call->encoder, &call->frame);
     encode_map_begin(&call->encoder);
-    encode_u64(&call->encoder, KEEPER_TYPE, type);
-    encode_u64(&call->encoder, KEEPER_ID, call->id);
+    encode_u64(&call->encoder, SHIM_TYPE, type);
+    encode_u64(&call->encoder, SHIM_ID, call->id);
 }
 
 static void on_passed(uv_handle_t *handle)
 {
     struct write_request *write = handle->data;
-    struct keeper_client *client = write->client;
+    struct shim_client *client = write->client;
     mem_free(write);
     client->passing_count--;
     check_closed(client);
@@ -232,7 +232,7 @@ static void on_written(uv_write_t *request, int status)
 
 static void pass(struct write_request *write, int fd)
 {
-    struct keeper_client *client = write->client;
+    struct shim_client *client = write->client;
     ASSERT(uv_pipe_init(client->pipe.loop, &write->passed, 0) == 0);
     ASSERT(uv_pipe_open(&write->passed, fd) == 0);
     write->passed.data = write;
@@ -240,12 +240,12 @@ static void pass(struct write_request *write, int fd)
     client->passing_count++;
 }
 
-static void send_frame(struct keeper_client *client, struct keeper_call *call, int fd)
+static void send_frame(struct shim_client *client, struct shim_call *call, int fd)
 {
     struct write_request *write = MEM_NEW(struct write_request);
     size_t size_bytes;
-    size_t body_bytes = call->frame.size_bytes - KEEPER_HEADER_BYTES;
-    for (int i = 0; i < KEEPER_HEADER_BYTES; i++)
+    size_t body_bytes = call->frame.size_bytes - SHIM_HEADER_BYTES;
+    for (int i = 0; i < SHIM_HEADER_BYTES; i++)
         call->frame.data[i] = (uint8_t)(body_bytes >> (24 - 8 * i));
     write->data = buf_take(&call->frame, &size_bytes);
     write->request.data = write;
@@ -259,14 +259,14 @@ static void send_frame(struct keeper_client *client, struct keeper_call *call, i
         on_written(&write->request, UV_EPIPE);
 }
 
-uint64_t keeper_call_send(struct keeper_client *client, struct keeper_call *call,
-                          keeper_reply_fn *on_reply, void *user)
+uint64_t shim_call_send(struct shim_client *client, struct shim_call *call, shim_reply_fn *on_reply,
+                        void *user)
 {
-    return keeper_call_send_with(client, call, -1, on_reply, user);
+    return shim_call_send_with(client, call, -1, on_reply, user);
 }
 
-uint64_t keeper_call_send_with(struct keeper_client *client, struct keeper_call *call, int fd,
-                               keeper_reply_fn *on_reply, void *user)
+uint64_t shim_call_send_with(struct shim_client *client, struct shim_call *call, int fd,
+                             shim_reply_fn *on_reply, void *user)
 {
     struct pending *pending = MEM_NEW(struct pending);
     encode_end(&call->encoder);
@@ -277,7 +277,7 @@ uint64_t keeper_call_send_with(struct keeper_client *client, struct keeper_call 
     return call->id;
 }
 
-void keeper_client_forget(struct keeper_client *client, const void *user)
+void shim_client_forget(struct shim_client *client, const void *user)
 {
     struct pending *pending;
     if (client == NULL)

@@ -10,29 +10,29 @@
 
 static void on_timer(void *user);
 
-const struct runtime_container *container_spec(const struct container_life *container)
+const struct runtime_container *container_spec(const struct managed_container *container)
 {
     return &container->pod->spec.containers[container->index];
 }
 
-struct container_record *container_record(const struct container_life *container)
+struct container_record *container_record(const struct managed_container *container)
 {
     return &container->pod->record.containers[container->index];
 }
 
-static struct runtime *runtime_of(const struct container_life *container)
+static struct runtime *runtime_of(const struct managed_container *container)
 {
     return container->pod->runtime;
 }
 
-void container_init(struct container_life *container, struct pod_life *pod, size_t index)
+void container_init(struct managed_container *container, struct managed_pod *pod, size_t index)
 {
-    *container = (struct container_life){.pod = pod, .index = index};
+    *container = (struct managed_container){.pod = pod, .index = index};
     deadline_init(&container->timer, on_timer, container);
 }
 
 /* Cancels the container's timers, probes and hooks. */
-static void quiet(struct container_life *container)
+static void cancel_callbacks(struct managed_container *container)
 {
     deadline_cancel(&runtime_of(container)->deadlines, &container->timer);
     probes_stop(container);
@@ -41,22 +41,22 @@ static void quiet(struct container_life *container)
     container->startup_passed = false;
 }
 
-void container_fini(struct container_life *container)
+void container_fini(struct managed_container *container)
 {
-    quiet(container);
+    cancel_callbacks(container);
     if (runtime_of(container)->client != NULL)
-        keeper_client_forget(runtime_of(container)->client, container);
+        shim_client_forget(runtime_of(container)->client, container);
     meter_fini(&container->meter);
-    mem_free(container->said);
+    mem_free(container->termination_message);
 }
 
-bool container_is_settled(const struct container_life *container)
+bool container_is_settled(const struct managed_container *container)
 {
     return container->stage == CONTAINER_WAIT || container->stage == CONTAINER_BACKOFF ||
            container->stage == CONTAINER_DONE;
 }
 
-void container_start(struct container_life *container)
+void container_start(struct managed_container *container)
 {
     struct container_record *record = container_record(container);
     ASSERT(container->pod->stage == POD_UP);
@@ -70,15 +70,15 @@ void container_start(struct container_life *container)
     record->startup_passed = record->ready = false;
     container->reason[0] = 0;
     container->message[0] = 0;
-    container->end_reason[0] = 0;
+    container->stop_reason[0] = 0;
     container->stop = STOP_NOT;
     container->pid = 0;
     container->stage = CONTAINER_PREPARE;
-    pod_life_mark(container->pod);
+    managed_pod_mark_dirty(container->pod);
     job_prepare_container(container);
 }
 
-static void wait_and_retry(struct container_life *container, const char *reason,
+static void wait_and_retry(struct managed_container *container, const char *reason,
                            const char *message, uint32_t delay_ms)
 {
     container->stage = CONTAINER_BACKOFF;
@@ -87,7 +87,7 @@ static void wait_and_retry(struct container_life *container, const char *reason,
     deadline_set(&runtime_of(container)->deadlines, &container->timer, delay_ms);
 }
 
-void container_prepared(struct container_life *container, uint32_t epoch, struct buf *launch,
+void container_prepared(struct managed_container *container, uint32_t epoch, struct buf *launch,
                         const struct error *error)
 {
     struct container_record *record = container_record(container);
@@ -99,7 +99,7 @@ void container_prepared(struct container_life *container, uint32_t epoch, struct
         record->backoff_ms = backoff.next_ms;
         record->begun = false; /* Retry with the same attempt number. */
         wait_and_retry(container, "CreateContainerError", error->message, delay_ms);
-        pod_life_check(container->pod);
+        managed_pod_check(container->pod);
     } else if (container->epoch == epoch) {
         container->stage = CONTAINER_LAUNCH;
         call_start_container(container, launch);
@@ -108,7 +108,8 @@ void container_prepared(struct container_life *container, uint32_t epoch, struct
     buf_fini(launch);
 }
 
-void container_set_running(struct container_life *container, pid_t pid, wall_ms_t started_wall_ms)
+void container_set_running(struct managed_container *container, pid_t pid,
+                           wall_ms_t started_wall_ms)
 {
     if (container->stage != CONTAINER_LAUNCH)
         return;
@@ -121,15 +122,15 @@ void container_set_running(struct container_life *container, pid_t pid, wall_ms_
     if (container->stop == STOP_NOT)
         deadline_cancel(&runtime_of(container)->deadlines, &container->timer);
     probes_start(container, pid == 0);
-    pod_life_mark(container->pod);
+    managed_pod_mark_dirty(container->pod);
 }
 
-void container_on_exited(struct container_life *container, const struct container_end *end)
+void container_on_exited(struct managed_container *container, const struct container_exit *end)
 {
     if (container->stage != CONTAINER_LAUNCH && container->stage != CONTAINER_RUN)
         return;
     bool killed_by_us = container->stop == STOP_KILL;
-    quiet(container);
+    cancel_callbacks(container);
     container->end = *end;
     container->end.killed_by_us = killed_by_us;
     container->stage = CONTAINER_FINISH;
@@ -137,11 +138,12 @@ void container_on_exited(struct container_life *container, const struct containe
 }
 
 /* Fills in `record->last` for the attempt that exited. */
-static void note_end(struct container_life *container, bool had_oom_kills, const char *last_line)
+static void record_exit(struct managed_container *container, bool had_oom_kills,
+                        const char *last_line)
 {
     struct container_record *record = container_record(container);
     struct runtime_termination *last = &record->last;
-    const struct container_end *end = &container->end;
+    const struct container_exit *end = &container->end;
     *last = (struct runtime_termination){.finished_wall_ms = end->wall_ms};
     if (end->never_started) {
         last->exit_code = 128;
@@ -150,11 +152,11 @@ static void note_end(struct container_life *container, bool had_oom_kills, const
     } else {
         decide_termination(end->wait_status, had_oom_kills, end->killed_by_us, last);
         last->started_wall_ms = container->started_wall_ms;
-        if (container->end_reason[0] != 0)
-            snprintf(last->message, sizeof(last->message), "%s", container->end_reason);
+        if (container->stop_reason[0] != 0)
+            snprintf(last->message, sizeof(last->message), "%s", container->stop_reason);
         if (container->pod->record.evicted[0] != 0) {
             snprintf(last->reason, sizeof(last->reason), "%s",
-                     pod_life_evicted_reason(container->pod));
+                     managed_pod_evicted_reason(container->pod));
             snprintf(last->message, sizeof(last->message), "%s", container->pod->record.evicted);
         } else if (last->message[0] == 0)
             snprintf(last->message, sizeof(last->message), "%s", last_line);
@@ -164,7 +166,7 @@ static void note_end(struct container_life *container, bool had_oom_kills, const
 }
 
 /* Formats the CrashLoopBackOff message. */
-static void describe_backoff(const struct container_life *container, uint32_t delay_ms,
+static void describe_backoff(const struct managed_container *container, uint32_t delay_ms,
                              char *message, size_t size_bytes)
 {
     const struct runtime_termination *last = &container_record(container)->last;
@@ -175,26 +177,26 @@ static void describe_backoff(const struct container_life *container, uint32_t de
 }
 
 /* Returns true if the container should restart after its recorded exit. */
-static bool runs_again(const struct container_life *container)
+static bool runs_again(const struct managed_container *container)
 {
-    const struct pod_life *pod = container->pod;
+    const struct managed_pod *pod = container->pod;
     const struct runtime_container *spec = container_spec(container);
-    if (pod_life_is_ending(pod) || spec->ephemeral != NULL)
+    if (managed_pod_is_terminating(pod) || spec->ephemeral != NULL)
         return false;
     if (spec->sidecar)
-        return !pod_life_has_served(pod);
+        return !managed_pod_main_finished(pod);
     return decide_restart(pod->spec.restart_policy, spec->init_container,
                           container_record(container)->last.exit_code);
 }
 
-void container_finished(struct container_life *container, uint32_t epoch, bool had_oom_kills,
+void container_finished(struct managed_container *container, uint32_t epoch, bool had_oom_kills,
                         const char *last_line)
 {
     struct container_record *record = container_record(container);
-    struct pod_life *pod = container->pod;
+    struct managed_pod *pod = container->pod;
     if (container->epoch != epoch)
         return;
-    note_end(container, had_oom_kills, last_line);
+    record_exit(container, had_oom_kills, last_line);
     bool again = runs_again(container);
     uint32_t delay_ms = 0;
     if (again) {
@@ -219,10 +221,10 @@ void container_finished(struct container_life *container, uint32_t epoch, bool h
         container->stage = CONTAINER_DONE;
         job_save_record(pod, container);
     }
-    pod_life_check(pod);
+    managed_pod_check(pod);
 }
 
-static void end_unknown(struct container_life *container, const char *why)
+static void record_unknown_exit(struct managed_container *container, const char *why)
 {
     struct container_record *record = container_record(container);
     record->last = (struct runtime_termination){.exit_code = 137, .signal = SIGKILL};
@@ -233,18 +235,18 @@ static void end_unknown(struct container_life *container, const char *why)
     record->ended = true;
 }
 
-void container_on_lost(struct container_life *container, const char *why)
+void container_on_lost(struct managed_container *container, const char *why)
 {
     struct container_record *record = container_record(container);
     const struct runtime_container *spec = container_spec(container);
     bool init = spec->init_container && !spec->sidecar;
-    quiet(container);
+    cancel_callbacks(container);
     container->epoch++;
     switch (container->stage) {
     case CONTAINER_LAUNCH:
     case CONTAINER_RUN:
     case CONTAINER_FINISH:
-        end_unknown(container, why);
+        record_unknown_exit(container, why);
         record->final = !runs_again(container);
         container->stage = record->final ? CONTAINER_DONE : CONTAINER_WAIT;
         break;
@@ -271,11 +273,11 @@ void container_on_lost(struct container_life *container, const char *why)
 
 static void on_timer(void *user)
 {
-    struct container_life *container = user;
+    struct managed_container *container = user;
     switch (container->stage) {
     case CONTAINER_BACKOFF:
         if (container->pod->stage == POD_UP &&
-            !(container_spec(container)->sidecar && pod_life_has_served(container->pod)))
+            !(container_spec(container)->sidecar && managed_pod_main_finished(container->pod)))
             container_start(container);
         return;
     case CONTAINER_LAUNCH:

@@ -74,7 +74,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
         finish(dial, (int)count);
 }
 
-static void tend_reading(struct runtime_dial *dial)
+static void update_reading(struct runtime_dial *dial)
 {
     if (dial->paused)
         (void)uv_read_stop((uv_stream_t *)&dial->tcp);
@@ -85,7 +85,7 @@ static void tend_reading(struct runtime_dial *dial)
 void runtime_dial_pause(struct runtime_dial *dial, bool paused)
 {
     dial->paused = paused;
-    tend_reading(dial);
+    update_reading(dial);
 }
 
 static void on_connected(uv_connect_t *connect, int status)
@@ -97,7 +97,7 @@ static void on_connected(uv_connect_t *connect, int status)
     if (status < 0)
         finish(dial, status);
     else
-        tend_reading(dial);
+        update_reading(dial);
 }
 
 static void on_written(uv_write_t *write, int status)
@@ -132,7 +132,7 @@ void runtime_dial_shutdown(struct runtime_dial *dial)
     (void)uv_shutdown(&dial->shutdown, (uv_stream_t *)&dial->tcp, NULL);
 }
 
-static bool has_room(const struct runtime *runtime, const char *namespace_name)
+static bool is_below_limits(const struct runtime *runtime, const char *namespace_name)
 {
     const struct runtime_dial *dial = NULL;
     size_t all_count = 0, own_count = 0;
@@ -147,7 +147,7 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id, uint16_t port
                       const struct runtime_dial_callbacks *callbacks,
                       struct runtime_dial **ret_dial, struct error *error)
 {
-    const struct pod_life *pod = runtime_find(runtime, pod_id);
+    const struct managed_pod *pod = runtime_find(runtime, pod_id);
     const struct sockaddr_in to = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     if (pod == NULL)
@@ -155,7 +155,7 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id, uint16_t port
     if (pod->stage != POD_UP)
         return error_set(error, ERROR_CONFLICT, "pod %s is not running", pod->spec.name);
     const char *namespace_name = pod->spec.namespace_name != NULL ? pod->spec.namespace_name : "";
-    if (!has_room(runtime, namespace_name))
+    if (!is_below_limits(runtime, namespace_name))
         return error_set(error, ERROR_LIMIT,
                          "too many connections are forwarded to pods on this node; close some");
     int netns_fd = netns_open(pod->pause_pid, pod->spec.id, error);

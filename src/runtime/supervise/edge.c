@@ -17,53 +17,54 @@
 static void on_reply(void *user, const struct decoded *reply, const struct error *error)
 {
     struct runtime *runtime = user;
-    const char *trouble = reply != NULL ? decode_text(reply, KEEPER_TEXT) : error->message;
-    if (trouble != NULL)
-        deadline_set(&runtime->deadlines, &runtime->edge_retry, RETRY_MS);
-    if (runtime->callbacks.on_edge != NULL)
-        runtime->callbacks.on_edge(runtime->callbacks.user, trouble);
+    const char *problem = reply != NULL ? decode_text(reply, SHIM_TEXT) : error->message;
+    if (problem != NULL)
+        deadline_set(&runtime->deadlines, &runtime->ingress_proxy_retry, RETRY_MS);
+    if (runtime->callbacks.on_ingress_proxy != NULL)
+        runtime->callbacks.on_ingress_proxy(runtime->callbacks.user, problem);
 }
 
-void edge_tell(void *user)
+void ingress_proxy_send_config(void *user)
 {
     struct runtime *runtime = user;
-    struct keeper_call call;
+    struct shim_call call;
     char exe[64];
     char dir[RUNTIME_PATH_BYTES_MAX + 16];
-    if (runtime->client == NULL || !runtime->edge_wanted || runtime->quitting)
+    if (runtime->client == NULL || !runtime->ingress_proxy_wanted || runtime->quitting)
         return;
     (void)snprintf(exe, sizeof(exe), "/proc/%d/exe", (int)getpid());
     (void)snprintf(dir, sizeof(dir), "%s/keeper", runtime->run_dir);
-    const struct launch_edge launch = {
-        .exe = runtime->keeper_exe != NULL ? runtime->keeper_exe : exe,
+    const struct launch_ingress_proxy launch = {
+        .exe = runtime->shim_exe != NULL ? runtime->shim_exe : exe,
         .build = runtime->build,
         .dir = dir,
-        .dns_ip = runtime->edge.dns_ip,
-        .http_port = runtime->edge.http_port,
-        .https_port = runtime->edge.https_port,
+        .dns_ip = runtime->ingress_proxy.dns_ip,
+        .http_port = runtime->ingress_proxy.http_port,
+        .https_port = runtime->ingress_proxy.https_port,
     };
-    keeper_call_begin(runtime->client, &call, KEEPER_EDGE);
-    encode_map_key_begin(&call.encoder, KEEPER_BODY);
-    launch_edge_encode(&launch, &call.encoder);
+    shim_call_begin(runtime->client, &call, SHIM_INGRESS_PROXY);
+    encode_map_key_begin(&call.encoder, SHIM_BODY);
+    launch_ingress_proxy_encode(&launch, &call.encoder);
     encode_end(&call.encoder);
-    keeper_call_send(runtime->client, &call, on_reply, runtime);
+    shim_call_send(runtime->client, &call, on_reply, runtime);
 }
 
-void runtime_start_edge(struct runtime *runtime)
+void runtime_start_ingress_proxy(struct runtime *runtime)
 {
     if (!runtime->warm && !runtime->closing)
-        deadline_set(&runtime->deadlines, &runtime->warm_turn, 0);
+        deadline_set(&runtime->deadlines, &runtime->warm_up_timer, 0);
 }
 
-void runtime_serve_edge(struct runtime *runtime, const struct runtime_edge *edge)
+void runtime_serve_ingress_proxy(struct runtime *runtime,
+                                 const struct runtime_ingress_proxy *ingress_proxy)
 {
-    runtime->edge = *edge;
-    runtime->edge_wanted = true;
-    deadline_cancel(&runtime->deadlines, &runtime->edge_retry);
-    edge_tell(runtime); /* Repeated when a shim connects. */
+    runtime->ingress_proxy = *ingress_proxy;
+    runtime->ingress_proxy_wanted = true;
+    deadline_cancel(&runtime->deadlines, &runtime->ingress_proxy_retry);
+    ingress_proxy_send_config(runtime); /* Repeated when a shim connects. */
 }
 
-int runtime_connect_edge(const struct runtime *runtime, struct error *error)
+int runtime_connect_ingress_proxy(const struct runtime *runtime, struct error *error)
 {
     char dir[RUNTIME_PATH_BYTES_MAX + 16];
     (void)snprintf(dir, sizeof(dir), "%s/keeper", runtime->run_dir);

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "runtime_internal.h"
 
-static size_t count_ephemeral(const struct pod_life *pod)
+static size_t count_ephemeral(const struct managed_pod *pod)
 {
     size_t count = 0;
     for (size_t i = 0; i < pod->spec.containers_count; i++)
@@ -13,15 +13,15 @@ static size_t count_ephemeral(const struct pod_life *pod)
     return count;
 }
 
-static int check(struct pod_life *pod, const struct runtime_container *container,
+static int check(struct managed_pod *pod, const struct runtime_container *container,
                  struct error *error)
 {
-    if (pod->stage != POD_UP || pod_life_is_ending(pod) || !pod->stored)
+    if (pod->stage != POD_UP || managed_pod_is_terminating(pod) || !pod->stored)
         return error_set(error, ERROR_CONFLICT, "pod %s is not running", pod->spec.name);
-    if (pod_life_find_container(pod, container->name) != NULL)
+    if (managed_pod_find_container(pod, container->name) != NULL)
         return error_set(error, ERROR_EXISTS, "pod %s already has a container named %s",
                          pod->spec.name, container->name);
-    if (container->target != NULL && pod_life_find_container(pod, container->target) == NULL)
+    if (container->target != NULL && managed_pod_find_container(pod, container->target) == NULL)
         return error_set(error, ERROR_NOT_FOUND, "pod %s has no container %s", pod->spec.name,
                          container->target);
     if (count_ephemeral(pod) == RUNTIME_EPHEMERAL_MAX ||
@@ -83,7 +83,7 @@ static int check_extended(const struct runtime_pod *pod, const struct runtime_co
 int runtime_add_container(struct runtime *runtime, const char *pod_id,
                           const struct runtime_container *container, struct error *error)
 {
-    struct pod_life *pod = runtime_find(runtime, pod_id);
+    struct managed_pod *pod = runtime_find(runtime, pod_id);
     if (pod == NULL)
         return error_set(error, ERROR_NOT_FOUND, "the pod is not on this node");
     if (check(pod, container, error) < 0 || check_extended(&pod->spec, container, error) < 0)
@@ -102,6 +102,6 @@ int runtime_add_container(struct runtime *runtime, const char *pod_id,
     memset(&pod->record.containers[count], 0, sizeof(pod->record.containers[count]));
     container_init(&pod->containers[count], pod, count);
     job_save_pod(pod);
-    pod_life_check(pod);
+    managed_pod_check(pod);
     return 0;
 }

@@ -45,7 +45,7 @@ static void job_free(struct eviction_job *job)
 
 /* ---- Background thread */
 
-static void look_at_disk(struct eviction_job *job)
+static void stat_disk(struct eviction_job *job)
 {
     struct statvfs info;
     job->failed = statvfs(job->runtime->data_dir, &info) != 0;
@@ -57,9 +57,9 @@ static void look_at_disk(struct eviction_job *job)
     job->disk.free_files = info.f_favail;
 }
 
-static void run_look(struct worker_job *worker_job)
+static void run_check(struct worker_job *worker_job)
 {
-    look_at_disk(WORKER_JOB_OWNER(worker_job, struct eviction_job));
+    stat_disk(WORKER_JOB_OWNER(worker_job, struct eviction_job));
 }
 
 static struct dirtree_size size_of(int dir_fd, const char *name, uint32_t time_ms_max)
@@ -120,7 +120,7 @@ static void run_measure(struct worker_job *worker_job)
         job->disk.trash_files = trash.files_count;
         close(fd);
     }
-    look_at_disk(job);
+    stat_disk(job);
 }
 
 /* ---- Event loop thread */
@@ -129,8 +129,8 @@ static void arm(struct runtime *runtime)
 {
     /* A node that is low on space gets no pods, so it must keep checking without any. */
     bool is_needed = runtime->pods_count > 0 || runtime->eviction.is_low;
-    if (is_needed && !runtime->eviction.running && !runtime->eviction_turn.is_set)
-        deadline_set(&runtime->deadlines, &runtime->eviction_turn, runtime->disk_look_ms);
+    if (is_needed && !runtime->eviction.running && !runtime->eviction_timer.is_set)
+        deadline_set(&runtime->deadlines, &runtime->eviction_timer, runtime->disk_interval_ms);
 }
 
 static void finish(struct eviction_job *job)
@@ -142,10 +142,10 @@ static void finish(struct eviction_job *job)
 
 static void evict(struct eviction_job *job, size_t index, const char *why)
 {
-    struct pod_life *pod = runtime_find(job->runtime, job->pods[index].id);
-    job->pods[index].is_going = true;
+    struct managed_pod *pod = runtime_find(job->runtime, job->pods[index].id);
+    job->pods[index].is_terminating = true;
     if (pod != NULL)
-        pod_life_evict(pod, why);
+        managed_pod_evict(pod, why);
 }
 
 static void measured(struct worker_job *worker_job, bool closing)
@@ -159,10 +159,10 @@ static void measured(struct worker_job *worker_job, bool closing)
     }
     eviction->spare_bytes = UINT64_MAX;
     for (size_t i = 0; i < job->pods_count; i++) {
-        if (!job->pods[i].is_going && evict_beyond_limit(&job->pods[i], why, sizeof(why)))
+        if (!job->pods[i].is_terminating && evict_beyond_limit(&job->pods[i], why, sizeof(why)))
             evict(job, i, why);
         uint64_t spare_bytes = evict_spare_bytes(&job->pods[i]);
-        if (!job->pods[i].is_going && spare_bytes < eviction->spare_bytes)
+        if (!job->pods[i].is_terminating && spare_bytes < eviction->spare_bytes)
             eviction->spare_bytes = spare_bytes;
     }
     size_t largest = evict_largest(&job->disk, job->pods, job->pods_count, why, sizeof(why));
@@ -174,7 +174,7 @@ static void measured(struct worker_job *worker_job, bool closing)
     finish(job);
 }
 
-static bool has_limits(const struct pod_life *pod)
+static bool has_limits(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
         if (pod->spec.containers[i].resources.disk_limit_bytes > 0)
@@ -186,7 +186,7 @@ static bool has_limits(const struct pod_life *pod)
     return false;
 }
 
-static void add_pod(struct eviction_job *job, const struct pod_life *pod)
+static void add_pod(struct eviction_job *job, const struct managed_pod *pod)
 {
     const struct runtime_pod *spec = &pod->spec;
     struct evict_part *parts = ARENA_NEW_ARRAY(&job->arena, struct evict_part,
@@ -202,19 +202,20 @@ static void add_pod(struct eviction_job *job, const struct pod_life *pod)
                 (struct evict_part){.name = arena_text(&job->arena, spec->volumes[i].name),
                                     .is_volume = true,
                                     .limit_bytes = spec->volumes[i].size_limit_bytes};
-    job->pods[job->pods_count++] = (struct evict_pod){.id = arena_text(&job->arena, spec->id),
-                                                      .parts = parts,
-                                                      .parts_count = count,
-                                                      .is_going = pod_life_is_ending(pod)};
+    job->pods[job->pods_count++] =
+        (struct evict_pod){.id = arena_text(&job->arena, spec->id),
+                           .parts = parts,
+                           .parts_count = count,
+                           .is_terminating = managed_pod_is_terminating(pod)};
 }
 
 /* Reposts `job` to measure all pods, or only those with limits. */
 static void measure(struct eviction_job *job, bool all)
 {
     struct runtime *runtime = job->runtime;
-    struct pod_life *pod;
+    struct managed_pod *pod;
     job->pods = ARENA_NEW_ARRAY(&job->arena, struct evict_pod, runtime->pods_count);
-    RB_FOREACH (pod, pod_lives, &runtime->pods)
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
         if (pod->stage != POD_REST && (all || has_limits(pod)))
             add_pod(job, pod);
     job->pods_begun_count = runtime->pods_begun_count;
@@ -222,7 +223,7 @@ static void measure(struct eviction_job *job, bool all)
     worker_post(&runtime->background, &job->job);
 }
 
-static void tell(struct runtime *runtime, const struct evict_disk *disk, bool is_low)
+static void report_pressure(struct runtime *runtime, const struct evict_disk *disk, bool is_low)
 {
     struct eviction *eviction = &runtime->eviction;
     char reason[160];
@@ -257,14 +258,14 @@ static bool is_outdated(const struct runtime *runtime, const struct evict_disk *
 
 static bool any_limits(struct runtime *runtime)
 {
-    struct pod_life *pod;
-    RB_FOREACH (pod, pod_lives, &runtime->pods)
+    struct managed_pod *pod;
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
         if (pod->stage != POD_REST && has_limits(pod))
             return true;
     return false;
 }
 
-static void looked(struct worker_job *worker_job, bool closing)
+static void checked(struct worker_job *worker_job, bool closing)
 {
     struct eviction_job *job = WORKER_JOB_OWNER(worker_job, struct eviction_job);
     struct runtime *runtime = job->runtime;
@@ -274,18 +275,18 @@ static void looked(struct worker_job *worker_job, bool closing)
     }
     bool is_low = !job->failed && evict_is_low(&job->disk);
     if (!job->failed)
-        tell(runtime, &job->disk, is_low);
+        report_pressure(runtime, &job->disk, is_low);
     if (is_low || (!job->failed && is_outdated(runtime, &job->disk) && any_limits(runtime)))
         measure(job, is_low);
     else
         finish(job);
 }
 
-void eviction_on_turn(void *user)
+void eviction_on_timer(void *user)
 {
     struct runtime *runtime = user;
     struct eviction_job *job = MEM_NEW(struct eviction_job);
-    *job = (struct eviction_job){.job = {.run = run_look, .done = looked}, .runtime = runtime};
+    *job = (struct eviction_job){.job = {.run = run_check, .done = checked}, .runtime = runtime};
     arena_init(&job->arena, 0);
     runtime->eviction.running = true;
     worker_post(&runtime->background, &job->job);

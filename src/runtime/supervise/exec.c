@@ -9,7 +9,7 @@
 struct exec_job {
     struct worker_job job;
     struct action_run *run;
-    const struct pod_life *pod;
+    const struct managed_pod *pod;
     const struct runtime_container *container;
     const struct runtime_action *action;
     const char *what;
@@ -70,15 +70,15 @@ static void run_exec(struct worker_job *worker_job)
     launch.container.argv = job->action->argv;
     launch.container.argv_count = job->action->argv_count;
     launch.container.mounts_count = 0;
-    launch_build_texts(job->pod, &arena, &launch.container);
-    launch_build_seccomp(&launch.container);
+    launch_substitute_pod_ip(job->pod, &arena, &launch.container);
+    launch_clear_seccomp(&launch.container);
     if (launch.streams.terminal)
         add_term(&arena, &launch.container);
     launch.container.layers_count = 0;
     launch.hostname = launch_hostname(job->pod, &arena);
     groups_leaf_name(leaf, sizeof(leaf), job->container->name, job->attempt);
-    job->failed = groups_make_exec(&runtime->groups, &arena, job->pod->spec.id, leaf, job->what,
-                                   &launch.cgroups, &launch.own_cgroup, &job->error) < 0;
+    job->failed = groups_create_exec(&runtime->groups, &arena, job->pod->spec.id, leaf, job->what,
+                                     &launch.cgroups, &launch.own_cgroup, &job->error) < 0;
     /* Sessions share a cgroup, and their background processes may outlive them. */
     if (launch.streams.wanted)
         launch.own_cgroup = NULL;
@@ -108,7 +108,7 @@ static void done_exec(struct worker_job *worker_job, bool closing)
 
 void job_exec(struct action_run *run)
 {
-    struct container_life *container = run->container;
+    struct managed_container *container = run->container;
     struct exec_job *job = MEM_NEW(struct exec_job);
     *job = (struct exec_job){.job = {.run = run_exec, .done = done_exec},
                              .run = run,

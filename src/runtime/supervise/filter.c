@@ -17,12 +17,12 @@
  * may change. */
 #define KEPT_NAME "seccomp"
 
-static void name_kept(const struct pod_life *pod, const struct runtime_container *container,
+static void name_kept(const struct managed_pod *pod, const struct runtime_container *container,
                       char path[static RUNTIME_PATH_BYTES_MAX])
 {
     char text[RUNTIME_NAME_CHARS_MAX + 16];
     (void)snprintf(text, sizeof(text), "c/%s/" KEPT_NAME, container->name);
-    pod_life_path(pod, path, text);
+    managed_pod_path(pod, path, text);
 }
 
 static int keep(const char *path, const struct buf *program, struct error *error)
@@ -36,16 +36,16 @@ static int keep(const char *path, const struct buf *program, struct error *error
 }
 
 /* Opens a profile. Symbolic links cannot escape the profile directory. */
-static int open_profile(const char *folder, const char *name, struct error *error)
+static int open_profile(const char *directory, const char *name, struct error *error)
 {
     struct stat status;
-    int folder_fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int place_fd = folder_fd < 0 ? -1 : root_open(folder_fd, name, false);
+    int directory_fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int place_fd = directory_fd < 0 ? -1 : root_open(directory_fd, name, false);
     int errnum = errno;
-    if (folder_fd >= 0)
-        (void)close(folder_fd);
+    if (directory_fd >= 0)
+        (void)close(directory_fd);
     if (place_fd < 0)
-        return error_set_errno(error, errnum, "not found in %s on this node", folder);
+        return error_set_errno(error, errnum, "not found in %s on this node", directory);
     char path[FD_PATH_BYTES_MAX];
     bool is_file = fstat(place_fd, &status) == 0 && S_ISREG(status.st_mode);
     int fd = is_file ? open(fd_path(place_fd, path), O_RDONLY | O_CLOEXEC) : -1;
@@ -53,33 +53,36 @@ static int open_profile(const char *folder, const char *name, struct error *erro
     return fd >= 0 ? fd : error_set(error, ERROR_INVALID, "not a readable regular file");
 }
 
-static int read_profile(const char *folder, const char *name, struct buf *text, struct error *error)
+static int read_profile(const char *directory, const char *name, struct buf *text,
+                        struct error *error)
 {
     char path[FD_PATH_BYTES_MAX];
-    int fd = open_profile(folder, name, error);
+    int fd = open_profile(directory, name, error);
     if (fd < 0)
         return -1;
-    int result = fs_read_all(fd_path(fd, path), SECCOMP_OWN_BYTES_MAX, text, error);
+    int result = fs_read_all(fd_path(fd, path), SECCOMP_LOCALHOST_BYTES_MAX, text, error);
     (void)close(fd);
     return result;
 }
 
-static int compile(const struct pod_life *pod, const char *name, struct filter *filter,
+static int compile(const struct managed_pod *pod, const char *name, struct filter *filter,
                    struct error *error)
 {
-    char folder[RUNTIME_PATH_BYTES_MAX];
+    char directory[RUNTIME_PATH_BYTES_MAX];
     struct buf text = BUF_INIT;
-    (void)snprintf(folder, sizeof(folder), "%s/" RUNTIME_PROFILES_NAME, pod->runtime->data_dir);
-    int result = read_profile(folder, name, &text, error);
+    (void)snprintf(directory, sizeof(directory), "%s/" RUNTIME_PROFILES_NAME,
+                   pod->runtime->data_dir);
+    int result = read_profile(directory, name, &text, error);
     if (result == 0)
-        result = seccomp_own_compile((struct bytes){text.data, text.size_bytes}, filter->caps_mask,
-                                     &filter->own, error);
+        result = seccomp_localhost_compile((struct bytes){text.data, text.size_bytes},
+                                           filter->caps_mask, &filter->own, error);
     buf_fini(&text);
     return result;
 }
 
-static int choose_own(const struct pod_life *pod, const struct runtime_container *container,
-                      enum filter_use use, struct filter *filter, struct error *error)
+static int choose_localhost(const struct managed_pod *pod,
+                            const struct runtime_container *container, enum filter_use use,
+                            struct filter *filter, struct error *error)
 {
     char kept[RUNTIME_PATH_BYTES_MAX];
     name_kept(pod, container, kept);
@@ -98,14 +101,15 @@ static int choose_own(const struct pod_life *pod, const struct runtime_container
     return 0;
 }
 
-int filter_choose(const struct pod_life *pod, const struct runtime_container *container,
+int filter_choose(const struct managed_pod *pod, const struct runtime_container *container,
                   enum filter_use use, struct filter *ret_filter, struct error *error)
 {
     *ret_filter = (struct filter){.own = BUF_INIT};
     if (caps_resolve(container, &ret_filter->caps_mask, error) < 0)
         return -1;
-    if (container->seccomp == RUNTIME_SECCOMP_OWN && !container->privileged && use != FILTER_COPY)
-        return choose_own(pod, container, use, ret_filter, error);
+    if (container->seccomp == RUNTIME_SECCOMP_LOCALHOST && !container->privileged &&
+        use != FILTER_COPY)
+        return choose_localhost(pod, container, use, ret_filter, error);
     return seccomp_cache_get(pod->runtime->seccomp, container, ret_filter->caps_mask,
                              &ret_filter->bpf, &ret_filter->bpf_bytes, error);
 }

@@ -19,7 +19,7 @@ struct filter {
 };
 
 /* Worker thread only. The program is valid until the next call or filter_fini(). */
-int filter_choose(const struct pod_life *pod, const struct runtime_container *container,
+int filter_choose(const struct managed_pod *pod, const struct runtime_container *container,
                   enum filter_use use, struct filter *ret_filter, struct error *error);
 void filter_fini(struct filter *filter); /* Call even after a failure. */
 

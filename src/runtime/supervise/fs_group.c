@@ -33,7 +33,7 @@ static bool has_group(const char *path, gid_t group)
     return stat(path, &status) == 0 && status.st_gid == group && (status.st_mode & S_ISGID) != 0;
 }
 
-void fs_group_find(const struct pod_life *pod, struct buf *paths)
+void fs_group_find(const struct managed_pod *pod, struct buf *paths)
 {
     for (size_t i = 0; i < pod->spec.volumes_count && pod->spec.has_fs_group; i++) {
         const struct runtime_volume *volume = &pod->spec.volumes[i];
@@ -50,7 +50,7 @@ static void run_change(struct worker_job *worker_job)
         if (has_group(path, job->group))
             continue; /* An earlier job handled this volume. */
         int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (fd < 0 || dirtree_hand_over(fd, job->group) < 0)
+        if (fd < 0 || dirtree_set_group(fd, job->group) < 0)
             error_set_errno(&job->error, errno, "volume %s: cannot apply fsGroup %u", path,
                             job->group);
         if (fd >= 0)
@@ -61,14 +61,14 @@ static void run_change(struct worker_job *worker_job)
 static void done_change(struct worker_job *worker_job, bool closing)
 {
     struct fs_group_job *job = WORKER_JOB_OWNER(worker_job, struct fs_group_job);
-    struct pod_life *pod = closing ? NULL : runtime_find(job->runtime, job->pod_id);
+    struct managed_pod *pod = closing ? NULL : runtime_find(job->runtime, job->pod_id);
     if (pod != NULL && pod->begun_number == job->begun_number)
-        pod_life_prepared(pod, job->epoch, job->error.code != ERROR_NONE ? &job->error : NULL);
+        managed_pod_prepared(pod, job->epoch, job->error.code != ERROR_NONE ? &job->error : NULL);
     buf_fini(&job->paths);
     mem_free(job);
 }
 
-void fs_group_change(const struct pod_life *pod, const struct buf *paths)
+void fs_group_change(const struct managed_pod *pod, const struct buf *paths)
 {
     struct fs_group_job *job = MEM_NEW(struct fs_group_job);
     *job = (struct fs_group_job){.job = {.run = run_change, .done = done_change},

@@ -55,7 +55,7 @@ static int hash_image(int fd, size_t size_bytes, char build[static LINK_BUILD_CH
     return 0;
 }
 
-int keeper_image_open(const char *exe, struct keeper_image *ret_image, struct error *error)
+int shim_image_open(const char *exe, struct shim_image *ret_image, struct error *error)
 {
     const char *path = exe ? exe : "/proc/self/exe";
     struct stat status;
@@ -67,7 +67,7 @@ int keeper_image_open(const char *exe, struct keeper_image *ret_image, struct er
     }
     size_t size_bytes = (size_t)status.st_size;
     int result = -1;
-    struct keeper_image image = {.fd = memfd_create("shoal", MFD_CLOEXEC | MFD_ALLOW_SEALING)};
+    struct shim_image image = {.fd = memfd_create("shoal", MFD_CLOEXEC | MFD_ALLOW_SEALING)};
     if (image.fd < 0)
         error_set_errno(error, errno, "memfd_create");
     else if (copy_exe(exe_fd, image.fd, size_bytes, error) == 0 &&
@@ -75,13 +75,13 @@ int keeper_image_open(const char *exe, struct keeper_image *ret_image, struct er
         result = 0;
     close(exe_fd);
     if (result < 0)
-        keeper_image_close(&image);
+        shim_image_close(&image);
     else
         *ret_image = image;
     return result;
 }
 
-void keeper_image_close(struct keeper_image *image)
+void shim_image_close(struct shim_image *image)
 {
     if (image->fd >= 0)
         close(image->fd);
@@ -99,7 +99,7 @@ static int open_procs(const char *dir, struct starter *starter, struct error *er
     return 0;
 }
 
-static int starter_open(struct starter *starter, const struct keeper_image *image, int listen_fd,
+static int starter_open(struct starter *starter, const struct shim_image *image, int listen_fd,
                         int dir_fd, const struct launch_cgroups *cgroups, uint32_t idle_ms,
                         struct error *error)
 {
@@ -108,7 +108,7 @@ static int starter_open(struct starter *starter, const struct keeper_image *imag
     snprintf(starter->build, sizeof(starter->build), "%s", image->build);
     snprintf(starter->idle, sizeof(starter->idle), "%u", idle_ms);
     /* Keep the descriptor clear of SHIM_LISTEN_FD until dup2(). */
-    starter->listen_fd = fcntl(listen_fd, F_DUPFD_CLOEXEC, KEEPER_LISTEN_FD + 1);
+    starter->listen_fd = fcntl(listen_fd, F_DUPFD_CLOEXEC, SHIM_LISTEN_FD + 1);
     starter->null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
     starter->log_fd =
         openat(dir_fd, "keeper.log", O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
@@ -133,8 +133,8 @@ static void starter_close(struct starter *starter)
 }
 
 /* Runs after vfork(), so it shares the agent's memory. */
-__attribute__((noinline)) static _Noreturn void become_keeper(const struct starter *starter,
-                                                              char *const argv[])
+__attribute__((noinline)) static _Noreturn void become_shim(const struct starter *starter,
+                                                            char *const argv[])
 {
     static char *const environment[] = {NULL};
     bool moved = true;
@@ -142,22 +142,22 @@ __attribute__((noinline)) static _Noreturn void become_keeper(const struct start
         moved = moved && write(starter->procs_fds[i], "0", 1) == 1;
     if (moved && setsid() >= 0 && chdir("/") == 0 && dup2(starter->null_fd, 0) == 0 &&
         dup2(starter->null_fd, 1) == 1 && dup2(starter->log_fd, 2) == 2 &&
-        dup2(starter->listen_fd, KEEPER_LISTEN_FD) == KEEPER_LISTEN_FD) {
+        dup2(starter->listen_fd, SHIM_LISTEN_FD) == SHIM_LISTEN_FD) {
         sigset_t none;
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
-        (void)close_range(KEEPER_LISTEN_FD + 1, ~0u, CLOSE_RANGE_CLOEXEC);
+        (void)close_range(SHIM_LISTEN_FD + 1, ~0u, CLOSE_RANGE_CLOEXEC);
         syscall(SYS_execveat, starter->image_fd, "", argv, environment, AT_EMPTY_PATH);
     }
     _exit(127);
 }
 
-int keeper_start(const struct keeper_image *image, int listen_fd, int dir_fd,
-                 const struct launch_cgroups *cgroups, uint32_t idle_ms, struct error *error)
+int shim_start(const struct shim_image *image, int listen_fd, int dir_fd,
+               const struct launch_cgroups *cgroups, uint32_t idle_ms, struct error *error)
 {
     struct starter starter;
     static char name[] = "shoal";
-    static char role[] = KEEPER_ROLE;
+    static char role[] = SHIM_ROLE;
     if (starter_open(&starter, image, listen_fd, dir_fd, cgroups, idle_ms, error) < 0) {
         starter_close(&starter);
         return -1;
@@ -165,7 +165,7 @@ int keeper_start(const struct keeper_image *image, int listen_fd, int dir_fd,
     char *argv[] = {name, role, starter.build, starter.idle, NULL};
     pid_t pid = vfork();
     if (pid == 0)
-        become_keeper(&starter, argv);
+        become_shim(&starter, argv);
     int errnum = errno;
     starter_close(&starter);
     if (pid < 0)

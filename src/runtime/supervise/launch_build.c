@@ -9,15 +9,15 @@
 #define HOSTNAME_CHARS_MAX 63
 #define SHM_BYTES          (UINT64_C(64) << 20) /* The default of Docker and Kubernetes. */
 
-static const char *path_in_pod(const struct pod_life *pod, struct arena *arena, const char *rest)
+static const char *path_in_pod(const struct managed_pod *pod, struct arena *arena, const char *rest)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
-    pod_life_path(pod, path, rest);
+    managed_pod_path(pod, path, rest);
     return arena_text(arena, path);
 }
 
 /* Returns "<place>/<name>/<rest>" in the pod's directory. */
-static const char *path_of(const struct pod_life *pod, struct arena *arena, const char *place,
+static const char *path_of(const struct managed_pod *pod, struct arena *arena, const char *place,
                            const char *name, const char *rest)
 {
     char text[512];
@@ -25,7 +25,7 @@ static const char *path_of(const struct pod_life *pod, struct arena *arena, cons
     return path_in_pod(pod, arena, text);
 }
 
-const char *launch_hostname(const struct pod_life *pod, struct arena *arena)
+const char *launch_hostname(const struct managed_pod *pod, struct arena *arena)
 {
     const char *name = pod->spec.hostname ? pod->spec.hostname : pod->spec.name;
     if (pod->spec.host_network)
@@ -36,7 +36,7 @@ const char *launch_hostname(const struct pod_life *pod, struct arena *arena)
     return arena_text_n(arena, name, length);
 }
 
-static const char *source_of(const struct pod_life *pod, struct arena *arena,
+static const char *source_of(const struct managed_pod *pod, struct arena *arena,
                              const struct runtime_volume *volume)
 {
     return volume->kind == RUNTIME_VOLUME_HOST_PATH
@@ -44,7 +44,7 @@ static const char *source_of(const struct pod_life *pod, struct arena *arena,
                : path_of(pod, arena, "volumes", volume->name, NULL);
 }
 
-static void build_nfs(const struct pod_life *pod, struct arena *arena, struct launch_pod *launch)
+static void build_nfs(const struct managed_pod *pod, struct arena *arena, struct launch_pod *launch)
 {
     const struct runtime_pod *spec = &pod->spec;
     struct launch_nfs *nfs = ARENA_NEW_ARRAY(arena, struct launch_nfs, spec->volumes_count + 1);
@@ -64,13 +64,14 @@ static bool is_shared(const struct runtime_pod *spec, const char *volume)
     for (size_t i = 0; i < spec->containers_count; i++)
         for (size_t j = 0; j < spec->containers[i].mounts_count; j++) {
             const struct runtime_mount *mount = &spec->containers[i].mounts[j];
-            if (mount->sharing == RUNTIME_SHARING_POD && strcmp(mount->volume, volume) == 0)
+            if (mount->propagation == RUNTIME_PROPAGATION_POD && strcmp(mount->volume, volume) == 0)
                 return true;
         }
     return false;
 }
 
-static void build_shared(const struct pod_life *pod, struct arena *arena, struct launch_pod *launch)
+static void build_shared(const struct managed_pod *pod, struct arena *arena,
+                         struct launch_pod *launch)
 {
     const struct runtime_pod *spec = &pod->spec;
     const char **shared = ARENA_NEW_ARRAY(arena, const char *, spec->volumes_count + 1);
@@ -82,7 +83,8 @@ static void build_shared(const struct pod_life *pod, struct arena *arena, struct
     launch->shared_count = count;
 }
 
-static void build_images(const struct pod_life *pod, struct arena *arena, struct launch_pod *launch)
+static void build_images(const struct managed_pod *pod, struct arena *arena,
+                         struct launch_pod *launch)
 {
     const struct runtime_pod *spec = &pod->spec;
     struct launch_image *images =
@@ -98,7 +100,7 @@ static void build_images(const struct pod_life *pod, struct arena *arena, struct
     launch->images_count = count;
 }
 
-void launch_build_pod(const struct pod_life *pod, struct arena *arena,
+void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
                       struct launch_pod *ret_launch)
 {
     const struct runtime_pod *spec = &pod->spec;
@@ -143,7 +145,7 @@ static bool is_target(const struct runtime_container *container, const char *pat
 }
 
 /* Formats the pod IP. */
-static const char *address_text(const struct pod_life *pod, char text[static IP_TEXT_BYTES_MAX])
+static const char *address_text(const struct managed_pod *pod, char text[static IP_TEXT_BYTES_MAX])
 {
     struct address address =
         pod->spec.host_network ? pod->runtime->host_address : pod->worker_address;
@@ -170,7 +172,7 @@ static const char *with_address(struct arena *arena, const char *text, const cha
 }
 
 /* Sets the source and flags of `bind` from the volume called `name`. */
-static void set_source(const struct pod_life *pod, struct arena *arena, const char *name,
+static void set_source(const struct managed_pod *pod, struct arena *arena, const char *name,
                        struct launch_bind *bind)
 {
     bind->source = "/"; /* Always overwritten, since runtime_pod_validate() checks the name. */
@@ -194,7 +196,7 @@ static int compare_binds(const void *a, const void *b)
     return order != 0 ? order : strcmp(left->source, right->source);
 }
 
-static void build_binds(const struct pod_life *pod, const struct runtime_container *container,
+static void build_binds(const struct managed_pod *pod, const struct runtime_container *container,
                         struct arena *arena, struct launch_container *launch)
 {
     static const struct {
@@ -223,7 +225,7 @@ static void build_binds(const struct pod_life *pod, const struct runtime_contain
         *bind = (struct launch_bind){.sub_path = with_address(arena, mount->sub_path, address),
                                      .target = mount->target,
                                      .read_only = mount->read_only,
-                                     .sharing = mount->sharing};
+                                     .propagation = mount->propagation};
         set_source(pod, arena, mount->volume, bind);
     }
     for (size_t i = 0; i < container->files_count; i++)
@@ -249,8 +251,8 @@ static void build_binds(const struct pod_life *pod, const struct runtime_contain
     launch->binds_count = count;
 }
 
-void launch_build_texts(const struct pod_life *pod, struct arena *arena,
-                        struct runtime_container *container)
+void launch_substitute_pod_ip(const struct managed_pod *pod, struct arena *arena,
+                              struct runtime_container *container)
 {
     struct runtime_env *env = ARENA_NEW_ARRAY(arena, struct runtime_env, container->env_count);
     const char **argv = ARENA_NEW_ARRAY(arena, const char *, container->argv_count);
@@ -265,7 +267,7 @@ void launch_build_texts(const struct pod_life *pod, struct arena *arena,
     container->argv = argv;
 }
 
-void launch_build_seccomp(struct runtime_container *container)
+void launch_clear_seccomp(struct runtime_container *container)
 {
     container->seccomp = RUNTIME_SECCOMP_DEFAULT;
     container->seccomp_profile = NULL;
@@ -278,7 +280,7 @@ int launch_check_size(const struct buf *launch, struct error *error)
                : 0;
 }
 
-void launch_build_container(const struct pod_life *pod, size_t index, uint32_t attempt,
+void launch_build_container(const struct managed_pod *pod, size_t index, uint32_t attempt,
                             const struct filter *filter, struct arena *arena,
                             struct launch_container *ret_launch)
 {
@@ -309,8 +311,8 @@ void launch_build_container(const struct pod_life *pod, size_t index, uint32_t a
     groups_paths(&runtime->groups, arena, pod->spec.id, leaf, &launch.cgroups);
     launch.cgroup_mounts_count = groups_mounts(&runtime->groups, arena, &launch.cgroup_mounts);
     build_binds(pod, container, arena, &launch);
-    launch_build_texts(pod, arena, &launch.container);
-    launch_build_seccomp(&launch.container);
+    launch_substitute_pod_ip(pod, arena, &launch.container);
+    launch_clear_seccomp(&launch.container);
     /* The agent runs probes and hooks, so the shim does not need them. */
     launch.container.startup_probe.action.kind = RUNTIME_ACTION_NONE;
     launch.container.readiness_probe.action.kind = RUNTIME_ACTION_NONE;

@@ -42,7 +42,7 @@ static void log_path(const struct runtime_log *log, uint32_t attempt,
     snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/%u.log", log->directory, attempt);
 }
 
-static struct pod_life *pod_of(const struct runtime_log *log)
+static struct managed_pod *pod_of(const struct runtime_log *log)
 {
     return log->pod_gone ? NULL : runtime_find(log->runtime, log->pod_id);
 }
@@ -50,7 +50,8 @@ static struct pod_life *pod_of(const struct runtime_log *log)
 /* ---- Opening */
 
 /* Picks the attempt to start reading from. */
-static int choose_attempt(struct runtime_log *log, const struct pod_life *pod, struct error *error)
+static int choose_attempt(struct runtime_log *log, const struct managed_pod *pod,
+                          struct error *error)
 {
     const struct container_record *record = &pod->record.containers[log->container];
     const char *name = pod->spec.containers[log->container].name;
@@ -117,13 +118,13 @@ static int open_first(struct runtime_log *log)
     return log->fd;
 }
 
-static int open_log(struct runtime_log *log, const struct pod_life *pod, struct error *error)
+static int open_log(struct runtime_log *log, const struct managed_pod *pod, struct error *error)
 {
     const struct runtime_container *container = &pod->spec.containers[log->container];
     char rest[RUNTIME_NAME_CHARS_MAX + 8];
     char path[RUNTIME_PATH_BYTES_MAX];
     snprintf(rest, sizeof(rest), "logs/%s", container->name);
-    pod_life_path(pod, path, rest);
+    managed_pod_path(pod, path, rest);
     snprintf(log->directory, sizeof(log->directory), "%s", path);
     if (choose_attempt(log, pod, error) < 0)
         return -1;
@@ -141,7 +142,7 @@ int runtime_log_open(struct runtime *runtime, const char *pod_id,
                      const struct runtime_log_options *options, void (*on_more)(void *user),
                      void *user, struct runtime_log **ret_log, struct error *error)
 {
-    struct pod_life *pod = runtime_find(runtime, pod_id);
+    struct managed_pod *pod = runtime_find(runtime, pod_id);
     if (pod == NULL || pod->gone)
         return error_set(error, ERROR_NOT_FOUND, "no pod %s on this node", pod_id);
     struct runtime_log *log = MEM_NEW(struct runtime_log);
@@ -176,13 +177,13 @@ static int64_t last_attempt(const char *directory)
     return last;
 }
 
-int runtime_log_open_ended(struct runtime *runtime, const char *namespace_name, const char *name,
-                           const struct runtime_log_options *options, struct runtime_log **ret_log,
-                           struct error *error)
+int runtime_log_open_removed(struct runtime *runtime, const char *namespace_name, const char *name,
+                             const struct runtime_log_options *options,
+                             struct runtime_log **ret_log, struct error *error)
 {
     char directory[sizeof(((struct runtime_log *)0)->directory)];
-    if (ended_find(runtime->data_dir, namespace_name, name, options->container, directory,
-                   sizeof(directory), error) < 0)
+    if (retained_logs_find(runtime->data_dir, namespace_name, name, options->container, directory,
+                           sizeof(directory), error) < 0)
         return -1;
     int64_t attempt = last_attempt(directory) - (options->previous ? 1 : 0);
     if (attempt < 0)
@@ -203,10 +204,10 @@ int runtime_log_open_ended(struct runtime *runtime, const char *namespace_name, 
     return 0;
 }
 
-wall_ms_t runtime_log_ended_when(const struct runtime *runtime, const char *namespace_name,
+wall_ms_t runtime_log_removed_at(const struct runtime *runtime, const char *namespace_name,
                                  const char *name)
 {
-    return ended_when(runtime->data_dir, namespace_name, name);
+    return retained_logs_removed_at(runtime->data_dir, namespace_name, name);
 }
 
 void runtime_log_close(struct runtime_log *log)
@@ -301,7 +302,7 @@ static ssize_t read_some(struct runtime_log *log, struct buf *out, struct error 
 }
 
 /* Switches to the next attempt's log, if it exists. */
-static bool next_attempt(struct runtime_log *log, const struct pod_life *pod)
+static bool next_attempt(struct runtime_log *log, const struct managed_pod *pod)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
     if (log->options.previous || pod == NULL ||
@@ -320,7 +321,7 @@ static bool next_attempt(struct runtime_log *log, const struct pod_life *pod)
 }
 
 /* Opens the next file after EOF. Returns false if there is none. */
-static bool move_on(struct runtime_log *log)
+static bool open_next_file(struct runtime_log *log)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
     log_path(log, log->attempt, path);
@@ -335,12 +336,12 @@ static bool move_on(struct runtime_log *log)
 }
 
 /* Returns true if no more output can arrive. */
-static bool is_over(const struct runtime_log *log)
+static bool is_finished(const struct runtime_log *log)
 {
-    const struct pod_life *pod = pod_of(log);
+    const struct managed_pod *pod = pod_of(log);
     if (!log->options.follow || pod == NULL || log->options.previous)
         return true;
-    const struct container_life *container = &pod->containers[log->container];
+    const struct managed_container *container = &pod->containers[log->container];
     return container->stage == CONTAINER_DONE;
 }
 
@@ -355,15 +356,15 @@ int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes
             return 0;
         }
         /* Check before reading, so that output written before the exit is not missed. */
-        bool over = is_over(log);
+        bool finished = is_finished(log);
         ssize_t count = log->fd < 0 ? 0 : read_some(log, out, error);
         if (count < 0)
             return -1;
         if (count > 0)
             continue;
-        if (move_on(log))
+        if (open_next_file(log))
             continue;
-        *ret_state = over ? RUNTIME_LOG_END : RUNTIME_LOG_WAIT;
+        *ret_state = finished ? RUNTIME_LOG_END : RUNTIME_LOG_WAIT;
         return 0;
     }
     *ret_state = RUNTIME_LOG_END;
@@ -372,7 +373,7 @@ int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes
 
 /* ---- Pod change notifications */
 
-static void tell(struct pod_life *pod, bool gone)
+static void notify_readers(struct managed_pod *pod, bool gone)
 {
     struct runtime_log *log;
     struct runtime_log *next;
@@ -386,12 +387,12 @@ static void tell(struct pod_life *pod, bool gone)
     }
 }
 
-void logs_pod_changed(struct pod_life *pod)
+void logs_pod_changed(struct managed_pod *pod)
 {
-    tell(pod, pod->gone);
+    notify_readers(pod, pod->gone);
 }
 
-void logs_pod_gone(struct pod_life *pod)
+void logs_pod_gone(struct managed_pod *pod)
 {
     struct runtime_log *log;
     LIST_FOREACH (log, &pod->runtime->logs, in_runtime)

@@ -6,11 +6,11 @@
 #include "runtime_internal.h"
 
 /* How long killed processes may spend flushing their writes. */
-#define NFS_PATIENCE_MS 5000
+#define NFS_FLUSH_TIMEOUT_MS 5000
 
-bool nfs_is_used(const struct pod_life *pod);
+bool nfs_is_used(const struct managed_pod *pod);
 /* Fails the pod's pending NFS requests so that its processes can exit. Returns immediately. May
  * need to be repeated, because closing each file can issue new requests. */
-void nfs_give_up(const struct pod_life *pod);
+void nfs_abort_requests(const struct managed_pod *pod);
 
 #endif

@@ -18,21 +18,21 @@ int runtime_start_pod(struct runtime *runtime, const struct runtime_pod *spec, s
     if (runtime->pods_count >= RUNTIME_PODS_MAX)
         return error_set(error, ERROR_LIMIT, "this node has reached its limit of %d pods",
                          RUNTIME_PODS_MAX);
-    struct pod_life *pod = pod_life_new(runtime, spec);
+    struct managed_pod *pod = managed_pod_new(runtime, spec);
     if (pod == NULL)
         return error_set(error, ERROR_LIMIT, "pod %s is larger than %zu bytes", spec->id,
                          RUNTIME_POD_BYTES_MAX);
     clock_gettime(CLOCK_REALTIME, &now);
     pod->record.started_wall_ms = (wall_ms_t)now.tv_sec * 1000 + (wall_ms_t)now.tv_nsec / 1000000;
-    pod_life_watch_time(pod);
-    pod_life_begin(pod);
+    managed_pod_arm_deadline(pod);
+    managed_pod_begin(pod);
     return 0;
 }
 
-static struct pod_life *find_or_fail(const struct runtime *runtime, const char *id,
-                                     struct error *error)
+static struct managed_pod *find_or_fail(const struct runtime *runtime, const char *id,
+                                        struct error *error)
 {
-    struct pod_life *pod = runtime_find(runtime, id);
+    struct managed_pod *pod = runtime_find(runtime, id);
     if (pod == NULL || pod->gone) {
         error_set(error, ERROR_NOT_FOUND, "no pod %s on this node", id ? id : "(none)");
         return NULL;
@@ -43,16 +43,16 @@ static struct pod_life *find_or_fail(const struct runtime *runtime, const char *
 int runtime_stop_pod(struct runtime *runtime, const char *id, uint32_t grace_ms, const char *reason,
                      struct error *error)
 {
-    struct pod_life *pod = find_or_fail(runtime, id, error);
+    struct managed_pod *pod = find_or_fail(runtime, id, error);
     if (pod == NULL)
         return -1;
-    pod_life_stop(pod, grace_ms, reason);
+    managed_pod_stop(pod, grace_ms, reason);
     return 0;
 }
 
 void runtime_limit_pod(struct runtime *runtime, const char *id, boot_ms_t until_boot_ms)
 {
-    struct pod_life *pod = runtime_find(runtime, id);
+    struct managed_pod *pod = runtime_find(runtime, id);
     if (pod == NULL)
         return;
     pod->until_boot_ms = until_boot_ms;
@@ -60,7 +60,7 @@ void runtime_limit_pod(struct runtime *runtime, const char *id, boot_ms_t until_
         call_limit_pod(pod);
 }
 
-bool pod_life_is_late(const struct pod_life *pod)
+bool managed_pod_is_expired(const struct managed_pod *pod)
 {
     struct timespec now;
     clock_gettime(CLOCK_BOOTTIME, &now);
@@ -71,7 +71,7 @@ bool pod_life_is_late(const struct pod_life *pod)
 int runtime_set_tag(struct runtime *runtime, const char *id, const uint8_t *tag, size_t tag_bytes,
                     struct error *error)
 {
-    struct pod_life *pod = find_or_fail(runtime, id, error);
+    struct managed_pod *pod = find_or_fail(runtime, id, error);
     if (pod == NULL)
         return -1;
     if (tag_bytes > RUNTIME_TAG_BYTES_MAX)
@@ -88,7 +88,7 @@ int runtime_set_tag(struct runtime *runtime, const char *id, const uint8_t *tag,
 int runtime_pod_status(const struct runtime *runtime, const char *id,
                        struct runtime_status *ret_status, struct error *error)
 {
-    const struct pod_life *pod = find_or_fail(runtime, id, error);
+    const struct managed_pod *pod = find_or_fail(runtime, id, error);
     if (pod == NULL)
         return -1;
     status_fill(pod, ret_status);
@@ -98,16 +98,16 @@ int runtime_pod_status(const struct runtime *runtime, const char *id,
 void runtime_each_pod(const struct runtime *runtime,
                       void (*each)(void *user, const struct runtime_status *status), void *user)
 {
-    struct pod_lives tree = runtime->pods;
-    struct pod_life *pod;
-    RB_FOREACH (pod, pod_lives, &tree) {
+    struct pod_tree tree = runtime->pods;
+    struct managed_pod *pod;
+    RB_FOREACH (pod, pod_tree, &tree) {
         struct runtime_status status;
         status_fill(pod, &status);
         each(user, &status);
     }
 }
 
-int choose_container(const struct pod_life *pod, const char *name, size_t *ret_index,
+int choose_container(const struct managed_pod *pod, const char *name, size_t *ret_index,
                      struct error *error)
 {
     size_t mains = 0;

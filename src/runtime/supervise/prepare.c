@@ -22,26 +22,26 @@
 
 struct prepare_pod_job {
     struct worker_job job;
-    struct pod_life *pod;
+    struct managed_pod *pod;
     uint32_t epoch;
-    struct buf description; /* Empty if the spec is already stored. */
+    struct buf encoded_spec; /* Empty if the spec is already stored. */
     struct buf record;
     struct buf fs_group_paths;
     struct error error;
     bool failed;
 };
 
-static int make_directory(const struct pod_life *pod, const char *rest, mode_t mode,
-                          struct error *error)
+static int create_directory(const struct managed_pod *pod, const char *rest, mode_t mode,
+                            struct error *error)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
-    pod_life_path(pod, path, rest);
+    managed_pod_path(pod, path, rest);
     if ((mkdir(path, mode) < 0 && errno != EEXIST) || chmod(path, mode) < 0)
         return error_set_errno(error, errno, "%s", path);
     return 0;
 }
 
-static int make_directories(const struct pod_life *pod, struct error *error)
+static int create_directories(const struct managed_pod *pod, struct error *error)
 {
     static const struct {
         const char *name;
@@ -49,7 +49,7 @@ static int make_directories(const struct pod_life *pod, struct error *error)
     } places[] = {{NULL, 0700},    {"etc", 0755}, {"volumes", 0755}, {"shm", 0755},
                   {"empty", 0555}, {"c", 0700},   {"logs", 0750}};
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
-        if (make_directory(pod, places[i].name, places[i].mode, error) < 0)
+        if (create_directory(pod, places[i].name, places[i].mode, error) < 0)
             return -1;
     return 0;
 }
@@ -58,23 +58,23 @@ static int write_intent(const struct prepare_pod_job *job, struct error *error)
 {
     const char *data_dir = job->pod->runtime->data_dir;
     const char *id = job->pod->spec.id;
-    if (job->description.size_bytes > 0 &&
-        shelf_write(data_dir, id, "pod", &job->description, error) < 0)
+    if (job->encoded_spec.size_bytes > 0 &&
+        pod_store_write(data_dir, id, "pod", &job->encoded_spec, error) < 0)
         return -1;
-    return shelf_write(data_dir, id, "record", &job->record, error);
+    return pod_store_write(data_dir, id, "record", &job->record, error);
 }
 
 static void run_prepare_pod(struct worker_job *worker_job)
 {
     struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
-    struct pod_life *pod = job->pod;
+    struct managed_pod *pod = job->pod;
     struct address none = {.port = 0};
     job->failed =
-        make_directories(pod, &job->error) < 0 || write_intent(job, &job->error) < 0 ||
-        volumes_make(pod, &job->error) < 0 ||
+        create_directories(pod, &job->error) < 0 || write_intent(job, &job->error) < 0 ||
+        volumes_create(pod, &job->error) < 0 ||
         volumes_write_etc(pod, pod->spec.host_network ? &pod->runtime->host_address : &none,
                           &job->error) < 0 ||
-        groups_make_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
+        groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
     if (!job->failed)
         fs_group_find(pod, &job->fs_group_paths);
 }
@@ -85,45 +85,45 @@ static void done_prepare_pod(struct worker_job *worker_job, bool closing)
     if (!closing && job->fs_group_paths.size_bytes > 0 && job->pod->epoch == job->epoch)
         fs_group_change(job->pod, &job->fs_group_paths);
     else if (!closing)
-        pod_life_prepared(job->pod, job->epoch, job->failed ? &job->error : NULL);
+        managed_pod_prepared(job->pod, job->epoch, job->failed ? &job->error : NULL);
     buf_fini(&job->fs_group_paths);
-    buf_fini(&job->description);
+    buf_fini(&job->encoded_spec);
     buf_fini(&job->record);
     mem_free(job);
 }
 
-static void encode_description(struct pod_life *pod, struct buf *out)
+static void encode_spec(struct managed_pod *pod, struct buf *out)
 {
-    const struct runtime_vault *vault = &pod->runtime->vault;
+    const struct runtime_cipher *cipher = &pod->runtime->cipher;
     struct runtime_pod spec = pod->spec;
     struct buf plain;
     spec.tag = pod->tag.data;
     spec.tag_bytes = pod->tag.size_bytes;
     buf_init(out, RUNTIME_POD_BYTES_MAX);
     buf_init(&plain, RUNTIME_POD_BYTES_MAX);
-    pod_encode(&spec, vault->seal != NULL ? &plain : out);
+    pod_encode(&spec, cipher->seal != NULL ? &plain : out);
     if (plain.overflowed)
         out->overflowed = true; /* pod_store_write() reports the error. */
-    else if (vault->seal != NULL)
-        vault->seal(vault->user, spec.id, (struct bytes){plain.data, plain.size_bytes}, out);
+    else if (cipher->seal != NULL)
+        cipher->seal(cipher->user, spec.id, (struct bytes){plain.data, plain.size_bytes}, out);
     buf_fini(&plain);
 }
 
-void job_prepare_pod(struct pod_life *pod)
+void job_prepare_pod(struct managed_pod *pod)
 {
     struct prepare_pod_job *job = MEM_NEW(struct prepare_pod_job);
     job->job = (struct worker_job){.run = run_prepare_pod, .done = done_prepare_pod};
     job->pod = pod;
     job->epoch = pod->epoch;
     if (!pod->stored)
-        encode_description(pod, &job->description);
+        encode_spec(pod, &job->encoded_spec);
     record_encode(&pod->record, &job->record);
     worker_post(&pod->runtime->worker, &job->job);
 }
 
 struct attach_job {
     struct worker_job job;
-    struct pod_life *pod;
+    struct managed_pod *pod;
     uint32_t epoch;
     pid_t pause_pid;
     struct address address; /* The preferred IP on input, the assigned IP on output. */
@@ -159,11 +159,11 @@ static void done_attach(struct worker_job *worker_job, bool closing)
 {
     struct attach_job *job = WORKER_JOB_OWNER(worker_job, struct attach_job);
     if (!closing)
-        pod_life_attached(job->pod, job->epoch, &job->address, job->failed ? &job->error : NULL);
+        managed_pod_attached(job->pod, job->epoch, &job->address, job->failed ? &job->error : NULL);
     mem_free(job);
 }
 
-void job_attach(struct pod_life *pod)
+void job_attach(struct managed_pod *pod)
 {
     struct attach_job *job = MEM_NEW(struct attach_job);
     *job = (struct attach_job){.job = {.run = run_attach, .done = done_attach},
@@ -176,7 +176,7 @@ void job_attach(struct pod_life *pod)
 
 struct prepare_container_job {
     struct worker_job job;
-    struct container_life *container;
+    struct managed_container *container;
     uint32_t epoch;
     uint32_t attempt;
     struct buf record;
@@ -187,8 +187,8 @@ struct prepare_container_job {
 
 /* Creates an empty writable layer. Its root copies the image root's owner and mode, because
  * overlayfs shows those of the upper directory. */
-static int make_layer(const struct pod_life *pod, const struct runtime_container *container,
-                      struct error *error)
+static int create_layer(const struct managed_pod *pod, const struct runtime_container *container,
+                        struct error *error)
 {
     char text[RUNTIME_NAME_CHARS_MAX + 16];
     char path[RUNTIME_PATH_BYTES_MAX];
@@ -199,11 +199,11 @@ static int make_layer(const struct pod_life *pod, const struct runtime_container
     static const char *const places[] = {"", "/upper", "/work", "/root"};
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
         snprintf(text, sizeof(text), "c/%s%s", container->name, places[i]);
-        if (make_directory(pod, text, 0700, error) < 0)
+        if (create_directory(pod, text, 0700, error) < 0)
             return -1;
     }
     snprintf(text, sizeof(text), "c/%s/upper", container->name);
-    pod_life_path(pod, path, text);
+    managed_pod_path(pod, path, text);
     if (chown(path, pod->spec.users_base + status.st_uid, pod->spec.users_base + status.st_gid) <
             0 ||
         chmod(path, status.st_mode & 07777) < 0)
@@ -212,15 +212,15 @@ static int make_layer(const struct pod_life *pod, const struct runtime_container
 }
 
 /* Creates the log directory and deletes all logs older than the previous attempt. */
-static int make_log_dir(const struct pod_life *pod, const char *name, uint32_t attempt,
-                        struct error *error)
+static int create_log_dir(const struct managed_pod *pod, const char *name, uint32_t attempt,
+                          struct error *error)
 {
     char text[RUNTIME_NAME_CHARS_MAX + 16];
     char path[RUNTIME_PATH_BYTES_MAX];
     snprintf(text, sizeof(text), "logs/%s", name);
-    if (make_directory(pod, text, 0750, error) < 0)
+    if (create_directory(pod, text, 0750, error) < 0)
         return -1;
-    pod_life_path(pod, path, text);
+    managed_pod_path(pod, path, text);
     DIR *dir = opendir(path);
     struct dirent *entry;
     while (dir != NULL && (entry = readdir(dir)) != NULL) {
@@ -236,12 +236,12 @@ static int make_log_dir(const struct pod_life *pod, const char *name, uint32_t a
 
 /* Creates the termination message file in the log directory, where it counts toward the container's
  * disk usage. */
-static int make_message_file(const struct pod_life *pod, const char *name, struct error *error)
+static int create_message_file(const struct managed_pod *pod, const char *name, struct error *error)
 {
     char text[RUNTIME_NAME_CHARS_MAX + 16];
     char path[RUNTIME_PATH_BYTES_MAX];
     snprintf(text, sizeof(text), "logs/%s/message", name);
-    pod_life_path(pod, path, text);
+    managed_pod_path(pod, path, text);
     (void)unlink(path); /* An earlier attempt may have left a lease or attributes on the file. */
     if (fs_write_text(path, "", 0666) < 0 || chmod(path, 0666) < 0)
         return error_set_errno(error, errno, "%s", path);
@@ -250,7 +250,7 @@ static int make_message_file(const struct pod_life *pod, const char *name, struc
 
 static int build_launch(struct prepare_container_job *job, struct error *error)
 {
-    const struct pod_life *pod = job->container->pod;
+    const struct managed_pod *pod = job->container->pod;
     const struct runtime_container *container = container_spec(job->container);
     struct filter filter;
     struct launch_container launch;
@@ -274,17 +274,17 @@ static int build_launch(struct prepare_container_job *job, struct error *error)
 static void run_prepare_container(struct worker_job *worker_job)
 {
     struct prepare_container_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_container_job);
-    const struct pod_life *pod = job->container->pod;
+    const struct managed_pod *pod = job->container->pod;
     const struct runtime_container *container = container_spec(job->container);
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     groups_leaf_name(leaf, sizeof(leaf), container->name, job->attempt);
-    job->failed = shelf_write(pod->runtime->data_dir, pod->spec.id, "record", &job->record,
-                              &job->error) < 0 ||
-                  make_layer(pod, container, &job->error) < 0 ||
-                  make_log_dir(pod, container->name, job->attempt, &job->error) < 0 ||
-                  make_message_file(pod, container->name, &job->error) < 0 ||
-                  groups_make_container(&pod->runtime->groups, pod->spec.id, leaf, container,
-                                        &job->error) < 0 ||
+    job->failed = pod_store_write(pod->runtime->data_dir, pod->spec.id, "record", &job->record,
+                                  &job->error) < 0 ||
+                  create_layer(pod, container, &job->error) < 0 ||
+                  create_log_dir(pod, container->name, job->attempt, &job->error) < 0 ||
+                  create_message_file(pod, container->name, &job->error) < 0 ||
+                  groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container,
+                                          &job->error) < 0 ||
                   build_launch(job, &job->error) < 0;
     if (job->failed)
         (void)groups_destroy(&pod->runtime->groups, pod->spec.id, leaf);
@@ -302,7 +302,7 @@ static void done_prepare_container(struct worker_job *worker_job, bool closing)
     mem_free(job);
 }
 
-void job_prepare_container(struct container_life *container)
+void job_prepare_container(struct managed_container *container)
 {
     struct prepare_container_job *job = MEM_NEW(struct prepare_container_job);
     job->job = (struct worker_job){.run = run_prepare_container, .done = done_prepare_container};
@@ -316,8 +316,8 @@ void job_prepare_container(struct container_life *container)
 
 struct save_job {
     struct worker_job job;
-    struct pod_life *pod;
-    struct container_life *ended; /* May be NULL. */
+    struct managed_pod *pod;
+    struct managed_container *ended; /* May be NULL. */
     uint32_t attempt;
     const char *name; /* The file to write. */
     struct buf contents;
@@ -328,8 +328,8 @@ struct save_job {
 static void run_save(struct worker_job *worker_job)
 {
     struct save_job *job = WORKER_JOB_OWNER(worker_job, struct save_job);
-    job->failed = shelf_write(job->pod->runtime->data_dir, job->pod->spec.id, job->name,
-                              &job->contents, &job->error) < 0;
+    job->failed = pod_store_write(job->pod->runtime->data_dir, job->pod->spec.id, job->name,
+                                  &job->contents, &job->error) < 0;
 }
 
 static void done_save(struct worker_job *worker_job, bool closing)
@@ -343,14 +343,14 @@ static void done_save(struct worker_job *worker_job, bool closing)
     mem_free(job);
 }
 
-static struct save_job *save_job_new(struct pod_life *pod, const char *name)
+static struct save_job *save_job_new(struct managed_pod *pod, const char *name)
 {
     struct save_job *job = MEM_NEW(struct save_job);
     *job = (struct save_job){.job = {.run = run_save, .done = done_save}, .pod = pod, .name = name};
     return job;
 }
 
-void job_save_record(struct pod_life *pod, struct container_life *ended)
+void job_save_record(struct managed_pod *pod, struct managed_container *ended)
 {
     struct save_job *job = save_job_new(pod, "record");
     job->ended = ended;
@@ -359,9 +359,9 @@ void job_save_record(struct pod_life *pod, struct container_life *ended)
     worker_post(&pod->runtime->worker, &job->job);
 }
 
-void job_save_pod(struct pod_life *pod)
+void job_save_pod(struct managed_pod *pod)
 {
     struct save_job *job = save_job_new(pod, "pod");
-    encode_description(pod, &job->contents);
+    encode_spec(pod, &job->contents);
     worker_post(&pod->runtime->worker, &job->job);
 }

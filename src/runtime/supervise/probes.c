@@ -8,9 +8,9 @@
 #define TIMEOUT_MS_DEFAULT 1000
 #define FAILURES_DEFAULT   3
 /* Limits the probe result in the pod status, which is sent to every peer. */
-#define ANSWER_BYTES_MAX 160
+#define RESPONSE_BYTES_MAX 160
 
-static const struct runtime_probe *spec_of(const struct probe_life *probe)
+static const struct runtime_probe *spec_of(const struct probe_state *probe)
 {
     const struct runtime_container *container = container_spec(probe->container);
     switch (probe->kind) {
@@ -23,20 +23,21 @@ static const struct runtime_probe *spec_of(const struct probe_life *probe)
     }
 }
 
-static struct deadlines *deadlines_of(const struct container_life *container)
+static struct deadlines *deadlines_of(const struct managed_container *container)
 {
     return &container->pod->runtime->deadlines;
 }
 
-static void end_container(struct container_life *container, uint32_t grace_ms, const char *what,
-                          const char *message)
+static void stop_after_failure(struct managed_container *container, uint32_t grace_ms,
+                               const char *what, const char *message)
 {
-    snprintf(container->end_reason, sizeof(container->end_reason), "%s failed: %s", what, message);
+    snprintf(container->stop_reason, sizeof(container->stop_reason), "%s failed: %s", what,
+             message);
     container_stop(container, grace_ms);
 }
 
 /* `passed` carries over the previous agent's verdict and skips the initial delay. */
-static void begin_probe(struct probe_life *probe, bool passed)
+static void begin_probe(struct probe_state *probe, bool passed)
 {
     probe->count = (struct probe_count){.verdict = passed ? PROBE_PASSED : PROBE_UNKNOWN};
     deadline_set(deadlines_of(probe->container), &probe->timer,
@@ -44,14 +45,14 @@ static void begin_probe(struct probe_life *probe, bool passed)
 }
 
 /* Stores a verdict, so that an agent restart does not remove the pod from its Services. */
-static void keep_verdict(struct container_life *container, bool *kept, bool passed)
+static void keep_verdict(struct managed_container *container, bool *kept, bool passed)
 {
     *kept = passed;
     job_save_record(container->pod, NULL);
 }
 
 /* Starts the readiness and liveness probes once startup is complete. */
-static void begin_service(struct container_life *container)
+static void begin_service(struct managed_container *container)
 {
     const struct runtime_container *spec = container_spec(container);
     container->startup_passed = true;
@@ -64,32 +65,32 @@ static void begin_service(struct container_life *container)
         begin_probe(&container->probes[PROBE_LIVENESS], false);
     /* The next container is waiting for this sidecar. */
     if (spec->sidecar && !container->pod->adopting)
-        pod_life_check(container->pod);
-    pod_life_mark(container->pod);
+        managed_pod_check(container->pod);
+    managed_pod_mark_dirty(container->pod);
 }
 
 /* Records a probe failure in the container's status. A message that differs only after its first
  * colon, where command output starts, is not reported again. */
-static void tell_failure(struct probe_life *probe, const char *answer)
+static void report_failure(struct probe_state *probe, const char *response)
 {
-    struct container_life *container = probe->container;
-    char text[ANSWER_BYTES_MAX];
+    struct managed_container *container = probe->container;
+    char text[RESPONSE_BYTES_MAX];
     int chars =
         snprintf(text, sizeof(text),
                  "%s probe failed: ", probe->kind == PROBE_STARTUP ? "startup" : "readiness");
-    size_t same_bytes = (size_t)chars + strcspn(answer, ":\n");
-    (void)snprintf(text + chars, sizeof(text) - (size_t)chars, "%.*s", (int)strcspn(answer, "\r\n"),
-                   answer);
+    size_t same_bytes = (size_t)chars + strcspn(response, ":\n");
+    (void)snprintf(text + chars, sizeof(text) - (size_t)chars, "%.*s",
+                   (int)strcspn(response, "\r\n"), response);
     if (strncmp(container->message, text, same_bytes) == 0)
         return;
     (void)snprintf(container->message, sizeof(container->message), "%s", text);
-    pod_life_mark(container->pod);
+    managed_pod_mark_dirty(container->pod);
 }
 
 static void on_round_done(void *user, const struct action_result *result)
 {
-    struct probe_life *probe = user;
-    struct container_life *container = probe->container;
+    struct probe_state *probe = user;
+    struct managed_container *container = probe->container;
     const struct runtime_probe *spec = spec_of(probe);
     probe->round = NULL;
     enum probe_verdict verdict =
@@ -103,16 +104,16 @@ static void on_round_done(void *user, const struct action_result *result)
     if (probe->kind == PROBE_READINESS && container->ready != (verdict == PROBE_PASSED)) {
         container->ready = verdict == PROBE_PASSED;
         keep_verdict(container, &container_record(container)->ready, container->ready);
-        pod_life_mark(container->pod);
+        managed_pod_mark_dirty(container->pod);
     }
     if (container->ready)
         container->message[0] = 0;
     else if (!result->success && probe->kind != PROBE_LIVENESS)
-        tell_failure(probe, result->message);
+        report_failure(probe, result->message);
     if (probe->kind != PROBE_READINESS && verdict == PROBE_FAILED) {
-        end_container(container, spec->grace_ms ? spec->grace_ms : container->pod->spec.grace_ms,
-                      probe->kind == PROBE_STARTUP ? "startup probe" : "liveness probe",
-                      result->message);
+        stop_after_failure(
+            container, spec->grace_ms ? spec->grace_ms : container->pod->spec.grace_ms,
+            probe->kind == PROBE_STARTUP ? "startup probe" : "liveness probe", result->message);
         return;
     }
     deadline_set(deadlines_of(container), &probe->timer,
@@ -121,7 +122,7 @@ static void on_round_done(void *user, const struct action_result *result)
 
 static void on_round(void *user)
 {
-    struct probe_life *probe = user;
+    struct probe_state *probe = user;
     static const char *const names[PROBE_KINDS] = {[PROBE_STARTUP] = "startup",
                                                    [PROBE_READINESS] = "readiness",
                                                    [PROBE_LIVENESS] = "liveness"};
@@ -133,17 +134,18 @@ static void on_round(void *user)
 
 static void on_post_start_done(void *user, const struct action_result *result)
 {
-    struct container_life *container = user;
+    struct managed_container *container = user;
     container->hook = NULL;
     if (!result->success)
-        end_container(container, container->pod->spec.grace_ms, "postStart hook", result->message);
+        stop_after_failure(container, container->pod->spec.grace_ms, "postStart hook",
+                           result->message);
 }
 
-void probes_start(struct container_life *container, bool fresh)
+void probes_start(struct managed_container *container, bool fresh)
 {
     const struct runtime_container *spec = container_spec(container);
     for (int kind = 0; kind < PROBE_KINDS; kind++) {
-        struct probe_life *probe = &container->probes[kind];
+        struct probe_state *probe = &container->probes[kind];
         probe->container = container;
         probe->kind = (enum probe_kind)kind;
         deadline_init(&probe->timer, on_round, probe);
@@ -158,7 +160,7 @@ void probes_start(struct container_life *container, bool fresh)
         begin_probe(&container->probes[PROBE_STARTUP], false);
 }
 
-void probes_stop(struct container_life *container)
+void probes_stop(struct managed_container *container)
 {
     for (int kind = 0; kind < PROBE_KINDS; kind++) {
         deadline_cancel(deadlines_of(container), &container->probes[kind].timer);

@@ -23,7 +23,7 @@
 #define LOG_FILE_BYTES_DEFAULT  (UINT64_C(10) << 20)
 #define LOG_FILE_BYTES_MIN      (UINT64_C(32) << 10) /* A record can be up to 17 KiB. */
 #define LOG_FILES_DEFAULT       5
-#define DISK_LOOK_DEFAULT       5000
+#define DISK_CHECK_DEFAULT      5000
 #define BACKOFF_INITIAL_DEFAULT 10000
 #define BACKOFF_MAX_DEFAULT     300000
 #define BACKOFF_RESET_DEFAULT   600000
@@ -33,18 +33,18 @@
 /* Gives priority to the event loop and the main worker. */
 #define BACKGROUND_NICENESS 10
 
-struct pod_life *runtime_find(const struct runtime *runtime, const char *id)
+struct managed_pod *runtime_find(const struct runtime *runtime, const char *id)
 {
-    struct pod_life key = {.spec = {.id = id}};
+    struct managed_pod key = {.spec = {.id = id}};
     /* RB_FIND takes a non-const pointer but does not modify the tree. */
-    struct pod_lives tree = runtime->pods;
-    return id ? RB_FIND(pod_lives, &tree, &key) : NULL;
+    struct pod_tree tree = runtime->pods;
+    return id ? RB_FIND(pod_tree, &tree, &key) : NULL;
 }
 
-void pod_life_path(const struct pod_life *pod, char path[static RUNTIME_PATH_BYTES_MAX],
-                   const char *rest)
+void managed_pod_path(const struct managed_pod *pod, char path[static RUNTIME_PATH_BYTES_MAX],
+                      const char *rest)
 {
-    shelf_path(path, RUNTIME_PATH_BYTES_MAX, pod->runtime->data_dir, pod->spec.id, rest);
+    pod_store_path(path, RUNTIME_PATH_BYTES_MAX, pod->runtime->data_dir, pod->spec.id, rest);
 }
 
 void runtime_problem(struct runtime *runtime, const char *pod_id, const struct error *error)
@@ -79,17 +79,17 @@ static void report_other_build(struct runtime *runtime)
 
 void runtime_use_link(struct runtime *runtime, const struct link *link)
 {
-    const struct keeper_client_callbacks callbacks = {.user = runtime,
-                                                      .on_event = calls_on_event,
-                                                      .on_lost = adopt_lost_keeper,
-                                                      .on_closed = on_client_closed};
+    const struct shim_client_callbacks callbacks = {.user = runtime,
+                                                    .on_event = calls_on_event,
+                                                    .on_lost = adopt_lost_shim,
+                                                    .on_closed = on_client_closed};
     ASSERT(runtime->client == NULL);
-    runtime->client = keeper_client_new(runtime->loop, link->fd, &callbacks);
+    runtime->client = shim_client_new(runtime->loop, link->fd, &callbacks);
     runtime->open_handles++;
     (void)snprintf(runtime->build, sizeof(runtime->build), "%s", link->own_build);
     if (strcmp(link->build, link->own_build) != 0)
         report_other_build(runtime);
-    edge_tell(runtime);
+    ingress_proxy_send_config(runtime);
 }
 
 /* ---- Opening */
@@ -113,19 +113,18 @@ static void run_open(struct worker_job *worker_job)
                                          .pids_count = job->config->pods_pids_max};
     const char *parent = job->config->cgroup_parent ? job->config->cgroup_parent : "shoal";
     job->failed = groups_init(&runtime->groups, parent, &limits, &job->error) < 0;
-    if (job->failed ||
-        (!keeper_link_was_used(runtime->run_dir) && !groups_are_left(&runtime->groups)))
+    if (job->failed || (!shim_link_was_used(runtime->run_dir) && !groups_exist(&runtime->groups)))
         return;
     job->failed = groups_open(&runtime->groups, &job->error) < 0;
     if (job->failed)
         return;
     arena_init(&arena, 0);
     struct link_config config = {.run_dir = runtime->run_dir,
-                                 .keeper_exe = runtime->keeper_exe,
-                                 .idle_ms = RUNTIME_KEEPER_IDLE_MS,
-                                 .only_if_there = true};
-    groups_keeper_paths(&runtime->groups, &arena, &config.cgroups);
-    job->failed = keeper_link_open(&config, &job->link, &job->error) < 0;
+                                 .shim_exe = runtime->shim_exe,
+                                 .idle_ms = RUNTIME_SHIM_IDLE_MS,
+                                 .connect_only = true};
+    groups_shim_paths(&runtime->groups, &arena, &config.cgroups);
+    job->failed = shim_link_open(&config, &job->link, &job->error) < 0;
     arena_fini(&arena);
 }
 
@@ -162,14 +161,14 @@ void runtime_warm_up(struct runtime *runtime)
     if (runtime->warm)
         return;
     runtime->warm = true;
-    deadline_cancel(&runtime->deadlines, &runtime->warm_turn);
+    deadline_cancel(&runtime->deadlines, &runtime->warm_up_timer);
     struct compile_job *job = MEM_NEW(struct compile_job);
     *job = (struct compile_job){.job = {.run = run_compile_default, .done = compiled},
                                 .seccomp = runtime->seccomp};
     worker_post(&runtime->worker, &job->job);
 }
 
-static void on_warm_turn(void *user)
+static void on_warm_up_timer(void *user)
 {
     struct runtime *runtime = user;
     if (!runtime->quitting) /* A shim started now would outlive the shutdown. */
@@ -177,7 +176,7 @@ static void on_warm_turn(void *user)
 }
 
 /* Warns that only mount options restrict device access (child/dev.c). */
-static void tell_open_devices(struct runtime *runtime)
+static void warn_open_devices(struct runtime *runtime)
 {
     struct error error = runtime->groups.no_device_filter;
     error_prefix(&error, "cgroups cannot restrict devices on this node, so a container with "
@@ -237,7 +236,7 @@ void runtime_use_groups(struct runtime *runtime)
         return;
     runtime->groups_used = true;
     if (runtime->groups.no_device_filter.code != ERROR_NONE)
-        tell_open_devices(runtime);
+        warn_open_devices(runtime);
     struct orphan_job *job = MEM_NEW(struct orphan_job);
     *job =
         (struct orphan_job){.job = {.run = find_orphans, .done = orphans_done}, .runtime = runtime};
@@ -251,8 +250,8 @@ static void reserve_addresses(struct worker_job *worker_job)
 {
     struct open_job *job = WORKER_JOB_OWNER(worker_job, struct open_job);
     struct runtime *runtime = job->runtime;
-    struct pod_life *pod;
-    RB_FOREACH (pod, pod_lives, &runtime->pods) {
+    struct managed_pod *pod;
+    RB_FOREACH (pod, pod_tree, &runtime->pods) {
         if (pod->spec.host_network || !ip_is_set(&pod->record.ip) || runtime->network.adopt == NULL)
             continue;
         runtime->network.adopt(runtime->network.user, &pod->spec, &pod->record.ip);
@@ -279,7 +278,7 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
     snprintf(runtime->node_name, sizeof(runtime->node_name), "%s",
              config->node_name ? config->node_name : "node");
     runtime->network = config->network;
-    runtime->vault = config->vault;
+    runtime->cipher = config->cipher;
     runtime->keep_layer = config->keep_layer;
     runtime->keep_layer_user = config->keep_layer_user;
     runtime->keep_volumes = config->keep_volumes;
@@ -289,10 +288,12 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
         config->log_file_bytes_max ? config->log_file_bytes_max : LOG_FILE_BYTES_DEFAULT;
     if (runtime->log_file_bytes_max < LOG_FILE_BYTES_MIN)
         runtime->log_file_bytes_max = LOG_FILE_BYTES_MIN;
-    runtime->disk_look_ms = config->disk_look_ms ? config->disk_look_ms : DISK_LOOK_DEFAULT;
-    runtime->usage_look_ms = config->usage_look_ms ? config->usage_look_ms : METER_STEP_MS;
+    runtime->disk_interval_ms =
+        config->disk_interval_ms ? config->disk_interval_ms : DISK_CHECK_DEFAULT;
+    runtime->usage_interval_ms =
+        config->usage_interval_ms ? config->usage_interval_ms : METER_STEP_MS;
     runtime->log_files_max = config->log_files_max ? config->log_files_max : LOG_FILES_DEFAULT;
-    runtime->keeper_exe = config->keeper_exe ? mem_strdup(config->keeper_exe) : NULL;
+    runtime->shim_exe = config->shim_exe ? mem_strdup(config->shim_exe) : NULL;
     runtime->backoff = (struct backoff_limits){
         config->backoff_initial_ms ? config->backoff_initial_ms : BACKOFF_INITIAL_DEFAULT,
         config->backoff_max_ms ? config->backoff_max_ms : BACKOFF_MAX_DEFAULT,
@@ -300,12 +301,12 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
     return 0;
 }
 
-static void on_first_turn(void *user)
+static void on_adopt_timer(void *user)
 {
     struct runtime *runtime = user;
     adopt_first(runtime);
     eviction_begin(runtime);
-    usage_on_turn(runtime);
+    usage_on_timer(runtime);
     runtime_empty_trash(runtime);
 }
 
@@ -314,7 +315,7 @@ static void on_link_retry(void *user)
     adopt_link(user);
 }
 
-static void on_quit_turn(void *user);
+static void on_quit_timer(void *user);
 
 static void init_parts(struct runtime *runtime, uv_loop_t *loop)
 {
@@ -331,19 +332,19 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     runtime->open_handles = 4;
     deadline_init(&runtime->dirty_timer, status_flush, runtime);
     deadline_init(&runtime->link_retry, on_link_retry, runtime);
-    deadline_init(&runtime->first_turn, on_first_turn, runtime);
-    deadline_init(&runtime->quit_turn, on_quit_turn, runtime);
-    deadline_init(&runtime->warm_turn, on_warm_turn, runtime);
-    deadline_init(&runtime->eviction_turn, eviction_on_turn, runtime);
-    deadline_init(&runtime->usage_turn, usage_on_turn, runtime);
-    deadline_init(&runtime->edge_retry, edge_tell, runtime);
+    deadline_init(&runtime->adopt_timer, on_adopt_timer, runtime);
+    deadline_init(&runtime->quit_timer, on_quit_timer, runtime);
+    deadline_init(&runtime->warm_up_timer, on_warm_up_timer, runtime);
+    deadline_init(&runtime->eviction_timer, eviction_on_timer, runtime);
+    deadline_init(&runtime->usage_timer, usage_on_timer, runtime);
+    deadline_init(&runtime->ingress_proxy_retry, ingress_proxy_send_config, runtime);
     runtime->seccomp = seccomp_cache_new();
 }
 
 static int open_all(struct runtime *runtime, const struct runtime_config *config,
                     struct error *error)
 {
-    runtime->lock_fd = shelf_open(runtime->data_dir, error);
+    runtime->lock_fd = pod_store_open(runtime->data_dir, error);
     if (runtime->lock_fd < 0)
         return -1;
     struct open_job job = {.job = {.run = run_open}, .runtime = runtime, .config = config};
@@ -361,8 +362,8 @@ static int open_all(struct runtime *runtime, const struct runtime_config *config
     job.job.run = reserve_addresses;
     worker_run_now(&runtime->worker, &job.job);
     runtime_use_groups(runtime);
-    deadline_set(&runtime->deadlines, &runtime->first_turn, 0);
-    deadline_set(&runtime->deadlines, &runtime->warm_turn, RUNTIME_WARM_UP_MS);
+    deadline_set(&runtime->deadlines, &runtime->adopt_timer, 0);
+    deadline_set(&runtime->deadlines, &runtime->warm_up_timer, RUNTIME_WARM_UP_MS);
     return 0;
 }
 
@@ -372,7 +373,7 @@ int runtime_open(const struct runtime_config *config, const struct runtime_callb
     struct runtime *runtime = MEM_NEW(struct runtime);
     runtime->callbacks = *callbacks;
     if (set_config(runtime, config, error) < 0) {
-        mem_free(runtime->keeper_exe);
+        mem_free(runtime->shim_exe);
         mem_free(runtime);
         return -1;
     }
@@ -425,24 +426,24 @@ void runtime_close(struct runtime *runtime)
         return;
     ASSERT(LIST_EMPTY(&runtime->logs) && LIST_EMPTY(&runtime->sessions));
     runtime->closing = true;
-    keeper_client_close(runtime->client);
+    shim_client_close(runtime->client);
     runtime->client = NULL;
     worker_close(&runtime->worker, on_worker_closed);
     worker_close(&runtime->background, on_background_closed);
     worker_close(&runtime->fs_group_worker, on_fs_group_closed);
-    struct pod_life *pod;
+    struct managed_pod *pod;
     while ((pod = RB_ROOT(&runtime->pods)) != NULL)
-        pod_life_free(pod);
+        managed_pod_free(pod);
     deadline_cancel(&runtime->deadlines, &runtime->dirty_timer);
     deadline_cancel(&runtime->deadlines, &runtime->link_retry);
-    deadline_cancel(&runtime->deadlines, &runtime->first_turn);
-    deadline_cancel(&runtime->deadlines, &runtime->quit_turn);
-    deadline_cancel(&runtime->deadlines, &runtime->warm_turn);
-    deadline_cancel(&runtime->deadlines, &runtime->eviction_turn);
-    deadline_cancel(&runtime->deadlines, &runtime->usage_turn);
-    deadline_cancel(&runtime->deadlines, &runtime->edge_retry);
+    deadline_cancel(&runtime->deadlines, &runtime->adopt_timer);
+    deadline_cancel(&runtime->deadlines, &runtime->quit_timer);
+    deadline_cancel(&runtime->deadlines, &runtime->warm_up_timer);
+    deadline_cancel(&runtime->deadlines, &runtime->eviction_timer);
+    deadline_cancel(&runtime->deadlines, &runtime->usage_timer);
+    deadline_cancel(&runtime->deadlines, &runtime->ingress_proxy_retry);
     meter_fini(&runtime->meter);
-    hour_fini(&runtime->hour);
+    history_fini(&runtime->history);
     deadlines_close(&runtime->deadlines, on_deadlines_closed);
     while (runtime->open_handles > 0)
         uv_run(runtime->loop, UV_RUN_ONCE);
@@ -450,7 +451,7 @@ void runtime_close(struct runtime *runtime)
         close(runtime->lock_fd);
     seccomp_cache_free(runtime->seccomp);
     buf_fini(&runtime->first_list);
-    mem_free(runtime->keeper_exe);
+    mem_free(runtime->shim_exe);
     mem_free(runtime);
 }
 
@@ -464,9 +465,9 @@ static void run_quit(struct worker_job *worker_job)
     struct quit_job *job = WORKER_JOB_OWNER(worker_job, struct quit_job);
     struct error error;
     /* The next agent deletes whatever remains. */
-    (void)shelf_empty_trash(job->runtime->data_dir, QUIT_TRASH_MS_MAX, &error);
+    (void)pod_store_empty_trash(job->runtime->data_dir, QUIT_TRASH_MS_MAX, &error);
     for (int tries = 0; job->runtime->groups.is_open && tries < ORPHAN_TRIES_MAX; tries++) {
-        if (groups_close_down(&job->runtime->groups) == 0)
+        if (groups_remove_all(&job->runtime->groups) == 0)
             return;
         uv_sleep(ORPHAN_WAIT_MS);
     }
@@ -488,9 +489,9 @@ void runtime_check_quit(struct runtime *runtime)
     if (!runtime->quitting || runtime->pods_count > 0 || runtime->link_running)
         return;
     if (runtime->client != NULL) {
-        struct keeper_call call;
-        keeper_call_begin(runtime->client, &call, KEEPER_QUIT);
-        keeper_call_send(runtime->client, &call, NULL, NULL);
+        struct shim_call call;
+        shim_call_begin(runtime->client, &call, SHIM_QUIT);
+        shim_call_send(runtime->client, &call, NULL, NULL);
         return;
     }
     struct quit_job *job = MEM_NEW(struct quit_job);
@@ -498,7 +499,7 @@ void runtime_check_quit(struct runtime *runtime)
     worker_post(&runtime->worker, &job->job);
 }
 
-static bool mounts(const struct pod_life *pod, const char *host_path)
+static bool mounts(const struct managed_pod *pod, const char *host_path)
 {
     for (size_t i = 0; i < pod->spec.volumes_count; i++)
         if (pod->spec.volumes[i].host_path != NULL &&
@@ -509,19 +510,19 @@ static bool mounts(const struct pod_life *pod, const char *host_path)
 
 bool runtime_uses_path(struct runtime *runtime, const char *host_path)
 {
-    struct pod_life *pod;
-    RB_FOREACH (pod, pod_lives, &runtime->pods)
+    struct managed_pod *pod;
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
         if (mounts(pod, host_path))
             return true;
     return false;
 }
 
-void runtime_each_user(struct runtime *runtime, const char *host_path,
-                       void (*visit)(void *context, const char *id, uint32_t grace_ms),
-                       void *context)
+void runtime_each_pod_using_path(struct runtime *runtime, const char *host_path,
+                                 void (*visit)(void *context, const char *id, uint32_t grace_ms),
+                                 void *context)
 {
-    struct pod_life *pod;
-    RB_FOREACH (pod, pod_lives, &runtime->pods)
+    struct managed_pod *pod;
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
         if (!pod->gone && !pod->record.stopping && pod->stage != POD_REST && mounts(pod, host_path))
             visit(context, pod->spec.id, pod->spec.grace_ms);
 }
@@ -530,8 +531,8 @@ void runtime_each_active_pod(struct runtime *runtime,
                              bool (*visit)(void *context, const struct runtime_pod *pod),
                              void *context)
 {
-    struct pod_life *pod;
-    RB_FOREACH (pod, pod_lives, &runtime->pods)
+    struct managed_pod *pod;
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
         if (!pod->gone && pod->stage != POD_REST && !visit(context, &pod->spec))
             return;
 }
@@ -541,12 +542,12 @@ size_t runtime_pods_count(const struct runtime *runtime)
     return runtime->pods_count;
 }
 
-static void on_quit_turn(void *user)
+static void on_quit_timer(void *user)
 {
     struct runtime *runtime = user;
-    struct pod_life *pod;
-    RB_FOREACH (pod, pod_lives, &runtime->pods)
-        pod_life_stop(pod, runtime->quit_grace_ms, "NodeShutdown");
+    struct managed_pod *pod;
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
+        managed_pod_stop(pod, runtime->quit_grace_ms, "NodeShutdown");
     runtime_check_quit(runtime);
 }
 
@@ -559,5 +560,5 @@ void runtime_shutdown(struct runtime *runtime, uint32_t grace_ms, void (*on_done
     runtime->on_quit = on_done;
     runtime->on_quit_user = user;
     /* Defer until after adoption, when every pod is in a stage that can be stopped. */
-    deadline_set(&runtime->deadlines, &runtime->quit_turn, 0);
+    deadline_set(&runtime->deadlines, &runtime->quit_timer, 0);
 }

@@ -31,7 +31,7 @@ struct stream {
 struct runtime_exec {
     LIST_ENTRY(runtime_exec) in_runtime;
     struct runtime *runtime;
-    struct pod_life *pod;
+    struct managed_pod *pod;
     struct runtime_exec_callbacks callbacks;
     struct action_run *run; /* NULL after the process has exited. */
     uv_poll_t channel;      /* Receives the stream descriptors. */
@@ -125,23 +125,23 @@ static void on_drain(void *user)
     deadline_set(&exec->runtime->deadlines, &exec->drain, DRAIN_MS);
 }
 
-static void check_end(struct runtime_exec *exec)
+static void check_exit(struct runtime_exec *exec)
 {
     if (exec->run == NULL)
         deadline_set(&exec->runtime->deadlines, &exec->drain, still_reads(exec) ? DRAIN_MS : 0);
 }
 
-static void on_program_ended(void *user, const struct action_result *result)
+static void on_process_exited(void *user, const struct action_result *result)
 {
     struct runtime_exec *exec = user;
     exec->run = NULL;
     exec->exit_code = result->exit_code;
     if (result->exit_code < 0)
         (void)error_set(&exec->error, ERROR_INVALID, "%s", result->message);
-    check_end(exec);
+    check_exit(exec);
 }
 
-void sessions_pod_gone(struct pod_life *pod)
+void sessions_pod_gone(struct managed_pod *pod)
 {
     struct runtime_exec *exec = LIST_FIRST(&pod->runtime->sessions);
     while (exec != NULL) {
@@ -151,7 +151,7 @@ void sessions_pod_gone(struct pod_life *pod)
             exec->run = NULL;
             exec->exit_code = exec->attached ? 0 : -1;
             (void)error_set(&exec->error, ERROR_UNAVAILABLE, "the pod has stopped");
-            check_end(exec);
+            check_exit(exec);
         }
         exec = next;
     }
@@ -178,11 +178,11 @@ static void on_read(uv_stream_t *pipe, ssize_t count, const uv_buf_t *buffer)
                                   (struct bytes){(const uint8_t *)buffer->base, (size_t)count});
     } else if (count < 0) { /* A terminal reports EOF as EIO. */
         close_stream(stream);
-        check_end(exec);
+        check_exit(exec);
     }
 }
 
-static void tend_reading(struct runtime_exec *exec)
+static void update_reading(struct runtime_exec *exec)
 {
     for (int i = 0; i < STREAMS_COUNT; i++) {
         uv_stream_t *pipe = (uv_stream_t *)&exec->streams[i].pipe;
@@ -196,7 +196,7 @@ static void tend_reading(struct runtime_exec *exec)
 void runtime_exec_pause(struct runtime_exec *exec, bool paused)
 {
     exec->paused = paused;
-    tend_reading(exec);
+    update_reading(exec);
 }
 
 /* ---- Input */
@@ -209,7 +209,7 @@ size_t runtime_exec_queued_bytes(const struct runtime_exec *exec)
                             : 0);
 }
 
-static void end_input(struct runtime_exec *exec)
+static void close_input(struct runtime_exec *exec)
 {
     if (exec->input_ended && !exec->terminal && exec->connected &&
         runtime_exec_queued_bytes(exec) == 0)
@@ -227,7 +227,7 @@ static void on_written(uv_write_t *write, int status)
         close_stream(&exec->streams[STREAM_IN]);
     if (runtime_exec_queued_bytes(exec) > 0)
         return;
-    end_input(exec);
+    close_input(exec);
     exec->callbacks.on_writable(exec->callbacks.user);
 }
 
@@ -251,10 +251,10 @@ void runtime_exec_write(struct runtime_exec *exec, struct bytes data)
         mem_free(input);
 }
 
-void runtime_exec_end_input(struct runtime_exec *exec)
+void runtime_exec_close_input(struct runtime_exec *exec)
 {
     exec->input_ended = true;
-    end_input(exec);
+    close_input(exec);
 }
 
 void runtime_exec_resize(struct runtime_exec *exec, uint16_t rows, uint16_t columns)
@@ -288,8 +288,8 @@ static void connect_streams(struct runtime_exec *exec, const int *fds, size_t co
     runtime_exec_write(exec, (struct bytes){early.data, early.size_bytes});
     buf_fini(&early);
     exec->input_ended = input_ended;
-    end_input(exec);
-    tend_reading(exec);
+    close_input(exec);
+    update_reading(exec);
 }
 
 /* Receives the streams from child/streams.c. If none arrive, the start failed and the shim reports
@@ -308,7 +308,7 @@ static void on_channel(uv_poll_t *poll, int status, int events)
         connect_streams(exec, fds, (size_t)count);
 }
 
-static struct runtime_exec *new_exec(struct pod_life *pod, bool terminal, int channel_fd)
+static struct runtime_exec *new_exec(struct managed_pod *pod, bool terminal, int channel_fd)
 {
     struct runtime_exec *exec = MEM_NEW(struct runtime_exec);
     exec->runtime = pod->runtime;
@@ -327,9 +327,9 @@ static struct runtime_exec *new_exec(struct pod_life *pod, bool terminal, int ch
 
 /* Finds the session's container and checks that it is running. */
 static int find_running(struct runtime *runtime, const char *pod_id, const char *name,
-                        struct container_life **ret_container, struct error *error)
+                        struct managed_container **ret_container, struct error *error)
 {
-    struct pod_life *pod = runtime_find(runtime, pod_id);
+    struct managed_pod *pod = runtime_find(runtime, pod_id);
     size_t index = 0;
     if (pod == NULL)
         return error_set(error, ERROR_NOT_FOUND, "the pod is not on this node");
@@ -347,7 +347,7 @@ int runtime_exec_start(struct runtime *runtime, const char *pod_id,
                        const struct runtime_exec_callbacks *callbacks,
                        struct runtime_exec **ret_exec, struct error *error)
 {
-    struct container_life *container = NULL;
+    struct managed_container *container = NULL;
     int fds[2];
     ASSERT(options->argv_count > 0);
     if (find_running(runtime, pod_id, options->container, &container, error) < 0)
@@ -356,7 +356,7 @@ int runtime_exec_start(struct runtime *runtime, const char *pod_id,
         return error_set_errno(error, errno, "socketpair");
     struct runtime_exec *exec = new_exec(container->pod, options->terminal, fds[0]);
     exec->callbacks = *callbacks;
-    exec->run = action_talk(container, options, fds[1], on_program_ended, exec);
+    exec->run = action_start_session(container, options, fds[1], on_process_exited, exec);
     *ret_exec = exec;
     return 0;
 }
@@ -365,7 +365,7 @@ int runtime_exec_attach(struct runtime *runtime, const char *pod_id, const char 
                         bool input, const struct runtime_exec_callbacks *callbacks,
                         struct runtime_exec **ret_exec, struct error *error)
 {
-    struct container_life *container = NULL;
+    struct managed_container *container = NULL;
     int fds[2];
     if (find_running(runtime, pod_id, container_name, &container, error) < 0)
         return -1;
@@ -377,7 +377,7 @@ int runtime_exec_attach(struct runtime *runtime, const char *pod_id, const char 
         new_exec(container->pod, container_spec(container)->terminal, fds[0]);
     exec->attached = true;
     exec->callbacks = *callbacks;
-    exec->run = action_attach(container, input, fds[1], on_program_ended, exec);
+    exec->run = action_attach(container, input, fds[1], on_process_exited, exec);
     *ret_exec = exec;
     return 0;
 }

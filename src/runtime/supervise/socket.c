@@ -18,8 +18,8 @@
 #include "tls/session.h"
 
 /* The path and headers are bounded by the pod spec. */
-#define REQUEST_BYTES_MAX RUNTIME_POD_BYTES_MAX
-#define ANSWER_BYTES_MAX  65536 /* Longer response headers fail the probe. */
+#define REQUEST_BYTES_MAX  RUNTIME_POD_BYTES_MAX
+#define RESPONSE_BYTES_MAX 65536 /* Longer response headers fail the probe. */
 
 /* Outlives its action until libuv closes the handle. */
 struct socket_run {
@@ -33,7 +33,7 @@ struct socket_run {
     bool tls_open;           /* The handshake is complete. */
     struct buf response;     /* Buffers the response until its headers are complete. */
     struct grpc_health health;
-    size_t answer_bytes;
+    size_t received_bytes;
     char bytes[2048];
 };
 
@@ -73,10 +73,10 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
 static void read_health(struct socket_run *socket, struct bytes data)
 {
     const char *message = "";
-    enum grpc_health_verdict verdict = grpc_health_take(&socket->health, data, &message);
+    enum grpc_health_verdict verdict = grpc_health_feed(&socket->health, data, &message);
     if (verdict != GRPC_HEALTH_MORE)
         finish(socket, verdict == GRPC_HEALTH_SERVING, message);
-    else if (socket->answer_bytes > ANSWER_BYTES_MAX)
+    else if (socket->received_bytes > RESPONSE_BYTES_MAX)
         finish(socket, false, "the response is not gRPC");
 }
 
@@ -84,69 +84,70 @@ static void read_health(struct socket_run *socket, struct bytes data)
 static void read_http(struct socket_run *socket, struct bytes data)
 {
     struct buf *response = &socket->response;
-    struct http_head head;
-    enum http_verdict verdict;
+    struct http1_head head;
+    enum http1_verdict verdict;
     char message[64];
     buf_append(response, data.data, data.size_bytes);
-    while ((verdict = http_read_response_as_client(
-                (struct bytes){response->data, response->size_bytes}, &head)) == HTTP_COMPLETE &&
+    while ((verdict = http1_read_response_as_client(
+                (struct bytes){response->data, response->size_bytes}, &head)) == HTTP1_COMPLETE &&
            head.status < 200 && !head.upgrades)
         buf_consume(response, head.size_bytes); /* Skip a 1xx response. */
-    if (verdict == HTTP_COMPLETE) {
+    if (verdict == HTTP1_COMPLETE) {
         snprintf(message, sizeof(message), "HTTP status %u", head.status);
         finish(socket, head.status >= 200 && head.status < 400, message);
-    } else if (verdict == HTTP_REFUSED || socket->answer_bytes > ANSWER_BYTES_MAX) {
+    } else if (verdict == HTTP1_REJECTED || socket->received_bytes > RESPONSE_BYTES_MAX) {
         finish(socket, false, "the response is not HTTP");
     }
 }
 
 /* ---- HTTPS. Like the kubelet, probes do not verify the certificate. */
 
-struct sealed_write {
+struct encrypted_write {
     uv_write_t write;
     struct buf data;
 };
 
-static void on_sealed_written(uv_write_t *request, int status)
+static void on_encrypted_written(uv_write_t *request, int status)
 {
-    struct sealed_write *sealed = request->data;
+    struct encrypted_write *encrypted = request->data;
     (void)status; /* The read side detects a broken connection. */
-    buf_fini(&sealed->data);
-    mem_free(sealed);
+    buf_fini(&encrypted->data);
+    mem_free(encrypted);
 }
 
-static void send_sealed(struct socket_run *socket)
+static void send_encrypted(struct socket_run *socket)
 {
-    struct sealed_write *sealed = MEM_NEW(struct sealed_write);
-    buf_init(&sealed->data, 2 * REQUEST_BYTES_MAX);
-    sealed->write.data = sealed;
-    tls_session_take(socket->tls, &sealed->data);
-    uv_buf_t buffer = uv_buf_init((char *)sealed->data.data, (unsigned)sealed->data.size_bytes);
-    if (sealed->data.size_bytes == 0 ||
-        uv_write(&sealed->write, (uv_stream_t *)&socket->tcp, &buffer, 1, on_sealed_written) < 0)
-        on_sealed_written(&sealed->write, 0);
+    struct encrypted_write *encrypted = MEM_NEW(struct encrypted_write);
+    buf_init(&encrypted->data, 2 * REQUEST_BYTES_MAX);
+    encrypted->write.data = encrypted;
+    tls_session_take(socket->tls, &encrypted->data);
+    uv_buf_t buffer =
+        uv_buf_init((char *)encrypted->data.data, (unsigned)encrypted->data.size_bytes);
+    if (encrypted->data.size_bytes == 0 || uv_write(&encrypted->write, (uv_stream_t *)&socket->tcp,
+                                                    &buffer, 1, on_encrypted_written) < 0)
+        on_encrypted_written(&encrypted->write, 0);
 }
 
 /* Continues the TLS handshake and sends the request once it completes. */
-static void shake(struct socket_run *socket)
+static void continue_handshake(struct socket_run *socket)
 {
-    enum tls_state state = tls_session_shake(socket->tls);
+    enum tls_state state = tls_session_handshake(socket->tls);
     socket->tls_open = state == TLS_OPEN;
     if (socket->tls_open)
         (void)tls_session_write(socket->tls,
                                 (struct bytes){socket->request.data, socket->request.size_bytes});
-    send_sealed(socket);
+    send_encrypted(socket);
     if (state != TLS_OPEN && state != TLS_WAITING)
         finish(socket, false, "the TLS handshake failed");
 }
 
-static void read_sealed(struct socket_run *socket, struct bytes data)
+static void read_encrypted(struct socket_run *socket, struct bytes data)
 {
     struct buf plain = BUF_INIT;
     enum tls_state state = TLS_OPEN;
     tls_session_put(socket->tls, data);
     if (!socket->tls_open)
-        shake(socket);
+        continue_handshake(socket);
     if (socket->tls_open)
         state = tls_session_read(socket->tls, &plain);
     if (plain.size_bytes > 0)
@@ -166,11 +167,11 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
         return;
     }
     const struct bytes data = {(const uint8_t *)buffer->base, (size_t)count};
-    socket->answer_bytes += data.size_bytes;
+    socket->received_bytes += data.size_bytes;
     if (socket->run->action->kind == RUNTIME_ACTION_GRPC)
         read_health(socket, data);
     else if (socket->tls != NULL)
-        read_sealed(socket, data);
+        read_encrypted(socket, data);
     else
         read_http(socket, data);
 }
@@ -182,15 +183,15 @@ static void on_written(uv_write_t *request, int status)
         finish(socket, false, uv_strerror(status));
 }
 
-static void ask_health(struct socket_run *socket, const char *host)
+static void build_grpc_request(struct socket_run *socket, const char *host)
 {
     const struct runtime_action *action = socket->run->action;
     char authority[ADDRESS_TEXT_BYTES_MAX + 8];
     (void)snprintf(authority, sizeof(authority), "%s:%u", host, action->port);
-    grpc_health_ask(authority, action->path != NULL ? action->path : "", &socket->request);
+    grpc_health_request(authority, action->path != NULL ? action->path : "", &socket->request);
 }
 
-static void ask_http(struct socket_run *socket, const char *host)
+static void build_http_request(struct socket_run *socket, const char *host)
 {
     const struct runtime_action *action = socket->run->action;
     bool has_host = false;
@@ -228,7 +229,7 @@ static void on_connected(uv_connect_t *request, int status)
         if (uv_read_start((uv_stream_t *)&socket->tcp, on_alloc, on_read) < 0)
             finish(socket, false, "cannot read the response");
         else
-            shake(socket);
+            continue_handshake(socket);
         return;
     }
     uv_buf_t buffer =
@@ -264,7 +265,7 @@ static int target_of(const struct action_run *run, struct sockaddr_storage *ret_
 }
 
 /* Creates a socket in the pod's network namespace. */
-static int open_inside(const struct pod_life *pod, int family, struct error *error)
+static int open_inside(const struct managed_pod *pod, int family, struct error *error)
 {
     int netns_fd = netns_open(pod->pause_pid, pod->spec.id, error);
     if (netns_fd < 0)
@@ -312,9 +313,9 @@ void socket_start(struct action_run *run)
     buf_init(&socket->request, REQUEST_BYTES_MAX);
     socket->response = BUF_INIT;
     if (run->action->kind == RUNTIME_ACTION_HTTP)
-        ask_http(socket, host);
+        build_http_request(socket, host);
     else if (run->action->kind == RUNTIME_ACTION_GRPC)
-        ask_health(socket, host);
+        build_grpc_request(socket, host);
     /* Connection errors are reported through the callback. */
     (void)uv_tcp_connect(&socket->connect, &socket->tcp, (struct sockaddr *)&to, on_connected);
 }

@@ -5,7 +5,7 @@
 #include "../policy/decide.h"
 #include "runtime_internal.h"
 
-void pod_life_mark(struct pod_life *pod)
+void managed_pod_mark_dirty(struct managed_pod *pod)
 {
     struct runtime *runtime = pod->runtime;
     if (pod->is_dirty || runtime->closing)
@@ -19,7 +19,7 @@ void pod_life_mark(struct pod_life *pod)
 void status_flush(void *user)
 {
     struct runtime *runtime = user;
-    struct pod_life *pod;
+    struct managed_pod *pod;
     /* Changes made by the callbacks are reported in the next iteration. */
     struct pod_dirty now = TAILQ_HEAD_INITIALIZER(now);
     TAILQ_CONCAT(&now, &runtime->dirty, in_dirty);
@@ -34,13 +34,13 @@ void status_flush(void *user)
         if (runtime->callbacks.on_status != NULL)
             runtime->callbacks.on_status(runtime->callbacks.user, &status);
         if (pod->gone) {
-            pod_life_free(pod);
+            managed_pod_free(pod);
             runtime_check_quit(runtime);
         }
     }
 }
 
-static enum container_outcome outcome_of(const struct container_life *container)
+static enum container_outcome outcome_of(const struct managed_container *container)
 {
     const struct container_record *record = container_record(container);
     switch (container->stage) {
@@ -60,7 +60,7 @@ static enum container_outcome outcome_of(const struct container_life *container)
     return record->has_last ? OUTCOME_ACTIVE : OUTCOME_NOT_STARTED;
 }
 
-static bool init_pending(const struct pod_life *pod)
+static bool init_pending(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
         if (pod->spec.containers[i].ephemeral != NULL)
@@ -74,14 +74,14 @@ static bool init_pending(const struct pod_life *pod)
     return false;
 }
 
-static void fill_waiting(const struct container_life *container,
+static void fill_waiting(const struct managed_container *container,
                          struct runtime_container_status *status)
 {
-    const struct pod_life *pod = container->pod;
+    const struct managed_pod *pod = container->pod;
     status->state = RUNTIME_CONTAINER_WAITING;
     const char *reason = container->reason;
     if (reason[0] == 0 && pod->record.evicted[0] != 0)
-        reason = pod_life_evicted_reason(pod);
+        reason = managed_pod_evicted_reason(pod);
     if (reason[0] == 0)
         reason = !container_spec(container)->init_container && init_pending(pod)
                      ? "PodInitializing"
@@ -93,28 +93,29 @@ static void fill_waiting(const struct container_life *container,
 
 /* Returns the full termination message, unless another one, such as an eviction's, has replaced
  * it. */
-static const char *said_of(const struct container_life *container)
+static const char *termination_message_of(const struct managed_container *container)
 {
     const struct runtime_termination *last = &container_record(container)->last;
-    bool stands = container->said != NULL && last->exit_code == 0 &&
-                  strncmp(container->said, last->message, strlen(last->message)) == 0;
-    return stands ? container->said : "";
+    bool is_current =
+        container->termination_message != NULL && last->exit_code == 0 &&
+        strncmp(container->termination_message, last->message, strlen(last->message)) == 0;
+    return is_current ? container->termination_message : "";
 }
 
-static void fill_container(const struct container_life *container,
+static void fill_container(const struct managed_container *container,
                            struct runtime_container_status *status)
 {
     const struct container_record *record = container_record(container);
     *status = (struct runtime_container_status){
         .name = container_spec(container)->name,
-        .held = container_spec(container)->held,
-        .held_count = container_spec(container)->held_count,
+        .allocated_devices = container_spec(container)->allocated_devices,
+        .allocated_devices_count = container_spec(container)->allocated_devices_count,
         .init_container = container_spec(container)->init_container,
         .ephemeral = container_spec(container)->ephemeral,
         .restart_count = record->restart_count,
         .has_terminated = record->has_last,
         .last = record->last,
-        .said = said_of(container),
+        .termination_message = termination_message_of(container),
     };
     switch (container->stage) {
     case CONTAINER_RUN:
@@ -123,7 +124,7 @@ static void fill_container(const struct container_life *container,
         status->pid = container->pid;
         status->started_wall_ms = container->started_wall_ms;
         status->started = container->startup_passed;
-        status->ready = container->ready && !pod_life_is_ending(container->pod);
+        status->ready = container->ready && !managed_pod_is_terminating(container->pod);
         snprintf(status->message, sizeof(status->message), "%s", container->message);
         return;
     case CONTAINER_DONE:
@@ -142,7 +143,7 @@ static void fill_container(const struct container_life *container,
     }
 }
 
-void status_fill(const struct pod_life *pod, struct runtime_status *ret_status)
+void status_fill(const struct managed_pod *pod, struct runtime_status *ret_status)
 {
     enum container_outcome outcomes[RUNTIME_CONTAINERS_MAX];
     struct runtime_container_status *statuses = pod->runtime->statuses;
@@ -171,7 +172,7 @@ void status_fill(const struct pod_life *pod, struct runtime_status *ret_status)
     const char *reason = pod->record.stopping ? pod->record.stop_reason : pod->reason;
     const char *message = pod->message;
     if (pod->record.evicted[0] != 0 && !pod->record.stopping) {
-        reason = pod_life_evicted_reason(pod);
+        reason = managed_pod_evicted_reason(pod);
         message = pod->record.evicted;
         if (pod->stage != POD_UP || ret_status->phase == RUNTIME_PHASE_SUCCEEDED)
             ret_status->phase = RUNTIME_PHASE_FAILED;

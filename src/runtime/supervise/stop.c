@@ -7,12 +7,12 @@
 #include "nfs.h"
 #include "runtime_internal.h"
 
-static uint64_t now_ms(const struct container_life *container)
+static uint64_t now_ms(const struct managed_container *container)
 {
     return uv_now(container->pod->runtime->loop);
 }
 
-static void arm(struct container_life *container)
+static void arm(struct managed_container *container)
 {
     uint64_t now = now_ms(container);
     uint64_t left_ms = container->stop_deadline_ms > now ? container->stop_deadline_ms - now : 0;
@@ -20,7 +20,7 @@ static void arm(struct container_life *container)
 }
 
 /* Sends SIGKILL. Repeats on a timer while an NFS server keeps the container from exiting. */
-static void send_kill(struct container_life *container)
+static void send_kill(struct managed_container *container)
 {
     struct runtime *runtime = container->pod->runtime;
     bool again = container->stop == STOP_KILL;
@@ -32,11 +32,11 @@ static void send_kill(struct container_life *container)
     if (!nfs_is_used(container->pod))
         return;
     if (again)
-        nfs_give_up(container->pod);
-    deadline_set(&runtime->deadlines, &container->timer, NFS_PATIENCE_MS);
+        nfs_abort_requests(container->pod);
+    deadline_set(&runtime->deadlines, &container->timer, NFS_FLUSH_TIMEOUT_MS);
 }
 
-static void send_term(struct container_life *container)
+static void send_term(struct managed_container *container)
 {
     int signal = container_spec(container)->stop_signal;
     container->stop = STOP_TERM;
@@ -46,14 +46,14 @@ static void send_term(struct container_life *container)
 
 static void on_hook_done(void *user, const struct action_result *result)
 {
-    struct container_life *container = user;
+    struct managed_container *container = user;
     /* A failed preStop hook does not prevent the stop (Kubernetes, container lifecycle hooks). */
     (void)result;
     container->hook = NULL;
     send_term(container);
 }
 
-static void begin(struct container_life *container, uint32_t grace_ms)
+static void begin(struct managed_container *container, uint32_t grace_ms)
 {
     const struct runtime_action *hook = &container_spec(container)->pre_stop;
     container->stop_deadline_ms = now_ms(container) + grace_ms;
@@ -73,7 +73,7 @@ static void begin(struct container_life *container, uint32_t grace_ms)
     arm(container);
 }
 
-void container_stop(struct container_life *container, uint32_t grace_ms)
+void container_stop(struct managed_container *container, uint32_t grace_ms)
 {
     switch (container->stage) {
     case CONTAINER_PREPARE:
@@ -104,13 +104,13 @@ void container_stop(struct container_life *container, uint32_t grace_ms)
     }
 }
 
-void container_stop_expired(struct container_life *container)
+void container_stop_expired(struct managed_container *container)
 {
     if (container->stop != STOP_NOT)
         send_kill(container);
 }
 
-void container_stop_again(struct container_life *container)
+void container_stop_again(struct managed_container *container)
 {
     if (container->stop == STOP_TERM)
         send_term(container);
@@ -118,7 +118,7 @@ void container_stop_again(struct container_life *container)
         call_signal(container, SIGKILL);
 }
 
-void container_stop_forget(struct container_life *container)
+void container_stop_forget(struct managed_container *container)
 {
     action_cancel(container->hook);
     container->hook = NULL;

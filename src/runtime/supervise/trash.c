@@ -20,8 +20,8 @@ struct trash_job {
 static void run_empty_trash(struct worker_job *worker_job)
 {
     struct trash_job *job = WORKER_JOB_OWNER(worker_job, struct trash_job);
-    ended_prune(job->runtime->data_dir);
-    job->result = shelf_empty_trash(job->runtime->data_dir, JOB_MS_MAX, &job->error);
+    retained_logs_prune(job->runtime->data_dir);
+    job->result = pod_store_empty_trash(job->runtime->data_dir, JOB_MS_MAX, &job->error);
 }
 
 static void trash_emptied(struct worker_job *worker_job, bool closing)

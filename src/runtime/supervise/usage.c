@@ -10,13 +10,13 @@
 #include "runtime_internal.h"
 
 /* Reads a file in the container's cgroup. Returns false if it is missing. */
-static bool read_counter(const struct container_life *container, const char *controller,
+static bool read_counter(const struct managed_container *container, const char *controller,
                          const char *v1_file, const char *v2_file, char *text, size_t size_bytes,
                          bool *ret_v2)
 {
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     char path[RUNTIME_PATH_BYTES_MAX];
-    const struct pod_life *pod = container->pod;
+    const struct managed_pod *pod = container->pod;
     groups_leaf_name(leaf, sizeof(leaf), container_spec(container)->name,
                      container_record(container)->attempt);
     if (!groups_directory(&pod->runtime->groups, controller, pod->spec.id, leaf, path, sizeof(path),
@@ -33,7 +33,7 @@ static uint64_t number_after(const char *text, const char *word)
     return at ? strtoull(at + strlen(word), NULL, 10) : 0;
 }
 
-static uint64_t read_cpu_ns(const struct container_life *container)
+static uint64_t read_cpu_ns(const struct managed_container *container)
 {
     char text[1024];
     bool v2;
@@ -47,7 +47,7 @@ static uint64_t read_cpu_ns(const struct container_life *container)
 }
 
 /* Returns the working set as the kubelet defines it: usage minus inactive file pages. */
-static uint64_t read_memory_bytes(const struct container_life *container)
+static uint64_t read_memory_bytes(const struct managed_container *container)
 {
     char text[8192];
     bool v2;
@@ -62,7 +62,7 @@ static uint64_t read_memory_bytes(const struct container_life *container)
     return used_bytes > inactive_bytes ? used_bytes - inactive_bytes : 0;
 }
 
-static uint64_t read_processes_count(const struct container_life *container)
+static uint64_t read_processes_count(const struct managed_container *container)
 {
     char text[64];
     bool v2;
@@ -78,7 +78,7 @@ struct traffic {
 };
 
 /* Sums the pod's interface counters, except loopback. Returns zero for host-network pods. */
-static struct traffic read_pod_traffic(const struct pod_life *pod)
+static struct traffic read_pod_traffic(const struct managed_pod *pod)
 {
     struct traffic traffic = {.sent_bytes = 0};
     char path[64], text[4096];
@@ -108,7 +108,7 @@ static uint64_t read_interface(const char *name, const char *file)
 
 /* Reads only the default route's interface, because bridges, tunnels and pods would count traffic
  * twice. */
-static struct traffic read_machine_traffic(void)
+static struct traffic read_node_traffic(void)
 {
     char text[4096], name[64];
     if (fs_read_text("/proc/net/route", text, sizeof(text)) <= 0)
@@ -126,7 +126,7 @@ static struct traffic read_machine_traffic(void)
 /* ---- Node usage */
 
 /* Returns the busy time of all CPUs (proc(5), /proc/stat). */
-static uint64_t read_machine_cpu_ns(void)
+static uint64_t read_node_cpu_ns(void)
 {
     char text[512];
     unsigned long long user = 0, nice = 0, system = 0, idle = 0, wait = 0, irq = 0, softirq = 0;
@@ -138,7 +138,7 @@ static uint64_t read_machine_cpu_ns(void)
     return (user + nice + system + irq + softirq) * tick_ns;
 }
 
-static uint64_t read_machine_memory_bytes(void)
+static uint64_t read_node_memory_bytes(void)
 {
     char text[2048];
     if (fs_read_text("/proc/meminfo", text, sizeof(text)) <= 0)
@@ -161,10 +161,10 @@ static uint64_t wall_now_ms(void)
 }
 
 /* Samples the pod's running containers or, with `unread`, only those that have no rate yet. */
-static void read_pod(struct pod_life *pod, bool unread)
+static void read_pod(struct managed_pod *pod, bool unread)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        struct container_life *container = &pod->containers[i];
+        struct managed_container *container = &pod->containers[i];
         if (container->stage != CONTAINER_RUN || (unread && container->meter.window_ms > 0))
             continue;
         const struct meter_reading reading = {
@@ -176,11 +176,11 @@ static void read_pod(struct pod_life *pod, bool unread)
     }
 }
 
-static void read_machine(struct runtime *runtime)
+static void read_node(struct runtime *runtime)
 {
     const struct meter_reading reading = {
-        .cpu_ns = read_machine_cpu_ns(),
-        .memory_bytes = read_machine_memory_bytes(),
+        .cpu_ns = read_node_cpu_ns(),
+        .memory_bytes = read_node_memory_bytes(),
     };
     uint64_t now_ms = wall_now_ms();
     /* The average since boot is not useful, so the first sample is only a baseline. */
@@ -193,13 +193,13 @@ static void read_machine(struct runtime *runtime)
 }
 
 /* Adds the sum of the pod's latest container samples to its history. */
-static void remember_pod(struct pod_life *pod)
+static void remember_pod(struct managed_pod *pod)
 {
-    struct hour_reading reading = {.cpu_milli = 0};
+    struct history_reading reading = {.cpu_milli = 0};
     uint64_t cpu_nano = 0, memory_bytes = 0;
     bool runs = false;
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        const struct container_life *container = &pod->containers[i];
+        const struct managed_container *container = &pod->containers[i];
         if (container->stage != CONTAINER_RUN)
             continue;
         runs = true;
@@ -213,34 +213,34 @@ static void remember_pod(struct pod_life *pod)
     reading.memory_kib = memory_bytes >> 10;
     reading.received_bytes = traffic.received_bytes;
     reading.sent_bytes = traffic.sent_bytes;
-    hour_add(&pod->hour, wall_now_ms(), &reading);
+    history_add(&pod->history, wall_now_ms(), &reading);
 }
 
-static void remember_machine(struct runtime *runtime)
+static void remember_node(struct runtime *runtime)
 {
-    const struct traffic traffic = read_machine_traffic();
-    const struct hour_reading reading = {
+    const struct traffic traffic = read_node_traffic();
+    const struct history_reading reading = {
         .cpu_milli = (runtime->meter.cpu_nano + 999999) / 1000000,
         .memory_kib = runtime->meter.last.memory_bytes >> 10,
         .received_bytes = traffic.received_bytes,
         .sent_bytes = traffic.sent_bytes,
     };
     if (runtime->meter.window_ms > 0)
-        hour_add(&runtime->hour, wall_now_ms(), &reading);
+        history_add(&runtime->history, wall_now_ms(), &reading);
 }
 
 /* Continues in ID order after the last pod that was sampled. */
-void usage_on_turn(void *user)
+void usage_on_timer(void *user)
 {
     struct runtime *runtime = user;
-    unsigned turns_count = runtime->pods_count / PODS_AT_ONCE + 1;
+    unsigned batches_count = runtime->pods_count / PODS_AT_ONCE + 1;
     size_t read_count = 0;
-    struct pod_life *pod = NULL;
+    struct managed_pod *pod = NULL;
     if (runtime->metered_id[0] == '\0') {
-        read_machine(runtime);
-        remember_machine(runtime);
+        read_node(runtime);
+        remember_node(runtime);
     }
-    RB_FOREACH (pod, pod_lives, &runtime->pods) {
+    RB_FOREACH (pod, pod_tree, &runtime->pods) {
         if (strcmp(pod->spec.id, runtime->metered_id) <= 0)
             continue;
         if (read_count++ == PODS_AT_ONCE)
@@ -251,7 +251,8 @@ void usage_on_turn(void *user)
     }
     if (pod == NULL)
         runtime->metered_id[0] = '\0'; /* Start a new pass. */
-    deadline_set(&runtime->deadlines, &runtime->usage_turn, runtime->usage_look_ms / turns_count);
+    deadline_set(&runtime->deadlines, &runtime->usage_timer,
+                 runtime->usage_interval_ms / batches_count);
 }
 
 /* ---- Queries */
@@ -274,14 +275,14 @@ static struct usage usage_of(const struct meter *meter)
 void runtime_each_usage(struct runtime *runtime, bool traffic,
                         void (*each)(void *user, const struct pod_usage *usage), void *user)
 {
-    struct pod_life *pod = NULL;
-    RB_FOREACH (pod, pod_lives, &runtime->pods) {
+    struct managed_pod *pod = NULL;
+    RB_FOREACH (pod, pod_tree, &runtime->pods) {
         struct pod_usage usage = {
             .id = pod->spec.id, .name = pod->spec.name, .namespace_name = pod->spec.namespace_name};
         struct usage containers[RUNTIME_CONTAINERS_MAX];
         read_pod(pod, true);
         for (size_t i = 0; i < pod->spec.containers_count; i++) {
-            const struct container_life *container = &pod->containers[i];
+            const struct managed_container *container = &pod->containers[i];
             if (container->stage != CONTAINER_RUN || container->meter.window_ms == 0)
                 continue;
             containers[usage.containers_count] = usage_of(&container->meter);
@@ -299,24 +300,24 @@ void runtime_each_usage(struct runtime *runtime, bool traffic,
     }
 }
 
-struct usage runtime_machine_usage(struct runtime *runtime)
+struct usage runtime_node_usage(struct runtime *runtime)
 {
     if (runtime->meter.window_ms == 0)
-        read_machine(runtime);
+        read_node(runtime);
     return usage_of(&runtime->meter);
 }
 
-size_t runtime_usage_hour(const struct runtime *runtime, const char *namespace_name,
-                          const char *name, uint32_t since_s,
-                          struct usage_point ret_points[static USAGE_POINTS_MAX])
+size_t runtime_usage_history(const struct runtime *runtime, const char *namespace_name,
+                             const char *name, uint32_t since_s,
+                             struct usage_point ret_points[static USAGE_POINTS_MAX])
 {
-    struct pod_lives pods = runtime->pods; /* RB_FOREACH does not modify the tree. */
-    struct pod_life *pod = NULL;
+    struct pod_tree pods = runtime->pods; /* RB_FOREACH does not modify the tree. */
+    struct managed_pod *pod = NULL;
     if (name == NULL)
-        return hour_copy(&runtime->hour, since_s, ret_points);
-    RB_FOREACH (pod, pod_lives, &pods)
+        return history_copy(&runtime->history, since_s, ret_points);
+    RB_FOREACH (pod, pod_tree, &pods)
         if (strcmp(pod->spec.name, name) == 0 && pod->spec.namespace_name != NULL &&
             strcmp(pod->spec.namespace_name, namespace_name) == 0)
-            return hour_copy(&pod->hour, since_s, ret_points);
+            return history_copy(&pod->history, since_s, ret_points);
     return 0;
 }

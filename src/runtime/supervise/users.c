@@ -44,7 +44,7 @@ int runtime_try_users(const char *data_dir, struct error *error)
         major < KERNEL_MAJOR_MIN || (major == KERNEL_MAJOR_MIN && minor < KERNEL_MINOR_MIN))
         return error_set(error, ERROR_UNSUPPORTED, "Linux %s is older than %d.%d", kernel.release,
                          KERNEL_MAJOR_MIN, KERNEL_MINOR_MIN);
-    int users_fd = users_make(ID_RANGES_FIRST, 0);
+    int users_fd = users_create(ID_RANGES_FIRST, 0);
     if (users_fd < 0)
         return error_set_errno(error, errno, "cannot create a user namespace");
     return try_files(data_dir, users_fd, error);
@@ -73,13 +73,13 @@ static void take_accounts(struct id_ranges *ranges)
 int runtime_choose_users(struct runtime *runtime, const char *pod_id, uint32_t *ret_base,
                          struct error *error)
 {
-    struct pod_life *pod = runtime_find(runtime, pod_id);
+    struct managed_pod *pod = runtime_find(runtime, pod_id);
     if (pod != NULL) {
         *ret_base = pod->spec.users_base;
         return 0;
     }
     struct id_ranges *ranges = MEM_NEW(struct id_ranges);
-    RB_FOREACH (pod, pod_lives, &runtime->pods)
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
         if (pod->spec.users_base != 0)
             id_ranges_take(ranges, pod->spec.users_base, RUNTIME_USERS_COUNT);
     take_accounts(ranges);

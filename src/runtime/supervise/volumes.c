@@ -16,13 +16,13 @@
 #define RESOLV_CONF_BYTES_MAX ((size_t)64 << 10)
 #define HOSTS_BYTES_MAX       ((size_t)8 << 20) /* Ad-blocking lists can have 100,000 lines. */
 
-static int make_own(const struct pod_life *pod, const struct runtime_volume *volume,
-                    struct error *error)
+static int create_empty_dir(const struct managed_pod *pod, const struct runtime_volume *volume,
+                            struct error *error)
 {
     char text[128];
     char path[RUNTIME_PATH_BYTES_MAX];
     snprintf(text, sizeof(text), "volumes/%s", volume->name);
-    pod_life_path(pod, path, text);
+    managed_pod_path(pod, path, text);
     if (mkdir(path, 0777) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "volume %s", volume->name);
     /* An emptyDir is writable by every user, as in Kubernetes. With an fsGroup, new files inherit
@@ -33,7 +33,7 @@ static int make_own(const struct pod_life *pod, const struct runtime_volume *vol
     return 0;
 }
 
-static int make_host_file(const char *path)
+static int create_host_file(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0644);
     if (fd < 0)
@@ -60,9 +60,9 @@ static int check_host_path(const struct runtime_volume *volume, struct error *er
     const char *path = volume->host_path;
     struct stat status;
     if (volume->host_path_kind == RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE &&
-        fs_make_dirs(path, 0755) < 0)
+        fs_create_dirs(path, 0755) < 0)
         return error_set_errno(error, errno, "hostPath %s", path);
-    if (volume->host_path_kind == RUNTIME_HOST_PATH_FILE_OR_CREATE && make_host_file(path) < 0)
+    if (volume->host_path_kind == RUNTIME_HOST_PATH_FILE_OR_CREATE && create_host_file(path) < 0)
         return error_set_errno(error, errno, "hostPath %s", path);
     if (stat(path, &status) < 0)
         return error_set_errno(error, errno, "hostPath %s", path);
@@ -73,7 +73,7 @@ static int check_host_path(const struct runtime_volume *volume, struct error *er
                      kinds[volume->host_path_kind].name);
 }
 
-int volumes_make(const struct pod_life *pod, struct error *error)
+int volumes_create(const struct managed_pod *pod, struct error *error)
 {
     for (size_t i = 0; i < pod->spec.volumes_count; i++) {
         const struct runtime_volume *volume = &pod->spec.volumes[i];
@@ -81,19 +81,20 @@ int volumes_make(const struct pod_life *pod, struct error *error)
          * NFS volume, because its server may be down. */
         if (volume->kind == RUNTIME_VOLUME_NFS || volume->kind == RUNTIME_VOLUME_IMAGE)
             continue;
-        int result = volume->kind == RUNTIME_VOLUME_HOST_PATH ? check_host_path(volume, error)
-                                                              : make_own(pod, volume, error);
+        int result = volume->kind == RUNTIME_VOLUME_HOST_PATH
+                         ? check_host_path(volume, error)
+                         : create_empty_dir(pod, volume, error);
         if (result < 0)
             return error_prefix(error, "volume %s", volume->name);
     }
     return 0;
 }
 
-static int write_etc(const struct pod_life *pod, const char *name, const char *text,
+static int write_etc(const struct managed_pod *pod, const char *name, const char *text,
                      struct error *error)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
-    pod_life_path(pod, path, name);
+    managed_pod_path(pod, path, name);
     if (fs_write_text(path, text, 0644) < 0 || chmod(path, 0644) < 0)
         return error_set_errno(error, errno, "%s", path);
     return 0;
@@ -101,7 +102,7 @@ static int write_etc(const struct pod_life *pod, const char *name, const char *t
 
 /* Copies the host's /etc/hosts for a host-network pod (Kubernetes, hostAliases). Returns false if
  * the default contents apply, as when the file is missing or too large. */
-static bool copy_host_names(const struct pod_life *pod, struct buf *text)
+static bool copy_host_names(const struct managed_pod *pod, struct buf *text)
 {
     struct error ignored;
     if (!pod->spec.host_network)
@@ -115,7 +116,7 @@ static bool copy_host_names(const struct pod_life *pod, struct buf *text)
     return true;
 }
 
-static int write_hosts(const struct pod_life *pod, const struct address *address,
+static int write_hosts(const struct managed_pod *pod, const struct address *address,
                        const char *hostname, struct error *error)
 {
     struct buf text = BUF_INIT;
@@ -163,7 +164,7 @@ static void read_resolver(bool host_network, struct buf *ret_text)
     buf_fini(&text);
 }
 
-int volumes_write_etc(const struct pod_life *pod, const struct address *address,
+int volumes_write_etc(const struct managed_pod *pod, const struct address *address,
                       struct error *error)
 {
     struct arena arena;
@@ -188,12 +189,12 @@ int volumes_write_etc(const struct pod_life *pod, const struct address *address,
 }
 
 /* Moves a directory to the trash, where another thread deletes it. */
-static void discard(const struct pod_life *pod, const char *place)
+static void discard(const struct managed_pod *pod, const char *place)
 {
     char from[RUNTIME_PATH_BYTES_MAX];
     char to[RUNTIME_PATH_BYTES_MAX];
     const char *base = strrchr(place, '/');
-    pod_life_path(pod, from, place);
+    managed_pod_path(pod, from, place);
     for (unsigned i = 0; i < 100000; i++) {
         snprintf(to, sizeof(to), "%s/trash/%s-%s.%u", pod->runtime->data_dir, pod->spec.id,
                  base ? base + 1 : place, i);
@@ -202,19 +203,19 @@ static void discard(const struct pod_life *pod, const char *place)
     }
 }
 
-void volumes_discard_layer(const struct pod_life *pod, const char *container)
+void volumes_discard_layer(const struct managed_pod *pod, const char *container)
 {
     char place[RUNTIME_NAME_CHARS_MAX + 8];
     snprintf(place, sizeof(place), "c/%s", container);
     discard(pod, place);
 }
 
-void volumes_discard_data(const struct pod_life *pod)
+void volumes_discard_data(const struct managed_pod *pod)
 {
     discard(pod, "volumes");
 }
 
-void volumes_discard_layers(const struct pod_life *pod)
+void volumes_discard_layers(const struct managed_pod *pod)
 {
     discard(pod, "c");
 }

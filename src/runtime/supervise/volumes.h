@@ -5,14 +5,14 @@
 #include "runtime_internal.h"
 
 /* Creates emptyDir volumes and checks hostPath volumes. */
-int volumes_make(const struct pod_life *pod, struct error *error);
+int volumes_create(const struct managed_pod *pod, struct error *error);
 /* Writes etc/hostname, etc/hosts and etc/resolv.conf. `address` may be unset. */
-int volumes_write_etc(const struct pod_life *pod, const struct address *address,
+int volumes_write_etc(const struct managed_pod *pod, const struct address *address,
                       struct error *error);
 /* Moves a container's writable layer to the trash. */
-void volumes_discard_layer(const struct pod_life *pod, const char *container);
-void volumes_discard_layers(const struct pod_life *pod);
+void volumes_discard_layer(const struct managed_pod *pod, const char *container);
+void volumes_discard_layers(const struct managed_pod *pod);
 /* Moves the pod's emptyDir volumes to the trash. */
-void volumes_discard_data(const struct pod_life *pod);
+void volumes_discard_data(const struct managed_pod *pod);
 
 #endif

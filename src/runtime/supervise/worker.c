@@ -75,34 +75,35 @@ void worker_post(struct worker *worker, struct worker_job *job)
 }
 
 /* Wraps a synchronous job. The event loop frees the wrapper later. */
-struct turn_job {
+struct sync_job {
     struct worker_job job;
     struct worker_job *inner;
-    uv_sem_t over;
+    uv_sem_t finished;
 };
 
-static void run_turn(struct worker_job *job)
+static void run_sync_job(struct worker_job *job)
 {
-    struct turn_job *turn = WORKER_JOB_OWNER(job, struct turn_job);
-    turn->inner->run(turn->inner);
-    uv_sem_post(&turn->over);
+    struct sync_job *sync_job = WORKER_JOB_OWNER(job, struct sync_job);
+    sync_job->inner->run(sync_job->inner);
+    uv_sem_post(&sync_job->finished);
 }
 
-static void turn_done(struct worker_job *job, bool closing)
+static void sync_job_done(struct worker_job *job, bool closing)
 {
-    struct turn_job *turn = WORKER_JOB_OWNER(job, struct turn_job);
+    struct sync_job *sync_job = WORKER_JOB_OWNER(job, struct sync_job);
     (void)closing;
-    uv_sem_destroy(&turn->over);
-    mem_free(turn);
+    uv_sem_destroy(&sync_job->finished);
+    mem_free(sync_job);
 }
 
 void worker_run_now(struct worker *worker, struct worker_job *job)
 {
-    struct turn_job *turn = MEM_NEW(struct turn_job);
-    *turn = (struct turn_job){.job = {.run = run_turn, .done = turn_done}, .inner = job};
-    ASSERT(uv_sem_init(&turn->over, 0) == 0);
-    worker_post(worker, &turn->job);
-    uv_sem_wait(&turn->over);
+    struct sync_job *sync_job = MEM_NEW(struct sync_job);
+    *sync_job =
+        (struct sync_job){.job = {.run = run_sync_job, .done = sync_job_done}, .inner = job};
+    ASSERT(uv_sem_init(&sync_job->finished, 0) == 0);
+    worker_post(worker, &sync_job->job);
+    uv_sem_wait(&sync_job->finished);
 }
 
 void worker_close(struct worker *worker, uv_close_cb on_closed)

@@ -2,13 +2,13 @@
  * canary controller. */
 #include "common.h"
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Ingress", "string", false, NULL, "status.ingress"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_canaryprogress = {
-    .kind = SPEC_KIND_CANARYPROGRESS,
+const struct model_kind_info model_kind_canaryprogress = {
+    .kind = MODEL_KIND_CANARYPROGRESS,
     .group = "shoal.dev",
     .version = "v1",
     .api_version = "shoal.dev/v1",
@@ -16,5 +16,5 @@ const struct spec_kind_info spec_kind_canaryprogress = {
     .plural = "canaryprogresses",
     .singular = "canaryprogress",
     .namespaced = true,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

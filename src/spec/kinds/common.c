@@ -11,23 +11,23 @@
 
 /* ---- fields */
 
-static const struct spec_schema_field reference[] = {
-    {.name = "kind", .type = SPEC_TYPE_STRING},
-    {.name = "namespace", .type = SPEC_TYPE_STRING},
-    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
-    {.name = "uid", .type = SPEC_TYPE_STRING},
-    {.name = "apiVersion", .type = SPEC_TYPE_STRING},
-    {.name = "resourceVersion", .type = SPEC_TYPE_STRING},
-    {.name = "fieldPath", .type = SPEC_TYPE_STRING},
+static const struct model_schema_field reference[] = {
+    {.name = "kind", .type = MODEL_TYPE_STRING},
+    {.name = "namespace", .type = MODEL_TYPE_STRING},
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "uid", .type = MODEL_TYPE_STRING},
+    {.name = "apiVersion", .type = MODEL_TYPE_STRING},
+    {.name = "resourceVersion", .type = MODEL_TYPE_STRING},
+    {.name = "fieldPath", .type = MODEL_TYPE_STRING},
 };
 
-const struct spec_schema_object spec_schema_object_reference = {"ObjectReference", reference,
-                                                                SPEC_COUNT(reference), NULL};
+const struct model_schema_object model_schema_object_reference = {"ObjectReference", reference,
+                                                                  MODEL_COUNT(reference), NULL};
 
 /* ---- columns */
 
-void spec_column_fill(const struct spec_column *column, const json_t *object, wall_ms_t now_wall_ms,
-                      struct spec_cell *cell)
+void model_column_fill(const struct model_column *column, const json_t *object,
+                       wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     buf_clear(&cell->text);
     cell->tone = TONE_NONE;
@@ -50,46 +50,46 @@ void spec_column_fill(const struct spec_column *column, const json_t *object, wa
         buf_append_text(&cell->text, "<none>");
 }
 
-void spec_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+void model_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
-    buf_append_text(&cell->text, when_format_age(field_text(object, "metadata.creationTimestamp"),
-                                                 now_wall_ms, text));
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    buf_append_text(
+        &cell->text,
+        timestamp_format_age(field_text(object, "metadata.creationTimestamp"), now_wall_ms, text));
 }
 
-void spec_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+void model_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     const char *start = field_text(object, "status.startTime");
     const char *end = field_text(object, "status.completionTime");
     uint64_t start_ms = 0, end_ms = now_wall_ms;
-    char text[WHEN_TEXT_BYTES_MAX];
-    if (start[0] == '\0' || !when_parse(start, &start_ms) ||
-        (end[0] != '\0' && !when_parse(end, &end_ms)))
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    if (start[0] == '\0' || !timestamp_parse(start, &start_ms) ||
+        (end[0] != '\0' && !timestamp_parse(end, &end_ms)))
         return;
-    buf_append_text(&cell->text,
-                    when_format_duration(end_ms > start_ms ? end_ms - start_ms : 0, text));
+    buf_append_text(&cell->text, duration_format(end_ms > start_ms ? end_ms - start_ms : 0, text));
 }
 
-static void join(const json_t *object, const char *key, struct spec_cell *cell)
+static void join(const json_t *object, const char *key, struct model_cell *cell)
 {
     const json_t *list = field_at(object, "spec.template.spec.containers");
     for (size_t i = 0; i < json_array_size(list); i++)
         buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", field_text(json_array_get(list, i), key));
 }
 
-void spec_cell_containers(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+void model_cell_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
     join(object, "name", cell);
 }
 
-void spec_cell_images(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+void model_cell_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
     join(object, "image", cell);
 }
 
-void spec_cell_pairs(json_t *pairs, struct spec_cell *cell)
+void model_cell_pairs(json_t *pairs, struct model_cell *cell)
 {
     const char *key = NULL;
     json_t *value = NULL;
@@ -101,22 +101,22 @@ void spec_cell_pairs(json_t *pairs, struct spec_cell *cell)
     }
 }
 
-void spec_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+void model_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
-    spec_cell_pairs(field_selector(object), cell);
+    model_cell_pairs(field_selector(object), cell);
 }
 
 /* ---- checks */
 
 /* Appends the first label that the selector requires but `labels` lacks. Appends nothing if only an
  * expression fails. */
-static void describe_mismatch(const struct spec_selector *selector, const struct spec_pairs *labels,
-                              struct buf *text)
+static void describe_mismatch(const struct model_selector *selector,
+                              const struct model_pairs *labels, struct buf *text)
 {
     for (size_t i = 0; i < selector->match_labels.count; i++) {
-        const struct spec_pair *wanted = &selector->match_labels.items[i];
-        const char *value = spec_pairs_get(labels, wanted->key);
+        const struct model_pair *wanted = &selector->match_labels.items[i];
+        const char *value = model_pairs_get(labels, wanted->key);
         if (value == NULL || strcmp(value, wanted->value) != 0) {
             buf_printf(text, ", which requires %s: %s", wanted->key, wanted->value);
             return;
@@ -124,34 +124,35 @@ static void describe_mismatch(const struct spec_selector *selector, const struct
     }
 }
 
-void spec_check_selection(struct spec_checker *checker, const json_t *object,
-                          const struct spec_path *path)
+void model_check_selection(struct model_checker *checker, const json_t *object,
+                           const struct model_path *path)
 {
     const json_t *template = json_object_get(object, "template");
-    struct spec_decoder decoder = {.wrong = ""};
-    struct spec_selector selector = spec_decode_selector(&decoder, object, "selector");
-    struct spec_pairs labels =
-        spec_decode_pairs(&decoder, json_object_get(template, "metadata"), "labels");
-    if (decoder.wrong[0] == '\0' && !spec_selector_matches(&selector, &labels)) {
+    struct model_decoder decoder = {.invalid_field = ""};
+    struct model_selector selector = model_decode_selector(&decoder, object, "selector");
+    struct model_pairs labels =
+        model_decode_pairs(&decoder, json_object_get(template, "metadata"), "labels");
+    if (decoder.invalid_field[0] == '\0' && !model_selector_matches(&selector, &labels)) {
         struct buf detail;
         buf_init(&detail, 1024);
         describe_mismatch(&selector, &labels, &detail);
-        const struct spec_path *meta = SPEC_PATH_KEY(SPEC_PATH_KEY(path, "template"), "metadata");
-        spec_check_report(checker, SPEC_PATH_KEY(meta, "labels"), SPEC_REASON_INVALID,
-                          "do not match spec.selector%s", buf_text(&detail));
+        const struct model_path *meta =
+            MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "metadata");
+        model_check_report(checker, MODEL_PATH_KEY(meta, "labels"), MODEL_REASON_INVALID,
+                           "do not match spec.selector%s", buf_text(&detail));
         buf_fini(&detail);
     }
-    spec_arena_free(decoder.arena.chunks);
+    model_arena_free(decoder.arena.chunks);
 }
 
-void spec_check_unchanged(struct spec_checker *checker, const json_t *before, const json_t *after,
-                          const char *field, const char *why)
+void model_check_unchanged(struct model_checker *checker, const json_t *before, const json_t *after,
+                           const char *field, const char *why)
 {
     json_t *was = json_object_get(json_object_get(before, "spec"), field);
     json_t *is = json_object_get(json_object_get(after, "spec"), field);
     if (was != is && !json_equal(was, is))
-        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, "spec"), field),
-                          SPEC_REASON_INVALID, "field is immutable; %s", why);
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"), field),
+                           MODEL_REASON_INVALID, "field is immutable; %s", why);
 }
 
 /* Returns why `address` cannot be an endpoint, or NULL. As in Kubernetes (ValidateEndpointIP),
@@ -163,16 +164,16 @@ static const char *problem_of(const struct address *address)
     uint32_t number = (uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3];
     if (!address_is_ipv4(address))
         return "must be an IPv4 address; Services do not support IPv6";
-    if (number >> (32 - SPEC_SERVICE_PREFIX_BITS) ==
-        SPEC_SERVICE_NETWORK >> (32 - SPEC_SERVICE_PREFIX_BITS))
+    if (number >> (32 - MODEL_SERVICE_PREFIX_BITS) ==
+        MODEL_SERVICE_NETWORK >> (32 - MODEL_SERVICE_PREFIX_BITS))
         return "is a cluster IP; use the address of one of the Service's endpoints";
     if (ip[0] == 0 || ip[0] == 127 || ip[0] >= 224 || (ip[0] == 169 && ip[1] == 254))
         return "is not reachable from all nodes";
     return NULL;
 }
 
-void spec_check_endpoint_address(struct spec_checker *checker, const json_t *address,
-                                 const struct spec_path *path)
+void model_check_endpoint_address(struct model_checker *checker, const json_t *address,
+                                  const struct model_path *path)
 {
     const char *text = json_string_value(address);
     struct address parsed;
@@ -181,38 +182,39 @@ void spec_check_endpoint_address(struct spec_checker *checker, const json_t *add
         return; /* Schema validation has already reported it. */
     const char *problem = problem_of(&parsed);
     if (problem != NULL)
-        spec_check_report(checker, path, SPEC_REASON_INVALID, "'%.*s' %s", SPEC_SHOWN_CHARS_MAX,
-                          text, problem);
+        model_check_report(checker, path, MODEL_REASON_INVALID, "'%.*s' %s", MODEL_SHOWN_CHARS_MAX,
+                           text, problem);
 }
 
-const char *const spec_concurrency_policies[] = {"Allow", "Forbid", "Replace", NULL};
+const char *const model_concurrency_policies[] = {"Allow", "Forbid", "Replace", NULL};
 
-void spec_check_schedule(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+void model_check_schedule(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
 {
-    const char *text = spec_json_text(object, "schedule");
-    const char *zone = spec_json_text(object, "timeZone");
-    struct spec_schedule schedule;
+    const char *text = model_json_text(object, "schedule");
+    const char *zone = model_json_text(object, "timeZone");
+    struct model_schedule schedule;
     struct error error = ERROR_INIT;
-    if (text != NULL && spec_schedule_parse(text, &schedule, &error) < 0)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "schedule"), SPEC_REASON_INVALID, "%s",
-                          error.message);
-    if (zone != NULL && spec_schedule_set_zone(&schedule, zone, &error) < 0)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "timeZone"), SPEC_REASON_INVALID, "%s",
-                          error.message);
+    if (text != NULL && model_schedule_parse(text, &schedule, &error) < 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "schedule"), MODEL_REASON_INVALID, "%s",
+                           error.message);
+    if (zone != NULL && model_schedule_set_zone(&schedule, zone, &error) < 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "timeZone"), MODEL_REASON_INVALID, "%s",
+                           error.message);
 }
 
-void spec_check_data_size(struct spec_checker *checker, size_t size_bytes,
-                          const struct spec_path *path)
+void model_check_data_size(struct model_checker *checker, size_t size_bytes,
+                           const struct model_path *path)
 {
-    if (size_bytes > SPEC_DATA_BYTES_MAX)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "data"), SPEC_REASON_TOO_LONG,
-                          "Too long: may not be more than %zu bytes", SPEC_DATA_BYTES_MAX);
+    if (size_bytes > MODEL_DATA_BYTES_MAX)
+        model_check_report(checker, MODEL_PATH_KEY(path, "data"), MODEL_REASON_TOO_LONG,
+                           "Too long: may not be more than %zu bytes", MODEL_DATA_BYTES_MAX);
 }
 
 /* ---- updates */
 
-void spec_check_immutable(struct spec_checker *checker, const json_t *before, const json_t *after,
-                          const char *const *fields, size_t count, const char *kind)
+void model_check_immutable(struct model_checker *checker, const json_t *before, const json_t *after,
+                           const char *const *fields, size_t count, const char *kind)
 {
     if (!json_is_true(json_object_get(before, "immutable")))
         return;
@@ -220,8 +222,8 @@ void spec_check_immutable(struct spec_checker *checker, const json_t *before, co
         const json_t *was = json_object_get(before, fields[i]);
         const json_t *is = json_object_get(after, fields[i]);
         if (was != is && !json_equal(was, is))
-            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, fields[i]),
-                              SPEC_REASON_FORBIDDEN,
-                              "the %s is immutable; create a new one with another name", kind);
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, fields[i]),
+                               MODEL_REASON_FORBIDDEN,
+                               "the %s is immutable; create a new one with another name", kind);
     }
 }

@@ -4,7 +4,7 @@
 #include "common.h"
 
 /* The keys of both maps become files in one directory, so they must not overlap. */
-static void check(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const char *key = NULL;
     json_t *value = NULL;
@@ -20,40 +20,40 @@ static void check(struct spec_checker *checker, json_t *object, const struct spe
         base64_decode(json_text(value), &binary);
         size_bytes += binary.size_bytes;
         if (json_object_get(json_object_get(object, "data"), key) != NULL)
-            spec_check_report(checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "binaryData"), key),
-                              SPEC_REASON_DUPLICATE, "duplicates a key in data");
+            model_check_report(checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, "binaryData"), key),
+                               MODEL_REASON_DUPLICATE, "duplicates a key in data");
     }
     buf_fini(&binary);
-    spec_check_data_size(checker, size_bytes, path);
+    model_check_data_size(checker, size_bytes, path);
 }
 
-static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fixed[] = {"data", "binaryData", "immutable"};
-    spec_check_immutable(checker, before, after, fixed, SPEC_COUNT(fixed), "ConfigMap");
+    model_check_immutable(checker, before, after, fixed, MODEL_COUNT(fixed), "ConfigMap");
 }
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
     {.name = "data",
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_MAP,
-     .key_format = SPEC_FORMAT_CONFIG_KEY,
-     .items_max = SPEC_DATA_KEYS_MAX,
-     .bytes_max = SPEC_DATA_OBJECT_BYTES_MAX},
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_CONFIG_KEY,
+     .items_max = MODEL_DATA_KEYS_MAX,
+     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
     {.name = "binaryData",
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_MAP,
-     .key_format = SPEC_FORMAT_CONFIG_KEY,
-     .format = SPEC_FORMAT_BASE64,
-     .items_max = SPEC_DATA_KEYS_MAX,
-     .bytes_max = SPEC_DATA_OBJECT_BYTES_MAX},
-    {.name = "immutable", .type = SPEC_TYPE_BOOL},
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_CONFIG_KEY,
+     .format = MODEL_FORMAT_BASE64,
+     .items_max = MODEL_DATA_KEYS_MAX,
+     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
+    {.name = "immutable", .type = MODEL_TYPE_BOOL},
 };
 
-static const struct spec_schema_object schema = {"ConfigMap", fields, SPEC_COUNT(fields), check};
+static const struct model_schema_object schema = {"ConfigMap", fields, MODEL_COUNT(fields), check};
 
-static void fill_data(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_data(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
     buf_printf(&cell->text, "%zu",
@@ -61,13 +61,13 @@ static void fill_data(const json_t *object, wall_ms_t now_wall_ms, struct spec_c
                    json_object_size(json_object_get(object, "binaryData")));
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Data", "integer", false, fill_data, NULL},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_configmap = {
-    .kind = SPEC_KIND_CONFIGMAP,
+const struct model_kind_info model_kind_configmap = {
+    .kind = MODEL_KIND_CONFIGMAP,
     .group = "",
     .version = "v1",
     .api_version = "v1",
@@ -80,5 +80,5 @@ const struct spec_kind_info spec_kind_configmap = {
     .holds_data = true,
     .schema = &schema,
     .check_update = check_update,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

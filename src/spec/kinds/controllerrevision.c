@@ -3,24 +3,24 @@
 #include "common.h"
 
 /* Shows the owner, such as "daemonset.apps/agent". */
-static void fill_controller(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_controller(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     const json_t *owner = json_array_get(field_at(object, "metadata.ownerReferences"), 0);
-    const struct spec_kind_info *kind =
-        spec_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
+    const struct model_kind_info *kind =
+        model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
     (void)now_wall_ms;
     if (kind != NULL)
         buf_printf(&cell->text, "%s.%s/%s", kind->singular, kind->group, field_text(owner, "name"));
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Controller", "string", false, fill_controller, NULL},
     {"Revision", "integer", false, NULL, "revision"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_controllerrevision = {
-    .kind = SPEC_KIND_CONTROLLERREVISION,
+const struct model_kind_info model_kind_controllerrevision = {
+    .kind = MODEL_KIND_CONTROLLERREVISION,
     .group = "apps",
     .version = "v1",
     .api_version = "apps/v1",
@@ -28,5 +28,5 @@ const struct spec_kind_info spec_kind_controllerrevision = {
     .plural = "controllerrevisions",
     .singular = "controllerrevision",
     .namespaced = true,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

@@ -2,13 +2,13 @@
  * no node starts that run again. The controller writes it, and it serves as the owner's status. */
 #include "common.h"
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Last Schedule", "string", false, NULL, "status.lastScheduleTime"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_cronjobprogress = {
-    .kind = SPEC_KIND_CRONJOBPROGRESS,
+const struct model_kind_info model_kind_cronjobprogress = {
+    .kind = MODEL_KIND_CRONJOBPROGRESS,
     .group = "shoal.dev",
     .version = "v1",
     .api_version = "shoal.dev/v1",
@@ -16,5 +16,5 @@ const struct spec_kind_info spec_kind_cronjobprogress = {
     .plural = "cronjobprogresses",
     .singular = "cronjobprogress",
     .namespaced = true,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

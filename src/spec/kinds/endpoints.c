@@ -5,66 +5,68 @@
 
 /* ---- schema */
 
-static void check_address(struct spec_checker *checker, json_t *object,
-                          const struct spec_path *path)
+static void check_address(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
 {
-    spec_check_endpoint_address(checker, json_object_get(object, "ip"), SPEC_PATH_KEY(path, "ip"));
+    model_check_endpoint_address(checker, json_object_get(object, "ip"),
+                                 MODEL_PATH_KEY(path, "ip"));
 }
 
-static const struct spec_schema_field address_fields[] = {
-    {.name = "ip", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_IP, .required = true},
-    {.name = "targetRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_object_reference},
-    {.name = "hostname", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
-    {.name = "nodeName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+static const struct model_schema_field address_fields[] = {
+    {.name = "ip", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_IP, .required = true},
+    {.name = "targetRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_reference},
+    {.name = "hostname", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "nodeName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
 };
-static const struct spec_schema_object schema_address = {"EndpointAddress", address_fields,
-                                                         SPEC_COUNT(address_fields), check_address};
+static const struct model_schema_object schema_address = {
+    "EndpointAddress", address_fields, MODEL_COUNT(address_fields), check_address};
 
-static const struct spec_schema_field port[] = {
-    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
-    {.name = "port", .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
+static const struct model_schema_field port[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
     {.name = "protocol",
-     .type = SPEC_TYPE_STRING,
-     .values = spec_protocol_names,
-     .fallback = "TCP"},
-    {.name = "appProtocol", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
+     .type = MODEL_TYPE_STRING,
+     .values = model_protocol_names,
+     .default_value = "TCP"},
+    {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
 };
-static const struct spec_schema_object schema_port = {"EndpointPort", port, SPEC_COUNT(port), NULL};
+static const struct model_schema_object schema_port = {"EndpointPort", port, MODEL_COUNT(port),
+                                                       NULL};
 
 #define ADDRESSES(name_)                                                                           \
     {                                                                                              \
-        .name = (name_), .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,                       \
-        .object = &schema_address, .items_max = SPEC_ENDPOINTS_MAX                                 \
+        .name = (name_), .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
+        .object = &schema_address, .items_max = MODEL_ENDPOINTS_MAX                                \
     }
 
-static const struct spec_schema_field subset_fields[] = {
+static const struct model_schema_field subset_fields[] = {
     ADDRESSES("addresses"),
     ADDRESSES("notReadyAddresses"),
     {.name = "ports",
-     .type = SPEC_TYPE_OBJECT,
-     .shape = SPEC_SHAPE_LIST,
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
      .object = &schema_port,
-     .items_max = SPEC_SERVICE_PORTS_MAX},
+     .items_max = MODEL_SERVICE_PORTS_MAX},
 };
-static const struct spec_schema_object schema_subset = {"EndpointSubset", subset_fields,
-                                                        SPEC_COUNT(subset_fields), NULL};
+static const struct model_schema_object schema_subset = {"EndpointSubset", subset_fields,
+                                                         MODEL_COUNT(subset_fields), NULL};
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
     {.name = "subsets",
-     .type = SPEC_TYPE_OBJECT,
-     .shape = SPEC_SHAPE_LIST,
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
      .object = &schema_subset,
-     .items_max = SPEC_ENDPOINT_GROUPS_MAX},
+     .items_max = MODEL_ENDPOINT_GROUPS_MAX},
 };
-static const struct spec_schema_object schema = {"Endpoints", fields, SPEC_COUNT(fields), NULL};
+static const struct model_schema_object schema = {"Endpoints", fields, MODEL_COUNT(fields), NULL};
 
 /* ---- columns */
 
 /* The number that kubectl shows. */
 #define SHOWN_MAX 3
 
-static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     const json_t *subsets = json_object_get(object, "subsets");
     size_t count = 0;
@@ -91,13 +93,13 @@ static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct s
         buf_printf(&cell->text, " + %zu more...", count - SHOWN_MAX);
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Endpoints", "string", false, fill_endpoints, NULL},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_endpoints = {
-    .kind = SPEC_KIND_ENDPOINTS,
+const struct model_kind_info model_kind_endpoints = {
+    .kind = MODEL_KIND_ENDPOINTS,
     .group = "",
     .version = "v1",
     .api_version = "v1",
@@ -108,5 +110,5 @@ const struct spec_kind_info spec_kind_endpoints = {
     .namespaced = true,
     .writable = true,
     .schema = &schema,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

@@ -7,96 +7,100 @@
 
 /* ---- schema */
 
-static const struct spec_schema_field conditions[] = {
-    {.name = "ready", .type = SPEC_TYPE_BOOL, .keep_zero = true},
-    {.name = "serving", .type = SPEC_TYPE_BOOL, .keep_zero = true},
-    {.name = "terminating", .type = SPEC_TYPE_BOOL},
+static const struct model_schema_field conditions[] = {
+    {.name = "ready", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "serving", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "terminating", .type = MODEL_TYPE_BOOL},
 };
-static const struct spec_schema_object schema_conditions = {"EndpointConditions", conditions,
-                                                            SPEC_COUNT(conditions), NULL};
+static const struct model_schema_object schema_conditions = {"EndpointConditions", conditions,
+                                                             MODEL_COUNT(conditions), NULL};
 
-static void check_endpoint(struct spec_checker *checker, json_t *object,
-                           const struct spec_path *path)
+static void check_endpoint(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
 {
     const json_t *addresses = json_object_get(object, "addresses");
     for (size_t i = 0; i < json_array_size(addresses); i++)
-        spec_check_endpoint_address(checker, json_array_get(addresses, i),
-                                    SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "addresses"), i));
+        model_check_endpoint_address(checker, json_array_get(addresses, i),
+                                     MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "addresses"), i));
 }
 
-static const struct spec_schema_field endpoint[] = {
+static const struct model_schema_field endpoint[] = {
     /* Additional addresses have no defined meaning, and kube-proxy ignores them. */
     {.name = "addresses",
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_LIST,
-     .format = SPEC_FORMAT_IP,
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .format = MODEL_FORMAT_IP,
      .items_max = 1,
      .required = true},
-    {.name = "conditions", .type = SPEC_TYPE_OBJECT, .object = &schema_conditions},
-    {.name = "hostname", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
-    {.name = "targetRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_object_reference},
-    {.name = "deprecatedTopology", .support = SPEC_IGNORED, .reason = "use nodeName instead"},
-    {.name = "nodeName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
-    {.name = "zone", .type = SPEC_TYPE_STRING},
-    {.name = "hints", .support = SPEC_IGNORED, .reason = "clients in every zone use all endpoints"},
+    {.name = "conditions", .type = MODEL_TYPE_OBJECT, .object = &schema_conditions},
+    {.name = "hostname", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "targetRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_reference},
+    {.name = "deprecatedTopology", .support = MODEL_IGNORED, .reason = "use nodeName instead"},
+    {.name = "nodeName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "zone", .type = MODEL_TYPE_STRING},
+    {.name = "hints",
+     .support = MODEL_IGNORED,
+     .reason = "clients in every zone use all endpoints"},
 };
-static const struct spec_schema_object schema_endpoint = {"Endpoint", endpoint,
-                                                          SPEC_COUNT(endpoint), check_endpoint};
+static const struct model_schema_object schema_endpoint = {"Endpoint", endpoint,
+                                                           MODEL_COUNT(endpoint), check_endpoint};
 
-static const struct spec_schema_field port[] = {
-    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+static const struct model_schema_field port[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
     {.name = "protocol",
-     .type = SPEC_TYPE_STRING,
-     .values = spec_protocol_names,
-     .fallback = "TCP"},
-    {.name = "port", .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
-    {.name = "appProtocol", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
+     .type = MODEL_TYPE_STRING,
+     .values = model_protocol_names,
+     .default_value = "TCP"},
+    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
 };
 /* Kubernetes calls this EndpointPort, which collides with the core/v1 type. */
-static const struct spec_schema_object schema_port = {"EndpointSlicePort", port, SPEC_COUNT(port),
-                                                      NULL};
+static const struct model_schema_object schema_port = {"EndpointSlicePort", port, MODEL_COUNT(port),
+                                                       NULL};
 
-static void check_slice(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+static void check_slice(struct model_checker *checker, json_t *object,
+                        const struct model_path *path)
 {
-    const char *type = spec_json_text(object, "addressType");
+    const char *type = model_json_text(object, "addressType");
     const json_t *labels = json_object_get(json_object_get(object, "metadata"), "labels");
     if (type != NULL && strcmp(type, "IPv4") != 0)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "addressType"), SPEC_REASON_NOT_SUPPORTED,
-                          "must be IPv4%s",
-                          strcmp(type, "FQDN") == 0
-                              ? "; for a DNS name, create a Service of type ExternalName"
-                              : "; Services do not support IPv6");
-    if (json_object_get(labels, SPEC_LABEL_SERVICE_NAME) == NULL && spec_check_clean(checker))
-        spec_check_warn(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "labels"),
-                        "the label %s is missing, so the slice belongs to no Service",
-                        SPEC_LABEL_SERVICE_NAME);
+        model_check_report(checker, MODEL_PATH_KEY(path, "addressType"), MODEL_REASON_NOT_SUPPORTED,
+                           "must be IPv4%s",
+                           strcmp(type, "FQDN") == 0
+                               ? "; for a DNS name, create a Service of type ExternalName"
+                               : "; Services do not support IPv6");
+    if (json_object_get(labels, MODEL_LABEL_SERVICE_NAME) == NULL &&
+        model_check_has_no_errors(checker))
+        model_check_warn(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "labels"),
+                         "the label %s is missing, so the slice belongs to no Service",
+                         MODEL_LABEL_SERVICE_NAME);
 }
 
 static const char *const types[] = {"IPv4", "IPv6", "FQDN", NULL};
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
     {.name = "endpoints",
-     .type = SPEC_TYPE_OBJECT,
-     .shape = SPEC_SHAPE_LIST,
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
      .object = &schema_endpoint,
-     .items_max = SPEC_ENDPOINTS_MAX},
+     .items_max = MODEL_ENDPOINTS_MAX},
     {.name = "ports",
-     .type = SPEC_TYPE_OBJECT,
-     .shape = SPEC_SHAPE_LIST,
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
      .object = &schema_port,
-     .items_max = SPEC_SERVICE_PORTS_MAX},
-    {.name = "addressType", .type = SPEC_TYPE_STRING, .values = types, .required = true},
+     .items_max = MODEL_SERVICE_PORTS_MAX},
+    {.name = "addressType", .type = MODEL_TYPE_STRING, .values = types, .required = true},
 };
-static const struct spec_schema_object schema = {"EndpointSlice", fields, SPEC_COUNT(fields),
-                                                 check_slice};
+static const struct model_schema_object schema = {"EndpointSlice", fields, MODEL_COUNT(fields),
+                                                  check_slice};
 
-static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     if (!json_equal(json_object_get(before, "addressType"), json_object_get(after, "addressType")))
-        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "addressType"),
-                          SPEC_REASON_INVALID,
-                          "field is immutable; create a new slice with another name");
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "addressType"),
+                           MODEL_REASON_INVALID,
+                           "field is immutable; create a new slice with another name");
 }
 
 /* ---- columns */
@@ -104,7 +108,7 @@ static void check_update(struct spec_checker *checker, json_t *before, json_t *a
 /* The number that kubectl shows. */
 #define SHOWN_MAX 3
 
-static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     const json_t *ports = json_object_get(object, "ports");
     size_t count = json_array_size(ports);
@@ -118,7 +122,7 @@ static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct spec_
         buf_printf(&cell->text, " + %zu more...", count - SHOWN_MAX);
 }
 
-static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     const json_t *endpoints = json_object_get(object, "endpoints");
     size_t count = json_array_size(endpoints);
@@ -134,15 +138,15 @@ static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct s
         buf_printf(&cell->text, " + %zu more...", count - SHOWN_MAX);
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"AddressType", "string", false, NULL, "addressType"},
     {"Ports", "string", false, fill_ports, NULL},
     {"Endpoints", "string", false, fill_endpoints, NULL},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_endpointslice = {
-    .kind = SPEC_KIND_ENDPOINTSLICE,
+const struct model_kind_info model_kind_endpointslice = {
+    .kind = MODEL_KIND_ENDPOINTSLICE,
     .group = "discovery.k8s.io",
     .version = "v1",
     .api_version = "discovery.k8s.io/v1",
@@ -153,5 +157,5 @@ const struct spec_kind_info spec_kind_endpointslice = {
     .writable = true,
     .schema = &schema,
     .check_update = check_update,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

@@ -4,21 +4,21 @@
 #include "common.h"
 #include "spec/when.h"
 
-static void fill_last_seen(const json_t *event, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_last_seen(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
     buf_append_text(&cell->text,
-                    when_format_age(field_text(event, "lastTimestamp"), now_wall_ms, text));
+                    timestamp_format_age(field_text(event, "lastTimestamp"), now_wall_ms, text));
 }
 
-static void fill_first_seen(const json_t *event, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_first_seen(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
-    char text[WHEN_TEXT_BYTES_MAX];
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
     buf_append_text(&cell->text,
-                    when_format_age(field_text(event, "firstTimestamp"), now_wall_ms, text));
+                    timestamp_format_age(field_text(event, "firstTimestamp"), now_wall_ms, text));
 }
 
-static void fill_type(const json_t *event, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_type(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
     buf_append_text(&cell->text, field_text(event, "type"));
@@ -26,7 +26,7 @@ static void fill_type(const json_t *event, wall_ms_t now_wall_ms, struct spec_ce
 }
 
 /* Shows the object in lowercase, as kubectl does: "pod/web-1". */
-static void fill_object(const json_t *event, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_object(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
     for (const char *c = field_text(event, "involvedObject.kind"); *c != '\0'; c++)
@@ -34,14 +34,14 @@ static void fill_object(const json_t *event, wall_ms_t now_wall_ms, struct spec_
     buf_printf(&cell->text, "/%s", field_text(event, "involvedObject.name"));
 }
 
-static void fill_source(const json_t *event, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_source(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
     buf_printf(&cell->text, "%s, %s", field_text(event, "source.component"),
                field_text(event, "source.host"));
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Last Seen", "string", false, fill_last_seen, NULL},
     {"Type", "string", false, fill_type, NULL},
     {"Reason", "string", false, NULL, "reason"},
@@ -67,8 +67,8 @@ static const char *const selectable[] = {"involvedObject.kind",
                                          "type",
                                          NULL};
 
-const struct spec_kind_info spec_kind_event = {
-    .kind = SPEC_KIND_EVENT,
+const struct model_kind_info model_kind_event = {
+    .kind = MODEL_KIND_EVENT,
     .group = "",
     .version = "v1",
     .api_version = "v1",
@@ -79,5 +79,5 @@ const struct spec_kind_info spec_kind_event = {
     .namespaced = true,
     .selectable = selectable,
     .unnamed = true,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

@@ -2,31 +2,32 @@
 #include "common.h"
 #include "spec/ingress.h"
 
-static const struct spec_schema_field class_spec[] = {
+static const struct model_schema_field class_spec[] = {
     {.name = "controller",
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_ANNOTATION,
-     .fallback = SPEC_INGRESS_CONTROLLER},
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_ANNOTATION,
+     .default_value = MODEL_INGRESS_CONTROLLER},
     {.name = "parameters",
-     .support = SPEC_IGNORED,
+     .support = MODEL_IGNORED,
      .reason = "configure each Ingress with annotations"},
 };
-static const struct spec_schema_object schema_spec = {"IngressClassSpec", class_spec,
-                                                      SPEC_COUNT(class_spec), NULL};
+static const struct model_schema_object schema_spec = {"IngressClassSpec", class_spec,
+                                                       MODEL_COUNT(class_spec), NULL};
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
-    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .fallback = "{}"},
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .default_value = "{}"},
 };
-static const struct spec_schema_object schema = {"IngressClass", fields, SPEC_COUNT(fields), NULL};
+static const struct model_schema_object schema = {"IngressClass", fields, MODEL_COUNT(fields),
+                                                  NULL};
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Controller", "string", false, NULL, "spec.controller"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_ingressclass = {
-    .kind = SPEC_KIND_INGRESSCLASS,
+const struct model_kind_info model_kind_ingressclass = {
+    .kind = MODEL_KIND_INGRESSCLASS,
     .group = "networking.k8s.io",
     .version = "v1",
     .api_version = "networking.k8s.io/v1",
@@ -35,5 +36,5 @@ const struct spec_kind_info spec_kind_ingressclass = {
     .singular = "ingressclass",
     .writable = true,
     .schema = &schema,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

@@ -2,14 +2,14 @@
  * Job controller writes it. Per-pod records also use this kind (control/permits.h). */
 #include "common.h"
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Succeeded", "string", false, NULL, "succeeded"},
     {"Result", "string", false, NULL, "result"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_jobprogress = {
-    .kind = SPEC_KIND_JOBPROGRESS,
+const struct model_kind_info model_kind_jobprogress = {
+    .kind = MODEL_KIND_JOBPROGRESS,
     .group = "shoal.dev",
     .version = "v1",
     .api_version = "shoal.dev/v1",
@@ -17,5 +17,5 @@ const struct spec_kind_info spec_kind_jobprogress = {
     .plural = "jobprogresses",
     .singular = "jobprogress",
     .namespaced = true,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

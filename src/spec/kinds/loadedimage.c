@@ -7,21 +7,21 @@
 #include "common.h"
 #include "spec/pipeline.h"
 
-void spec_loaded_image_key(const char *name, struct spec_key *ret_key)
+void model_loaded_image_key(const char *name, struct model_key *ret_key)
 {
-    *ret_key = (struct spec_key){.kind = SPEC_KIND_LOADEDIMAGE};
+    *ret_key = (struct model_key){.kind = MODEL_KIND_LOADEDIMAGE};
     (void)snprintf(ret_key->name, sizeof(ret_key->name), "%016llx",
                    (unsigned long long)hash64(name, strlen(name), 0));
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Image", "string", false, NULL, "image"},
     {"Manifest", "string", false, NULL, "manifest"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_loadedimage = {
-    .kind = SPEC_KIND_LOADEDIMAGE,
+const struct model_kind_info model_kind_loadedimage = {
+    .kind = MODEL_KIND_LOADEDIMAGE,
     .group = "shoal.dev",
     .version = "v1",
     .api_version = "shoal.dev/v1",
@@ -29,5 +29,5 @@ const struct spec_kind_info spec_kind_loadedimage = {
     .plural = "images",
     .singular = "image",
     .by_group_only = true,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

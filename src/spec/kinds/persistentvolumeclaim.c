@@ -9,52 +9,55 @@
 static uint64_t size_of(const json_t *claim)
 {
     uint64_t bytes = 0;
-    (void)spec_quantity_parse_whole(field_text(claim, "spec.resources.requests.storage"), &bytes);
+    (void)model_quantity_parse_whole(field_text(claim, "spec.resources.requests.storage"), &bytes);
     return bytes;
 }
 
 /* As in Kubernetes, a PVC can grow but cannot change otherwise. */
-static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fixed[] = {"accessModes",  "selector",   "storageClassName",
                                         "volumeMode",   "volumeName", "dataSource",
                                         "dataSourceRef"};
-    for (size_t i = 0; i < SPEC_COUNT(fixed); i++)
-        spec_check_unchanged(checker, before, after, fixed[i],
-                             "create a new claim and copy the data");
+    for (size_t i = 0; i < MODEL_COUNT(fixed); i++)
+        model_check_unchanged(checker, before, after, fixed[i],
+                              "create a new claim and copy the data");
     if (size_of(after) < size_of(before))
-        spec_check_report(checker,
-                          SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, "spec"), "resources"),
-                          SPEC_REASON_INVALID, "the storage request cannot be decreased");
+        model_check_report(checker,
+                           MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"), "resources"),
+                           MODEL_REASON_INVALID, "the storage request cannot be decreased");
 }
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
-    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_claim_spec, .required = true},
-    SPEC_FIELD_STATUS,
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_claim_spec,
+     .required = true},
+    MODEL_FIELD_STATUS,
 };
 
-static const struct spec_schema_object schema = {"PersistentVolumeClaim", fields,
-                                                 SPEC_COUNT(fields), spec_check_claim};
+static const struct model_schema_object schema = {"PersistentVolumeClaim", fields,
+                                                  MODEL_COUNT(fields), model_check_claim};
 
-static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
-    spec_cell_access_modes(field_at(object, "status.accessModes"), cell);
+    model_cell_access_modes(field_at(object, "status.accessModes"), cell);
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Status", "string", false, NULL, "status.phase"},
     {"Volume", "string", false, NULL, "spec.volumeName"},
     {"Capacity", "string", false, NULL, "status.capacity.storage"},
     {"Access Modes", "string", false, fill_modes, NULL},
     {"StorageClass", "string", false, NULL, "spec.storageClassName"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
     {"VolumeMode", "string", true, NULL, "spec.volumeMode"},
 };
 
-const struct spec_kind_info spec_kind_persistentvolumeclaim = {
-    .kind = SPEC_KIND_PERSISTENTVOLUMECLAIM,
+const struct model_kind_info model_kind_persistentvolumeclaim = {
+    .kind = MODEL_KIND_PERSISTENTVOLUMECLAIM,
     .group = "",
     .version = "v1",
     .api_version = "v1",
@@ -64,8 +67,8 @@ const struct spec_kind_info spec_kind_persistentvolumeclaim = {
     .short_name = "pvc",
     .namespaced = true,
     .writable = true,
-    .places_pods = true,
+    .affects_placement = true,
     .schema = &schema,
     .check_update = check_update,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

@@ -5,99 +5,99 @@
 #define RUN_CHARS       6
 #define SCHEDULED_CHARS 9
 
-static void check_pipeline(struct spec_checker *checker, json_t *object,
-                           const struct spec_path *path)
+static void check_pipeline(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
 {
     bool scheduled = field_at(object, "spec.schedule") != NULL;
-    spec_check_steps(checker, object, path, scheduled ? SCHEDULED_CHARS : RUN_CHARS);
+    model_check_steps(checker, object, path, scheduled ? SCHEDULED_CHARS : RUN_CHARS);
 }
 
 /* Requires a default for every parameter, because scheduled runs cannot set any. */
-static void check_defaults(struct spec_checker *checker, const json_t *object,
-                           const struct spec_path *path)
+static void check_defaults(struct model_checker *checker, const json_t *object,
+                           const struct model_path *path)
 {
     const json_t *parameters = json_object_get(object, "parameters");
-    const struct spec_path *at = SPEC_PATH_KEY(path, "parameters");
+    const struct model_path *at = MODEL_PATH_KEY(path, "parameters");
     for (size_t i = 0; i < json_array_size(parameters); i++)
         if (json_object_get(json_array_get(parameters, i), "value") == NULL)
-            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "value"),
-                              SPEC_REASON_REQUIRED, "is required when schedule is set");
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "value"),
+                               MODEL_REASON_REQUIRED, "is required when schedule is set");
 }
 
-static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     static const char *const others[] = {
         "timeZone", "concurrencyPolicy",          "startingDeadlineSeconds",
         "suspend",  "successfulRunsHistoryLimit", "failedRunsHistoryLimit"};
     if (json_object_get(object, "schedule") == NULL) {
-        for (size_t i = 0; i < SPEC_COUNT(others); i++)
+        for (size_t i = 0; i < MODEL_COUNT(others); i++)
             if (json_object_get(object, others[i]) != NULL)
-                spec_check_report(checker, SPEC_PATH_KEY(path, others[i]), SPEC_REASON_FORBIDDEN,
-                                  "is allowed only when schedule is set");
+                model_check_report(checker, MODEL_PATH_KEY(path, others[i]), MODEL_REASON_FORBIDDEN,
+                                   "is allowed only when schedule is set");
         return;
     }
-    spec_check_schedule(checker, object, path);
+    model_check_schedule(checker, object, path);
     check_defaults(checker, object, path);
     if (json_object_get(object, "successfulRunsHistoryLimit") == NULL)
-        spec_json_put(object, "successfulRunsHistoryLimit", json_integer(3));
+        model_json_put(object, "successfulRunsHistoryLimit", json_integer(3));
     if (json_object_get(object, "failedRunsHistoryLimit") == NULL)
-        spec_json_put(object, "failedRunsHistoryLimit", json_integer(1));
+        model_json_put(object, "failedRunsHistoryLimit", json_integer(1));
 }
 
 /* The scheduling fields match those of a CronJob. */
-static const struct spec_schema_field spec_fields[] = {
-    SPEC_FIELD_PARAMETERS,
-    SPEC_FIELD_STEPS(true),
-    SPEC_FIELD_TTL,
-    SPEC_FIELD_MLFLOW,
-    {.name = "schedule", .type = SPEC_TYPE_STRING},
-    {.name = "timeZone", .type = SPEC_TYPE_STRING},
-    {.name = "concurrencyPolicy", .type = SPEC_TYPE_STRING, .values = spec_concurrency_policies},
+static const struct model_schema_field model_fields[] = {
+    MODEL_FIELD_PARAMETERS,
+    MODEL_FIELD_STEPS(true),
+    MODEL_FIELD_TTL,
+    MODEL_FIELD_MLFLOW,
+    {.name = "schedule", .type = MODEL_TYPE_STRING},
+    {.name = "timeZone", .type = MODEL_TYPE_STRING},
+    {.name = "concurrencyPolicy", .type = MODEL_TYPE_STRING, .values = model_concurrency_policies},
     {.name = "startingDeadlineSeconds",
-     .type = SPEC_TYPE_INT,
+     .type = MODEL_TYPE_INT,
      .keep_zero = true,
      .min = 0,
-     .max = SPEC_SECONDS_MAX},
-    {.name = "suspend", .type = SPEC_TYPE_BOOL},
+     .max = MODEL_SECONDS_MAX},
+    {.name = "suspend", .type = MODEL_TYPE_BOOL},
     {.name = "successfulRunsHistoryLimit",
-     .type = SPEC_TYPE_INT,
+     .type = MODEL_TYPE_INT,
      .keep_zero = true,
      .min = 0,
-     .max = SPEC_HISTORY_MAX},
+     .max = MODEL_HISTORY_MAX},
     {.name = "failedRunsHistoryLimit",
-     .type = SPEC_TYPE_INT,
+     .type = MODEL_TYPE_INT,
      .keep_zero = true,
      .min = 0,
-     .max = SPEC_HISTORY_MAX},
+     .max = MODEL_HISTORY_MAX},
 };
-static const struct spec_schema_object schema_spec = {"PipelineSpec", spec_fields,
-                                                      SPEC_COUNT(spec_fields), check_spec};
+static const struct model_schema_object schema_spec = {"PipelineSpec", model_fields,
+                                                       MODEL_COUNT(model_fields), check_spec};
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
-    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
-    SPEC_FIELD_STATUS,
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    MODEL_FIELD_STATUS,
 };
-static const struct spec_schema_object schema = {"Pipeline", fields, SPEC_COUNT(fields),
-                                                 check_pipeline};
+static const struct model_schema_object schema = {"Pipeline", fields, MODEL_COUNT(fields),
+                                                  check_pipeline};
 
 /* ---- columns */
 
-static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
     buf_printf(&cell->text, "%zu", json_array_size(field_at(object, "spec.steps")));
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Steps", "integer", false, fill_steps, NULL},
     {"Schedule", "string", false, NULL, "spec.schedule"},
-    {"Parameters", "string", false, spec_cell_parameters, NULL},
-    SPEC_COLUMN_AGE,
+    {"Parameters", "string", false, model_cell_parameters, NULL},
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_pipeline = {
-    .kind = SPEC_KIND_PIPELINE,
+const struct model_kind_info model_kind_pipeline = {
+    .kind = MODEL_KIND_PIPELINE,
     .group = "shoal.dev",
     .version = "v1",
     .api_version = "shoal.dev/v1",
@@ -108,7 +108,7 @@ const struct spec_kind_info spec_kind_pipeline = {
     .namespaced = true,
     .writable = true,
     .name_is_label = true,
-    .jobs = spec_step_jobs,
+    .jobs = model_step_jobs,
     .schema = &schema,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

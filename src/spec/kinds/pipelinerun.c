@@ -3,51 +3,51 @@
 
 #include "steps.h"
 
-static void check_run(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+static void check_run(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const json_t *spec = json_object_get(object, "spec");
     const json_t *parameters = json_object_get(spec, "parameters");
-    const struct spec_path *at = SPEC_PATH_KEY(SPEC_PATH_KEY(path, "spec"), "parameters");
-    for (size_t i = 0; i < json_array_size(parameters) && spec_check_clean(checker); i++)
+    const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), "parameters");
+    for (size_t i = 0; i < json_array_size(parameters) && model_check_has_no_errors(checker); i++)
         if (json_object_get(json_array_get(parameters, i), "value") == NULL)
-            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "value"),
-                              SPEC_REASON_REQUIRED, "is required in a PipelineRun");
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "value"),
+                               MODEL_REASON_REQUIRED, "is required in a PipelineRun");
     if (json_object_get(spec, "steps") != NULL)
-        spec_check_steps(checker, object, path, 0);
-    else if (json_object_get(spec, "pipeline") == NULL && spec_check_clean(checker))
-        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "spec"), "pipeline"),
-                          SPEC_REASON_REQUIRED, "is required unless steps is set");
+        model_check_steps(checker, object, path, 0);
+    else if (json_object_get(spec, "pipeline") == NULL && model_check_has_no_errors(checker))
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), "pipeline"),
+                           MODEL_REASON_REQUIRED, "is required unless steps is set");
 }
 
-static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fields[] = {"pipeline", "parameters", "steps"};
-    for (size_t i = 0; i < SPEC_COUNT(fields); i++)
-        spec_check_unchanged(checker, before, after, fields[i], "start a new run");
+    for (size_t i = 0; i < MODEL_COUNT(fields); i++)
+        model_check_unchanged(checker, before, after, fields[i], "start a new run");
 }
 
-static const struct spec_schema_field spec_fields[] = {
-    {.name = "pipeline", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
-    SPEC_FIELD_PARAMETERS,
-    SPEC_FIELD_STEPS(false),
-    SPEC_FIELD_TTL,
-    SPEC_FIELD_MLFLOW,
-    {.name = "fresh", .type = SPEC_TYPE_BOOL},
+static const struct model_schema_field model_fields[] = {
+    {.name = "pipeline", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    MODEL_FIELD_PARAMETERS,
+    MODEL_FIELD_STEPS(false),
+    MODEL_FIELD_TTL,
+    MODEL_FIELD_MLFLOW,
+    {.name = "fresh", .type = MODEL_TYPE_BOOL},
 };
-static const struct spec_schema_object schema_spec = {"PipelineRunSpec", spec_fields,
-                                                      SPEC_COUNT(spec_fields), NULL};
+static const struct model_schema_object schema_spec = {"PipelineRunSpec", model_fields,
+                                                       MODEL_COUNT(model_fields), NULL};
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
-    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
-    SPEC_FIELD_STATUS,
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    MODEL_FIELD_STATUS,
 };
-static const struct spec_schema_object schema = {"PipelineRun", fields, SPEC_COUNT(fields),
-                                                 check_run};
+static const struct model_schema_object schema = {"PipelineRun", fields, MODEL_COUNT(fields),
+                                                  check_run};
 
 /* ---- columns */
 
-static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     const char *phase = field_text(object, "status.phase");
     (void)now_wall_ms;
@@ -58,7 +58,7 @@ static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct spec
 }
 
 /* Shows finished steps, including skipped ones, out of the total. */
-static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     const json_t *steps = field_at(object, "status.steps");
     size_t ended_count = 0;
@@ -71,18 +71,18 @@ static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct spec_
                json_array_size(field_at(object, "spec.steps")));
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Pipeline", "string", false, NULL, "spec.pipeline"},
     {"Status", "string", false, fill_status, NULL},
     {"Steps", "string", false, fill_steps, NULL},
-    {"Duration", "string", false, spec_cell_duration, NULL},
-    SPEC_COLUMN_AGE,
-    {"Parameters", "string", true, spec_cell_parameters, NULL},
+    {"Duration", "string", false, model_cell_duration, NULL},
+    MODEL_COLUMN_AGE,
+    {"Parameters", "string", true, model_cell_parameters, NULL},
     {"Message", "string", true, NULL, "status.message"},
 };
 
-const struct spec_kind_info spec_kind_pipelinerun = {
-    .kind = SPEC_KIND_PIPELINERUN,
+const struct model_kind_info model_kind_pipelinerun = {
+    .kind = MODEL_KIND_PIPELINERUN,
     .group = "shoal.dev",
     .version = "v1",
     .api_version = "shoal.dev/v1",
@@ -93,8 +93,8 @@ const struct spec_kind_info spec_kind_pipelinerun = {
     .namespaced = true,
     .writable = true,
     .name_is_label = true,
-    .jobs = spec_step_jobs,
+    .jobs = model_step_jobs,
     .schema = &schema,
     .check_update = check_update,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

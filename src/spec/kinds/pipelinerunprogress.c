@@ -2,13 +2,13 @@
  * and it serves as the run's status. */
 #include "common.h"
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Status", "string", false, NULL, "status.phase"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_pipelinerunprogress = {
-    .kind = SPEC_KIND_PIPELINERUNPROGRESS,
+const struct model_kind_info model_kind_pipelinerunprogress = {
+    .kind = MODEL_KIND_PIPELINERUNPROGRESS,
     .group = "shoal.dev",
     .version = "v1",
     .api_version = "shoal.dev/v1",
@@ -16,5 +16,5 @@ const struct spec_kind_info spec_kind_pipelinerunprogress = {
     .plural = "pipelinerunprogresses",
     .singular = "pipelinerunprogress",
     .namespaced = true,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

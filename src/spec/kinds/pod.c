@@ -5,13 +5,13 @@
 /* ---- updates */
 
 /* Follows ValidatePodUpdate in Kubernetes, except that activeDeadlineSeconds cannot change. */
-#define POD_MAY_CHANGE                                                                             \
+#define POD_UPDATE_MESSAGE                                                                         \
     "pod updates may only change images, add tolerations or change "                               \
     "terminationGracePeriodSeconds; delete the pod first"
 
 /* Reports the innermost field that differs. Either value may be NULL. */
-static void report_difference(struct spec_checker *checker, json_t *before, json_t *after,
-                              const struct spec_path *path)
+static void report_difference(struct model_checker *checker, json_t *before, json_t *after,
+                              const struct model_path *path)
 {
     if (json_is_object(before) && json_is_object(after)) {
         const char *key;
@@ -20,14 +20,14 @@ static void report_difference(struct spec_checker *checker, json_t *before, json
         {
             json_t *earlier = json_object_get(before, key);
             if (earlier == NULL || !json_equal(earlier, value)) {
-                report_difference(checker, earlier, value, SPEC_PATH_KEY(path, key));
+                report_difference(checker, earlier, value, MODEL_PATH_KEY(path, key));
                 return;
             }
         }
         json_object_foreach(before, key, value)
         {
             if (json_object_get(after, key) == NULL) {
-                report_difference(checker, value, NULL, SPEC_PATH_KEY(path, key));
+                report_difference(checker, value, NULL, MODEL_PATH_KEY(path, key));
                 return;
             }
         }
@@ -37,12 +37,12 @@ static void report_difference(struct spec_checker *checker, json_t *before, json
         for (size_t i = 0; i < json_array_size(after); i++) {
             json_t *earlier = json_array_get(before, i), *later = json_array_get(after, i);
             if (!json_equal(earlier, later)) {
-                report_difference(checker, earlier, later, SPEC_PATH_INDEX(path, i));
+                report_difference(checker, earlier, later, MODEL_PATH_INDEX(path, i));
                 return;
             }
         }
     }
-    spec_check_report(checker, path, SPEC_REASON_FORBIDDEN, POD_MAY_CHANGE);
+    model_check_report(checker, path, MODEL_REASON_FORBIDDEN, POD_UPDATE_MESSAGE);
 }
 
 static bool contains(const json_t *list, json_t *item)
@@ -57,7 +57,7 @@ static bool contains(const json_t *list, json_t *item)
 static void undo_allowed(json_t *before, json_t *after)
 {
     static const char *const lists[] = {"containers", "initContainers"};
-    for (size_t l = 0; l < SPEC_COUNT(lists); l++) {
+    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
         const json_t *was = json_object_get(before, lists[l]);
         const json_t *is = json_object_get(after, lists[l]);
         for (size_t i = 0; i < json_array_size(is) && i < json_array_size(was); i++) {
@@ -80,34 +80,35 @@ static void undo_allowed(json_t *before, json_t *after)
         json_object_set(after, "terminationGracePeriodSeconds", grace);
 }
 
-static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     json_t *was = json_object_get(before, "spec"), *is = json_object_get(after, "spec");
     undo_allowed(was, is);
     if (!json_equal(was, is))
-        report_difference(checker, was, is, SPEC_PATH_KEY(SPEC_PATH_ROOT, "spec"));
+        report_difference(checker, was, is, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
 }
 
 /* ---- schema */
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
-    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_pod_spec, .required = true},
-    SPEC_FIELD_STATUS,
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &model_schema_pod_spec, .required = true},
+    MODEL_FIELD_STATUS,
 };
 
-static const struct spec_schema_object schema = {"Pod", fields, SPEC_COUNT(fields), spec_check_pod};
+static const struct model_schema_object schema = {"Pod", fields, MODEL_COUNT(fields),
+                                                  model_check_pod};
 
 /* ---- columns */
 
-static void fill_ready(const json_t *pod, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_ready(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     struct pod_state state;
     pod_state_of(pod, now_wall_ms, &state);
     buf_printf(&cell->text, "%zu/%zu", state.ready_count, state.containers_count);
 }
 
-static void fill_status(const json_t *pod, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_status(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     struct pod_state state;
     pod_state_of(pod, now_wall_ms, &state);
@@ -115,7 +116,7 @@ static void fill_status(const json_t *pod, wall_ms_t now_wall_ms, struct spec_ce
     cell->tone = state.tone;
 }
 
-static void fill_restarts(const json_t *pod, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_restarts(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     struct pod_state state;
     pod_state_of(pod, now_wall_ms, &state);
@@ -124,11 +125,11 @@ static void fill_restarts(const json_t *pod, wall_ms_t now_wall_ms, struct spec_
         buf_printf(&cell->text, " (%s ago)", state.restarted);
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Ready", "string", false, fill_ready, NULL},
     {"Status", "string", false, fill_status, NULL},
     {"Restarts", "string", false, fill_restarts, NULL},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
     {"IP", "string", true, NULL, "status.podIP"},
     {"Node", "string", true, NULL, "spec.nodeName"},
     {"Nominated Node", "string", true, NULL, "status.nominatedNodeName"},
@@ -145,8 +146,8 @@ static const char *const selectable[] = {"spec.nodeName",
                                          "status.podIP",
                                          NULL};
 
-const struct spec_kind_info spec_kind_pod = {
-    .kind = SPEC_KIND_POD,
+const struct model_kind_info model_kind_pod = {
+    .kind = MODEL_KIND_POD,
     .group = "",
     .version = "v1",
     .api_version = "v1",
@@ -161,5 +162,5 @@ const struct spec_kind_info spec_kind_pod = {
     .schema = &schema,
     .check_update = check_update,
     .selectable = selectable,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

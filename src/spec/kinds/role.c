@@ -1,24 +1,24 @@
 /* rbac.authorization.k8s.io/v1 Role: permissions within one namespace. */
 #include "rbac.h"
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
     {.name = "rules",
-     .type = SPEC_TYPE_OBJECT,
-     .shape = SPEC_SHAPE_LIST,
-     .object = &spec_schema_policy_rule,
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &model_schema_policy_rule,
      .items_max = 1000},
 };
 
-static const struct spec_schema_object schema = {"Role", fields, SPEC_COUNT(fields), NULL};
+static const struct model_schema_object schema = {"Role", fields, MODEL_COUNT(fields), NULL};
 
-static const struct spec_column columns[] = {SPEC_RBAC_ROLE_COLUMNS};
+static const struct model_column columns[] = {MODEL_RBAC_ROLE_COLUMNS};
 
-const struct spec_kind_info spec_kind_role = {
-    .kind = SPEC_KIND_ROLE,
-    .group = SPEC_RBAC_GROUP,
+const struct model_kind_info model_kind_role = {
+    .kind = MODEL_KIND_ROLE,
+    .group = MODEL_RBAC_GROUP,
     .version = "v1",
-    .api_version = SPEC_RBAC_GROUP "/v1",
+    .api_version = MODEL_RBAC_GROUP "/v1",
     .name = "Role",
     .plural = "roles",
     .singular = "role",
@@ -26,5 +26,5 @@ const struct spec_kind_info spec_kind_role = {
     .writable = true,
     .name_is_segment = true,
     .schema = &schema,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

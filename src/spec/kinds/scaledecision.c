@@ -2,14 +2,14 @@
  * The autoscaler controller writes it. */
 #include "common.h"
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Replicas", "integer", false, NULL, "spec.replicas"},
     {"Reason", "string", false, NULL, "spec.reason"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_scaledecision = {
-    .kind = SPEC_KIND_SCALEDECISION,
+const struct model_kind_info model_kind_scaledecision = {
+    .kind = MODEL_KIND_SCALEDECISION,
     .group = "shoal.dev",
     .version = "v1",
     .api_version = "shoal.dev/v1",
@@ -17,5 +17,5 @@ const struct spec_kind_info spec_kind_scaledecision = {
     .plural = "scaledecisions",
     .singular = "scaledecision",
     .namespaced = true,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

@@ -23,51 +23,52 @@ static const struct {
     {"kubernetes.io/ssh-auth", {"ssh-privatekey"}, false, false},
 };
 
-static void check_json(struct spec_checker *checker, const char *encoded,
-                       const struct spec_path *path)
+static void check_json(struct model_checker *checker, const char *encoded,
+                       const struct model_path *path)
 {
     struct buf text = BUF_INIT;
     base64_decode(encoded, &text);
     struct error ignored = ERROR_INIT;
-    json_t *json = spec_parse_bounded((struct bytes){text.data, text.size_bytes},
-                                      SPEC_OBJECT_VALUES_MAX, &ignored);
+    json_t *json = model_parse_bounded((struct bytes){text.data, text.size_bytes},
+                                       MODEL_OBJECT_VALUES_MAX, &ignored);
     if (!json_is_object(json))
-        spec_check_report(checker, path, SPEC_REASON_INVALID,
-                          "must be a base64-encoded Docker configuration in JSON");
+        model_check_report(checker, path, MODEL_REASON_INVALID,
+                           "must be a base64-encoded Docker configuration in JSON");
     json_decref(json);
     buf_fini(&text);
 }
 
 #define ACCOUNT_ANNOTATION "kubernetes.io/service-account.name"
 
-static void check_type(struct spec_checker *checker, const json_t *object,
-                       const struct spec_path *path)
+static void check_type(struct model_checker *checker, const json_t *object,
+                       const struct model_path *path)
 {
-    const char *type = spec_json_text(object, "type");
+    const char *type = model_json_text(object, "type");
     const json_t *data = json_object_get(object, "data");
-    const struct spec_path *at = SPEC_PATH_KEY(path, "data");
+    const struct model_path *at = MODEL_PATH_KEY(path, "data");
     const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
     if (type != NULL && strcmp(type, "kubernetes.io/service-account-token") == 0 &&
-        spec_json_text(annotations, ACCOUNT_ANNOTATION) == NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "annotations"),
-                          SPEC_REASON_REQUIRED,
-                          "must name the token's service account in " ACCOUNT_ANNOTATION);
-    for (size_t i = 0; i < SPEC_COUNT(types) && type != NULL; i++) {
+        model_json_text(annotations, ACCOUNT_ANNOTATION) == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations"),
+                           MODEL_REASON_REQUIRED,
+                           "must name the token's service account in " ACCOUNT_ANNOTATION);
+    for (size_t i = 0; i < MODEL_COUNT(types) && type != NULL; i++) {
         size_t found = 0;
         const char *missing = NULL;
         if (strcmp(types[i].type, type) != 0)
             continue;
         for (const char *const *key = types[i].keys; *key != NULL; key++) {
-            const char *value = spec_json_text(data, *key);
+            const char *value = model_json_text(data, *key);
             found += value != NULL;
             if (value == NULL)
                 missing = *key;
             else if (types[i].json)
-                check_json(checker, value, SPEC_PATH_MAP_KEY(at, *key));
+                check_json(checker, value, MODEL_PATH_MAP_KEY(at, *key));
         }
-        if (missing != NULL && !(types[i].one_is_enough && found > 0) && spec_check_clean(checker))
-            spec_check_report(checker, SPEC_PATH_MAP_KEY(at, missing), SPEC_REASON_REQUIRED,
-                              "is required for type %s", type);
+        if (missing != NULL && !(types[i].one_is_enough && found > 0) &&
+            model_check_has_no_errors(checker))
+            model_check_report(checker, MODEL_PATH_MAP_KEY(at, missing), MODEL_REASON_REQUIRED,
+                               "is required for type %s", type);
     }
 }
 
@@ -75,10 +76,11 @@ static void check_type(struct spec_checker *checker, const json_t *object,
 
 /* Merges the write-only stringData into data and normalizes the base64 encoding. Returns the
  * decoded size. */
-static size_t settle(json_t *object)
+static size_t normalize_data(json_t *object)
 {
-    json_t *data = json_object_get(object, "data"), *texts = json_object_get(object, "stringData");
-    json_t *settled = spec_json_made(json_object());
+    json_t *data = json_object_get(object, "data"),
+           *strings = json_object_get(object, "stringData");
+    json_t *normalized = model_json_require(json_object());
     size_t size_bytes = 0;
     const char *key = NULL;
     json_t *value = NULL;
@@ -89,91 +91,91 @@ static size_t settle(json_t *object)
         buf_clear(&text);
         base64_decode(json_text(value), &bytes);
         base64_encode((struct bytes){bytes.data, bytes.size_bytes}, &text);
-        size_bytes += json_object_get(texts, key) == NULL ? bytes.size_bytes : 0;
-        spec_json_put(settled, key, json_string(buf_text(&text)));
+        size_bytes += json_object_get(strings, key) == NULL ? bytes.size_bytes : 0;
+        model_json_put(normalized, key, json_string(buf_text(&text)));
     }
-    json_object_foreach(texts, key, value)
+    json_object_foreach(strings, key, value)
     {
         const struct bytes plain = {(const uint8_t *)json_text(value), json_string_length(value)};
         buf_clear(&text);
         base64_encode(plain, &text);
         size_bytes += plain.size_bytes;
-        spec_json_put(settled, key, json_string(buf_text(&text)));
+        model_json_put(normalized, key, json_string(buf_text(&text)));
     }
     buf_fini(&bytes);
     buf_fini(&text);
     (void)json_object_del(object, "stringData");
     (void)json_object_del(object, "data");
-    if (json_object_size(settled) > 0)
-        spec_json_put(object, "data", settled);
+    if (json_object_size(normalized) > 0)
+        model_json_put(object, "data", normalized);
     else
-        json_decref(settled);
+        json_decref(normalized);
     return size_bytes;
 }
 
-static void check(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
-    spec_check_data_size(checker, settle(object), path);
+    model_check_data_size(checker, normalize_data(object), path);
     check_type(checker, object, path);
 }
 
-static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fixed[] = {"data", "immutable"};
-    spec_check_immutable(checker, before, after, fixed, SPEC_COUNT(fixed), "Secret");
-    const char *was = spec_json_text(before, "type"), *is = spec_json_text(after, "type");
+    model_check_immutable(checker, before, after, fixed, MODEL_COUNT(fixed), "Secret");
+    const char *was = model_json_text(before, "type"), *is = model_json_text(after, "type");
     if (was != NULL && is != NULL && strcmp(was, is) != 0)
-        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "type"), SPEC_REASON_INVALID,
-                          "field is immutable (currently %.*s); delete the Secret first",
-                          SPEC_SHOWN_CHARS_MAX, was);
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "type"), MODEL_REASON_INVALID,
+                           "field is immutable (currently %.*s); delete the Secret first",
+                           MODEL_SHOWN_CHARS_MAX, was);
 }
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
     {.name = "data",
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_MAP,
-     .key_format = SPEC_FORMAT_CONFIG_KEY,
-     .format = SPEC_FORMAT_BASE64,
-     .items_max = SPEC_DATA_KEYS_MAX,
-     .bytes_max = SPEC_DATA_OBJECT_BYTES_MAX},
-    {.name = "type", .type = SPEC_TYPE_STRING, .fallback = "Opaque"},
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_CONFIG_KEY,
+     .format = MODEL_FORMAT_BASE64,
+     .items_max = MODEL_DATA_KEYS_MAX,
+     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
+    {.name = "type", .type = MODEL_TYPE_STRING, .default_value = "Opaque"},
     {.name = "stringData",
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_MAP,
-     .key_format = SPEC_FORMAT_CONFIG_KEY,
-     .items_max = SPEC_DATA_KEYS_MAX,
-     .bytes_max = SPEC_DATA_OBJECT_BYTES_MAX},
-    {.name = "immutable", .type = SPEC_TYPE_BOOL},
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_CONFIG_KEY,
+     .items_max = MODEL_DATA_KEYS_MAX,
+     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
+    {.name = "immutable", .type = MODEL_TYPE_BOOL},
 };
 
-static const struct spec_schema_object schema = {"Secret", fields, SPEC_COUNT(fields), check};
+static const struct model_schema_object schema = {"Secret", fields, MODEL_COUNT(fields), check};
 
 /* ---- columns */
 
-static void fill_type(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_type(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
-    const char *type = spec_json_text(object, "type");
+    const char *type = model_json_text(object, "type");
     (void)now_wall_ms;
     buf_append_text(&cell->text, type != NULL ? type : "");
 }
 
-static void fill_data(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_data(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
     buf_printf(&cell->text, "%zu", json_object_size(json_object_get(object, "data")));
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Type", "string", false, fill_type, NULL},
     {"Data", "string", false, fill_data, NULL},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
 static const char *const selectable[] = {"type", NULL};
 
-const struct spec_kind_info spec_kind_secret = {
-    .kind = SPEC_KIND_SECRET,
+const struct model_kind_info model_kind_secret = {
+    .kind = MODEL_KIND_SECRET,
     .group = "",
     .version = "v1",
     .api_version = "v1",
@@ -187,5 +189,5 @@ const struct spec_kind_info spec_kind_secret = {
     .schema = &schema,
     .check_update = check_update,
     .selectable = selectable,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

@@ -5,50 +5,54 @@
 static const char *const policies[] = {"Delete", "Retain", NULL};
 static const char *const binding_modes[] = {"WaitForFirstConsumer", "Immediate", NULL};
 
-#define ON_A_DISK "volumes are directories on the node that runs the pod"
+#define REASON_LOCAL_DISK "volumes are directories on the node that runs the pod"
 
-static const struct spec_schema_field fields[] = {
-    SPEC_FIELDS_BEGIN,
-    {.name = "provisioner", .type = SPEC_TYPE_STRING, .required = true},
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "provisioner", .type = MODEL_TYPE_STRING, .required = true},
     {.name = "parameters",
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_MAP,
-     .support = SPEC_IGNORED,
-     .reason = ON_A_DISK},
-    {.name = "reclaimPolicy", .type = SPEC_TYPE_STRING, .values = policies, .fallback = "Delete"},
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .support = MODEL_IGNORED,
+     .reason = REASON_LOCAL_DISK},
+    {.name = "reclaimPolicy",
+     .type = MODEL_TYPE_STRING,
+     .values = policies,
+     .default_value = "Delete"},
     {.name = "mountOptions",
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_LIST,
-     .support = SPEC_IGNORED,
-     .reason = ON_A_DISK},
-    {.name = "allowVolumeExpansion", .type = SPEC_TYPE_BOOL},
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_IGNORED,
+     .reason = REASON_LOCAL_DISK},
+    {.name = "allowVolumeExpansion", .type = MODEL_TYPE_BOOL},
     {.name = "volumeBindingMode",
-     .type = SPEC_TYPE_STRING,
+     .type = MODEL_TYPE_STRING,
      .values = binding_modes,
-     .fallback = "Immediate"},
+     .default_value = "Immediate"},
     {.name = "allowedTopologies",
-     .shape = SPEC_SHAPE_LIST,
-     .support = SPEC_IGNORED,
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_IGNORED,
      .reason = "the first pod determines the node; give the pod a nodeSelector"},
 };
-static const struct spec_schema_object schema = {"StorageClass", fields, SPEC_COUNT(fields), NULL};
+static const struct model_schema_object schema = {"StorageClass", fields, MODEL_COUNT(fields),
+                                                  NULL};
 
-static void fill_expansion(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+static void fill_expansion(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
     buf_append_text(&cell->text, field_true(object, "allowVolumeExpansion") ? "true" : "false");
 }
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Provisioner", "string", false, NULL, "provisioner"},
     {"ReclaimPolicy", "string", false, NULL, "reclaimPolicy"},
     {"VolumeBindingMode", "string", false, NULL, "volumeBindingMode"},
     {"AllowVolumeExpansion", "string", false, fill_expansion, NULL},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_storageclass = {
-    .kind = SPEC_KIND_STORAGECLASS,
+const struct model_kind_info model_kind_storageclass = {
+    .kind = MODEL_KIND_STORAGECLASS,
     .group = "storage.k8s.io",
     .version = "v1",
     .api_version = "storage.k8s.io/v1",
@@ -57,7 +61,7 @@ const struct spec_kind_info spec_kind_storageclass = {
     .singular = "storageclass",
     .short_name = "sc",
     .writable = true,
-    .places_pods = true,
+    .affects_placement = true,
     .schema = &schema,
-    SPEC_LIST(columns),
+    MODEL_LIST(columns),
 };

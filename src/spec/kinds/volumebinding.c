@@ -2,14 +2,14 @@
  * is created when the first pod that uses the PVC starts. */
 #include "common.h"
 
-static const struct spec_column columns[] = {
+static const struct model_column columns[] = {
     {"Node", "string", false, NULL, "spec.nodeName"},
     {"Volume", "string", false, NULL, "spec.volume"},
-    SPEC_COLUMN_AGE,
+    MODEL_COLUMN_AGE,
 };
 
-const struct spec_kind_info spec_kind_volumebinding = {
-    .kind = SPEC_KIND_VOLUMEBINDING,
+const struct model_kind_info model_kind_volumebinding = {
+    .kind = MODEL_KIND_VOLUMEBINDING,
     .group = "shoal.dev",
     .version = "v1",
     .api_version = "shoal.dev/v1",
@@ -17,6 +17,6 @@ const struct spec_kind_info spec_kind_volumebinding = {
     .plural = "volumebindings",
     .singular = "volumebinding",
     .namespaced = true,
-    .places_pods = true,
-    SPEC_LIST(columns),
+    .affects_placement = true,
+    MODEL_LIST(columns),
 };

@@ -12,10 +12,10 @@
 
 /* Describes how `api_host.volume_assign` attaches an orphaned or released volume to a PVC. */
 struct api_volume_assignment {
-    char volume[SPEC_NAME_CHARS_MAX + 1]; /* Current name. */
-    char name[SPEC_NAME_CHARS_MAX + 1];   /* New name, which is the name of the PVC's volume. */
-    char claim[SPEC_KEY_TEXT_BYTES_MAX];
-    uint8_t claim_uid[16];
+    char volume[MODEL_NAME_CHARS_MAX + 1]; /* Current name. */
+    char name[MODEL_NAME_CHARS_MAX + 1];   /* New name, which is the name of the PVC's volume. */
+    char pvc[MODEL_KEY_TEXT_BYTES_MAX];
+    uint8_t pvc_uid[16];
     bool is_bound_here; /* The PVC is bound to this node, so the rename applies at once. */
     bool replace;       /* Allows orphaning the data that the PVC has on this node. */
     bool discard;       /* Clears an earlier reclaim policy of Retain. */
@@ -25,8 +25,8 @@ struct api_volume_assignment {
  * `done` exactly once, possibly before returning, with a NULL `error` on success. Fails with
  * ERROR_CONFLICT if the binding has changed, and with ERROR_UNAVAILABLE or ERROR_TIMEOUT if no
  * majority of the voters responded. */
-void api_recover_volume(struct api *api, const char *claim_key, uint64_t from,
-                        void (*done)(void *user, const char *claim_key, const struct error *error),
+void api_recover_volume(struct api *api, const char *pvc_key, uint64_t from,
+                        void (*done)(void *user, const char *pvc_key, const struct error *error),
                         void *user);
 
 #endif

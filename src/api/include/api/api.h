@@ -70,7 +70,7 @@ struct api_exec_options {
 struct api_exec_callbacks {
     void *user;
     void (*on_output)(void *user, bool is_error, struct bytes data);
-    void (*on_input_taken)(void *user);
+    void (*on_input_sent)(void *user);
     /* The final callback. If `error` is NULL, the program exited with `exit_code`. */
     void (*on_ended)(void *user, int exit_code, const struct error *error);
 };
@@ -78,7 +78,7 @@ struct api_exec_callbacks {
 struct api_dial_callbacks {
     void *user;
     void (*on_data)(void *user, struct bytes data);
-    void (*on_taken)(void *user); /* The written data has been sent. */
+    void (*on_sent)(void *user); /* The written data has been sent. */
     /* The final callback. If `error` is NULL, the pod closed the connection. */
     void (*on_ended)(void *user, const struct error *error);
 };
@@ -121,7 +121,7 @@ struct api_counter {
 };
 
 /* The number of inbound datagrams or streams that were rejected for one reason. */
-struct api_refused {
+struct api_rejections {
     const char *what;   /* "datagrams", "streams" */
     const char *reason; /* "replayed", "unknown key" */
     uint64_t count;
@@ -148,14 +148,14 @@ struct api_event {
     const char *text;
 };
 
-struct spec_kind_info;
+struct model_kind_info;
 
 /* The input for a Kubernetes Event about an object. All strings are copied, and "" means unset. */
 struct api_object_event {
-    const struct spec_kind_info *kind;
+    const struct model_kind_info *kind;
     const char *namespace_name, *name, *uid; /* As they appear in the API. */
     /* The owner of a pod, or NULL if it has none. */
-    const struct spec_kind_info *owner_kind;
+    const struct model_kind_info *owner_kind;
     const char *owner_name;
     const char *container;
     bool warning;
@@ -173,8 +173,8 @@ struct api_process {
 
 /* Identifies a volume and the node to copy it from. Strings are copied. */
 struct api_volume_copy {
-    const char *claim; /* Key of the PVC. */
-    const uint8_t *claim_uid;
+    const char *pvc; /* Key of the PVC. */
+    const uint8_t *pvc_uid;
     const char *volume;
     uint64_t from;
 };
@@ -192,7 +192,7 @@ struct api_peer_callbacks {
 
 struct api_host {
     void *context;
-    struct brain *(*brain)(void *context);
+    struct core *(*core)(void *context);
     struct instant (*now)(void *context);
     /* Returns the number of the current event loop iteration. Long work spans many iterations. */
     uint64_t (*turn)(void *context);
@@ -211,10 +211,10 @@ struct api_host {
     /* Drains the ingress proxy before this node leaves the cluster. Calls `done` once, possibly
      * before returning, when the requests in progress have finished. Returns false if the node is
      * already leaving. */
-    bool (*await_last_requests)(void *context, void (*done)(void *user), void *user);
+    bool (*drain_ingress)(void *context, void (*done)(void *user), void *user);
     /* Undoes the drain after the leave was rejected: the ingress proxy accepts connections
      * again. */
-    void (*stays)(void *context);
+    void (*resume_ingress)(void *context);
     /* Signals that this node has left the cluster. The agent exits after the response is sent. */
     void (*left)(void *context);
     /* Probes the network connectivity of this node. Calls `done` exactly once, from the event loop,
@@ -228,7 +228,7 @@ struct api_host {
     /* Opens the data of a PVC that is moving to node `to` as a directory tree stream, which is read
      * like a log. Fails with ERROR_UNAVAILABLE while a pod uses the volume or this node does not
      * know about the move yet. */
-    int (*volume_open)(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
+    int (*volume_open)(void *context, const char *pvc, uint64_t to, void (*on_more)(void *user),
                        void *user, void **ret_volume, struct error *error);
     int (*volume_read)(void *context, void *volume, struct buf *out, size_t size_bytes_max,
                        enum api_log_state *ret_state, struct error *error);
@@ -253,11 +253,11 @@ struct api_host {
 
     /* Persistently sets this node's labels, taints and cordon state from `node`, a validated Node
      * object. */
-    void (*mark)(void *context, const json_t *node);
+    void (*set_node_metadata)(void *context, const json_t *node);
 
     /* Submits a write. Calls `reply` exactly once, from the event loop. `object` is an encoded
      * `wire_object` and may be empty. */
-    void (*submit)(void *context, const struct brain_request *request,
+    void (*submit)(void *context, const struct core_request *request,
                    void (*reply)(void *user, enum error_code code, const char *message,
                                  struct bytes object),
                    void *user);
@@ -268,10 +268,10 @@ struct api_host {
                     void **ret_log, struct error *error);
     /* Opens the logs of a deleted pod. The next callback returns the time when that pod terminated,
      * or 0 if this node does not have its logs. */
-    int (*log_open_ended)(void *context, const char *namespace_name, const char *name,
-                          const struct api_log_options *options, void **ret_log,
-                          struct error *error);
-    wall_ms_t (*log_ended_when)(void *context, const char *namespace_name, const char *name);
+    int (*log_open_terminated)(void *context, const char *namespace_name, const char *name,
+                               const struct api_log_options *options, void **ret_log,
+                               struct error *error);
+    wall_ms_t (*log_terminated_at)(void *context, const char *namespace_name, const char *name);
     int (*log_read)(void *context, void *log, struct buf *out, size_t size_bytes_max,
                     enum api_log_state *ret_state, struct error *error);
     void (*log_close)(void *context, void *log);
@@ -322,7 +322,7 @@ struct api_host {
     /* Pulls an image to this node. The event loop calls `on_progress` several times per second
      * until `image_pull_leave`, which must be called after the final progress report. */
     int (*image_pull)(void *context, const char *image,
-                      void (*tell)(void *user, const struct api_pull *state), void *user,
+                      void (*on_progress)(void *user, const struct api_pull *state), void *user,
                       void **ret_pull, struct error *error);
     void (*image_pull_leave)(void *context, void *pull);
 
@@ -345,11 +345,12 @@ struct api_host {
     void (*measure_limits)(void *context, struct limits *ret_limits);
     void (*counter_each)(void *context, void (*each)(void *user, const struct api_counter *counter),
                          void *user);
-    void (*refused_each)(void *context, void (*each)(void *user, const struct api_refused *refused),
-                         void *user);
+    void (*rejected_each)(void *context,
+                          void (*each)(void *user, const struct api_rejections *rejected),
+                          void *user);
     void (*requests_each)(void *context, api_requests_visit visit, void *user);
     /* Generates a random key for the cluster's keyring. */
-    void (*key_make)(void *context, struct wire_ring_key *ret_key);
+    void (*key_generate)(void *context, struct wire_ring_key *ret_key);
     /* Finds the cluster key with this purpose (proto/keys.md 8) and fingerprint. Fingerprint 0
      * selects the current sealing or signing key. Returns false if there is no such key yet. */
     bool (*key_secret)(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
@@ -363,7 +364,7 @@ struct api_host {
     /* Reports the resource usage of each local pod, and of the whole node. */
     void (*usage_each)(void *context, void (*each)(void *user, const struct pod_usage *usage),
                        void *user);
-    struct usage (*usage_machine)(void *context);
+    struct usage (*usage_node)(void *context);
     /* Gets the last hour of usage for a pod, or for the node if `name` is NULL. Stores at most
      * USAGE_POINTS_MAX points after `since_s` (wall clock) and returns their number. */
     size_t (*usage_hour)(void *context, const char *namespace_name, const char *name,
@@ -421,8 +422,8 @@ void api_measure_limits(const struct api *api, struct limits *limits);
 
 struct api_transport {
     void *context;
-    bool local;   /* The client is root on this node. */
-    bool guarded; /* Anyone can connect, so each request must present a credential. */
+    bool local;      /* The client is root on this node. */
+    bool needs_auth; /* Anyone can connect, so each request must present a credential. */
     void (*write)(void *context,
                   struct bytes data); /* Copies or queues the data; must not reenter the API. */
     size_t (*queued_bytes)(void *context);

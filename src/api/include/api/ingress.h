@@ -10,12 +10,12 @@
 
 /* Returns true unless an IngressClass of this name specifies another controller. Manifests often
  * use "nginx" or no class to mean the cluster's default controller. */
-bool ingress_is_served(const struct brain *brain, const char *class_name);
+bool ingress_is_served(const struct core *core, const char *class_name);
 
 /* Sets the weight of a stepped canary to that of its current step. Returns the 1-based step number,
  * or 0 if the canary has no steps, is stopped or has not started. `uid` is the Ingress's UID. */
-size_t ingress_join_progress(const struct brain *brain, const uint8_t uid[static 16],
-                             struct spec_ingress *ingress);
+size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[static 16],
+                                 struct model_ingress *ingress);
 
 /* Reads the certificates of one Ingress's TLS Secrets, one after another. Start with a zeroed
  * struct, and release it with `ingress_certificate_fini`. */

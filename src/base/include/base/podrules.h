@@ -23,7 +23,7 @@
 #define POD_ENV_MAX       10000
 #define POD_ARGUMENTS_MAX 30000 /* Applies separately to command and args. */
 /* Entries in an image's entrypoint, command or environment. */
-#define POD_IMAGE_WORDS_MAX 4096
+#define POD_IMAGE_STRINGS_MAX 4096
 
 /* A container with a smaller limit is killed before its program runs. */
 #define POD_MEMORY_BYTES_MIN ((size_t)256 << 10)

@@ -11,7 +11,7 @@
 #include "base/error.h"
 
 struct build_options {
-    const char *folder;        /* The build context. */
+    const char *directory;        /* The build context. */
     const char *file;             /* NULL means the Dockerfile in `directory`. */
     const char *name;             /* The image name; may be NULL. */
     const char *target;           /* The stage to build; NULL for the last one. */

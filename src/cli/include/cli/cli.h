@@ -16,10 +16,11 @@
 /* Inputs of `shoal image build`: its arguments, the local agent's data directory, and callbacks to
  * the agent. */
 struct cli_build {
-    const char *folder, *file, *name, *target; /* NULL if not given; `directory` is always set. */
-    const char *const *arguments;              /* "NAME=VALUE" */
+    const char *directory, *file, *name,
+        *target;                  /* NULL if not given; `directory` is always set. */
+    const char *const *arguments; /* "NAME=VALUE" */
     size_t arguments_count;
-    bool without_cache, quiet;
+    bool no_cache, quiet;
     const char *data_dir;
     FILE *out;
     void *context;
@@ -30,13 +31,13 @@ struct cli_build {
 struct cli_program {
     const char *version;
     const struct cli_command *const *commands; /* Added to the client commands; NULL-terminated. */
-    cli_transport_make transport_make;
+    cli_transport_factory transport_factory;
     /* Implements `shoal backup --data-dir`: writes the state of a stopped agent to a new file. */
-    int (*backup_of_stopped)(const char *data_dir, const char *file, bool with_keys,
-                             struct error *error);
+    int (*backup_offline)(const char *data_dir, const char *file, bool with_keys,
+                          struct error *error);
     /* Implements `shoal restore`; see loop/backup.h. */
-    int (*restore_of_stopped)(const char *data_dir, const char *file, bool force,
-                              bool *new_identity, struct buf *ret_unopened, struct error *error);
+    int (*restore_offline)(const char *data_dir, const char *file, bool force, bool *new_identity,
+                           struct buf *ret_unopened, struct error *error);
     int (*backup_each_object)(const char *file, const char *data_dir,
                               void (*visit)(void *context, const char *key,
                                             const uint8_t uid[static 16], wall_ms_t written_wall_ms,
@@ -49,7 +50,7 @@ struct cli_program {
 struct cli_io {
     FILE *in, *out, *err;
     bool out_terminal, err_terminal;
-    bool colour;                                  /* Whether to use color on `out`. */
+    bool color;                                   /* Whether to use color on `out`. */
     const char *(*environment)(const char *name); /* Behaves like getenv(). */
     wall_ms_t (*now_wall_ms)(void);
 };

@@ -24,7 +24,7 @@ struct cli_option {
     const char *value;
     const char *help; /* Capitalized, with no final period. */
     char letter;      /* Short option, or '\0' for none. */
-    bool many;        /* The option may be repeated. */
+    bool repeatable;  /* The option may be repeated. */
 };
 
 /* What shell completion offers for an operand. */
@@ -39,7 +39,7 @@ enum cli_operands {
 
 struct cli_command {
     const char *name;        /* Such as "get" or "gossip status". */
-    const char *also;        /* An alias that help does not list, or NULL. */
+    const char *alias;       /* An alias that help does not list, or NULL. */
     const char *synopsis;    /* Operands, such as "KIND [NAME...]"; "" for none. */
     const char *summary;     /* One line, with no final period. */
     const char *description; /* Paragraphs, with no final newline. */
@@ -58,7 +58,7 @@ const char *cli_value(const struct cli_arguments *arguments, const char *name);
 /* These access all values of a repeated option, in command-line order. */
 size_t cli_values_count(const struct cli_arguments *arguments, const char *name);
 const char *cli_value_at(const struct cli_arguments *arguments, const char *name, size_t index);
-bool cli_flag(const struct cli_arguments *arguments, const char *name, bool otherwise);
+bool cli_flag(const struct cli_arguments *arguments, const char *name, bool fallback);
 size_t cli_operands_count(const struct cli_arguments *arguments);
 const char *cli_operand(const struct cli_arguments *arguments, size_t index);
 
@@ -67,7 +67,7 @@ void cli_print(struct cli *cli, const char *line);
 /* Prints "shoal: MESSAGE" on stderr and returns CLI_FAILURE. */
 int cli_fail(struct cli *cli, const struct error *error);
 /* Prints a usage error with a pointer to the help, and returns CLI_USAGE. */
-int cli_misused(struct cli *cli, const struct cli_arguments *arguments, const char *format, ...)
+int cli_usage_error(struct cli *cli, const struct cli_arguments *arguments, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 #endif

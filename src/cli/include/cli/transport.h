@@ -46,7 +46,7 @@ struct cli_transport {
 };
 
 /* Creates the transport for a server without connecting. */
-typedef int (*cli_transport_make)(uv_loop_t *loop, const struct cli_server *server,
-                                  struct cli_transport *ret_transport, struct error *error);
+typedef int (*cli_transport_factory)(uv_loop_t *loop, const struct cli_server *server,
+                                     struct cli_transport *ret_transport, struct error *error);
 
 #endif

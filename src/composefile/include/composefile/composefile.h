@@ -13,11 +13,11 @@
 #include "spec/document.h"
 
 /* Total size of the files in one ConfigMap or Secret, which is limited to 1 MiB. */
-#define COMPOSEFILE_CARRIED_BYTES_MAX ((size_t)512 << 10)
+#define COMPOSEFILE_EMBEDDED_BYTES_MAX ((size_t)512 << 10)
 
 /* Callbacks for the variables and files that a Compose file refers to. Paths are passed as
  * written. */
-struct composefile_world {
+struct composefile_io {
     void *context;
     /* Returns the variable's value, or NULL if it is not set. */
     const char *(*variable)(void *context, const char *name);
@@ -26,11 +26,11 @@ struct composefile_world {
     /* Reads a file, or the files of a directory, into a new object that maps names to base64
      * contents. Fails with ERROR_LIMIT unless it is a small file or a directory with a few small
      * files. */
-    int (*read)(void *context, const char *path, bool *ret_folder, json_t **ret_files,
+    int (*read)(void *context, const char *path, bool *ret_is_directory, json_t **ret_files,
                 struct error *error);
     /* Reports a message. `note` marks a warning, which does not stop the conversion. */
-    void (*say)(void *context, bool note, struct spec_position position, const char *path,
-                const char *message);
+    void (*report)(void *context, bool note, struct model_position position, const char *path,
+                   const char *message);
 };
 
 struct composefile_options {
@@ -41,8 +41,8 @@ struct composefile_options {
 
 /* Returns 0 with a new array of manifests, or -1 after reporting all errors. */
 int composefile_convert(const void *text, size_t size_bytes,
-                        const struct composefile_options *options,
-                        const struct composefile_world *world, json_t **ret_objects);
+                        const struct composefile_options *options, const struct composefile_io *io,
+                        json_t **ret_objects);
 
 /* Parses the NAME=VALUE lines of a .env file or env_file into a new object. Values may be
  * quoted. */

@@ -23,9 +23,9 @@ struct control_config {
     uint64_t generation;
     uint64_t seed;
     struct wire_resources capacity;
-    spec_privileges_t forbidden; /* Privileges that no pod on this node may have. */
+    model_privileges_t forbidden; /* Privileges that no pod on this node may have. */
     const char
-        *no_own_users; /* Why user namespaces are unavailable; NULL or "" if they work. Copied. */
+        *userns_problem; /* Why user namespaces are unavailable; NULL or "" if they work. Copied. */
 };
 
 /* A placement candidate: a member that is alive or suspect. */
@@ -67,16 +67,16 @@ struct control_view {
     bool leaving;
     /* Set by `control_plan`: PVCs that a controller would create count as new PVCs. */
     bool is_plan;
-    bool repelled;        /* Some member may evict pods (see `place_repels`). */
+    bool repelled;        /* Some member may evict pods (see `place_has_no_execute_taint`). */
     bool lacks_majority;  /* A majority of the voters has been unreachable for a few seconds. */
     bool is_minority;     /* Fewer than half of the members are reachable. */
     bool has_old_members; /* Some member starts run-once Pods without a permit (once.c). */
     /* Sequence numbers of the last write before this call and of the last persisted write. */
-    uint64_t disk_asked, disk_reached;
+    uint64_t disk_requested, disk_reached;
     /* Looks up any node. If NULL, only `members` are known. */
     struct control_node (*find_node)(void *context, uint64_t node);
     /* Returns true if the pod may be receiving requests. If NULL, no pod is. */
-    bool (*has_clients)(void *context, const struct wire_claim *claim);
+    bool (*has_clients)(void *context, const struct wire_assignment *assignment);
     void *context;
 };
 
@@ -102,7 +102,7 @@ enum control_lease_outcome {
     CONTROL_LEASE_GRANTED,
     CONTROL_LEASE_TAKEN,
 };
-struct control_lease_answer {
+struct control_lease_response {
     uint64_t ticket;
     enum control_lease_outcome outcome;
     uint64_t token;          /* Set if granted. */
@@ -116,11 +116,12 @@ struct control_output {
     void *context;
     struct effects *effects;
     /* Returns the disk sequence number at which the assignment is durable. */
-    uint64_t (*publish_claim)(void *context, struct wire_claim *claim, const uint64_t *tell_first,
-                              size_t tell_first_count);
+    uint64_t (*publish_assignment)(void *context, struct wire_assignment *assignment,
+                                   const uint64_t *notify_first, size_t notify_first_count);
     /* Persists the version that the slot last ran here, for `control_restore_history`. NULL deletes
      * the record. */
-    void (*keep_past)(void *context, const struct wire_slot *slot, const struct wire_claim *past);
+    void (*persist_history)(void *context, const struct wire_slot *slot,
+                            const struct wire_assignment *history);
     /* Returns false if the write is not possible now. The reason is traced. */
     bool (*write_object)(void *context, const struct control_write *write);
     /* Requests the object with this UID, or its tombstone, from `node` and a few other peers. */
@@ -131,13 +132,13 @@ struct control_output {
     void (*write_register)(void *context, uint64_t number, const char *name, struct bytes value,
                            uint64_t sequence);
     /* The response arrives in `control_on_lease_response`, possibly before this call returns. */
-    void (*ask_lease)(void *context, const struct control_lease_request *request);
+    void (*request_lease)(void *context, const struct control_lease_request *request);
     /* Removes a terminating local pod from the endpoints on all nodes. Completion is reported later
      * through `control_withdrawn`, and is not needed after `until_boot_ms`. */
     void (*withdraw)(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms);
     /* Calls `store_await_assignment` and notifies readers. */
-    void (*await_claim)(void *context, uint64_t node, const uint8_t pod_uid[static 16],
-                        bool awaited);
+    void (*await_assignment)(void *context, uint64_t node, const uint8_t pod_uid[static 16],
+                             bool awaited);
     void (*publish_decline)(void *context, struct wire_decline *decline);
     void (*publish_status)(void *context, const struct wire_resources *allocated);
     /* `usage` must fit into one message (see the limits of `struct wire_usage`). */
@@ -152,13 +153,13 @@ void control_free(struct control *control);
 /* Takes the usage of this node's pods and the request rates of its proxy, every 15 s and in any
  * number. Forwards what each autoscaler needs to its coordinator. O(autoscalers * (pods +
  * rates)). */
-void control_metered(struct control *control, const struct control_view *view,
-                     const struct wire_usage *usage, const struct control_output *output);
+void control_report_usage(struct control *control, const struct control_view *view,
+                          const struct wire_usage *usage, const struct control_output *output);
 /* Records the usage that another node forwarded. */
-void control_usage_heard(struct control *control, uint64_t node, const struct wire_usage *usage,
-                         boot_ms_t now_boot_ms);
+void control_usage_received(struct control *control, uint64_t node, const struct wire_usage *usage,
+                            boot_ms_t now_boot_ms);
 /* Reports that this node accepts pods again, so pending slots are retried. O(workloads). */
-void control_room_made(struct control *control, boot_ms_t now_boot_ms);
+void control_capacity_freed(struct control *control, boot_ms_t now_boot_ms);
 /* Marks a workload as changed. This is cheap; the next `control_run` does the work. */
 void control_object_changed(struct control *control, const uint8_t workload_uid[static 16],
                             const char *key, boot_ms_t now_boot_ms);
@@ -178,22 +179,22 @@ void control_persisted(struct control *control, uint64_t sequence, boot_ms_t now
 /* Reconciles every workload that ever had this key, because one may have lost the name.
  * O(workloads). */
 void control_name_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
-void control_claims_changed(struct control *control, const uint8_t workload_uid[static 16],
-                            boot_ms_t now_boot_ms);
+void control_assignments_changed(struct control *control, const uint8_t workload_uid[static 16],
+                                 boot_ms_t now_boot_ms);
 /* Marks the workload of a peer's assignment as changed, and starts tracking it if it is new. A
  * deleted workload is tracked until none of its pods is left on any node. */
-void control_claim_came(struct control *control, const struct wire_claim *claim,
-                        boot_ms_t now_boot_ms);
+void control_assignment_received(struct control *control, const struct wire_assignment *assignment,
+                                 boot_ms_t now_boot_ms);
 /* Reports that the node's assignments became stale or valid again, or are about to be dropped.
  * O(assignments of the node). */
-void control_holder_changed(struct control *control, const struct store *store, uint64_t node,
-                            boot_ms_t now_boot_ms);
+void control_node_changed(struct control *control, const struct store *store, uint64_t node,
+                          boot_ms_t now_boot_ms);
 /* Returns false if no workload has ever had pods that wait for an unreachable node. */
 bool control_may_await(const struct control *control);
 /* Decides which assignments of a node that just became unreachable keep their slots, so that
  * readers never see them disappear. O(assignments of the node's workloads). */
-void control_holder_lost(struct control *control, const struct control_view *view, uint64_t node,
-                         const struct control_output *output);
+void control_node_lost(struct control *control, const struct control_view *view, uint64_t node,
+                       const struct control_output *output);
 /* Deletes a pod whose slot waits for its unreachable node: it is replaced now, and stopped if the
  * node returns. Returns false if the deletion could not be recorded. */
 bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,
@@ -205,19 +206,20 @@ const char *control_leased_cronjob(const struct store *store);
  * reconciled after 1 ms per 20 slots, at least 50 ms and at most 5 s. O(workloads). */
 void control_members_changed(struct control *control, boot_ms_t now_boot_ms);
 /* The result of `write_register`. */
-enum control_answer_kind {
-    CONTROL_ANSWER_NONE,     /* No majority responded; the write may or may not have happened. */
-    CONTROL_ANSWER_WRITTEN,  /* `value` is the register's new value. */
-    CONTROL_ANSWER_CONFLICT, /* The register already held `value`. */
+enum control_register_result {
+    CONTROL_REGISTER_UNDECIDED, /* No majority responded; the write may or may not have happened. */
+    CONTROL_REGISTER_WRITTEN,   /* `value` is the register's new value. */
+    CONTROL_REGISTER_CONFLICT,  /* The register already held `value`. */
 };
-struct control_answer {
+struct control_register_response {
     uint64_t number;
-    enum control_answer_kind kind;
+    enum control_register_result kind;
     struct bytes value;
     uint64_t sequence;
 };
-void control_register_answered(struct control *control, const struct control_answer *answer,
-                               boot_ms_t now_boot_ms);
+void control_on_register_response(struct control *control,
+                                  const struct control_register_response *response,
+                                  boot_ms_t now_boot_ms);
 
 /* Reports that this node accepted the write, and therefore offers the slots to other nodes. */
 void control_submitted(struct control *control, const uint8_t workload_uid[static 16],
@@ -244,26 +246,28 @@ void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16]
  * `status` from the runtime. `last` is the persisted assignment, or NULL; it shows how long the pod
  * has been Ready and whether it was terminating. */
 void control_adopt(struct control *control, const struct control_view *view,
-                   const struct wire_claim *claim, const struct wire_claim *last,
-                   const struct wire_claim *status, const struct control_output *output);
+                   const struct wire_assignment *assignment, const struct wire_assignment *last,
+                   const struct wire_assignment *status, const struct control_output *output);
 /* Resumes a persisted assignment whose pod is not running. The slot is assigned again, and the pod
  * starts after `wait_ms` unless a peer holds the slot by then. Finished pods are only published. */
 void control_resume(struct control *control, const struct control_view *view,
-                    const struct wire_claim *claim, uint64_t wait_ms,
+                    const struct wire_assignment *assignment, uint64_t wait_ms,
                     const struct control_output *output);
 /* Restores what `persist_history` wrote before this node restarted. */
-void control_remember(struct control *control, const struct control_view *view,
-                      const struct wire_claim *past, const struct control_output *output);
+void control_restore_history(struct control *control, const struct control_view *view,
+                             const struct wire_assignment *history,
+                             const struct control_output *output);
 /* Applies a status report from the runtime, using the state, ready, ip, reason, message and
  * containers fields of `status`. `rejected` means that the pod can never start here, so the slot
  * goes to the next node. */
 void control_pod_status(struct control *control, const struct control_view *view,
-                        const struct wire_claim *status, bool refused,
+                        const struct wire_assignment *status, bool rejected,
                         const struct control_output *output);
 
 /* Records a lease response for the next `control_run`. O(leases). */
-void control_leased(struct control *control, const struct control_lease_answer *answer,
-                    boot_ms_t now_boot_ms);
+void control_on_lease_response(struct control *control,
+                               const struct control_lease_response *response,
+                               boot_ms_t now_boot_ms);
 
 /* Reconciles everything that is marked as changed or is due. */
 void control_run(struct control *control, const struct control_view *view,
@@ -274,9 +278,9 @@ boot_ms_t control_deadline(const struct control *control);
 
 /* Reports that the node's devices have changed. */
 void control_set_devices(struct control *control, const struct wire_resources *capacity);
-const struct place_ledger *control_ledger(const struct control *control);
+const struct place_allocator *control_allocator(const struct control *control);
 /* Returns the number of workload reconciliations so far. */
-uint64_t control_looks(const struct control *control);
+uint64_t control_reconciles_count(const struct control *control);
 /* Return the number of local pods, and the number of unfinished local pods plus the start permits
  * that this node has yet to hand over. O(pods + workloads). */
 size_t control_pods_count(const struct control *control);
@@ -295,7 +299,7 @@ const char *control_why(const struct control *control, const struct control_view
  * step, {next}. If `pod` is not NULL, that pod's entry has them instead. The caller owns the
  * result. O(slots * members). */
 json_t *control_explain(struct control *control, const struct control_view *view,
-                        const uint8_t workload_uid[static 16], const struct wire_claim *pod);
+                        const uint8_t workload_uid[static 16], const struct wire_assignment *pod);
 
 /* Returns what writing the canonical `body` under `key` would do to pods, as an array of {slot,
  * action, node, reason}. The actions are "starts", "stays", "is replaced", "stops" and "waits".
@@ -310,8 +314,8 @@ json_t *control_status(const struct control *control, const struct control_view 
 
 /* Returns the workload version that the pod runs, as canonical JSON; empty if that version is no
  * longer stored. Valid until the store changes. */
-struct bytes control_claim_body(const struct control *control, const struct control_view *view,
-                                const struct wire_claim *claim);
+struct bytes control_assignment_body(const struct control *control, const struct control_view *view,
+                                     const struct wire_assignment *assignment);
 
 void control_validate(const struct control *control, const struct control_view *view);
 

@@ -5,15 +5,15 @@
 
 #include "control/control.h"
 
-struct control_claim_move {
-    const char *claim_key;
+struct control_pvc_move {
+    const char *pvc_key;
     uint64_t node;
-    void (*companion)(void *context, const char *claim_key);
+    void (*companion)(void *context, const char *pvc_key);
     void *context;
 };
 
 /* See `core_pvc_can_move` (shoal/volume_moves.h). */
-bool control_claim_can_move(const struct control *control, const struct control_view *view,
-                            const struct control_claim_move *move, struct buf *why);
+bool control_pvc_can_move(const struct control *control, const struct control_view *view,
+                          const struct control_pvc_move *move, struct buf *why);
 
 #endif

@@ -60,7 +60,7 @@ struct device_kind {
     const char *name;           /* Such as "nvidia.com/gpu". */
     struct device_edits common; /* Applies to every container that has a device of this kind. */
     const char *list_variable;  /* Variable that lists the container's devices; may be NULL. */
-    bool described;             /* Defined by a CDI spec. */
+    bool is_from_cdi;           /* Defined by a CDI spec. */
     struct device *items;
     size_t count, capacity;
 };
@@ -69,7 +69,7 @@ struct device_table {
     struct arena arena; /* Backs all strings. */
     struct device_kind kinds[DEVICE_KINDS_MAX];
     size_t kinds_count;
-    struct buf troubles; /* One line per problem, with advice for the user. */
+    struct buf problems; /* One line per problem, with advice for the user. */
 };
 
 /* Scans the host under `root` ("" except in tests). Takes a few milliseconds. Free the result with

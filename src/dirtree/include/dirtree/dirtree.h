@@ -35,13 +35,13 @@ void dirtree_measure(int dir_fd, const char *name, uint32_t time_ms_max, struct 
  * on files, and rwx and setgid on directories. The top directory is changed last, so a caller that
  * finds it done may skip the rest. Ignores symbolic links. Returns -1 with errno if anything could
  * not be changed. */
-int dirtree_hand_over(int dir_fd, gid_t group);
+int dirtree_set_group(int dir_fd, gid_t group);
 
 /* Sets the access and modification times of the directory `name` in `dir_fd`, and of everything
  * below it, to the epoch. Returns 0, or -1 with errno. */
 int dirtree_reset_times(int dir_fd, const char *name);
 
-struct dirtree_copying {
+struct dirtree_copy_options {
     int from_fd;                  /* The source directory, which may change meanwhile. */
     int to_fd;                    /* An empty directory that nothing else writes to. */
     int links_fd;                 /* An empty scratch directory next to `to_fd`, for hard links. */
@@ -53,6 +53,6 @@ struct dirtree_copying {
  * symbolic links, FIFOs, sockets, devices and holes. Uses reflinks where the file system supports
  * them (ioctl_ficlone(2)). The copy is not a snapshot, and files that disappear are skipped.
  * Returns -1 with errno if the copy is incomplete. */
-int dirtree_copy(const struct dirtree_copying *copying);
+int dirtree_copy(const struct dirtree_copy_options *options);
 
 #endif

@@ -29,7 +29,7 @@ int dirtree_send(int dir_fd, int out_fd, uint64_t *ret_digest, struct error *err
 int dirtree_digest(int dir_fd, const atomic_bool *cancelled, uint64_t *ret_digest,
                    struct error *error);
 
-struct dirtree_receiving {
+struct dirtree_receive_options {
     /* Returns the next piece of the stream, valid until the next call. An empty piece marks the
      * end. */
     int (*read)(void *context, struct bytes *ret_piece, struct error *error);
@@ -42,7 +42,7 @@ struct dirtree_receiving {
 /* Creates the tree in `to_fd` and returns the sender's digest. Does not sync. Touches nothing
  * outside the two directories, whatever the stream contains. Fails with ERROR_CORRUPT if the stream
  * is malformed or incomplete. After a failure, part of the tree exists. */
-int dirtree_receive(const struct dirtree_receiving *receiving, uint64_t *ret_digest,
+int dirtree_receive(const struct dirtree_receive_options *options, uint64_t *ret_digest,
                     struct error *error);
 
 #endif

@@ -23,13 +23,13 @@
 #define DISK_FILE_BYTES_DEFAULT ((uint64_t)8 << 30)
 
 enum disk_table {
-    DISK_META,      /* Node key seed, generation, cluster keyring, roster and more. */
-    DISK_OBJECTS,   /* Replicated objects. */
-    DISK_CLAIMS,    /* This node's assignments and status. */
-    DISK_MEMBERS,   /* Known peers, including dead ones. */
-    DISK_PODS,      /* Intents and runtime state of local pods. */
-    DISK_HISTORY,   /* Earlier versions of objects. */
-    DISK_REGISTERS, /* The voter's promises and accepted values, and the roster. */
+    DISK_META,        /* Node key seed, generation, cluster keyring, roster and more. */
+    DISK_OBJECTS,     /* Replicated objects. */
+    DISK_ASSIGNMENTS, /* This node's assignments and status. */
+    DISK_MEMBERS,     /* Known peers, including dead ones. */
+    DISK_PODS,        /* Intents and runtime state of local pods. */
+    DISK_HISTORY,     /* Earlier versions of objects. */
+    DISK_REGISTERS,   /* The voter's promises and accepted values, and the roster. */
     DISK_TABLES_COUNT,
 };
 

@@ -58,7 +58,7 @@ struct dns_query {
 
 /* Parses a query. Returns DNS_CODE_OK or the error code to reply with. Sets `ret_is_query` to false
  * for a packet that must be ignored. */
-enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, bool *ret_answer);
+enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, bool *ret_is_query);
 
 struct dns_record {
     struct dns_name name;

@@ -47,6 +47,6 @@ bool dns_resume(const struct dns_domains *domains, const struct dns_query *query
                 struct dns_plan *plan, struct bytes answer, size_t bytes_max, struct buf *out);
 
 /* Appends a reply without records. */
-void dns_refuse(const struct dns_query *query, enum dns_code code, struct buf *out);
+void dns_reply_error(const struct dns_query *query, enum dns_code code, struct buf *out);
 
 #endif

@@ -43,7 +43,7 @@ struct dockerfile_flag {
 };
 
 /* A heredoc: the text between <<NAME and NAME. */
-struct dockerfile_document {
+struct dockerfile_heredoc {
     const char *name;
     const char *text;
     bool is_literal; /* Written as <<'NAME', so variables are not expanded. */
@@ -65,8 +65,8 @@ struct dockerfile_instruction {
     bool is_exec; /* Written as a JSON array. */
     const char **words;
     size_t words_count;
-    const struct dockerfile_document *documents;
-    size_t documents_count;
+    const struct dockerfile_heredoc *heredocs;
+    size_t heredocs_count;
 };
 
 struct dockerfile_stage {

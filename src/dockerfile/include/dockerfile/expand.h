@@ -21,7 +21,7 @@ struct dockerfile_values {
 int dockerfile_expand(const char *word, const struct dockerfile_values *values, struct buf *out,
                       struct error *error);
 /* Expands the variables in a heredoc, where quotes are literal. */
-int dockerfile_expand_document(const char *text, const struct dockerfile_values *values,
-                               struct buf *out, struct error *error);
+int dockerfile_expand_heredoc(const char *text, const struct dockerfile_values *values,
+                              struct buf *out, struct error *error);
 
 #endif

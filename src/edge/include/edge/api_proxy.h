@@ -21,7 +21,7 @@ enum {
 /* The first byte of a message on the control socket. Anything else from the proxy is a log line. */
 enum api_proxy_message {
     /* To the agent: requests one channel. */
-    API_PROXY_ASK = 1,
+    API_PROXY_REQUEST = 1,
     /* To the proxy, once for each API_PROXY_REQUEST. It carries the channel as SCM_RIGHTS, or no
      * descriptor if the agent has too many connections. */
     API_PROXY_CHANNEL,
@@ -30,7 +30,7 @@ enum api_proxy_message {
 };
 #define API_PROXY_MESSAGE_BYTES_MAX 8192
 /* Maximum pending API_PROXY_REQUEST messages. This many always fit in the socket's buffer. */
-#define API_PROXY_ASKS_MAX 64
+#define API_PROXY_REQUESTS_MAX 64
 
 /* Returns true if this process was started as the API proxy. Call it first in main(). */
 bool api_proxy_wanted(int argc, char **argv);

@@ -8,8 +8,8 @@
 #include <stdbool.h>
 
 /* Returns true if this process was started as the ingress proxy. Call it first in main(). */
-bool edge_wanted(int argc, char **argv);
+bool ingress_wanted(int argc, char **argv);
 /* Runs the process and returns its exit status. */
-int edge_main(void);
+int ingress_main(void);
 
 #endif

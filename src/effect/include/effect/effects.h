@@ -58,7 +58,7 @@ enum effect_table {
     EFFECT_TABLE_HISTORY,
     /* Local assignments, keyed by pod UID. Also slot history, as released assignments keyed by
      * workload UID and 4-byte big-endian ordinal. */
-    EFFECT_TABLE_CLAIM,
+    EFFECT_TABLE_ASSIGNMENT,
     EFFECT_TABLE_REGISTER, /* The roster, and what this node has promised and accepted. */
     EFFECT_TABLE_KEYS,     /* The cluster's key ring. Key: "ring". */
     EFFECT_TABLE_META,     /* Small facts about this node. Key: EFFECT_META_PREFIX and a name. */

@@ -34,7 +34,7 @@ enum gossip_class {
 #define GOSSIP_PACKETS_MAX     8    /* Per target and flush. */
 
 struct gossip_config {
-    size_t rumours_max; /* 0 means 8,192. */
+    size_t updates_max; /* 0 means 8,192. */
     size_t bytes_max;   /* Total message size; 0 means 16 MiB. */
     /* Minimum interval between flushes of new updates; 0 means 10. The first after a pause waits a
      * fifth of it. */
@@ -58,7 +58,7 @@ struct gossip_hint {
     uint64_t key, high, low;
 };
 
-struct gossip_news {
+struct gossip_entry {
     enum gossip_class class;
     uint64_t key;
     uint64_t variant;   /* 0 replaces all variants of the key. */
@@ -70,7 +70,7 @@ struct gossip_news {
 /* Queues a copy of an update, replacing any with the same (class, key, variant). When the queue is
  * full, drops the most transmitted update, from the busiest origin. O(log n). */
 enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
-                                   const struct gossip_news *news);
+                                   const struct gossip_entry *entry);
 /* Notes a duplicate of the update from a peer. In a storm, it is then sent only as a hint. O(log
  * n). */
 void gossip_heard_again(struct gossip *gossip, enum gossip_class class, uint64_t key);
@@ -106,9 +106,9 @@ uint32_t gossip_transmissions(enum gossip_class class, size_t members_count);
 bool gossip_in_storm(const struct gossip *gossip, struct instant now);
 
 struct gossip_stats {
-    size_t rumours_count[GOSSIP_CLASS_COUNT];
+    size_t updates_count[GOSSIP_CLASS_COUNT];
     size_t bytes[GOSSIP_CLASS_COUNT];
-    uint64_t queued, superseded, told, hinted, finished, dropped;
+    uint64_t queued, superseded, sent, hinted, finished, dropped;
 };
 void gossip_stats(const struct gossip *gossip, struct gossip_stats *ret_stats);
 void gossip_validate(const struct gossip *gossip);

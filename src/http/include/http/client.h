@@ -31,10 +31,10 @@ struct http_request {
     unsigned int scopes;           /* Bitmask of allowed address scopes. */
     const struct address *address; /* Connects here instead of resolving the URL's host, if set. */
     int connected_fd;             /* An existing connection, which the exchange takes over, or 0. */
-    uint32_t silence_ms_max;      /* 0 selects HTTP_IDLE_TIMEOUT_MS. */
+    uint32_t idle_timeout_ms;     /* 0 selects HTTP_IDLE_TIMEOUT_MS. */
     const atomic_bool *cancelled; /* May be NULL. */
 };
-#define HTTP_SILENCE_MS 30000
+#define HTTP_IDLE_TIMEOUT_MS 30000
 
 struct http_exchange;
 
@@ -51,7 +51,7 @@ int http_begin(const struct http_request *request, struct http_exchange **ret_ex
                struct error *error);
 int http_status(const struct http_exchange *exchange);
 /* Changes the idle timeout for the body. */
-void http_set_silence(struct http_exchange *exchange, uint32_t silence_ms_max);
+void http_set_idle_timeout(struct http_exchange *exchange, uint32_t idle_timeout_ms);
 /* See `http_response_header`. */
 const char *http_header(const struct http_exchange *exchange, const char *name, size_t nth);
 /* Scope of the server's address. */

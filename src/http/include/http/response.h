@@ -17,8 +17,8 @@ struct http_header {
 };
 
 struct http_response {
-    struct buf head; /* Buffers the head; at most HTTP_HEAD_BYTES_MAX plus one piece. */
-    struct http_framing body;
+    struct buf head; /* Buffers the head; at most HTTP1_HEAD_BYTES_MAX plus one piece. */
+    struct http1_framing body;
     /* These fields are set as the response arrives. */
     int status;
     struct http_header headers[HTTP_HEADERS_MAX]; /* In order of arrival. */

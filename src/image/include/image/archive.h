@@ -12,16 +12,16 @@
 
 struct image_archive {
     int fd;
-    json_t *manifests; /* The entries of index.json. */
-    off_t begun_bytes; /* Offset of the entry being written. */
+    json_t *manifests;        /* The entries of index.json. */
+    off_t entry_offset_bytes; /* Offset of the entry being written. */
 };
 
 /* Creates the archive as an unnamed file in `dir_fd`. Close it even after a failure. */
 int image_archive_open(struct image_archive *archive, int dir_fd, struct error *error);
 void image_archive_close(struct image_archive *archive);
 /* Adds a directory as a layer; see image_create_layer(). */
-int image_archive_add_layer(struct image_archive *archive, const char *folder,
-                            struct image_made_layer *ret_layer, struct error *error);
+int image_archive_add_layer(struct image_archive *archive, const char *directory,
+                            struct image_created_layer *ret_layer, struct error *error);
 /* Adds an image with these layers. `name` may be NULL. */
 int image_archive_add_image(struct image_archive *archive, const json_t *config,
                             const json_t *layers, const char *name,

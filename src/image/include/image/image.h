@@ -9,14 +9,14 @@
 #include "base/error.h"
 
 /* An ordered list of strings. Owns both the array and the strings. */
-struct image_texts {
+struct image_strings {
     char **items; /* NULL if empty; otherwise NULL-terminated like argv. */
     size_t count;
 };
 
-void image_texts_add(struct image_texts *texts, const char *text);
-void image_texts_fini(struct image_texts *texts); /* Leaves an empty list. */
-void image_texts_sort(struct image_texts *texts);
+void image_strings_add(struct image_strings *strings, const char *text);
+void image_strings_fini(struct image_strings *strings); /* Leaves an empty list. */
+void image_strings_sort(struct image_strings *strings);
 
 struct image_port {
     uint16_t port;
@@ -31,15 +31,15 @@ struct image_label {
 /* The `config` object of an image configuration (OCI image-spec 1.1, config.md). Absent strings are
  * "", never NULL. */
 struct image_config {
-    struct image_texts entrypoint;
-    struct image_texts command; /* `Cmd` */
-    struct image_texts env;     /* "KEY=value" */
-    char *working_dir;          /* "" means "/" */
-    char *user;                 /* Input for image_resolve_user(). */
-    char *stop_signal;          /* "SIGTERM", "15" or "" */
+    struct image_strings entrypoint;
+    struct image_strings command; /* `Cmd` */
+    struct image_strings env;     /* "KEY=value" */
+    char *working_dir;            /* "" means "/" */
+    char *user;                   /* Input for image_resolve_user(). */
+    char *stop_signal;            /* "SIGTERM", "15" or "" */
     struct image_port *ports;
     size_t ports_count;
-    struct image_texts volumes; /* Absolute paths inside the container. */
+    struct image_strings volumes; /* Absolute paths inside the container. */
     struct image_label *labels;
     size_t labels_count;
     char *architecture; /* "amd64" */
@@ -48,14 +48,14 @@ struct image_config {
 };
 
 struct image {
-    char *id;                      /* Digest of the configuration ("sha256:..."). */
-    char *manifest_digest;         /* The digest by which registries identify the image. */
-    struct image_texts references; /* Normalized; empty for an untagged image. */
+    char *id;                        /* Digest of the configuration ("sha256:..."). */
+    char *manifest_digest;           /* The digest by which registries identify the image. */
+    struct image_strings references; /* Normalized; empty for an untagged image. */
     struct image_config config;
     size_t config_bytes; /* Size of the configuration document. */
     /* Absolute, distinct, read-only directories, topmost first as overlayfs's `lowerdir=` expects.
      * An image without layers has one empty directory. */
-    struct image_texts lowerdirs;
+    struct image_strings lowerdirs;
     /* Every lowerdir is "<layers_dir>/<name>/fs". Paths relative to this directory keep the
      * mount(2) options for sixty layers under the 4,096-byte limit. */
     char *layers_dir;

@@ -10,9 +10,9 @@
 #include "image/image.h"
 #include "image/reference.h"
 
-#define IMAGE_MADE_LAYER_TYPE "application/vnd.oci.image.layer.v1.tar+zstd"
+#define IMAGE_CREATED_LAYER_TYPE "application/vnd.oci.image.layer.v1.tar+zstd"
 
-struct image_made_layer {
+struct image_created_layer {
     char diff_id[IMAGE_DIGEST_BYTES_MAX]; /* Digest of the uncompressed tar. */
     char digest[IMAGE_DIGEST_BYTES_MAX];  /* Digest of the zstd-compressed tar. */
     uint64_t size_bytes;                  /* Compressed size. */
@@ -23,8 +23,8 @@ struct image_made_layer {
  * truncated to seconds, so the output is reproducible. Sockets and devices are skipped. The tree
  * must not change during the call. Fails with ERROR_LIMIT for a path longer than PATH_MAX, more
  * than 256 levels, or more than about a million files. */
-int image_make_layer(int dir_fd, int out_fd, struct image_made_layer *ret_layer,
-                     struct error *error);
+int image_create_layer(int dir_fd, int out_fd, struct image_created_layer *ret_layer,
+                       struct error *error);
 
 #define IMAGE_TAR_BLOCK_BYTES 512
 

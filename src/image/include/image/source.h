@@ -39,7 +39,7 @@ struct image_source {
                 struct error *error);
     /* Reports that a blob failed verification. Returns true, at most once per digest, if a retry
      * will use another origin. NULL if there is no other origin. */
-    bool (*doubt)(void *context, const char *digest);
+    bool (*report_corrupt)(void *context, const char *digest);
     /* The source controls access to the image, so every manifest is requested from it even if the
      * store already has that digest. */
     bool authorizes;
@@ -73,7 +73,7 @@ int image_store_fetch(struct image_store *store, const char *reference, const ch
 
 enum image_blob_state {
     IMAGE_BLOB_NONE,
-    IMAGE_BLOB_COMING, /* A pull is writing it, and the data is not yet verified. */
+    IMAGE_BLOB_DOWNLOADING, /* A pull is writing it, and the data is not yet verified. */
     IMAGE_BLOB_COMPLETE,
 };
 

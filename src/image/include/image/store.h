@@ -53,8 +53,9 @@ struct image_load_options {
 };
 
 struct image_load_result {
-    struct image_texts references; /* Normalized and sorted; "sha256:<id>" for an untagged image. */
-    struct image_texts warnings;   /* Up to 32 notes on skipped entries, such as device nodes. */
+    struct image_strings
+        references;                /* Normalized and sorted; "sha256:<id>" for an untagged image. */
+    struct image_strings warnings; /* Up to 32 notes on skipped entries, such as device nodes. */
 };
 
 void image_load_result_fini(struct image_load_result *result);
@@ -67,7 +68,8 @@ void image_store_close(struct image_store *store); /* Accepts NULL. No other cal
 /* Opens a read-only snapshot of a store that another process owns. Only image_store_find(), _has(),
  * _list() and _blob() may be used, and the owner may delete images at any time. Fails with
  * ERROR_NOT_FOUND if there is no store. */
-int image_store_look(const char *root_dir, struct image_store **ret_store, struct error *error);
+int image_store_open_readonly(const char *root_dir, struct image_store **ret_store,
+                              struct error *error);
 
 /* Loads all images from an OCI layout (directory or tar), a `docker save` archive, or Docker's
  * hybrid of both, plain or compressed with gzip or zstd. On failure the store is unchanged. SLOW.
@@ -121,7 +123,7 @@ bool image_store_has(struct image_store *store, const struct image_reference *re
 struct image_summary {
     char *id;
     char *manifest_digest;
-    struct image_texts references;
+    struct image_strings references;
     uint64_t size_bytes;    /* Unpacked size. */
     uint64_t loaded_wall_s; /* Seconds since the Unix epoch. */
     uint32_t pins_count;
@@ -152,7 +154,7 @@ bool image_store_pinned(struct image_store *store, const char *name,
                         char ret_image_id[static IMAGE_DIGEST_BYTES_MAX]);
 /* Lists all pin names in sorted order. After a restart, the agent removes those whose pod is
  * gone. */
-void image_store_pins(struct image_store *store, struct image_texts *ret_names);
+void image_store_pins(struct image_store *store, struct image_strings *ret_names);
 
 /* Deletes images that have neither a reference nor a pin, and all unused blobs and layers.
  * `ret_freed_bytes` may be NULL. SLOW. */
@@ -161,8 +163,8 @@ int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct 
 /* Deletes the unpinned images that were added before `before_wall_s` and have no name or digest in
  * `wanted` (canonical and sorted), then collects garbage like image_store_gc(). `ret_removed`, if
  * not NULL, receives their names or IDs. SLOW. */
-int image_store_prune(struct image_store *store, const struct image_texts *wanted,
-                      uint64_t before_wall_s, struct image_texts *ret_removed,
+int image_store_prune(struct image_store *store, const struct image_strings *wanted,
+                      uint64_t before_wall_s, struct image_strings *ret_removed,
                       uint64_t *ret_freed_bytes, struct error *error);
 
 /* Returns the total size of all blobs and unpacked layers, counting shared layers once. */

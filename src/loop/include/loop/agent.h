@@ -16,7 +16,7 @@
 #define AGENT_API_PORT_DEFAULT        6443
 #define AGENT_HTTP_PORT_DEFAULT       80
 #define AGENT_HTTPS_PORT_DEFAULT      443
-#define AGENT_JOIN_MAX                BRAIN_SEEDS_MAX
+#define AGENT_JOIN_MAX                CORE_SEEDS_MAX
 #define AGENT_TRUSTED_PROXIES_MAX     64
 #define AGENT_LABELS_MAX              48
 
@@ -49,7 +49,7 @@ struct agent_options {
     size_t join_count;
     struct agent_label labels[AGENT_LABELS_MAX];
     size_t labels_count;
-    enum brain_profile profile;
+    enum core_profile profile;
     size_t objects_max; /* 0 selects the default. */
     bool safe_mode;     /* Run only gossip and the API, and leave pods untouched. */
     bool take_over;     /* Start even if the data directory is a stale copy. */

@@ -12,15 +12,15 @@
 /* Copies the state to a new file. A backup without keys restores as a new node and cannot decrypt
  * Secrets. Fails with ERROR_EXISTS if the agent is running or the file exists, and with
  * ERROR_NOT_FOUND if there is no state. */
-int backup_of_stopped(const char *data_dir, const char *file, bool with_keys, struct error *error);
+int backup_offline(const char *data_dir, const char *file, bool with_keys, struct error *error);
 
 /* Restores a backup like disk_restore_backup(). A NULL `data_dir` selects the default. `force`
  * replaces existing state and keeps a copy of it. `new_identity` restores as a new node of the same
  * cluster, with a new key and without the old node's pods and promises. Appends to
  * `ret_undecryptable` a comma-separated list of the Secrets that this node's keys cannot
  * decrypt. */
-int restore_of_stopped(const char *data_dir, const char *file, bool force, bool *new_identity,
-                       struct buf *ret_unopened, struct error *error);
+int restore_offline(const char *data_dir, const char *file, bool force, bool *new_identity,
+                    struct buf *ret_undecryptable, struct error *error);
 
 /* `object` is borrowed. `is_sealed` is true for a Secret that could not be decrypted. */
 typedef void (*backup_object_visit)(void *context, const char *key, const uint8_t uid[static 16],

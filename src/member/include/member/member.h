@@ -56,7 +56,7 @@ enum member_verdict {
     MEMBER_STALE,          /* Older than the known state. */
     MEMBER_NOT_FOR_US,     /* A ping for another node, or an unsolicited response. */
     MEMBER_UNKNOWN_NODE,   /* Names an unknown node, whose record has been requested. */
-    MEMBER_REFUSED,        /* Invalid: has an illegal status, or appears to come from this node. */
+    MEMBER_REJECTED,       /* Invalid: has an illegal status, or appears to come from this node. */
     MEMBER_FULL,           /* `members_max` was reached. */
     MEMBER_FORGED,         /* A record that its subject did not sign. */
     MEMBER_NOT_MEMBERSHIP, /* Belongs to another module. */
@@ -84,7 +84,8 @@ struct record;
 const struct record *member_own_record(const struct member_table *table);
 /* Adds a record from a table with the same `shared` as an alive member, without copying. Call it
  * after `member_start`. Does nothing if the member is known. O(n). */
-void member_introduce(struct member_table *table, struct instant now, const struct record *record);
+void member_import_record(struct member_table *table, struct instant now,
+                          const struct record *record);
 
 /* Notes that an authenticated packet or stream message arrived from `node` at `address`. O(log
  * n). */
@@ -113,8 +114,8 @@ void member_watch_lost(struct member_table *table, struct instant now, uint64_t 
 /* Reports a datagram from `address` with this node's ID and a later boot. Anyone with the cluster
  * key can forge one, so this process stops only if it has also seen the duplicate's record, signed
  * with this node's key. */
-void member_twin(struct member_table *table, struct instant now, const struct address *address,
-                 struct member_output *output);
+void member_duplicate_seen(struct member_table *table, struct instant now,
+                           const struct address *address, struct member_output *output);
 
 /* Returns true once this process has stopped because another one uses its node key. */
 bool member_is_displaced(const struct member_table *table);
@@ -187,7 +188,7 @@ struct wire_coordinate member_coordinate(const struct member_table *table);
 /* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
 /* Returns true while the isolation guard pauses healing. */
-bool member_is_holding(const struct member_table *table);
+bool member_is_healing_paused(const struct member_table *table);
 
 /* Returns false to exclude an alive member. */
 typedef bool (*member_filter)(void *context, const struct member_view *view);

@@ -29,7 +29,7 @@ enum member_output_kind {
      * contact, because its record may have a newer generation by then. */
     MEMBER_EVICTABLE,
     /* The isolation guard paused or resumed healing, according to `paused`. */
-    MEMBER_HOLDING,
+    MEMBER_HEALING_PAUSED,
     /* Run anti-entropy with this live member, after a join or a healed partition. */
     MEMBER_SYNC_WITH,
     /* Persist `payload`, the map form of the member record, under `node`. */
@@ -54,7 +54,7 @@ struct member_output_item {
     enum member_status status_new;
     enum member_change change;
     bool may_piggyback;
-    bool holding;
+    bool paused;
     uint64_t node;
     uint64_t key;
     uint64_t variant;

@@ -14,15 +14,15 @@ enum member_status {
 enum member_change {
     MEMBER_CHANGE_JOINED,    /* Responded to this node for the first time. */
     MEMBER_CHANGE_RESTARTED, /* Has a larger generation, and has lost its in-memory state. */
-    MEMBER_CHANGE_ANSWERED,  /* Cleared a suspicion by sending a packet. */
+    MEMBER_CHANGE_RESPONDED, /* Cleared a suspicion by sending a packet. */
     MEMBER_CHANGE_REFUTED,   /* Cleared a suspicion or death with a larger incarnation. */
     MEMBER_CHANGE_UPDATED,   /* Changed its labels, capacity, cordon or address. */
     MEMBER_CHANGE_PROBE_FAILED,
-    MEMBER_CHANGE_VERIFIED,  /* Was accused by peers and did not respond to this node either. */
-    MEMBER_CHANGE_WINDOW,    /* The suspicion timed out. */
-    MEMBER_CHANGE_REFUSED,   /* Its host reported a closed port. */
-    MEMBER_CHANGE_TOLD,      /* Peers reported it dead before this node ever reached it. */
-    MEMBER_CHANGE_NO_ANSWER, /* Stayed unknown for too long. */
+    MEMBER_CHANGE_VERIFIED,    /* Was accused by peers and did not respond to this node either. */
+    MEMBER_CHANGE_WINDOW,      /* The suspicion timed out. */
+    MEMBER_CHANGE_REFUSED,     /* Its host reported a closed port. */
+    MEMBER_CHANGE_REPORTED,    /* Peers reported it dead before this node ever reached it. */
+    MEMBER_CHANGE_NO_RESPONSE, /* Stayed unknown for too long. */
     MEMBER_CHANGE_LEFT,
     MEMBER_CHANGE_BANNED,
 };

@@ -88,20 +88,20 @@ struct net_callbacks {
                       const struct address *from);
     /* Reports a datagram with our own ID and a newer boot nonce, which means that another host has
      * our node key. */
-    void (*on_twin)(void *context, const struct address *from);
+    void (*on_duplicate_identity)(void *context, const struct address *from);
 };
 
 struct net_stats {
     uint64_t datagrams_in, datagrams_out;           /* Only valid datagrams count as received. */
     uint64_t datagram_bytes_in, datagram_bytes_out; /* UDP payload, including rejected datagrams. */
-    uint64_t datagrams_refused[SEAL_VERDICTS_COUNT];
+    uint64_t datagrams_rejected[SEAL_VERDICTS_COUNT];
     uint64_t datagrams_send_failed;
     uint64_t unreachable;            /* Errors reported to `on_unreachable`. */
     uint64_t unreachable_unverified; /* Ignored ICMP errors that quote none of our datagrams. */
     uint64_t streams_opened, streams_accepted; /* With a completed handshake. */
     uint64_t streams_failed; /* Outgoing streams that failed to connect or broke. */
     /* Handshakes and frames that failed verification. */
-    uint64_t streams_refused[SEAL_VERDICTS_COUNT];
+    uint64_t streams_rejected[SEAL_VERDICTS_COUNT];
     uint64_t streams_timed_out;  /* Handshakes that did not finish in time. */
     uint64_t streams_over_limit; /* Closed because of `connections_max` or NET_HANDSHAKES_MAX. */
     uint64_t stream_bytes_in, stream_bytes_out;
@@ -120,17 +120,17 @@ int net_open_client(uv_loop_t *loop, const struct seal_cluster *cluster, struct 
                     struct error *error);
 /* Opens a transport for a joining node that has only a token. It does not listen. Only
  * `net_send_stream_message`, `net_close`, `on_stream_message` and `on_stream_failed` apply. */
-int net_open_guest(uv_loop_t *loop, const struct seal_cluster *cluster,
-                   const struct seal_identity *identity, const struct net_callbacks *callbacks,
-                   struct net **ret_net, struct error *error);
+int net_open_joiner(uv_loop_t *loop, const struct seal_cluster *cluster,
+                    const struct seal_identity *identity, const struct net_callbacks *callbacks,
+                    struct net **ret_net, struct error *error);
 /* Closes everything. The only further callback is the optional `on_closed`, after the memory is
  * freed. The event loop must keep running until then. */
 void net_close(struct net *net, void (*on_closed)(void *context), void *context);
 
 /* Makes the kernel drop packets from this IPv4 subnet, replacing any earlier filter. This keeps the
  * node's pods from reaching the transport. */
-int net_shut_out(struct net *net, const struct address *subnet, uint8_t prefix_bits,
-                 struct error *error);
+int net_block_subnet(struct net *net, const struct address *subnet, uint8_t prefix_bits,
+                     struct error *error);
 
 /* Returns the listen address, including the port that the kernel chose. */
 struct address net_address(const struct net *net);

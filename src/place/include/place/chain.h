@@ -32,7 +32,7 @@ uint64_t place_score(const uint8_t workload_uid[static 16], uint32_t ordinal, ui
 
 /* Sets `score` and sorts `candidates` into the slot's preference list: points descending, replicas
  * ascending, zone_replicas ascending, score descending, then node ID. O(n log n). */
-void place_chain(const uint8_t workload_uid[static 16], uint32_t ordinal,
-                 struct place_candidate *candidates, size_t candidates_count);
+void place_sort_preference_list(const uint8_t workload_uid[static 16], uint32_t ordinal,
+                                struct place_candidate *candidates, size_t candidates_count);
 
 #endif

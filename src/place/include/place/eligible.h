@@ -25,30 +25,30 @@ enum place_verdict {
 
 /* Expects the well-known labels kubernetes.io/hostname, kubernetes.io/os, kubernetes.io/arch and
  * topology.kubernetes.io/zone in the member record, where the agent puts them. */
-enum place_verdict place_eligible(const struct spec_workload *workload,
+enum place_verdict place_eligible(const struct model_workload *workload,
                                   const struct wire_member *member);
 
 /* Like `place_eligible`, and also writes the reason for `describe`, such as "the node is
  * cordoned". */
-enum place_verdict place_explain(const struct spec_workload *workload,
+enum place_verdict place_explain(const struct model_workload *workload,
                                  const struct wire_member *member,
                                  char reason[static PLACE_REASON_BYTES]);
 
 /* Returns true if the node has a NoExecute taint. Cheap. */
-bool place_repels(const struct wire_member *member);
+bool place_has_no_execute_taint(const struct wire_member *member);
 /* Returns true if the node has a NoExecute taint that the workload does not tolerate. */
-bool place_evicts(const struct spec_workload *workload, const struct wire_member *member);
+bool place_evicts(const struct model_workload *workload, const struct wire_member *member);
 
 /* Returns true if the node's labels match nodeSelector and the required nodeAffinity. */
-bool place_is_chosen(const struct spec_workload *workload, const struct wire_member *member);
+bool place_matches_node(const struct model_workload *workload, const struct wire_member *member);
 /* Returns true if the pod does not tolerate the node's cordon or one of its NoSchedule or NoExecute
  * taints. */
-bool place_is_tainted(const struct spec_workload *workload, const struct wire_member *member);
+bool place_is_tainted(const struct model_workload *workload, const struct wire_member *member);
 /* Returns the total weight of the preferred nodeAffinity terms that the node matches. */
-int64_t place_node_points(const struct spec_workload *workload, const struct wire_member *member);
+int64_t place_node_points(const struct model_workload *workload, const struct wire_member *member);
 
 /* Returns true if a PreferNoSchedule taint is not tolerated. Such nodes come last in a preference
  * list. */
-bool place_avoided(const struct spec_workload *workload, const struct wire_member *member);
+bool place_avoided(const struct model_workload *workload, const struct wire_member *member);
 
 #endif

@@ -42,17 +42,17 @@ uint32_t place_topology_count(const struct place_topology *topology, size_t node
 /* Returns true if the rule allows another pod on the node. `counts_itself` means that the rule also
  * selects that pod; a required podAffinity then lets the first pod run anywhere, as in Kubernetes.
  * O(1), and O(domains) once after a pod was added. */
-bool place_rule_allows(const struct spec_pod_rule *rule, struct place_topology *topology,
+bool place_rule_allows(const struct model_pod_rule *rule, struct place_topology *topology,
                        bool counts_itself, size_t node);
 /* Returns true if the node's domain is the first of the fullest and violates a required spread
  * constraint. */
-bool place_rule_is_broken(const struct spec_pod_rule *rule, struct place_topology *topology,
+bool place_rule_is_broken(const struct model_pod_rule *rule, struct place_topology *topology,
                           size_t node);
 /* Writes why the rule excludes the node, for `describe`. */
-void place_rule_explain(const struct spec_pod_rule *rule, const struct place_topology *topology,
+void place_rule_explain(const struct model_pod_rule *rule, const struct place_topology *topology,
                         size_t node, char reason[static PLACE_REASON_BYTES]);
 /* Returns the node's score for a preferred rule, for `place_candidate.points`. */
-int64_t place_rule_points(const struct spec_pod_rule *rule, const struct place_topology *topology,
+int64_t place_rule_points(const struct model_pod_rule *rule, const struct place_topology *topology,
                           size_t node);
 
 #endif

@@ -100,28 +100,29 @@ void podnet_release(struct podnet *podnet, const struct address *address);
 /* Applies the complete network state. Call after all pods are adopted and the nodes are set. Takes
  * milliseconds. Fails with ERROR_UNSUPPORTED if the kernel lacks nf_tables, in which case pods
  * reach only each other and the node. */
-int podnet_settle(struct podnet *podnet, struct error *error);
+int podnet_sync(struct podnet *podnet, struct error *error);
 
 /* Returns a descriptor, owned by `podnet`, that becomes readable when the host's network changes,
  * even through this module. Call podnet_reconcile() then. */
 int podnet_watch_fd(const struct podnet *podnet);
-struct podnet_news {
+struct podnet_changes {
     bool repaired;      /* Part of the pod network had to be restored. */
-    bool machine_moved; /* The host's addresses or default route changed. */
-    bool fences_lost;   /* The caller must call podnet_set_policies() again. */
+    bool host_changed;  /* The host's addresses or default route changed. */
+    bool policies_lost; /* The caller must call podnet_set_policies() again. */
     bool overlap_changed;
     /* Describes a host route that overlaps a cluster subnet; "" if there is none. */
     char overlap[PODNET_OVERLAP_BYTES_MAX];
 };
 /* Reads network change events and restores anything that was removed. Can take milliseconds, so do
  * not call it on an event loop thread. The next call retries after an error. */
-int podnet_attend(struct podnet *podnet, struct podnet_news *ret_news, struct error *error);
+int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes,
+                     struct error *error);
 
 /* Another node. It and its pods may reach every port of local pods, while other hosts reach only
  * published ports. */
 struct podnet_node {
-    struct address machine; /* IP and gossip port. Port 0 means the same as this agent's. */
-    struct address subnet;  /* The node's pod subnet; may be unset. */
+    struct address node;   /* IP and gossip port. Port 0 means the same as this agent's. */
+    struct address subnet; /* The node's pod subnet; may be unset. */
     uint8_t prefix_bits;
     bool may_tunnel; /* Unencrypted VXLAN is allowed if the node is not on the same link. */
     bool encrypts;   /* The node's `podnet_config.encrypts`. */
@@ -135,14 +136,14 @@ int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, siz
 /* Returns this node's WireGuard public key, or false if the kernel lacks WireGuard. */
 bool podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES]);
 
-enum podnet_way {
-    PODNET_WAY_NONE, /* There is no route, or only a tunnel that is not allowed. */
-    PODNET_WAY_LINK,
-    PODNET_WAY_WIREGUARD,
-    PODNET_WAY_VXLAN,
+enum podnet_path {
+    PODNET_PATH_NONE, /* There is no route, or only a tunnel that is not allowed. */
+    PODNET_PATH_LINK,
+    PODNET_PATH_WIREGUARD,
+    PODNET_PATH_VXLAN,
 };
 /* Returns how packets reach the pods of `node`, or false if the node is unknown. */
-bool podnet_way(struct podnet *podnet, const struct address *machine, enum podnet_way *ret_way);
+bool podnet_path(struct podnet *podnet, const struct address *node, enum podnet_path *ret_path);
 
 /* A Service endpoint, in host byte order. */
 struct podnet_backend {
@@ -162,7 +163,7 @@ struct podnet_frontend {
     bool masqueraded;
     const struct podnet_backend *backends; /* If empty, connections are refused. */
     size_t backends_count;
-    bool refused; /* Output: a host process already listens on this port. */
+    bool rejected; /* Output: a host process already listens on this port. */
 };
 /* A group of frontends that are updated together, such as those of one Service. */
 struct podnet_owner {
@@ -180,7 +181,7 @@ int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owner
 void podnet_begin_frontends(struct podnet *podnet);
 /* Installs the frontends once all owners have been set. Later calls do nothing. Fails with
  * ERROR_UNSUPPORTED if the kernel lacks a required nf_tables feature. */
-int podnet_settle_frontends(struct podnet *podnet, struct error *error);
+int podnet_sync_frontends(struct podnet *podnet, struct error *error);
 
 /* A set index that matches everything. */
 #define PODNET_ANY UINT32_MAX
@@ -193,7 +194,7 @@ struct podnet_grant {
 };
 /* A policy rule, which limits the outbound or inbound connections of local pods to those that a
  * grant allows. */
-struct podnet_fence {
+struct podnet_policy_rule {
     bool outbound;
     struct number_set pods; /* Single addresses in host byte order. */
     const struct podnet_grant *grants;
@@ -203,8 +204,8 @@ struct podnet_fence {
 struct podnet_tenant {
     struct number_set pods;
     bool isolated; /* Block all connections of `pods` and ignore `rules`. */
-    const struct podnet_fence *fences;
-    size_t fences_count;
+    const struct podnet_policy_rule *rules;
+    size_t rules_count;
     bool rejected; /* Output: the kernel rejected the rules, so the tenant is isolated. */
 };
 struct podnet_policies {
@@ -219,12 +220,12 @@ struct podnet_policies {
  * Takes milliseconds, or a second for 500,000 ranges. After an error the previous rules still
  * apply. Fails with ERROR_UNSUPPORTED, enforcing nothing, if the kernel lacks a required nf_tables
  * feature. */
-int podnet_set_fences(struct podnet *podnet, const struct podnet_policies *policies,
-                      struct error *error);
+int podnet_set_policies(struct podnet *podnet, const struct podnet_policies *policies,
+                        struct error *error);
 
 /* Returns a short reason why pods cannot reach other hosts, or NULL if they can or have not tried
  * since the last call. */
-const char *podnet_trouble(struct podnet *podnet);
+const char *podnet_problem(struct podnet *podnet);
 
 /* Returns the gateway IP, which is the node's address as seen from its pods. */
 void podnet_gateway(const struct podnet *podnet, struct address *ret_address);

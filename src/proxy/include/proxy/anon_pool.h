@@ -34,8 +34,8 @@ struct anon_pool_member {
     uint16_t bucket;
     uint16_t weight; /* 0 if not in the pool. */
     /* Set by the caller: */
-    bool has_greeted; /* The client has sent enough of the handshake to get a reply. */
-    bool was_served;  /* The client got a response to an unauthenticated request. */
+    bool sent_hello; /* The client has sent enough of the handshake to get a reply. */
+    bool was_served; /* The client got a response to an unauthenticated request. */
 };
 TAILQ_HEAD(anon_pool_members, anon_pool_member);
 

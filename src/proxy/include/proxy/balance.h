@@ -11,7 +11,7 @@
 struct balance_pod {
     uint32_t open_count;
     /* After a failed connection, other pods are preferred until this time. */
-    boot_ms_t rests_until_boot_ms;
+    boot_ms_t avoid_until_boot_ms;
     uint32_t tried; /* The last request that tried this pod. */
 };
 

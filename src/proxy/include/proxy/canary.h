@@ -19,6 +19,6 @@ struct canary {
 /* Returns true if the request goes to the canary. `draw` is a random number for this request. If
  * the cookie is present, its value replaces `draw`, so that a user stays with one version at every
  * proxy and a larger weight only adds users to the canary. */
-bool canary_takes(const struct canary *canary, const struct http_head *head, uint64_t draw);
+bool canary_selects(const struct canary *canary, const struct http1_head *head, uint64_t draw);
 
 #endif

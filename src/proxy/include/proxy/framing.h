@@ -5,10 +5,10 @@
 
 #include "proxy/head.h"
 
-#define HTTP_TRAILERS_BYTES_MAX 8192
+#define HTTP1_TRAILERS_BYTES_MAX 8192
 
-struct http_framing {
-    enum http_body body;
+struct http1_framing {
+    enum http1_body body;
     uint64_t left_bytes; /* Remaining in the body or the current chunk. */
     uint8_t state;
     uint8_t digits; /* Digits of the chunk size so far. */
@@ -18,13 +18,13 @@ struct http_framing {
     bool done;
 };
 
-void http_framing_init(struct http_framing *framing, const struct http_head *head);
+void http1_framing_init(struct http1_framing *framing, const struct http1_head *head);
 /* Gets the number of bytes of `data` that belong to the body. Returns false if they are
  * malformed. */
-bool http_framing_take(struct http_framing *framing, struct bytes data, size_t *ret_size_bytes);
+bool http1_framing_take(struct http1_framing *framing, struct bytes data, size_t *ret_size_bytes);
 /* Works like `http1_framing_take`, and also appends the decoded body to `out` and the trailer lines
  * to `trailers`. Either may be NULL. */
-bool http_framing_decode(struct http_framing *framing, struct bytes data, struct buf *out,
-                         struct buf *trailers, size_t *ret_size_bytes);
+bool http1_framing_decode(struct http1_framing *framing, struct bytes data, struct buf *out,
+                          struct buf *trailers, size_t *ret_size_bytes);
 
 #endif

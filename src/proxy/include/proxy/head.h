@@ -16,30 +16,30 @@
 
 #include "base/buf.h"
 
-#define HTTP_HEAD_BYTES_MAX ((size_t)32 << 10)
-#define HTTP_FIELDS_MAX     128
+#define HTTP1_HEAD_BYTES_MAX ((size_t)32 << 10)
+#define HTTP1_FIELDS_MAX     128
 
-struct http_field {
+struct http1_field {
     struct bytes name, value;
 };
 
-enum http_body {
-    HTTP_BODY_NONE,
-    HTTP_BODY_SIZED,
-    HTTP_BODY_CHUNKED,
-    HTTP_BODY_TO_END, /* Until the connection closes; responses only. */
+enum http1_body {
+    HTTP1_BODY_NONE,
+    HTTP1_BODY_SIZED,
+    HTTP1_BODY_CHUNKED,
+    HTTP1_BODY_TO_END, /* Until the connection closes; responses only. */
 };
 
-struct http_head {
+struct http1_head {
     size_t size_bytes;           /* Size of the head, including the empty line. */
     struct bytes method, target; /* Requests only. The target starts with "/" or is "*". */
     unsigned status;             /* Responses only. */
     struct bytes reason;
-    bool is_old; /* HTTP/1.0 */
-    struct http_field fields[HTTP_FIELDS_MAX];
+    bool is_1_0; /* HTTP/1.0 */
+    struct http1_field fields[HTTP1_FIELDS_MAX];
     size_t fields_count;
     struct bytes host; /* Requests only. Includes the port; empty if absent. */
-    enum http_body body;
+    enum http1_body body;
     uint64_t body_bytes; /* For HTTP1_BODY_SIZED. */
     bool closes;         /* The connection closes after this message. */
     bool upgrades;       /* Requests or accepts a switch to `protocol`. */
@@ -48,31 +48,31 @@ struct http_head {
     bool is_lenient; /* Set by `http1_read_response_as_client`. */
 };
 
-enum http_verdict {
-    HTTP_COMPLETE,
-    HTTP_MORE, /* The head is incomplete. */
-    HTTP_REFUSED,
+enum http1_verdict {
+    HTTP1_COMPLETE,
+    HTTP1_MORE, /* The head is incomplete. */
+    HTTP1_REJECTED,
 };
 
 /* Parses a request. If it is rejected, `ret_status` is the status to respond with. */
-enum http_verdict http_read_request(struct bytes input, struct http_head *ret_head,
-                                    unsigned *ret_status);
+enum http1_verdict http1_read_request(struct bytes input, struct http1_head *ret_head,
+                                      unsigned *ret_status);
 /* Parses the response to a request with the given `method`. */
-enum http_verdict http_read_response(struct bytes input, struct bytes method,
-                                     struct http_head *ret_head);
+enum http1_verdict http1_read_response(struct bytes input, struct bytes method,
+                                       struct http1_head *ret_head);
 
 /* Works like `http1_read_request`, for a server that handles the request itself. Host is optional,
  * and the path may contain "..". Syntax and framing are equally strict. */
-enum http_verdict http_read_request_as_server(struct bytes input, struct http_head *ret_head,
-                                              unsigned *ret_status);
+enum http1_verdict http1_read_request_as_server(struct bytes input, struct http1_head *ret_head,
+                                                unsigned *ret_status);
 /* Works like `http1_read_response`, for a client that does not forward the response and did not
  * send HEAD. Like Go's client, it accepts bare LF line endings and chunk extensions. Continuation
  * lines and fields beyond HTTP1_FIELDS_MAX are omitted from `fields`. */
-enum http_verdict http_read_response_as_client(struct bytes input, struct http_head *ret_head);
+enum http1_verdict http1_read_response_as_client(struct bytes input, struct http1_head *ret_head);
 
 /* Compares case-insensitively. */
-bool http_text_is(struct bytes text, const char *word);
+bool http1_equals_nocase(struct bytes text, const char *word);
 /* Returns true if the comma-separated list contains `word`, ignoring case. */
-bool http_list_has(struct bytes list, struct bytes word);
+bool http1_list_has(struct bytes list, struct bytes word);
 
 #endif

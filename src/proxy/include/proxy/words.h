@@ -6,22 +6,22 @@
 
 #include "base/buf.h"
 
-enum http_method {
-    HTTP_DELETE,
-    HTTP_GET,
-    HTTP_HEAD,
-    HTTP_POST,
-    HTTP_PUT,
-    HTTP_PATCH,
-    HTTP_OPTIONS,
-    HTTP_TRACE
+enum http1_method {
+    HTTP1_DELETE,
+    HTTP1_GET,
+    HTTP1_HEAD,
+    HTTP1_POST,
+    HTTP1_PUT,
+    HTTP1_PATCH,
+    HTTP1_OPTIONS,
+    HTTP1_TRACE
 };
 
 /* Returns false if `name` is none of the methods above. Names are case-sensitive. */
-bool http_method_find(struct bytes name, enum http_method *ret_method);
+bool http1_method_find(struct bytes name, enum http1_method *ret_method);
 /* Returns a static string such as "GET". */
-const char *http_method_str(enum http_method method);
+const char *http1_method_str(enum http1_method method);
 /* Returns a static string such as "Not Found", or "Error" for a status that Shoal never sends. */
-const char *http_reason(unsigned status);
+const char *http1_reason(unsigned status);
 
 #endif

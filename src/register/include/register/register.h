@@ -170,7 +170,7 @@ const struct register_roster *registers_roster(const struct registers *registers
 
 struct registers_stats {
     uint64_t records, operations, waiting; /* Current counts. */
-    uint64_t done, conflicts, unknown, unavailable, refusals, rosters;
+    uint64_t done, conflicts, unknown, unavailable, rejections, rosters;
 };
 void registers_stats(const struct registers *registers, struct registers_stats *ret_stats);
 /* Sets `LIMIT_REGISTERS`, `LIMIT_LEASES` and `LIMIT_NAMESPACE_REGISTERS`. Only voters hold

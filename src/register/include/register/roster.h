@@ -58,9 +58,9 @@ void register_quorum_of(const struct register_roster *roster, bool of_old,
                         struct register_quorum *ret_quorum);
 /* Returns the node's bit, or 0 if it has no vote. */
 uint32_t register_quorum_bit(const struct register_quorum *quorum, uint64_t node);
-bool register_quorum_is_met(const struct register_quorum *quorum, uint32_t answered);
+bool register_quorum_is_met(const struct register_quorum *quorum, uint32_t responded);
 /* Returns true if the rejections make a quorum impossible. */
-bool register_quorum_is_lost(const struct register_quorum *quorum, uint32_t refused);
+bool register_quorum_is_lost(const struct register_quorum *quorum, uint32_t rejected);
 uint32_t register_quorum_count(uint32_t mask);
 
 /* ---- Choosing voters (proto/registers.md 4.3) */

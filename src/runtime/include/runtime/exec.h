@@ -60,7 +60,7 @@ void runtime_exec_write(struct runtime_exec *exec, struct bytes data);
 /* Returns the number of input bytes that the command has not read yet. */
 size_t runtime_exec_queued_bytes(const struct runtime_exec *exec);
 /* Sends EOF after the queued input. With a terminal, write ^D instead. */
-void runtime_exec_end_input(struct runtime_exec *exec);
+void runtime_exec_close_input(struct runtime_exec *exec);
 /* Suspends `on_output`. The command blocks once its pipe is full. */
 void runtime_exec_pause(struct runtime_exec *exec, bool paused);
 void runtime_exec_resize(struct runtime_exec *exec, uint16_t rows, uint16_t columns);

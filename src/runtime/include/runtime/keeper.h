@@ -8,8 +8,8 @@
 
 /* Returns true if this process was started as the shim. Call first in main(), before starting
  * threads, initializing libraries or printing. */
-bool keeper_wanted(int argc, char **argv);
+bool shim_wanted(int argc, char **argv);
 /* Runs the shim and returns its exit code. */
-int keeper_main(int argc, char **argv);
+int shim_main(int argc, char **argv);
 
 #endif

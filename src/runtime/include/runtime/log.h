@@ -38,11 +38,11 @@ int runtime_log_open(struct runtime *runtime, const char *pod_id,
                      void *user, struct runtime_log **ret_log, struct error *error);
 /* Opens the log of a pod that was recently removed from this node. Following is not supported.
  * Fails with ERROR_NOT_FOUND if the log was not retained. */
-int runtime_log_open_ended(struct runtime *runtime, const char *namespace_name, const char *name,
-                           const struct runtime_log_options *options, struct runtime_log **ret_log,
-                           struct error *error);
+int runtime_log_open_removed(struct runtime *runtime, const char *namespace_name, const char *name,
+                             const struct runtime_log_options *options,
+                             struct runtime_log **ret_log, struct error *error);
 /* Returns when the last pod with this name was removed, or 0 if no log is retained. */
-wall_ms_t runtime_log_ended_when(const struct runtime *runtime, const char *namespace_name,
+wall_ms_t runtime_log_removed_at(const struct runtime *runtime, const char *namespace_name,
                                  const char *name);
 /* Appends up to about `size_bytes_max` of text to `out`. */
 int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes_max,

@@ -5,8 +5,8 @@
 
 /* Visits the pods that use `host_path` as a volume, except finished and stopping ones. `visit` may
  * stop the pod. O(pods). */
-void runtime_each_user(struct runtime *runtime, const char *host_path,
-                       void (*visit)(void *context, const char *id, uint32_t grace_ms),
-                       void *context);
+void runtime_each_pod_using_path(struct runtime *runtime, const char *host_path,
+                                 void (*visit)(void *context, const char *id, uint32_t grace_ms),
+                                 void *context);
 
 #endif

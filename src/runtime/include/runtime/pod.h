@@ -14,18 +14,18 @@
 #include "base/podrules.h"
 #include "base/time.h"
 
-#define RUNTIME_POD_ID_CHARS   32 /* 128 bits in lowercase hex. */
-#define RUNTIME_NAME_CHARS_MAX 253
-#define RUNTIME_TAG_BYTES_MAX  4096
-#define RUNTIME_CONTAINERS_MAX POD_CONTAINERS_MAX
-#define RUNTIME_LINKS_MAX      500 /* Service link environment variables. */
-#define RUNTIME_EPHEMERAL_MAX  8   /* Ephemeral containers per pod. */
+#define RUNTIME_POD_ID_CHARS      32 /* 128 bits in lowercase hex. */
+#define RUNTIME_NAME_CHARS_MAX    253
+#define RUNTIME_TAG_BYTES_MAX     4096
+#define RUNTIME_CONTAINERS_MAX    POD_CONTAINERS_MAX
+#define RUNTIME_SERVICE_LINKS_MAX 500 /* Service link environment variables. */
+#define RUNTIME_EPHEMERAL_MAX     8   /* Ephemeral containers per pod. */
 /* The user-facing limits, plus the volume, mount and variables that give each pod API access. */
 #define RUNTIME_VOLUMES_MAX   (POD_VOLUMES_MAX + 1)
 #define RUNTIME_MOUNTS_MAX    (POD_MOUNTS_MAX + 1)
 #define RUNTIME_PORTS_MAX     (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* Host ports. */
-#define RUNTIME_ENV_MAX       (POD_ENV_MAX + POD_IMAGE_WORDS_MAX + 3 + RUNTIME_LINKS_MAX)
-#define RUNTIME_ARGUMENTS_MAX (2 * POD_ARGUMENTS_MAX + POD_IMAGE_WORDS_MAX)
+#define RUNTIME_ENV_MAX       (POD_ENV_MAX + POD_IMAGE_STRINGS_MAX + 3 + RUNTIME_SERVICE_LINKS_MAX)
+#define RUNTIME_ARGUMENTS_MAX (2 * POD_ARGUMENTS_MAX + POD_IMAGE_STRINGS_MAX)
 #define RUNTIME_LAYERS_MAX    128
 #define RUNTIME_GROUPS_MAX    (POD_GROUPS_MAX + 1) /* One extra for fsGroup. */
 #define RUNTIME_CAPS_MAX      POD_CAPS_MAX
@@ -34,15 +34,15 @@
 #define RUNTIME_FILES_MAX     256    /* Host files per container. */
 #define RUNTIME_USERS_COUNT   65536u /* IDs in a pod's user namespace. */
 /* Maximum encoded size of a pod: POD_PROCESSES_BYTES_MAX plus image metadata and layer paths. */
-#define RUNTIME_POD_BYTES_MAX     ((size_t)8 << 20)
-#define RUNTIME_REASON_BYTES_MAX  64
-#define RUNTIME_MESSAGE_BYTES_MAX 512
-#define RUNTIME_SAID_BYTES_MAX    4096 /* Same as Kubernetes. */
+#define RUNTIME_POD_BYTES_MAX         ((size_t)8 << 20)
+#define RUNTIME_REASON_BYTES_MAX      64
+#define RUNTIME_MESSAGE_BYTES_MAX     512
+#define RUNTIME_TERMINATION_BYTES_MAX 4096 /* Same as Kubernetes. */
 /* Status reason of a pod that was evicted for disk usage. */
 #define RUNTIME_EVICTED "Evicted"
 /* Status reason of a pod that exceeded `active_ms_max`. */
-#define RUNTIME_OVERDUE  "DeadlineExceeded"
-#define RUNTIME_ID_UNSET ((int64_t)-1)
+#define RUNTIME_DEADLINE_EXCEEDED "DeadlineExceeded"
+#define RUNTIME_ID_UNSET          ((int64_t)-1)
 /* Placeholder for the pod IP in environment values and argv. The runtime substitutes the address
  * once the pod's network is set up. */
 #define RUNTIME_ENV_POD_IP "\001pod-ip"
@@ -148,10 +148,10 @@ struct runtime_volume {
 };
 
 /* Mount propagation: where mounts that a container creates under a volume are visible. */
-enum runtime_sharing {
-    RUNTIME_SHARING_NONE = 0,
-    RUNTIME_SHARING_POD,  /* In the pod's containers, for the pod's lifetime. */
-    RUNTIME_SHARING_NODE, /* On the host and in all pods, until unmounted. */
+enum runtime_propagation {
+    RUNTIME_PROPAGATION_NONE = 0,
+    RUNTIME_PROPAGATION_POD,  /* In the pod's containers, for the pod's lifetime. */
+    RUNTIME_PROPAGATION_NODE, /* On the host and in all pods, until unmounted. */
 };
 
 struct runtime_mount {
@@ -159,7 +159,7 @@ struct runtime_mount {
     const char *target;   /* Absolute path in the container. */
     const char *sub_path; /* Relative path in the volume; NULL for its root. */
     bool read_only;
-    enum runtime_sharing sharing; /* Requires a privileged container and host users. */
+    enum runtime_propagation propagation; /* Requires a privileged container and host users. */
 };
 
 /* A device file to add to the default ones in a container's /dev. */
@@ -188,7 +188,7 @@ enum runtime_pids {
 enum runtime_seccomp {
     RUNTIME_SECCOMP_DEFAULT = 0, /* An allowlist equivalent to Docker's default profile. */
     RUNTIME_SECCOMP_UNCONFINED,
-    RUNTIME_SECCOMP_OWN, /* A profile file on the node (type Localhost). */
+    RUNTIME_SECCOMP_LOCALHOST, /* A profile file on the node (type Localhost). */
 };
 /* The subdirectory of the data directory that holds Localhost profiles. */
 #define RUNTIME_PROFILES_NAME "seccomp"
@@ -247,8 +247,8 @@ struct runtime_container {
     size_t files_count;
     /* Names of the devices allocated exclusively to this container, such as
      * "nvidia.com/gpu=GPU-8f6e". The runtime only stores them for the caller. */
-    const char *const *held;
-    size_t held_count;
+    const char *const *allocated_devices;
+    size_t allocated_devices_count;
     int stop_signal; /* 0 means SIGTERM. */
     struct runtime_probe startup_probe;
     struct runtime_probe readiness_probe;
@@ -337,8 +337,8 @@ struct runtime_termination {
 
 struct runtime_container_status {
     const char *name;
-    const char *const *held; /* Same as in the spec. */
-    size_t held_count;
+    const char *const *allocated_devices; /* Same as in the spec. */
+    size_t allocated_devices_count;
     bool init_container;
     const char *ephemeral; /* Same as in the spec. */
     enum runtime_container_state state;
@@ -352,9 +352,9 @@ struct runtime_container_status {
     uint32_t restart_count;
     bool has_terminated;             /* `last` is valid, even if the container has restarted. */
     struct runtime_termination last; /* The most recent termination. */
-    /* What the container wrote to `message_path` (at most RUNTIME_SAID_BYTES_MAX) if it is
+    /* What the container wrote to `message_path` (at most RUNTIME_TERMINATION_BYTES_MAX) if it is
      * TERMINATED with exit code 0, otherwise "". `last.message` holds a prefix of it. */
-    const char *said;
+    const char *termination_message;
 };
 
 struct runtime_status {

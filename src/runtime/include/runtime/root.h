@@ -15,7 +15,7 @@ int root_open(int root_fd, const char *path, bool no_links);
  * targets of dangling symbolic links. */
 int root_open_dir(int root_fd, const char *path, bool no_links);
 /* Like root_open_dir(), but always follows links and creates directories with `mode`. */
-int root_make_dir(int root_fd, const char *path, mode_t mode);
+int root_create_dir(int root_fd, const char *path, mode_t mode);
 /* Opens a file to use as a mount point. Creates an empty one if the file or its link target is
  * missing. */
 int root_open_file(int root_fd, const char *path);

@@ -41,7 +41,7 @@ struct runtime_network {
 
 /* Hooks that encrypt pod specs on disk, because variables and arguments may contain Secrets. They
  * are called on the event loop thread. If `seal` is NULL, specs are stored as plaintext. */
-struct runtime_vault {
+struct runtime_cipher {
     void *user;
     void (*seal)(void *user, const char *pod_id, struct bytes plain, struct buf *sealed);
     /* Returns false if decryption fails. */
@@ -56,27 +56,27 @@ struct runtime_config {
     const char *node_name;
     struct address host_address; /* The IP of host-network pods; may be unset. */
     struct runtime_network network;
-    struct runtime_vault vault;
+    struct runtime_cipher cipher;
     /* Limits for all pods together, which reserve capacity for the host. 0 for no limit. */
     uint64_t pods_memory_bytes_max;
     uint64_t pods_pids_max;
     /* Called on the worker thread when a container exits. `directory` is its overlayfs upperdir,
      * which is deleted afterward unless the hook renames it. May be NULL. */
-    void (*keep_layer)(void *user, const char *pod_id, const char *folder);
+    void (*keep_layer)(void *user, const char *pod_id, const char *directory);
     void *keep_layer_user;
     /* Like `keep_layer`, but called when a pod has finished. `directory` holds the pod's volumes by
      * name. */
-    void (*keep_volumes)(void *user, const char *pod_id, const char *folder);
+    void (*keep_volumes)(void *user, const char *pod_id, const char *directory);
     void *keep_volumes_user;
     uint64_t log_file_bytes_max; /* 0 means 10 MiB. */
     uint32_t log_files_max;      /* Per container attempt, including the current file. 0 means 5. */
-    const char *keeper_exe;      /* Run as `<argv0> keeper`. NULL means /proc/self/exe. */
+    const char *shim_exe;        /* Run as `<argv0> keeper`. NULL means /proc/self/exe. */
     /* Overrides for tests. 0 selects the Kubernetes defaults (10 s, 300 s, 10 min). */
     uint32_t backoff_initial_ms;
     uint32_t backoff_max_ms;
     uint32_t backoff_reset_ms;
-    uint32_t disk_look_ms;  /* 0 means 5 s. */
-    uint32_t usage_look_ms; /* 0 means 15 s. */
+    uint32_t disk_interval_ms;  /* 0 means 5 s. */
+    uint32_t usage_interval_ms; /* 0 means 15 s. */
 };
 
 struct runtime_callbacks {
@@ -98,7 +98,7 @@ struct runtime_callbacks {
     void (*on_disk_low)(void *user, const char *reason);
     /* Reports the result of runtime_serve_ingress_proxy(). `problem` is NULL on success, or
      * describes what failed and will be retried. Optional. */
-    void (*on_edge)(void *user, const char *trouble);
+    void (*on_ingress_proxy)(void *user, const char *problem);
     /* Reports that no pod can run here because cgroups are missing or cannot be created. Not called
      * if runtime_open() itself fails for this reason. Optional. */
     void (*on_unusable)(void *user, const struct error *error);
@@ -120,19 +120,20 @@ void runtime_set_host_address(struct runtime *runtime, const struct address *add
 
 /* Settings of the ingress proxy (edge/process.h), which serves pod DNS and Ingress traffic. It is a
  * child of the shim, so it outlives the agent. */
-struct runtime_edge {
+struct runtime_ingress_proxy {
     uint32_t dns_ip;                /* DNS listen address (IPv4, host byte order); 0 to disable. */
     uint16_t http_port, https_port; /* Bound on all host addresses; 0 to disable. */
 };
 /* Applies the settings once a shim exists, and reports the result to `on_ingress_proxy`. A proxy
  * with the same settings and build keeps running. Otherwise a new one takes over the sockets while
  * the old one drains. */
-void runtime_serve_edge(struct runtime *runtime, const struct runtime_edge *edge);
+void runtime_serve_ingress_proxy(struct runtime *runtime,
+                                 const struct runtime_ingress_proxy *ingress_proxy);
 /* Starts the shim and the ingress proxy without waiting for the first pod (docs/adr/0024).
  * Idempotent. */
-void runtime_start_edge(struct runtime *runtime);
+void runtime_start_ingress_proxy(struct runtime *runtime);
 /* Returns a socket for sending the proxy its routing table (edge/feed.h). The caller owns it. */
-int runtime_connect_edge(const struct runtime *runtime, struct error *error);
+int runtime_connect_ingress_proxy(const struct runtime *runtime, struct error *error);
 
 /* Returns the number of pods, including adopted ones. */
 size_t runtime_pods_count(const struct runtime *runtime);
@@ -190,11 +191,11 @@ void runtime_each_pod(const struct runtime *runtime,
  * pod. */
 void runtime_each_usage(struct runtime *runtime, bool traffic,
                         void (*each)(void *user, const struct pod_usage *usage), void *user);
-struct usage runtime_machine_usage(struct runtime *runtime);
+struct usage runtime_node_usage(struct runtime *runtime);
 /* Returns up to an hour of usage samples after `since_s` (wall clock), oldest first, for the named
  * pod, or for the node if `name` is NULL. The result is the number of points. O(pods). */
-size_t runtime_usage_hour(const struct runtime *runtime, const char *namespace_name,
-                          const char *name, uint32_t since_s,
-                          struct usage_point ret_points[static USAGE_POINTS_MAX]);
+size_t runtime_usage_history(const struct runtime *runtime, const char *namespace_name,
+                             const char *name, uint32_t since_s,
+                             struct usage_point ret_points[static USAGE_POINTS_MAX]);
 
 #endif

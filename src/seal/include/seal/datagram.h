@@ -76,7 +76,7 @@ enum seal_verdict seal_datagram_open(const struct seal_cluster *cluster,
                                      uint8_t *ret_plain, struct seal_opened *ret_opened);
 
 /* Returns the unverified sender ID of a datagram of at least `SEAL_DATAGRAM_HEADER_BYTES`. */
-uint64_t seal_datagram_claimed_sender(struct bytes datagram);
+uint64_t seal_datagram_unverified_sender(struct bytes datagram);
 
 /* Returns true if the datagram prefix that an ICMP error quotes was recently sealed by `self`. An
  * off-path attacker does not know the boot nonce, and so cannot forge the error (RFC 5927). */

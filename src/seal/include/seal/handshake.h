@@ -15,11 +15,11 @@
 #include "seal/stream.h"
 #include "seal/verdict.h"
 
-#define SEAL_HANDSHAKE_VERSION       1
-#define SEAL_HANDSHAKE_HELLO_BYTES   60  /* initiator -> responder */
-#define SEAL_HANDSHAKE_ANSWER_BYTES  145 /* responder -> initiator */
-#define SEAL_HANDSHAKE_PROOF_BYTES   112 /* initiator -> responder; data may follow immediately */
-#define SEAL_HANDSHAKE_OUT_BYTES_MAX SEAL_HANDSHAKE_ANSWER_BYTES
+#define SEAL_HANDSHAKE_VERSION        1
+#define SEAL_HANDSHAKE_HELLO_BYTES    60  /* initiator -> responder */
+#define SEAL_HANDSHAKE_RESPONSE_BYTES 145 /* responder -> initiator */
+#define SEAL_HANDSHAKE_PROOF_BYTES    112 /* initiator -> responder; data may follow immediately */
+#define SEAL_HANDSHAKE_OUT_BYTES_MAX  SEAL_HANDSHAKE_RESPONSE_BYTES
 
 enum seal_purpose {
     SEAL_PURPOSE_GOSSIP = 1, /* Messages between cores. */
@@ -39,7 +39,7 @@ struct seal_peer {
 
 enum seal_handshake_state {
     SEAL_HANDSHAKE_WAIT_HELLO,
-    SEAL_HANDSHAKE_WAIT_ANSWER,
+    SEAL_HANDSHAKE_WAIT_RESPONSE,
     SEAL_HANDSHAKE_WAIT_PROOF,
     SEAL_HANDSHAKE_DONE,
     SEAL_HANDSHAKE_FAILED,

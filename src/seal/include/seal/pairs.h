@@ -25,15 +25,15 @@ size_t seal_pairs_count(const struct seal_pairs *pairs);
 
 /* Derives the secret shared with `public_key`, in about 60 us. Returns false if the key is
  * invalid. */
-bool seal_pairs_make(const struct seal_pairs *pairs,
-                     const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES],
-                     uint8_t ret_secret[static SEAL_PAIR_SECRET_BYTES]);
+bool seal_pairs_derive(const struct seal_pairs *pairs,
+                       const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES],
+                       uint8_t ret_secret[static SEAL_PAIR_SECRET_BYTES]);
 /* Caches a secret. The node must not be cached yet. */
 void seal_pairs_add(struct seal_pairs *pairs, uint64_t node,
                     const uint8_t secret[static SEAL_PAIR_SECRET_BYTES]);
 /* Derives and caches the secret, unless it is cached or the key is invalid. */
-void seal_pairs_meet(struct seal_pairs *pairs,
-                     const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES]);
+void seal_pairs_learn(struct seal_pairs *pairs,
+                      const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES]);
 /* Returns the cached secret, or NULL. This node's own is always present. Valid until the next
  * addition. */
 const uint8_t *seal_pairs_find(struct seal_pairs *pairs, uint64_t node);

@@ -14,10 +14,10 @@
 
 /* Appends the encrypted `text`. It opens only with the same `context`, which names where it is
  * stored. */
-void seal_text(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *place, struct bytes text,
-               struct buf *sealed);
+void seal_text(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *context,
+               struct bytes text, struct buf *sealed);
 /* Returns false and appends nothing if the key or context is wrong, or the data was modified. */
-bool seal_text_open(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *place,
+bool seal_text_open(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *context,
                     struct bytes sealed, struct buf *text);
 
 /* Derives a subkey for `domain`. */

@@ -14,9 +14,10 @@ enum seal_verdict {
     SEAL_REPLAYED, /* Already seen, or older than the replay window. */
     SEAL_STALE_BOOT, /* From an earlier run of its sender. */
     SEAL_OWN_PACKET, /* This process's own packet. */
-    SEAL_TWIN, /* Authentic, newer, and from this node's ID: another host has this node's key. */
-    SEAL_WRONG_PEER,     /* A stream reached the wrong node. */
-    SEAL_EXPIRED,        /* A stream used an expired join token. */
+    SEAL_DUPLICATE,  /* Authentic, newer, and from this node's ID: another host has this node's key.
+                      */
+    SEAL_WRONG_PEER, /* A stream reached the wrong node. */
+    SEAL_EXPIRED,    /* A stream used an expired join token. */
     SEAL_UNKNOWN_SENDER, /* Has no introduction, and the sender's public key is unknown. */
     SEAL_BANNED,         /* Authentic, but from a banned node (`shoal node ban`). */
     SEAL_VERDICTS_COUNT,

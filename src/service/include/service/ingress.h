@@ -39,7 +39,7 @@ uint64_t services_each_changed_ingress(const struct services *services, uint64_t
  * that is not enforced, or exceeds the budget. Anything already in the stored version is accepted,
  * so that it can be edited. */
 bool services_ingress_allows(const struct services *services, const char *key,
-                             const struct spec_ingress *ingress, size_t size_bytes,
+                             const struct model_ingress *ingress, size_t size_bytes,
                              struct buf *reason);
 
 #endif

@@ -5,12 +5,12 @@
 #include "base/limit.h"
 #include "service/service.h"
 
-#define SERVICES_NODE_PORTS_COUNT (SPEC_NODE_PORT_MAX - SPEC_NODE_PORT_MIN + 1)
+#define SERVICES_NODE_PORTS_COUNT (MODEL_NODE_PORT_MAX - MODEL_NODE_PORT_MIN + 1)
 
 /* Returns how many ports of the node port range one port of an exposed Service uses. */
 uint64_t services_node_ports_taken(bool is_balancer, int64_t port);
 /* Returns how many ports of the node port range a Service of any type uses. */
-uint64_t services_node_ports_of(const struct spec_service *spec);
+uint64_t services_node_ports_of(const struct model_service *spec);
 
 /* Sets the Service and Ingress entries of `limits`, as of the last refresh. O(Services). */
 void services_measure_limits(const struct services *services, struct limits *limits);

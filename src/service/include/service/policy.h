@@ -21,12 +21,12 @@
 struct policy_grant {
     uint32_t peers;
     uint32_t ports; /* POLICY_ANY means all ports of all protocols. */
-    enum spec_protocol protocol;
+    enum model_protocol protocol;
 };
 
-/* Pods that accept (SPEC_POLICY_INGRESS) or open only the connections that a grant allows. */
-struct policy_fence {
-    enum spec_policy_direction direction;
+/* Pods that accept (MODEL_POLICY_INGRESS) or open only the connections that a grant allows. */
+struct policy_rule {
+    enum model_policy_direction direction;
     struct number_set pods;
     const struct policy_grant *grants;
     size_t grants_count;
@@ -36,8 +36,8 @@ struct policy_fence {
 struct policy_namespace {
     const char *name;
     struct number_set pods; /* The pods on this node. */
-    const struct policy_fence *fences;
-    size_t fences_count;
+    const struct policy_rule *rules;
+    size_t rules_count;
     /* NULL, or why all of `pods` must be isolated. There are no rules in that case. */
     const char *problem;
     const char *policy_name; /* The policy with the problem, or else the namespace's first. */

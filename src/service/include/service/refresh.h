@@ -17,14 +17,14 @@ void services_object_changed(struct services *services, const char *key);
 /* Marks a workload as changed, because its pod labels may differ. */
 void services_workload_changed(struct services *services, const uint8_t uid[static 16]);
 /* Marks a workload's assignments, or their validity, as changed. */
-void services_claims_changed(struct services *services, const uint8_t workload_uid[static 16]);
+void services_assignments_changed(struct services *services, const uint8_t workload_uid[static 16]);
 /* Marks all workloads that have assignments on `node`. O(assignments of the node). */
-void services_holder_changed(struct services *services, const struct store *store, uint64_t node);
+void services_node_changed(struct services *services, const struct store *store, uint64_t node);
 
 struct services_source {
     const struct store *store;
     /* Returns the workload version that the pod runs, as canonical JSON; empty if unknown. */
-    struct bytes (*claim_body)(void *context, const struct wire_claim *claim);
+    struct bytes (*assignment_body)(void *context, const struct wire_assignment *assignment);
     void *context;
     uint16_t ingress_ports[2]; /* Host ports; 0 for none. */
     struct service_agent_ports agent_ports;
@@ -38,9 +38,9 @@ bool services_refresh(struct services *services, const struct services_source *s
 /* Compiles the NetworkPolicies for the pods of `node` into `arena`. Call after `services_refresh`
  * has completed. A policy that does not decode isolates its namespace. O(pods of the cluster), plus
  * a fixed work budget. */
-struct policy_result services_fences(const struct services *services,
-                                     const struct services_source *source, uint64_t node,
-                                     struct arena *arena);
+struct policy_result services_compile_policies(const struct services *services,
+                                               const struct services_source *source, uint64_t node,
+                                               struct arena *arena);
 
 /* Returns NULL if the request may connect to `to`, or else the reason. A Service address is
  * replaced by that of an endpoint, which the caller must connect to directly. Call after
@@ -50,7 +50,8 @@ const char *services_route_request(const struct services *services, const struct
 
 /* Returns true if a Service selects the pod, so that it may be receiving requests. Also returns
  * true while relevant changes are unprocessed. */
-bool services_may_lead_to(const struct services *services, const struct wire_claim *claim);
+bool services_may_route_to(const struct services *services,
+                           const struct wire_assignment *assignment);
 
 /* Asserts the invariants. O(n^2). */
 void services_validate(const struct services *services);

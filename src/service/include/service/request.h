@@ -18,7 +18,7 @@ enum request_place {
 /* The agent acts as a pod with these labels in this namespace. */
 struct tenant_request {
     const char *namespace_name;
-    struct spec_pairs labels;
+    struct model_pairs labels;
     enum request_place (*locate)(void *context, const struct address *address);
     void *context;
 };

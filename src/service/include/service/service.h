@@ -42,7 +42,7 @@ struct service_agent_ports {
 };
 
 struct service {
-    const struct spec_service *spec; /* NULL if the Service was removed. */
+    const struct model_service *spec; /* NULL if the Service was removed. */
     const char *namespace_name;
     const char *name;
     uint8_t uid[16];
@@ -60,7 +60,7 @@ struct service {
     size_t endpoints_count;
     /* Clients see EndpointSlices generated from `endpoints`. False if users wrote the slices
      * themselves. */
-    bool makes_slices;
+    bool generates_slices;
     /* The Service has no endpoints or host ports, because Services with lower names have used up
      * the namespace's budget. */
     bool over_budget;
@@ -95,14 +95,14 @@ bool service_why(const struct services *services, const struct service *service,
 uint32_t services_choose_address(const struct services *services, const char *namespace_name,
                                  const char *name);
 /* Returns a free node port that is not in `avoid` for the port with this index, or 0. */
-uint16_t services_choose_port(const struct services *services, enum spec_protocol protocol,
+uint16_t services_choose_port(const struct services *services, enum model_protocol protocol,
                               const char *namespace_name, const char *name, size_t index,
                               const uint16_t *avoid, size_t avoid_count);
 
 /* Return the Service that has a cluster IP or a host port, or NULL. O(n). */
 const struct service *services_at(const struct services *services, uint32_t cluster_ip);
-const struct service *services_at_port(const struct services *services, enum spec_protocol protocol,
-                                       uint16_t port);
+const struct service *services_at_port(const struct services *services,
+                                       enum model_protocol protocol, uint16_t port);
 /* Returns the host ports for Ingress HTTP and HTTPS; 0 for none. If a Service has such a port
  * (`services_at_port`), it is older than all Ingresses and has the port exclusively. */
 const uint16_t *services_ingress_ports(const struct services *services);

@@ -73,7 +73,7 @@ struct sim_result {
 void sim_run(const struct sim_options *options, struct sim_result *ret_result);
 /* Like `sim_run`, but in a child process, so that a failed assertion in the core is reported as a
  * violation. */
-void sim_run_apart(const struct sim_options *options, struct sim_result *ret_result);
+void sim_run_in_child(const struct sim_options *options, struct sim_result *ret_result);
 
 /* Searches, in about 200 runs at most, for a smaller run that violates the same invariant: fewer
  * fault kinds, nodes, seconds or writes, or a nearby seed. Updates `*options`. */

@@ -20,7 +20,7 @@ enum spdy_event_kind {
     SPDY_DATA,
     SPDY_RESET, /* The client canceled the stream. */
     SPDY_PING,  /* Reply with `spdy_write_ping`. */
-    SPDY_GOODBYE,
+    SPDY_GOAWAY,
 };
 
 struct spdy_header {

@@ -6,22 +6,22 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-struct spec_absent {
+struct model_unsupported {
     const char *group, *version, *name, *plural;
     const char *short_name; /* NULL if there is none. */
     bool cluster_wide;
 };
 
 /* Returns the next entry, or NULL after the last one. The index of an entry is stable. */
-const struct spec_absent *spec_absent_next(size_t *index);
+const struct model_unsupported *model_unsupported_next(size_t *index);
 /* Looks up a kind by name, such as "Job", in any version. */
-const struct spec_absent *spec_absent_find(const char *name);
+const struct model_unsupported *model_unsupported_find(const char *name);
 /* Looks up a kind as users type it ("jobs", "job", "sts", "jobs.batch"), ignoring case. */
-const struct spec_absent *spec_absent_find_typed(const char *typed);
-const struct spec_absent *spec_absent_find_resource(const char *group, const char *version,
-                                                    const char *plural);
+const struct model_unsupported *model_unsupported_find_typed(const char *typed);
+const struct model_unsupported *
+model_unsupported_find_resource(const char *group, const char *version, const char *plural);
 
 /* Returns a clause that explains why `kind` is not supported or what to use instead, or NULL. */
-const char *spec_absent_instead(const char *kind);
+const char *model_unsupported_advice(const char *kind);
 
 #endif

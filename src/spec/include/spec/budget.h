@@ -8,24 +8,24 @@
 #include "spec/types.h"
 #include "spec/workload.h"
 
-struct spec_budget {
+struct model_budget {
     bool selects; /* False if there is no selector, which matches no pods. */
-    struct spec_selector selector;
-    bool counts_missing; /* True if `share` is maxUnavailable, false if minAvailable. */
-    struct spec_share share;
-    bool frees_unhealthy; /* unhealthyPodEvictionPolicy: AlwaysAllow */
+    struct model_selector selector;
+    bool is_max_unavailable; /* True if `share` is maxUnavailable, false if minAvailable. */
+    struct model_int_or_percent share;
+    bool always_evict_unhealthy; /* unhealthyPodEvictionPolicy: AlwaysAllow */
     void *memory;
 };
 
 /* The pods that a budget selects. */
-struct spec_budget_pods {
+struct model_budget_pods {
     uint32_t count;
     uint32_t wanted; /* Desired replicas of their workloads. */
     uint32_t healthy_count;
 };
 
 /* The counts reported in `status`. */
-struct spec_budget_state {
+struct model_budget_state {
     uint32_t expected;
     uint32_t desired_healthy;
     uint32_t healthy;
@@ -33,16 +33,16 @@ struct spec_budget_state {
 };
 
 /* Decodes the object `budget`. Returns false, with nothing to free, if it is not canonical. */
-bool spec_budget_decode(const json_t *budget, struct spec_budget *ret_budget);
-void spec_budget_fini(struct spec_budget *budget);
+bool model_budget_decode(const json_t *budget, struct model_budget *ret_budget);
+void model_budget_fini(struct model_budget *budget);
 
 /* Returns true if the budget selects `pod`, an API object in the same namespace. */
-bool spec_budget_selects(const struct spec_budget *budget, const json_t *pod);
-struct spec_budget_state spec_budget_count(const struct spec_budget *budget,
-                                           const struct spec_budget_pods *pods);
+bool model_budget_selects(const struct model_budget *budget, const json_t *pod);
+struct model_budget_state model_budget_count(const struct model_budget *budget,
+                                             const struct model_budget_pods *pods);
 /* Returns true if a pod may be evicted. An unhealthy pod may also be evicted if the budget is met
  * without it. */
-bool spec_budget_allows(const struct spec_budget *budget, const struct spec_budget_state *state,
-                        bool pod_is_healthy);
+bool model_budget_allows(const struct model_budget *budget, const struct model_budget_state *state,
+                         bool pod_is_healthy);
 
 #endif

@@ -11,28 +11,29 @@
 #include "spec/kind.h"
 
 /* Increasing weights, each but the last followed by a pause: "5:10m, 25:30m, 100". */
-#define SPEC_ANNOTATION_CANARY_STEPS "shoal.dev/canary-steps"
-#define SPEC_CANARY_STEPS_MAX        20 /* Enough to reach 100 in steps of 5. */
+#define MODEL_ANNOTATION_CANARY_STEPS "shoal.dev/canary-steps"
+#define MODEL_CANARY_STEPS_MAX        20 /* Enough to reach 100 in steps of 5. */
 
 /* Invariant: weights increase, and only the last step has no pause. */
-struct spec_canary_steps {
-    struct spec_canary_step {
+struct model_canary_steps {
+    struct model_canary_step {
         uint32_t weight;
         uint64_t pause_ms;
-    } items[SPEC_CANARY_STEPS_MAX];
+    } items[MODEL_CANARY_STEPS_MAX];
     size_t count; /* 0 if the canary has a fixed weight. */
 };
 
 /* Parses the annotation. Fails with ERROR_INVALID, whose message describes the expected format. */
-int spec_canary_steps_parse(const char *text, uint32_t weight_total,
-                            struct spec_canary_steps *ret_steps, struct error *error);
+int model_canary_steps_parse(const char *text, uint32_t weight_total,
+                             struct model_canary_steps *ret_steps, struct error *error);
 /* Returns the index of the last step whose weight is at most `weight`, or 0. Progress is stored as
  * a weight so that editing the steps never skips one. `steps` must not be empty. */
-size_t spec_canary_step_at(const struct spec_canary_steps *steps, uint32_t weight);
+size_t model_canary_step_at(const struct model_canary_steps *steps, uint32_t weight);
 
 /* Returns the key of an Ingress's CanaryProgress, which is named after the Ingress's UID. */
-struct spec_key spec_canary_progress_key(const char *namespace_name, const uint8_t uid[static 16]);
+struct model_key model_canary_progress_key(const char *namespace_name,
+                                           const uint8_t uid[static 16]);
 /* Returns the weight that a canonical CanaryProgress has reached. */
-uint32_t spec_canary_progress_weight(struct bytes progress);
+uint32_t model_canary_progress_weight(struct bytes progress);
 
 #endif

@@ -13,10 +13,10 @@
 /* Converts `json` to NUL-terminated canonical JSON without modifying it. An invalid document fails
  * with ERROR_INVALID and its first issue; spec/load.h reports all issues. Free the result with
  * `mem_free`. */
-int spec_canonicalize(json_t *json, char **ret_text, size_t *ret_size_bytes, struct error *error);
+int model_canonicalize(json_t *json, char **ret_text, size_t *ret_size_bytes, struct error *error);
 
 /* Serializes an object that a controller built from canonical parts. The object is not validated,
  * because kinds that users cannot write have no schema. Free the result with `mem_free`. */
-char *spec_dump_made(const json_t *json, size_t *ret_size_bytes);
+char *model_dump_generated(const json_t *json, size_t *ret_size_bytes);
 
 #endif

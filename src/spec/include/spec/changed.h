@@ -9,6 +9,6 @@
 
 /* Returns true if two canonical objects differ outside of metadata or if either fails to parse.
  * O(size). */
-bool spec_changed(struct bytes canonical_old, struct bytes canonical_new);
+bool model_changed(struct bytes canonical_old, struct bytes canonical_new);
 
 #endif

@@ -10,22 +10,22 @@
 #include "base/time.h"
 #include "spec/tone.h"
 
-struct spec_cell {
+struct model_cell {
     struct buf text; /* "" is shown as "<none>". */
     enum tone tone;
 };
 
-struct spec_column {
+struct model_column {
     const char *name; /* "Up-to-date" */
     const char *type; /* OpenAPI type: "string", "integer" or "boolean". */
     bool wide;        /* Shown only with -o wide (priority 1 in Kubernetes). */
     /* Appends to the cell. `object` may lack any field. */
-    void (*fill)(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell);
+    void (*fill)(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
     const char *path; /* The field to show if `fill` is NULL, such as "spec.type". */
 };
 
 /* Clears and fills the cell. An empty value becomes "<none>". */
-void spec_column_fill(const struct spec_column *column, const json_t *object, wall_ms_t now_wall_ms,
-                      struct spec_cell *cell);
+void model_column_fill(const struct model_column *column, const json_t *object,
+                       wall_ms_t now_wall_ms, struct model_cell *cell);
 
 #endif

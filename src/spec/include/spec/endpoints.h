@@ -6,44 +6,44 @@
 #include "spec/service.h"
 
 /* Addresses per EndpointSlice or Endpoints subset, as in Kubernetes. */
-#define SPEC_ENDPOINTS_MAX 1000
+#define MODEL_ENDPOINTS_MAX 1000
 /* Subsets per Endpoints object. */
-#define SPEC_ENDPOINT_GROUPS_MAX 100
-#define SPEC_LABEL_SERVICE_NAME  "kubernetes.io/service-name"
+#define MODEL_ENDPOINT_GROUPS_MAX 100
+#define MODEL_LABEL_SERVICE_NAME  "kubernetes.io/service-name"
 
-struct spec_endpoint {
+struct model_endpoint {
     uint32_t ip;           /* Host byte order; never 0. */
     const char *hostname;  /* "" if there is none. */
     const char *node_name; /* "" if not on a cluster node. */
     bool ready, serving, terminating;
 };
 
-struct spec_endpoint_port {
+struct model_endpoint_port {
     const char *name; /* Name of the Service port; "" if unnamed. */
-    enum spec_protocol protocol;
+    enum model_protocol protocol;
     uint16_t port;
 };
 
 /* Every address serves all of the ports. */
-struct spec_endpoint_group {
-    const struct spec_endpoint_port *ports;
+struct model_endpoint_group {
+    const struct model_endpoint_port *ports;
     size_t ports_count;
-    struct spec_endpoint *endpoints;
+    struct model_endpoint *endpoints;
     size_t endpoints_count;
 };
 
-struct spec_endpoints {
+struct model_endpoints {
     const char *namespace_name;
     const char *service; /* "" if they belong to no Service. */
-    struct spec_endpoint_group *groups;
+    struct model_endpoint_group *groups;
     size_t groups_count;
 
     void *memory;
 };
 
 /* `canonical` is one canonical Endpoints or EndpointSlice. */
-int spec_endpoints_decode(struct bytes canonical, struct spec_endpoints *ret_endpoints,
-                          struct error *error);
-void spec_endpoints_fini(struct spec_endpoints *endpoints); /* Accepts a zeroed struct. */
+int model_endpoints_decode(struct bytes canonical, struct model_endpoints *ret_endpoints,
+                           struct error *error);
+void model_endpoints_fini(struct model_endpoints *endpoints); /* Accepts a zeroed struct. */
 
 #endif

@@ -6,8 +6,8 @@
 #include "spec/schema.h"
 
 /* Appends the field's constraints, such as "From 0 to 100000. Default: 1.", if it has any. */
-void spec_explain_field(const struct spec_schema_field *field, struct buf *text);
+void model_explain_field(const struct model_schema_field *field, struct buf *text);
 /* Appends the field's type, such as "[]Container" or "map[string]string". */
-void spec_explain_type(const struct spec_schema_field *field, struct buf *text);
+void model_explain_type(const struct model_schema_field *field, struct buf *text);
 
 #endif

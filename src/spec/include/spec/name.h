@@ -5,8 +5,8 @@
 #include "spec/kind.h"
 
 /* Returns true if `text` is a valid namespace name (an RFC 1123 label). */
-bool spec_is_namespace_name(const char *text);
+bool model_is_namespace_name(const char *text);
 /* Returns false if no object of the kind can have this name. */
-bool spec_may_be_name(const struct spec_kind_info *info, const char *text);
+bool model_may_be_name(const struct model_kind_info *info, const char *text);
 
 #endif

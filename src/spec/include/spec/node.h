@@ -6,11 +6,11 @@
 
 #include "base/error.h"
 
-#define SPEC_NODE_LABELS_MAX 64 /* As in proto/gossip.toml, member. */
-#define SPEC_NODE_TAINTS_MAX 32
+#define MODEL_NODE_LABELS_MAX 64 /* As in proto/gossip.toml, member. */
+#define MODEL_NODE_TAINTS_MAX 32
 
 /* Validates a Node's labels and taints by the Kubernetes rules. Fails with ERROR_INVALID, naming
  * the field. */
-int spec_node_check_marks(const json_t *node, struct error *error);
+int model_node_check_labels_and_taints(const json_t *node, struct error *error);
 
 #endif

@@ -8,35 +8,37 @@
 #include "base/buf.h"
 #include "spec/kind.h"
 
-#define SPEC_OWNERS_MAX     8
-#define SPEC_UID_TEXT_BYTES 37
+#define MODEL_OWNERS_MAX     8
+#define MODEL_UID_TEXT_BYTES 37
 
 /* Formats a UID as 8-4-4-4-12 hexadecimal digits. Returns `text`. */
-const char *spec_uid_format(const uint8_t uid[static 16], char text[static SPEC_UID_TEXT_BYTES]);
-bool spec_uid_parse(const char *text, uint8_t ret_uid[static 16]);
+const char *model_uid_format(const uint8_t uid[static 16], char text[static MODEL_UID_TEXT_BYTES]);
+bool model_uid_parse(const char *text, uint8_t ret_uid[static 16]);
 /* Returns true if a controller created the object. Only those objects have version 8 UIDs (RFC 9562
  * 5.8). */
-bool spec_uid_is_made(const uint8_t uid[static 16]);
+bool model_uid_is_generated(const uint8_t uid[static 16]);
 
-struct spec_owner {
+struct model_owner {
     uint8_t uid[16];
-    char key[SPEC_KEY_TEXT_BYTES_MAX]; /* "" if the owner's kind is unknown. */
+    char key[MODEL_KEY_TEXT_BYTES_MAX]; /* "" if the owner's kind is unknown. */
 };
 
 /* Converts an object's key to the key of its progress object of kind `progress`, named like
  * "train.ddbf5a0e-...". Controllers record their work in that object. */
-void spec_progress_key(struct spec_key *key, enum spec_kind progress, const uint8_t uid[static 16]);
+void model_progress_key(struct model_key *key, enum model_kind progress,
+                        const uint8_t uid[static 16]);
 
 /* Reads the owners of a canonical object and returns their number. Cheap for objects without
  * owners. */
-size_t spec_owners_of(struct bytes canonical, struct spec_owner ret_owners[static SPEC_OWNERS_MAX]);
+size_t model_owners_of(struct bytes canonical,
+                       struct model_owner ret_owners[static MODEL_OWNERS_MAX]);
 /* Builds a controller owner reference. */
-json_t *spec_owner_reference(const struct spec_key *owner, const uint8_t uid[static 16]);
+json_t *model_owner_reference(const struct model_key *owner, const uint8_t uid[static 16]);
 /* Appends the object to `ret_body` with `owner` added, unless it already has MODEL_OWNERS_MAX
  * owners. */
-void spec_own(struct bytes canonical, const struct spec_key *owner, const uint8_t uid[static 16],
-              struct buf *ret_body);
+void model_add_owner(struct bytes canonical, const struct model_key *owner,
+                     const uint8_t uid[static 16], struct buf *ret_body);
 /* Appends the object to `ret_body` as canonical JSON, without its references to `uid`. */
-void spec_disown(struct bytes canonical, const uint8_t uid[static 16], struct buf *ret_body);
+void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], struct buf *ret_body);
 
 #endif

@@ -10,74 +10,74 @@
 #include "spec/kind.h"
 #include "spec/types.h"
 
-#define SPEC_ID_NONE (-1) /* runAsUser or runAsGroup is not set. */
+#define MODEL_ID_NONE (-1) /* runAsUser or runAsGroup is not set. */
 
-struct spec_texts {
+struct model_strings {
     const char *const *items;
     size_t count;
 };
 
 /* The source of an environment variable's or file's value. */
-enum spec_value_source {
-    SPEC_VALUE_TEXT = 0,
-    SPEC_VALUE_POD_NAME,        /* metadata.name */
-    SPEC_VALUE_POD_NAMESPACE,   /* metadata.namespace */
-    SPEC_VALUE_POD_UID,         /* metadata.uid */
-    SPEC_VALUE_POD_LABEL,       /* metadata.labels['text'] */
-    SPEC_VALUE_POD_ANNOTATION,  /* metadata.annotations['text'] */
-    SPEC_VALUE_POD_LABELS,      /* All labels; files only. */
-    SPEC_VALUE_POD_ANNOTATIONS, /* All annotations; files only. */
-    SPEC_VALUE_NODE_NAME,       /* spec.nodeName */
-    SPEC_VALUE_SERVICE_ACCOUNT, /* spec.serviceAccountName */
-    SPEC_VALUE_HOST_IP,         /* status.hostIP, also status.hostIPs */
-    SPEC_VALUE_POD_IP,          /* status.podIP, also status.podIPs */
-    SPEC_VALUE_KEY,             /* A key of a ConfigMap or Secret. */
-    SPEC_VALUE_AMOUNT,          /* resourceFieldRef */
+enum model_value_source {
+    MODEL_VALUE_TEXT = 0,
+    MODEL_VALUE_POD_NAME,        /* metadata.name */
+    MODEL_VALUE_POD_NAMESPACE,   /* metadata.namespace */
+    MODEL_VALUE_POD_UID,         /* metadata.uid */
+    MODEL_VALUE_POD_LABEL,       /* metadata.labels['text'] */
+    MODEL_VALUE_POD_ANNOTATION,  /* metadata.annotations['text'] */
+    MODEL_VALUE_POD_LABELS,      /* All labels; files only. */
+    MODEL_VALUE_POD_ANNOTATIONS, /* All annotations; files only. */
+    MODEL_VALUE_NODE_NAME,       /* spec.nodeName */
+    MODEL_VALUE_SERVICE_ACCOUNT, /* spec.serviceAccountName */
+    MODEL_VALUE_HOST_IP,         /* status.hostIP, also status.hostIPs */
+    MODEL_VALUE_POD_IP,          /* status.podIP, also status.podIPs */
+    MODEL_VALUE_KEY,             /* A key of a ConfigMap or Secret. */
+    MODEL_VALUE_AMOUNT,          /* resourceFieldRef */
 };
 
 /* The resources that resourceFieldRef can select. */
-enum spec_amount_name {
-    SPEC_AMOUNT_CPU_LIMIT = 0,
-    SPEC_AMOUNT_CPU_REQUEST,
-    SPEC_AMOUNT_MEMORY_LIMIT,
-    SPEC_AMOUNT_MEMORY_REQUEST,
-    SPEC_AMOUNT_EPHEMERAL_LIMIT,
-    SPEC_AMOUNT_EPHEMERAL_REQUEST,
+enum model_amount_name {
+    MODEL_AMOUNT_CPU_LIMIT = 0,
+    MODEL_AMOUNT_CPU_REQUEST,
+    MODEL_AMOUNT_MEMORY_LIMIT,
+    MODEL_AMOUNT_MEMORY_REQUEST,
+    MODEL_AMOUNT_EPHEMERAL_LIMIT,
+    MODEL_AMOUNT_EPHEMERAL_REQUEST,
 };
 
-struct spec_value {
-    enum spec_value_source source;
+struct model_value {
+    enum model_value_source source;
     /* For TEXT, the value, which may refer to earlier variables as $(NAME) (spec/expand.h). For
      * POD_LABEL, POD_ANNOTATION and KEY, the key. For AMOUNT, the container name, or "" for the
      * current one. Otherwise "". */
     const char *text;
     const char *object; /* For KEY, the object as named in spec/config.h: "secrets/db". */
     bool optional;      /* For KEY, omit the variable or file if the key is missing. */
-    enum spec_amount_name amount;
+    enum model_amount_name amount;
     uint64_t divisor; /* For AMOUNT; in millicores for CPU. */
 };
 
-struct spec_env {
+struct model_env {
     const char *name;
-    struct spec_value value;
+    struct model_value value;
 };
 
 /* An envFrom entry, which turns every key of an object into a variable. */
-struct spec_env_from {
+struct model_env_from {
     const char *prefix; /* Prepended to the names; may be "". */
     const char *object; /* As in `model_value`. */
     bool optional;
 };
 
-struct spec_port {
+struct model_port {
     const char *name; /* "" if unnamed. */
     uint16_t container_port;
     uint16_t host_port; /* 0 if there is none. */
     const char *host_ip;
-    enum spec_protocol protocol;
+    enum model_protocol protocol;
 };
 
-struct spec_mount {
+struct model_mount {
     size_t volume; /* Index into `model_pod.volumes`. */
     const char *path;
     const char *sub_path;  /* Relative, without ".."; "" for the whole volume. */
@@ -86,81 +86,82 @@ struct spec_mount {
     bool is_shared; /* mountPropagation: Bidirectional */
 };
 
-enum spec_pull_policy {
-    SPEC_PULL_IF_NOT_PRESENT = 0,
-    SPEC_PULL_ALWAYS,
-    SPEC_PULL_NEVER,
+enum model_pull_policy {
+    MODEL_PULL_IF_NOT_PRESENT = 0,
+    MODEL_PULL_ALWAYS,
+    MODEL_PULL_NEVER,
 };
 
-enum spec_volume_kind {
-    SPEC_VOLUME_EMPTY_DIR = 0,
-    SPEC_VOLUME_HOST_PATH,
-    SPEC_VOLUME_FILES, /* configMap, secret, downwardAPI, projected */
-    SPEC_VOLUME_CLAIM, /* persistentVolumeClaim */
-    SPEC_VOLUME_NFS,
-    SPEC_VOLUME_IMAGE,
+enum model_volume_kind {
+    MODEL_VOLUME_EMPTY_DIR = 0,
+    MODEL_VOLUME_HOST_PATH,
+    MODEL_VOLUME_FILES, /* configMap, secret, downwardAPI, projected */
+    MODEL_VOLUME_CLAIM, /* persistentVolumeClaim */
+    MODEL_VOLUME_NFS,
+    MODEL_VOLUME_IMAGE,
 };
 
-struct spec_volume_item {
+struct model_volume_item {
     const char *path; /* Relative. If NULL, each key of `value.object` becomes a file. */
     uint32_t mode;
-    struct spec_value value;
+    struct model_value value;
 };
 
 /* hostPath.type, which is checked before the pod starts. */
-enum spec_host_path_type {
-    SPEC_HOST_PATH_UNCHECKED = 0,
-    SPEC_HOST_PATH_DIRECTORY_OR_CREATE,
-    SPEC_HOST_PATH_DIRECTORY,
-    SPEC_HOST_PATH_FILE_OR_CREATE,
-    SPEC_HOST_PATH_FILE,
-    SPEC_HOST_PATH_SOCKET,
-    SPEC_HOST_PATH_CHAR_DEVICE,
-    SPEC_HOST_PATH_BLOCK_DEVICE,
+enum model_host_path_type {
+    MODEL_HOST_PATH_UNCHECKED = 0,
+    MODEL_HOST_PATH_DIRECTORY_OR_CREATE,
+    MODEL_HOST_PATH_DIRECTORY,
+    MODEL_HOST_PATH_FILE_OR_CREATE,
+    MODEL_HOST_PATH_FILE,
+    MODEL_HOST_PATH_SOCKET,
+    MODEL_HOST_PATH_CHAR_DEVICE,
+    MODEL_HOST_PATH_BLOCK_DEVICE,
 };
 
-struct spec_volume {
+struct model_volume {
     const char *name;
-    enum spec_volume_kind kind;
+    enum model_volume_kind kind;
     bool memory;               /* An emptyDir on tmpfs. */
     uint64_t size_limit_bytes; /* For emptyDir; 0 if unlimited. */
     const char *host_path;     /* For hostPath; absolute, without "..". */
-    enum spec_host_path_type host_path_type;
-    const char *claim;                    /* Name of the PersistentVolumeClaim. */
-    const char *server, *path;            /* For NFS. */
-    const char *image;                    /* For image volumes. */
-    enum spec_pull_policy pull_policy;    /* For image volumes. */
-    bool read_only;                       /* For a PVC or NFS; applies to all containers. */
-    const struct spec_volume_item *items; /* For file volumes. Later items override earlier ones. */
+    enum model_host_path_type host_path_type;
+    const char *claim;                  /* Name of the PersistentVolumeClaim. */
+    const char *server, *path;          /* For NFS. */
+    const char *image;                  /* For image volumes. */
+    enum model_pull_policy pull_policy; /* For image volumes. */
+    bool read_only;                     /* For a PVC or NFS; applies to all containers. */
+    const struct model_volume_item
+        *items; /* For file volumes. Later items override earlier ones. */
     size_t items_count;
     bool secret; /* Some of the files come from a Secret. */
 };
 
 /* The action of a probe or lifecycle hook. */
-enum spec_action_kind {
-    SPEC_ACTION_NONE = 0,
-    SPEC_ACTION_EXEC,
-    SPEC_ACTION_HTTP,
-    SPEC_ACTION_TCP,
-    SPEC_ACTION_GRPC,  /* Probes only. */
-    SPEC_ACTION_SLEEP, /* Hooks only. */
+enum model_action_kind {
+    MODEL_ACTION_NONE = 0,
+    MODEL_ACTION_EXEC,
+    MODEL_ACTION_HTTP,
+    MODEL_ACTION_TCP,
+    MODEL_ACTION_GRPC,  /* Probes only. */
+    MODEL_ACTION_SLEEP, /* Hooks only. */
 };
 
-struct spec_action {
-    enum spec_action_kind kind;
-    struct spec_texts command;       /* For exec. */
-    uint16_t port;                   /* For HTTP, TCP and gRPC. Named ports are resolved. */
-    const char *host;                /* "" for the pod's address. */
-    const char *target;              /* The HTTP request target. */
-    const struct spec_pair *headers; /* For HTTP, in manifest order. */
+struct model_action {
+    enum model_action_kind kind;
+    struct model_strings command;     /* For exec. */
+    uint16_t port;                    /* For HTTP, TCP and gRPC. Named ports are resolved. */
+    const char *host;                 /* "" for the pod's address. */
+    const char *target;               /* The HTTP request target. */
+    const struct model_pair *headers; /* For HTTP, in manifest order. */
     size_t headers_count;
     bool tls;            /* The HTTP scheme is HTTPS. */
     const char *service; /* For gRPC; "" for the whole server. */
     uint32_t sleep_seconds;
 };
 
-struct spec_probe {
-    struct spec_action action;
+struct model_probe {
+    struct model_action action;
     uint32_t initial_delay_seconds;
     uint32_t period_seconds;  /* At least 1. */
     uint32_t timeout_seconds; /* At least 1. */
@@ -169,120 +170,120 @@ struct spec_probe {
     int64_t grace_seconds; /* Overrides the pod's for liveness and startup; -1 if unset. */
 };
 
-struct spec_security {
+struct model_security {
     int64_t run_as_user;  /* MODEL_ID_NONE for the image's user. */
     int64_t run_as_group; /* MODEL_ID_NONE for the image's or the user's primary group. */
     bool run_as_non_root; /* Fail to start if the UID is 0. */
     bool read_only_root;
     bool no_new_privileges; /* allowPrivilegeEscalation: false */
     bool privileged;
-    bool seccomp_unconfined;            /* If false, `seccomp_profile` or the default applies. */
-    const char *seccomp_profile;        /* A file on the node, or "". */
-    struct spec_texts capabilities_add; /* Uppercase, without CAP_: "NET_ADMIN", "ALL". */
-    struct spec_texts capabilities_drop;
+    bool seccomp_unconfined;               /* If false, `seccomp_profile` or the default applies. */
+    const char *seccomp_profile;           /* A file on the node, or "". */
+    struct model_strings capabilities_add; /* Uppercase, without CAP_: "NET_ADMIN", "ALL". */
+    struct model_strings capabilities_drop;
 };
 
 /* 0 means unset. A missing request defaults to the limit. */
-struct spec_container_resources {
+struct model_container_resources {
     uint64_t cpu_request_milli, cpu_limit_milli;
     uint64_t memory_request_bytes, memory_limit_bytes;
     uint64_t ephemeral_request_bytes, ephemeral_limit_bytes;
-    const struct spec_resource *extended; /* Sorted by name. */
+    const struct model_resource *extended; /* Sorted by name. */
     size_t extended_count;
 };
 
-struct spec_container {
+struct model_container {
     const char *name;
     const char *image;
-    enum spec_pull_policy pull_policy;
+    enum model_pull_policy pull_policy;
     bool sidecar;             /* An init container that keeps running beside the main containers. */
     bool input, input_once;   /* stdin and stdinOnce. */
     bool terminal;            /* Its standard streams are a TTY. */
     const char *message_path; /* terminationMessagePath */
-    struct spec_texts command;     /* Empty for the image's entrypoint. */
-    struct spec_texts args;        /* Empty for the image's arguments, unless `command` is set. */
+    struct model_strings command;  /* Empty for the image's entrypoint. */
+    struct model_strings args;     /* Empty for the image's arguments, unless `command` is set. */
     const char *working_directory; /* "" for the image's default. */
-    const struct spec_env_from *env_from; /* Applied before `env`. */
+    const struct model_env_from *env_from; /* Applied before `env`. */
     size_t env_from_count;
-    const struct spec_env *env;
+    const struct model_env *env;
     size_t env_count;
-    const struct spec_port *ports;
+    const struct model_port *ports;
     size_t ports_count;
-    const struct spec_mount *mounts; /* Parents come before children. */
+    const struct model_mount *mounts; /* Parents come before children. */
     size_t mounts_count;
-    struct spec_container_resources resources;
-    struct spec_security security; /* Includes the pod-level settings. */
-    struct spec_probe startup, readiness, liveness;
-    struct spec_action post_start, pre_stop;
+    struct model_container_resources resources;
+    struct model_security security; /* Includes the pod-level settings. */
+    struct model_probe startup, readiness, liveness;
+    struct model_action post_start, pre_stop;
     const char *stop_signal; /* "SIGINT", or "" for the image's default. */
 };
 
 /* The DNS resolver that containers use. */
-enum spec_dns_policy {
-    SPEC_DNS_CLUSTER, /* Cluster DNS, which forwards other names. */
-    SPEC_DNS_MACHINE, /* The host's resolver. */
-    SPEC_DNS_NONE,    /* Only the settings in `model_dns`. */
+enum model_dns_policy {
+    MODEL_DNS_CLUSTER, /* Cluster DNS, which forwards other names. */
+    MODEL_DNS_HOST,    /* The host's resolver. */
+    MODEL_DNS_NONE,    /* Only the settings in `model_dns`. */
 };
-struct spec_dns {
-    enum spec_dns_policy policy;
-    struct spec_texts servers, searches;
+struct model_dns {
+    enum model_dns_policy policy;
+    struct model_strings servers, searches;
     const char *options; /* "ndots:2 edns0" */
 };
 
 /* automountServiceAccountToken: whether containers get a service account token. */
-enum spec_token_mount {
-    SPEC_MOUNT_DEFAULT = 0, /* Use the service account's setting. */
-    SPEC_MOUNT_NEVER,
-    SPEC_MOUNT_ALWAYS,
+enum model_token_mount {
+    MODEL_MOUNT_DEFAULT = 0, /* Use the service account's setting. */
+    MODEL_MOUNT_NEVER,
+    MODEL_MOUNT_ALWAYS,
 };
 
-struct spec_pod {
+struct model_pod {
     const char *namespace_name;
-    struct spec_pairs labels, annotations; /* For a workload, those of its pod template. */
-    const struct spec_container
+    struct model_pairs labels, annotations; /* For a workload, those of its pod template. */
+    const struct model_container
         *init_containers; /* Run to completion in order, before `containers`. */
     size_t init_containers_count;
-    const struct spec_container *containers; /* At least one. */
+    const struct model_container *containers; /* At least one. */
     size_t containers_count;
-    const struct spec_volume *volumes;
+    const struct model_volume *volumes;
     size_t volumes_count;
-    enum spec_restart_policy restart_policy;
+    enum model_restart_policy restart_policy;
     uint32_t grace_seconds;
     uint32_t active_deadline_seconds; /* 0 if unlimited. */
     bool host_network, host_pid, host_ipc;
-    bool own_users;                  /* hostUsers: false */
-    bool share_pids;                 /* shareProcessNamespace */
-    const struct spec_pair *sysctls; /* In manifest order. */
+    bool user_namespace;              /* hostUsers: false */
+    bool share_pids;                  /* shareProcessNamespace */
+    const struct model_pair *sysctls; /* In manifest order. */
     size_t sysctls_count;
     const char *hostname;        /* "" for the pod's name. */
     const char *subdomain;       /* The Service under which the pod has a DNS name, or "". */
     const char *service_account; /* "default" */
-    enum spec_token_mount token_mount;
-    bool no_service_links;          /* enableServiceLinks: false */
-    struct spec_texts pull_secrets; /* Names of Secrets with registry credentials. */
+    enum model_token_mount token_mount;
+    bool no_service_links;             /* enableServiceLinks: false */
+    struct model_strings pull_secrets; /* Names of Secrets with registry credentials. */
     int64_t fs_group; /* Owns the volumes and includes all containers; or MODEL_ID_NONE. */
     const int64_t *supplemental_groups;
     size_t supplemental_groups_count;
     const char *hosts; /* Lines for /etc/hosts from hostAliases, or "". */
-    struct spec_dns dns;
+    struct model_dns dns;
 
     void *memory; /* Owns everything above. */
 };
 
-int spec_pod_decode(struct bytes canonical, struct spec_pod *ret_pod, struct error *error);
+int model_pod_decode(struct bytes canonical, struct model_pod *ret_pod, struct error *error);
 /* Appends the object with the per-pod fields of the pod at `place` set in its template. Returns
  * false and appends nothing if all of its pods are identical. */
-bool spec_pod_individualize(struct bytes canonical, const struct spec_pod_place *place,
-                            struct buf *ret_canonical);
-void spec_pod_fini(struct spec_pod *pod); /* Accepts a zeroed struct. */
+bool model_pod_individualize(struct bytes canonical, const struct model_pod_identity *place,
+                             struct buf *ret_canonical);
+void model_pod_fini(struct model_pod *pod); /* Accepts a zeroed struct. */
 
 /* The Kubernetes QoS class, derived from CPU and memory requests and limits. */
-enum spec_qos { SPEC_QOS_BEST_EFFORT, SPEC_QOS_BURSTABLE, SPEC_QOS_GUARANTEED };
-enum spec_qos spec_pod_qos(const struct spec_pod *pod);
+enum model_qos { MODEL_QOS_BEST_EFFORT, MODEL_QOS_BURSTABLE, MODEL_QOS_GUARANTEED };
+enum model_qos model_pod_qos(const struct model_pod *pod);
 /* Returns the value for /proc/PID/oom_score_adj, as the kubelet computes it
  * (pkg/kubelet/qos/policy.go). BestEffort containers are killed first and Guaranteed ones last.
  * `memory_bytes` is the memory available to all pods. */
-int32_t spec_oom_score_adj(const struct spec_pod *pod, const struct spec_container *container,
-                           uint64_t memory_bytes);
+int32_t model_oom_score_adj(const struct model_pod *pod, const struct model_container *container,
+                            uint64_t memory_bytes);
 
 #endif

@@ -15,7 +15,7 @@ struct pod_state {
     int64_t restarts;
     char restarted[32]; /* Time since the last restart, such as "5m"; "" if unknown. */
     bool done;          /* Succeeded or Failed. */
-    bool well;          /* Running and ready, or succeeded. */
+    bool healthy;       /* Running and ready, or succeeded. */
     enum tone tone;
 };
 

@@ -4,25 +4,25 @@
 
 #include "base/buf.h"
 
-#define SPEC_PRIORITY_USER_MAX 1000000000 /* As in Kubernetes, higher values are reserved. */
+#define MODEL_PRIORITY_USER_MAX 1000000000 /* As in Kubernetes, higher values are reserved. */
 
-struct spec_priority {
+struct model_priority {
     int32_t value;
     bool preempts; /* preemptionPolicy: PreemptLowerPriority */
 };
 
 /* A built-in PriorityClass. */
-struct spec_priority_builtin {
+struct model_priority_builtin {
     const char *name;
     int32_t value;
     const char *description;
 };
-#define SPEC_PRIORITY_BUILTINS_COUNT 2
-extern const struct spec_priority_builtin spec_priority_builtins[SPEC_PRIORITY_BUILTINS_COUNT];
+#define MODEL_PRIORITY_BUILTINS_COUNT 2
+extern const struct model_priority_builtin model_priority_builtins[MODEL_PRIORITY_BUILTINS_COUNT];
 /* Returns the index of a built-in class, or MODEL_PRIORITY_BUILTINS_COUNT if there is none. */
-size_t spec_priority_builtin_find(const char *name);
+size_t model_priority_builtin_find(const char *name);
 
 /* Decodes a canonical PriorityClass. `ret_is_default` receives globalDefault. */
-struct spec_priority spec_priority_read(struct bytes canonical, bool *ret_is_default);
+struct model_priority model_priority_read(struct bytes canonical, bool *ret_is_default);
 
 #endif

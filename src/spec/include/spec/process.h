@@ -10,29 +10,29 @@
 #include "spec/value.h"
 
 /* Arena size for a whole pod: the limit for its containers plus overhead. */
-#define SPEC_PROCESS_ARENA_BYTES ((size_t)64 << 20)
+#define MODEL_PROCESS_ARENA_BYTES ((size_t)64 << 20)
 
 /* The image's configuration; empty if the image is unknown. */
-struct spec_process_image {
-    struct spec_texts entrypoint;
-    struct spec_texts command;
-    struct spec_texts env; /* "NAME=value" */
+struct model_process_image {
+    struct model_strings entrypoint;
+    struct model_strings command;
+    struct model_strings env; /* "NAME=value" */
 };
 
-struct spec_process {
-    const struct spec_pair *env; /* Names are unique. */
+struct model_process {
+    const struct model_pair *env; /* Names are unique. */
     size_t env_count;
     const char *const *argv;
     size_t argv_count; /* 0 if neither the pod nor the image sets a command. */
     /* Exec commands of probes and hooks, with $(NAME) expanded. Empty if unset. */
-    struct spec_texts startup, readiness, liveness, post_start, pre_stop;
+    struct model_strings startup, readiness, liveness, post_start, pre_stop;
     /* The `sub_path` of each mount, with $(NAME) expanded. */
     const char *const *sub_paths;
     size_t size_bytes; /* Bytes that the pod adds to the image's configuration. */
 };
 
 /* The field that caused an error. */
-struct spec_process_fault {
+struct model_process_fault {
     const char *field; /* "env", "command", "args", "volumeMounts", ... */
     size_t index;      /* SIZE_MAX for the field as a whole. */
 };
@@ -41,9 +41,10 @@ struct spec_process_fault {
  * POD_ARGUMENT_BYTES_MAX or the total exceeds POD_PROCESS_BYTES_MAX. Fails with ERROR_INVALID if a
  * probe or hook has no command or a subpath uses an undefined variable. The result lives as long as
  * `arena` and the arguments. O(n log n). */
-int spec_process_build(const struct spec_pod *pod, const struct spec_container *container,
-                       const struct spec_process_image *image, const struct spec_pod_facts *facts,
-                       struct arena *arena, struct spec_process *ret_process,
-                       struct spec_process_fault *ret_fault, struct error *error);
+int model_process_build(const struct model_pod *pod, const struct model_container *container,
+                        const struct model_process_image *image,
+                        const struct model_pod_facts *facts, struct arena *arena,
+                        struct model_process *ret_process, struct model_process_fault *ret_fault,
+                        struct error *error);
 
 #endif

@@ -6,8 +6,8 @@
 #include "spec/kind.h"
 
 /* Appends the body. Appends nothing if `key` is not UTF-8. */
-void spec_quarantine_write(const char *key, struct buf *body);
+void model_quarantine_write(const char *key, struct buf *body);
 /* Returns false if the body names no object of a known kind. */
-bool spec_quarantine_read(struct bytes body, char ret_key[static SPEC_KEY_TEXT_BYTES_MAX]);
+bool model_quarantine_read(struct bytes body, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
 
 #endif

@@ -14,7 +14,7 @@
 struct zone;
 
 /* Each field is a bitmask in which bit n stands for the value n. */
-struct spec_schedule {
+struct model_schedule {
     uint64_t minutes;
     uint32_t hours, days, months, weekdays;
     bool either_day; /* Both day fields are restricted, so either may match. */
@@ -23,14 +23,16 @@ struct spec_schedule {
 
 /* Parses a schedule such as "30 2 * * mon-fri" or "@daily", in UTC. Fails with ERROR_INVALID for
  * bad syntax or a date that never occurs, such as February 30. */
-int spec_schedule_parse(const char *text, struct spec_schedule *ret_schedule, struct error *error);
+int model_schedule_parse(const char *text, struct model_schedule *ret_schedule,
+                         struct error *error);
 /* Sets the time zone, such as "Europe/Berlin"; "" means UTC. Fails with ERROR_INVALID if it is
  * unknown. */
-int spec_schedule_set_zone(struct spec_schedule *schedule, const char *name, struct error *error);
+int model_schedule_set_zone(struct model_schedule *schedule, const char *name, struct error *error);
 
 /* Return the first and last scheduled time in (`after`, `until`], or 0 if there is none. Each month
  * in the range costs about 10 us. */
-uint64_t spec_schedule_first(const struct spec_schedule *schedule, uint64_t after, uint64_t until);
-uint64_t spec_schedule_last(const struct spec_schedule *schedule, uint64_t after, uint64_t until);
+uint64_t model_schedule_first(const struct model_schedule *schedule, uint64_t after,
+                              uint64_t until);
+uint64_t model_schedule_last(const struct model_schedule *schedule, uint64_t after, uint64_t until);
 
 #endif

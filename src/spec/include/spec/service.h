@@ -12,32 +12,32 @@
 #include "spec/types.h"
 
 /* The cluster IP range, 10.96.0.0/12, in host byte order. */
-#define SPEC_SERVICE_NETWORK     UINT32_C(0x0a600000)
-#define SPEC_SERVICE_PREFIX_BITS 12
-#define SPEC_NODE_PORT_MIN       30000
-#define SPEC_NODE_PORT_MAX       32767
-#define SPEC_SERVICE_PORTS_MAX   100
+#define MODEL_SERVICE_NETWORK     UINT32_C(0x0a600000)
+#define MODEL_SERVICE_PREFIX_BITS 12
+#define MODEL_NODE_PORT_MIN       30000
+#define MODEL_NODE_PORT_MAX       32767
+#define MODEL_SERVICE_PORTS_MAX   100
 
 /* The built-in Service for the API. Pods send their tokens to it, so no stored Service may use its
  * name or address. Most Kubernetes clusters use the same address. */
-#define SPEC_API_SERVICE_NAMESPACE "default"
-#define SPEC_API_SERVICE_NAME      "kubernetes"
-#define SPEC_API_SERVICE_IP        (SPEC_SERVICE_NETWORK + 1)
-#define SPEC_API_SERVICE_IP_TEXT   "10.96.0.1"
+#define MODEL_API_SERVICE_NAMESPACE "default"
+#define MODEL_API_SERVICE_NAME      "kubernetes"
+#define MODEL_API_SERVICE_IP        (MODEL_SERVICE_NETWORK + 1)
+#define MODEL_API_SERVICE_IP_TEXT   "10.96.0.1"
 
 /* Returns true if these are the namespace and name of the API's Service. */
-bool spec_service_is_api(const char *namespace_name, const char *name);
+bool model_service_is_api(const char *namespace_name, const char *name);
 
-enum spec_service_type {
-    SPEC_SERVICE_CLUSTER_IP = 0,
-    SPEC_SERVICE_NODE_PORT,
-    SPEC_SERVICE_LOAD_BALANCER,
-    SPEC_SERVICE_EXTERNAL_NAME,
+enum model_service_type {
+    MODEL_SERVICE_CLUSTER_IP = 0,
+    MODEL_SERVICE_NODE_PORT,
+    MODEL_SERVICE_LOAD_BALANCER,
+    MODEL_SERVICE_EXTERNAL_NAME,
 };
 
-struct spec_service_port {
+struct model_service_port {
     const char *name; /* "" if unnamed, which only a single port may be. */
-    enum spec_protocol protocol;
+    enum model_protocol protocol;
     uint16_t port;
     uint16_t node_port;       /* 0 if there is none. */
     uint16_t target_port;     /* 0 if `target_name` is set. */
@@ -45,15 +45,15 @@ struct spec_service_port {
     const char *app_protocol; /* "" if unset. */
 };
 
-struct spec_service {
+struct model_service {
     const char *namespace_name;
     const char *name;
-    enum spec_service_type type;
+    enum model_service_type type;
     bool headless;             /* clusterIP: None */
     uint32_t cluster_ip;       /* Host byte order; 0 if there is none. */
     const char *external_name; /* "" unless the type is ExternalName. */
-    struct spec_pairs selector;
-    const struct spec_service_port *ports;
+    struct model_pairs selector;
+    const struct model_service_port *ports;
     size_t ports_count;
     bool client_affinity; /* sessionAffinity: ClientIP */
     bool publish_not_ready;
@@ -63,21 +63,21 @@ struct spec_service {
 };
 
 /* `canonical` is one canonical Service. */
-int spec_service_decode(struct bytes canonical, struct spec_service *ret_service,
-                        struct error *error);
-void spec_service_fini(struct spec_service *service); /* Accepts a zeroed struct. */
+int model_service_decode(struct bytes canonical, struct model_service *ret_service,
+                         struct error *error);
+void model_service_fini(struct model_service *service); /* Accepts a zeroed struct. */
 
 /* The parts of a pod template that Services and DNS need. */
-struct spec_pod_face {
-    struct spec_pairs labels;
+struct model_pod_template {
+    struct model_pairs labels;
     /* Per-pod labels with the pod's name and slot number. NULL if there are none. */
     const char *name_label, *index_label;
     const char *hostname;    /* "" for the pod's name. */
     const char *host_prefix; /* Precedes the slot number in an Indexed Job's hostnames, or "". */
     const char *subdomain;   /* The headless Service under which the pod has a DNS name, or "". */
-    struct spec_pod_face_port {
+    struct model_pod_template_port {
         const char *name; /* Never "". */
-        enum spec_protocol protocol;
+        enum model_protocol protocol;
         uint16_t port;
     } * ports; /* Named ports only. */
     size_t ports_count;
@@ -86,8 +86,8 @@ struct spec_pod_face {
 };
 
 /* `canonical` must be an object that has pods. */
-int spec_pod_face_decode(struct bytes canonical, struct spec_pod_face *ret_face,
-                         struct error *error);
-void spec_pod_face_fini(struct spec_pod_face *face);
+int model_pod_template_decode(struct bytes canonical, struct model_pod_template *ret_template,
+                              struct error *error);
+void model_pod_template_fini(struct model_pod_template *template);
 
 #endif

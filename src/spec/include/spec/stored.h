@@ -7,6 +7,6 @@
 
 /* Returns the same as json_loadb() with JSON_REJECT_DUPLICATES for any input: a new reference, or
  * NULL. Compact JSON, which is how objects are stored, is parsed 2 to 20 times faster. */
-json_t *spec_stored_parse(const void *text, size_t size_bytes);
+json_t *model_stored_parse(const void *text, size_t size_bytes);
 
 #endif

@@ -8,7 +8,7 @@
 #include "spec/pod.h"
 
 /* Information that is known only on the node that runs the pod. */
-struct spec_pod_facts {
+struct model_pod_facts {
     const char *pod_name;
     const char *pod_uid;
     const char *node_name;
@@ -21,8 +21,8 @@ struct spec_pod_facts {
 
 /* Appends the resolved value. `own` is the container that uses it, or NULL for files. Returns false
  * and appends nothing if the key is missing. */
-bool spec_value_append(const struct spec_value *value, const struct spec_pod *pod,
-                       const struct spec_container *own, const struct spec_pod_facts *facts,
-                       struct buf *text);
+bool model_value_append(const struct model_value *value, const struct model_pod *pod,
+                        const struct model_container *own, const struct model_pod_facts *facts,
+                        struct buf *text);
 
 #endif

@@ -8,29 +8,29 @@
 #include "base/error.h"
 #include "base/time.h"
 
-#define WHEN_TEXT_BYTES_MAX 32
+#define TIMESTAMP_TEXT_BYTES_MAX 32
 
 /* Parses an RFC 3339 UTC timestamp such as "2026-01-31T12:00:00Z". Returns false if it is
  * invalid. */
-bool when_parse(const char *text, wall_ms_t *ret_wall_ms);
+bool timestamp_parse(const char *text, wall_ms_t *ret_wall_ms);
 /* Formats an RFC 3339 UTC timestamp. Returns `text`. */
-const char *when_format(wall_ms_t wall_ms, char text[static WHEN_TEXT_BYTES_MAX]);
+const char *timestamp_format(wall_ms_t wall_ms, char text[static TIMESTAMP_TEXT_BYTES_MAX]);
 
 /* A calendar date and time in the years 1970 to 9999. */
-struct when_date {
+struct timestamp_date {
     uint32_t year, month, day; /* Month 1 to 12, day 1 to 31. */
     uint32_t hour, minute, second;
     uint32_t weekday; /* 0 is Sunday. */
 };
-struct when_date when_split(uint64_t seconds);
-uint64_t when_join(const struct when_date *date);
+struct timestamp_date timestamp_split(uint64_t seconds);
+uint64_t timestamp_join(const struct timestamp_date *date);
 /* Formats a duration with at most two units, as kubectl prints ages: "5s", "2m30s", "2d4h". Returns
  * `text`. */
-const char *when_format_duration(uint64_t duration_ms, char text[static WHEN_TEXT_BYTES_MAX]);
+const char *duration_format(uint64_t duration_ms, char text[static TIMESTAMP_TEXT_BYTES_MAX]);
 /* Formats the age of an API timestamp, or "<unknown>" if it is invalid. */
-const char *when_format_age(const char *since, wall_ms_t now_wall_ms,
-                            char text[static WHEN_TEXT_BYTES_MAX]);
+const char *timestamp_format_age(const char *since, wall_ms_t now_wall_ms,
+                                 char text[static TIMESTAMP_TEXT_BYTES_MAX]);
 /* Parses a duration such as "90s", "1h30m", "250ms" or "2d". Fails with ERROR_INVALID. */
-int when_parse_duration(const char *text, uint64_t *ret_duration_ms, struct error *error);
+int duration_parse(const char *text, uint64_t *ret_duration_ms, struct error *error);
 
 #endif

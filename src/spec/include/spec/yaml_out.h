@@ -10,6 +10,6 @@
 
 /* Appends one document, preceded by a "---" line if `text` is not empty. Fails with ERROR_LIMIT if
  * the buffer is full. */
-int spec_yaml_write(json_t *json, struct buf *text, struct error *error);
+int model_yaml_write(json_t *json, struct buf *text, struct error *error);
 
 #endif

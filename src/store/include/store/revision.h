@@ -12,7 +12,7 @@
 uint64_t revision_join(uint64_t version_hlc, uint64_t changed_hlc);
 /* Returns true if `revision` refers to this version. A revision of another version matches with
  * probability 1/28,672, and only if it was read after this version was written. */
-bool revision_names(uint64_t revision, uint64_t version_hlc);
+bool revision_matches(uint64_t revision, uint64_t version_hlc);
 /* Returns a revision of the same version that is greater than `above`, for a change that has no
  * revision of its own. */
 uint64_t revision_raise(uint64_t revision, uint64_t above);

@@ -28,7 +28,7 @@ struct store_config {
     /* Limits. 0 selects the default shown. */
     size_t objects_max;     /* 100,000 */
     size_t deletions_max;   /* 100,000 young tombstones (proto/state.md 4) */
-    size_t claims_max;      /* 200,000, including released ones */
+    size_t assignments_max; /* 200,000, including released ones */
     size_t declines_max;    /* 65,536 */
     size_t nodes_max;       /* 20,000 */
     size_t history_max;     /* 10 earlier versions of an object */
@@ -67,9 +67,9 @@ enum store_verdict {
     STORE_DEAD,          /* Belongs to a deleted UID or to an earlier generation of a node. */
     /* A peer has a record of this node that is no longer true. Write a newer one. */
     STORE_FOREIGN_OWN,
-    STORE_LIMIT,    /* Dropped because a limit was reached. */
-    STORE_NONSENSE, /* Dropped because it is inconsistent. */
-    STORE_AHEAD,    /* Dropped because its clock is more than `HLC_AHEAD_MAX_MS` ahead. */
+    STORE_LIMIT,   /* Dropped because a limit was reached. */
+    STORE_INVALID, /* Dropped because it is inconsistent. */
+    STORE_AHEAD,   /* Dropped because its clock is more than `HLC_AHEAD_MAX_MS` ahead. */
 };
 #define STORE_VERDICTS_COUNT (STORE_AHEAD + 1)
 
@@ -91,9 +91,9 @@ struct store_object;
 struct store_change {
     enum store_verdict verdict;
     enum wire_message_type type;
-    bool spread;  /* The digest changed, so broadcast the record (`store_put_record`). */
-    bool answer;  /* The sender is behind. If it used a stream, respond with `store_put_record`. */
-    bool visible; /* Readers see a change. */
+    bool spread;   /* The digest changed, so broadcast the record (`store_put_record`). */
+    bool response; /* The sender is behind. If it used a stream, respond with `store_put_record`. */
+    bool visible;  /* Readers see a change. */
     uint64_t ahead_ms; /* The writer's clock skew, if above `HLC_AHEAD_REPORT_MS`. */
 
     /* For objects: the new and previous versions, and the loser of a conflict. Each may be NULL. */
@@ -103,7 +103,7 @@ struct store_change {
     const struct store_object *loser;
 
     /* For T2 records: the caller's record, borrowed. */
-    const struct wire_claim *claim;
+    const struct wire_assignment *assignment;
     const struct wire_decline *decline;
     const struct wire_node_status *node_status;
 
@@ -145,7 +145,7 @@ uint64_t store_hlc(const struct store *store);
 struct store_stats {
     uint64_t objects, tombstones_young, tombstones_old,
         versions; /* `versions` includes the history. */
-    uint64_t claims, claims_released, declines, nodes;
+    uint64_t assignments, assignments_released, declines, nodes;
     uint64_t encoded_bytes; /* Total size of all records. */
     uint64_t conflicts_lost;
     uint64_t verdicts[STORE_VERDICTS_COUNT];

@@ -17,13 +17,13 @@
 /* Each bucket has 64 leaves, selected by the next six bits of the key hash. */
 #define STORE_LEAVES_COUNT 4096
 /* A response is truncated after this many bytes. The rest follows in the next round. */
-#define STORE_ANSWER_BYTES_MAX ((size_t)1 << 20)
+#define STORE_RESPONSE_BYTES_MAX ((size_t)1 << 20)
 
 /* Returns the hash of all state that peers must agree on. `ret_buckets` may be NULL. */
 uint64_t store_digest(const struct store *store, uint64_t ret_buckets[STORE_BUCKETS_COUNT]);
 /* Appends the digest that starts an exchange. With `wants_reply`, the peer replies even if the
  * roots are equal. */
-void store_put_digest(const struct store *store, bool asks, struct buf *datagram);
+void store_put_digest(const struct store *store, bool wants_reply, struct buf *datagram);
 /* A hint is a `summaries` message without buckets and with at most this many items (proto/state.md
  * 6.9). `store_summary_of` returns false if the change cannot be requested by key hash. */
 #define STORE_HINTS_MAX 32
@@ -31,7 +31,7 @@ bool store_summary_of(const struct store *store, const struct store_change *chan
                       struct wire_summary *ret_summary);
 /* The caller responds to a hinted `want`, of at most this many keys, with datagrams.
  * `store_put_newest` appends the newest record for a key hash, if any. */
-#define STORE_ASKED_MAX 8
+#define STORE_REQUESTED_MAX 8
 void store_put_newest(struct store *store, uint64_t key_hash, struct buf *out);
 /* Handles an anti-entropy message, or returns false for any other type. Appends the response to
  * `ret_datagram` and `ret_stream`, either of which may stay empty. The peer passes the records in

@@ -15,7 +15,7 @@
  * tree. */
 struct tarball_notes {
     void *user;
-    void (*say)(void *user, const char *text);
+    void (*warn)(void *user, const char *text);
 };
 
 /* Packs `path`, following it if it is a link but preserving links below it. Its name in the stream

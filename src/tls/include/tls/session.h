@@ -24,7 +24,7 @@ void tls_session_free(struct tls_session *session); /* Accepts NULL. */
 /* Buffers received ciphertext for the next handshake or read call. */
 void tls_session_put(struct tls_session *session, struct bytes sealed);
 /* Advances the handshake as far as the buffered input allows. */
-enum tls_state tls_session_shake(struct tls_session *session);
+enum tls_state tls_session_handshake(struct tls_session *session);
 /* Decrypts the buffered input and appends it to `plain`. Returns TLS_OPEN, TLS_ENDED or
  * TLS_FAILED. */
 enum tls_state tls_session_read(struct tls_session *session, struct buf *plain);

@@ -5,7 +5,7 @@
 #include "volume/volume.h"
 
 struct volume_arrival {
-    /* Reads the stream, as in `struct dirtree_receiving`. */
+    /* Reads the stream, as in `struct dirtree_receive_options`. */
     int (*read)(void *context, struct bytes *ret_piece, struct error *error);
     void *context;
     struct bytes about;

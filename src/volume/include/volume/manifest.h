@@ -9,17 +9,17 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-#define VOLUME_CLAIM_BYTES_MAX 384
+#define VOLUME_PVC_BYTES_MAX 384
 /* How many times a node can lose its state between a backup and its restore. */
 #define VOLUME_NODES_MAX 8
 
 /* Earlier versions of Shoal wrote only "claim", "uid" and "retain". Missing fields are zero. */
 struct volume_manifest {
-    char claim[VOLUME_CLAIM_BYTES_MAX]; /* The PVC's key: persistentvolumeclaims/NAMESPACE/NAME. */
-    char uid[40];                       /* The PVC's UID. */
-    char size[32];                      /* The PVC's storage request. */
-    bool retain;                        /* The reclaim policy is Retain. */
-    uint64_t policy_version;            /* Last seen version of the PersistentVolume. */
+    char pvc[VOLUME_PVC_BYTES_MAX]; /* The PVC's key: persistentvolumeclaims/NAMESPACE/NAME. */
+    char uid[40];                   /* The PVC's UID. */
+    char size[32];                  /* The PVC's storage request. */
+    bool retain;                    /* The reclaim policy is Retain. */
+    uint64_t policy_version;        /* Last seen version of the PersistentVolume. */
     /* The node IDs under which this disk has held the PVC's data, oldest first. */
     uint64_t nodes[VOLUME_NODES_MAX];
     uint64_t inode;        /* Inode of the data directory, to detect copies. */

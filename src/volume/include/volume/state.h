@@ -22,7 +22,7 @@ struct volume_facts {
         bool exists;
         bool deleted; /* This node has a tombstone for the PVC's UID. */
         bool is_copy; /* The PVC has a dataSource. */
-    } claim;
+    } pvc;
     struct {
         uint64_t node; /* 0 if the PVC is not bound. */
         bool names_volume;

@@ -38,7 +38,7 @@ struct bytes volume_about(const char *data_dir, const char *name,
 /* Durably creates the volume if it does not exist, and replaces its `about` file. A new volume is
  * world-writable, like an emptyDir. Fails with ERROR_NOT_FOUND if the volume was created earlier
  * and is now missing. */
-int volume_make(const char *data_dir, const char *name, struct bytes about, struct error *error);
+int volume_create(const char *data_dir, const char *name, struct bytes about, struct error *error);
 /* Calls `visit` with each volume and its `about` file, until it returns false. A missing volumes
  * directory is not an error. */
 typedef bool (*volume_visit)(void *context, const char *name, struct bytes about);
@@ -50,8 +50,8 @@ bool volume_is_name(const char *name);
 
 /* Returns true if the volume has had data on this node. `volume_create` never recreates such a
  * volume. */
-bool volume_was_made(const char *data_dir, const char *name);
-int volume_note_made(const char *data_dir, const char *name, struct error *error);
+bool volume_was_created(const char *data_dir, const char *name);
+int volume_note_created(const char *data_dir, const char *name, struct error *error);
 /* Returns true if the data directory has creation records. Without them, as after a restore onto an
  * empty disk, `volume_was_created` is unreliable. `create` starts the records. */
 bool volume_records_exist(const char *data_dir, bool create);
