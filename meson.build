@@ -54,14 +54,24 @@ check_dep = dependency('check')
 
 shoal_inc = include_directories('include')
 
-# The order is the layering: a module can only name what stands above its line. See src/README.md.
-foreach module : [
-    'base',                                                 # 0
-    'effect', 'wire', 'spec', 'seal', 'dirtree', 'tarball', 'dns', 'proxy', 'dockerfile', 'websocket', 'spdy', 'dashboard',  # 1
-    'member', 'gossip', 'store', 'register', 'place', 'service', 'control', 'brain', # 2: the pure core
-    'tls', 'net', 'disk', 'runtime', 'image', 'podnet', 'http', 'registry', 'api', 'composefile', 'cli', 'sim', 'edge', 'build', 'device', 'volume', 'loop', # 3: shells
-    'cmd',                                                  # 4
-  ]
+# A module can depend only on modules that are listed before it. See src/README.md.
+modules = [
+  'base',
+  'format/wire', 'format/seal', 'format/http1', 'format/websocket', 'format/spdy', 'format/dns', 'format/tar',
+  'format/dockerfile',
+  'model',
+  'core/effect', 'core/membership', 'core/gossip', 'core/store', 'core/register', 'core/placement', 'core/service',
+  'core/controllers', 'core/step',
+  'node/dirtree', 'node/tls', 'node/transport', 'node/disk', 'node/runtime', 'node/image', 'node/network', 'node/http',
+  'node/registry', 'node/build', 'node/device', 'node/volume',
+  'ingress/routing', 'ingress',
+  'api',
+  'agent',
+  'dashboard', 'cli/compose', 'cli',
+  'sim',
+  'cmd',
+]
+foreach module : modules
   subdir('src' / module)
 endforeach
 subdir('docs')

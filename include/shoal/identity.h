@@ -8,7 +8,7 @@
 #ifndef SHOAL_IDENTITY_H
 #define SHOAL_IDENTITY_H
 
-#include "shoal/brain.h"
+#include "shoal/core.h"
 
 /* How often identity_check_tick must be called. */
 #define IDENTITY_TICK_MS 50

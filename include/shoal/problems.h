@@ -5,7 +5,7 @@
 #define SHOAL_PROBLEMS_H
 
 #include "base/limit.h"
-#include "shoal/brain.h"
+#include "shoal/core.h"
 
 enum problem_level {
     PROBLEM_WARNING, /* Everything works, but something needs attention. */

@@ -3,13 +3,13 @@
  *
  * The agent reads the trail when it crashes or hangs. After the second time on one version, it
  * passes that version to `core_restore_culprit`. The core replicates a record of it, and on every
- * node the read functions of shoal/brain.h then omit that version. Editing or deleting the object
+ * node the read functions of shoal/core.h then omit that version. Editing or deleting the object
  * ends its quarantine, as does deleting the record. */
 #ifndef SHOAL_QUARANTINE_H
 #define SHOAL_QUARANTINE_H
 
 #include "base/trail.h"
-#include "shoal/brain.h"
+#include "shoal/core.h"
 
 /* The key of a record is this prefix followed by the version's HLC and writer in hex. */
 #define CORE_QUARANTINE_PREFIX    "quarantines.shoal.dev//"

@@ -4,7 +4,7 @@
 #ifndef SHOAL_SET_ASIDE_H
 #define SHOAL_SET_ASIDE_H
 
-#include "shoal/brain.h"
+#include "shoal/core.h"
 
 /* Visits the set-aside objects in key order. They are valid until the next `core_step`. */
 void core_each_set_aside(const struct core *core, core_object_visit visit, void *context);

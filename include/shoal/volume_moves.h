@@ -2,7 +2,7 @@
 #ifndef SHOAL_VOLUME_MOVES_H
 #define SHOAL_VOLUME_MOVES_H
 
-#include "shoal/brain.h"
+#include "shoal/core.h"
 
 /* Returns true if the pods that mount the PVC could run on `node`; otherwise appends the reason to
  * `why`. In both cases it calls `companion`, possibly more than once, for each other PVC that one

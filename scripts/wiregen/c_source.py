@@ -1,4 +1,4 @@
-"""The generated source. One function of each kind for each struct; the work is done by src/wire/{reader,writer,
+"""The generated source. One function of each kind for each struct; the work is done by src/format/wire/{reader,writer,
 rules,dump}.c, so that what is generated stays a readable list of fields."""
 from .c_text import GENERATED, base_type, default_is_zero, default_literal, number, upper, wrap
 

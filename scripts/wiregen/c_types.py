@@ -1,4 +1,4 @@
-"""For tests: all types behind one table of functions (tests/wire/types.h), and random values of each."""
+"""For tests: all types behind one table of functions (tests/format/wire/types.h), and random values of each."""
 from .c_source import block
 from .c_text import GENERATED, base_type, number, upper
 

@@ -1,5 +1,5 @@
 """Golden vectors: for each type of the schema, samples that must be accepted, and one sample for each way to break each
-rule of each of its fields. Also encodes tests/wire/examples.toml."""
+rule of each of its fields. Also encodes tests/format/wire/examples.toml."""
 import os
 import tomllib
 
@@ -283,7 +283,7 @@ def message_vectors(protocol):
 
 
 def example_vectors(protocol, path):
-    """What tests/wire/examples.toml writes out by hand: [[example]] name, message, fields."""
+    """What tests/format/wire/examples.toml writes out by hand: [[example]] name, message, fields."""
     with open(path, "rb") as file:
         document = tomllib.load(file)
     messages = {message.name: message for message in protocol.messages}
@@ -342,7 +342,7 @@ def generate(protocol, examples):
         files[f"{struct.name}.txt"] = render(f"{form} {struct.name}", f"type {form} {struct.name}", vectors_of(struct))
     files["_message.txt"] = render("the top-level form", "type message", message_vectors(protocol))
     if os.path.isfile(examples):
-        files["_examples.txt"] = render("tests/wire/examples.toml", "type message",
+        files["_examples.txt"] = render("tests/format/wire/examples.toml", "type message",
                                         list(example_vectors(protocol, examples)))
     return files
 

@@ -5,15 +5,15 @@
 #include <jansson.h>
 
 #include "api/api.h"
-#include "journal.h"
-#include "keyset.h"
-#include "permits.h"
-#include "proxy/framing.h"
-#include "proxy/words.h"
-#include "spec/kind.h"
-#include "spec/load.h"
-#include "spec/owner.h"
-#include "spec/query.h"
+#include "auth/roles.h"
+#include "http1/framing.h"
+#include "http1/names.h"
+#include "model/kind.h"
+#include "model/load.h"
+#include "model/object/owner.h"
+#include "model/object/selectors.h"
+#include "read/journal.h"
+#include "read/keyset.h"
 
 #define PATH_PARTS_MAX 12
 /* A streaming response pauses when this much output is queued for a slow client. */
@@ -29,7 +29,7 @@
 TAILQ_HEAD(watches, watch);
 TAILQ_HEAD(works, work);
 
-/* A task that spans several event loop iterations. See work.c. */
+/* A task that spans several event loop iterations. See server/work.c. */
 struct work {
     TAILQ_ENTRY(work) link;
     void (*run)(void *state);
@@ -49,7 +49,8 @@ struct absent {
     uint64_t node, generation;
 };
 
-/* A pod whose eviction this node allowed under a PodDisruptionBudget. See budgets.c. */
+/* A pod whose eviction this node allowed under a PodDisruptionBudget. See
+ * write/disruption_budgets.c. */
 struct evicted {
     char pod_uid[MODEL_UID_TEXT_BYTES];
     boot_ms_t until_boot_ms; /* After this time, the pod counts as healthy again. */
@@ -92,7 +93,7 @@ struct api {
     boot_ms_t watches_boot_ms; /* Earliest time to update the watches. */
     struct works work;
     uint64_t turn, turn_began_us; /* The loop iteration, and when work first ran in it. */
-    json_t *rights;               /* Roles and bindings by key (rbac.c); NULL until needed. */
+    json_t *rights;               /* Roles and bindings by key (auth/rbac.c); NULL until needed. */
 };
 
 struct query {
@@ -161,7 +162,7 @@ struct pending {
     boot_ms_t due_boot_ms;
 };
 
-/* What a connection is waiting for. See limits.c. */
+/* What a connection is waiting for. See server/limits.c. */
 enum turn {
     TURN_IDLE,     /* The next request. */
     TURN_HEAD,     /* The rest of the headers. */
@@ -192,13 +193,13 @@ struct api_connection {
     uint64_t checked_bytes;
 };
 
-/* ---- http.c */
+/* ---- server/connections.c */
 /* Parses the next buffered request, unless one is in progress. */
 void connection_feed(struct api_connection *connection);
 /* Closes the connection after flushing its output. */
 void connection_close(struct api_connection *connection);
 
-/* ---- limits.c */
+/* ---- server/limits.c */
 void limits_enter(struct api_connection *connection, enum turn turn);
 /* Sends data to the client. All output goes through this function. */
 void connection_send(struct api_connection *connection, struct bytes data);
@@ -213,14 +214,14 @@ struct api_connection *limits_largest_connection(struct api *api);
 /* Returns false if the connection's user has too many open requests. O(connections). */
 bool limits_admit(const struct api_connection *connection);
 
-/* ---- request.c */
+/* ---- server/request.c */
 void request_clear(struct request *request);
 void request_parse_path(struct request *request, const char *path, size_t size_bytes);
 void request_parse_query(struct request *request, const char *query, size_t size_bytes);
 const char *request_query(const struct request *request, const char *name); /* NULL if absent. */
 bool request_flag(const struct request *request, const char *name); /* Accepts true, True and 1. */
 
-/* ---- respond.c */
+/* ---- server/respond.c */
 void respond(struct api_connection *connection, int status, const char *content_type,
              struct bytes body);
 void respond_header(struct api_connection *connection, const char *name,
@@ -243,48 +244,48 @@ void respond_end(struct api_connection *connection);
 void respond_raw(struct api_connection *connection, struct bytes data);
 void respond_raw_end(struct api_connection *connection);
 
-/* ---- route.c */
+/* ---- server/route.c */
 /* Resolves the route once the headers are complete. May set `connection->pending.body` to stream
  * the body. */
 void route_headers(struct api_connection *connection);
 void route(struct api_connection *connection);
 
-/* ---- objects.c: validation errors and warnings */
+/* ---- read/objects.c: validation errors and warnings */
 void respond_issues(struct api_connection *connection, int status, const char *reason,
                     const struct model_issues *issues);
 void respond_warning(struct api_connection *connection, const char *text);
 void respond_warnings(struct api_connection *connection, const struct model_issues *issues);
 
-/* ---- limitranges.c */
+/* ---- write/limit_ranges.c */
 /* Applies the defaults of the namespace's LimitRanges to a document before validation. */
 void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json);
 /* Checks the object against the LimitRanges. Sends an error response and returns false if it
  * fails. */
 bool limitranges_allow(struct api_connection *connection, const struct model_object *object);
 
-/* ---- quotas.c */
+/* ---- write/quotas.c */
 /* Checks the object against the ResourceQuotas of its namespace. Sends an error response and
  * returns false if it does not fit. */
 bool quotas_allow(struct api_connection *connection, const char *key,
                   const struct model_object *object);
 json_t *quota_status(struct api *api, const struct core_object *object);
 
-/* ---- budgets.c */
+/* ---- write/disruption_budgets.c */
 json_t *budget_status(struct api *api, const struct core_object *object);
 
-/* ---- admission.c: runs the admission checks. Sends an error response and returns false on
+/* ---- write/admission.c: runs the admission checks. Sends an error response and returns false on
  * denial. */
 bool admission_allows(struct api_connection *connection, const char *key,
                       const struct model_object *object);
 
-/* ---- ack.c: parses the ack parameters. A timeout of 0 selects the default. Sends an error
+/* ---- write/ack.c: parses the ack parameters. A timeout of 0 selects the default. Sends an error
  * response and returns false if they are invalid. */
 bool ack_parse(struct api_connection *connection, enum core_ack *ret_ack, uint32_t *ret_timeout_ms);
 
 /* ---- Request handlers */
 void objects_handle(struct api_connection *connection, const struct resource_path *path);
 
-/* ---- body.c. A function that returns false or NULL has already sent an error response. */
+/* ---- server/body.c. A function that returns false or NULL has already sent an error response. */
 struct preconditions {
     uint64_t hlc; /* 0 if there is no version precondition. */
     bool has_uid;
@@ -292,8 +293,8 @@ struct preconditions {
 };
 /* Parses the body as a single JSON, YAML or protobuf document. Returns a new reference. */
 json_t *body_document(struct api_connection *connection);
-/* Parses the body, JSON or protobuf, within the limits of spec/bounds.h. Returns a new reference,
- * or NULL with `error`; it does not respond. */
+/* Parses the body, JSON or protobuf, within the limits of model/schema/limits.h. Returns a new
+ * reference, or NULL with `error`; it does not respond. */
 json_t *body_json(const struct api_connection *connection, struct error *error);
 /* Fills in fields that clients omit because the URL implies them (client-go sends neither kind nor
  * apiVersion), and generates a name for generateName. */
@@ -306,7 +307,7 @@ bool body_check(struct api_connection *connection, const struct resource_path *p
 bool body_preconditions(struct api_connection *connection, const json_t *json,
                         struct preconditions *ret_preconditions);
 
-/* ---- write.c */
+/* ---- write/write.c */
 /* Copies dryRun and ack from the URL into `request`. Sends an error response and returns false if
  * they are invalid. */
 bool write_begin(struct api_connection *connection, const struct model_kind_info *kind,
@@ -344,21 +345,22 @@ json_t *object_find(struct api *api, const struct resource_path *path); /* NULL 
  * found. */
 json_t *object_stored(struct api *api, const char *key);
 
-/* ---- shown.c: fields that the server adds when it returns an object, such as a pod's node */
+/* ---- read/computed_fields.c: fields that the server adds when it returns an object, such as a
+ * pod's node */
 /* Removes server-computed fields from `json`, the replacement for the object at `path`, so that
  * clients can write back what they read. */
 void computed_fields_remove(struct api *api, const struct resource_path *path, json_t *json);
 /* Adds the computed fields of the current object to `json`, the result of a proposed write. */
 void computed_fields_add(struct api *api, const struct resource_path *path, json_t *json);
 
-/* ---- apply.c */
+/* ---- write/apply.c */
 void apply_object(struct api_connection *connection, const struct resource_path *path);
 /* Updates managedFields in `object` for the fields that differ from the stored object. `document`
  * is the client's unvalidated input. */
 void managed_update(struct api_connection *connection, const struct resource_path *path,
                     const json_t *document, struct model_object *object);
 
-/* ---- view.c */
+/* ---- read/view.c */
 struct view {
     const struct model_kind_info *kind;
     struct model_query query;
@@ -387,7 +389,7 @@ json_t *view_standalone(const struct view *view, struct api *api, json_t *item, 
 /* Narrows `path` to a single object if the field selector names one. */
 void view_narrow(const struct view *view, struct resource_path *path);
 
-/* ---- work.c */
+/* ---- server/work.c */
 /* Returns false once requests have used their time budget for this event loop iteration. */
 bool work_has_budget(struct api *api);
 /* Starts a new time budget within the current iteration. */
@@ -397,7 +399,7 @@ void work_later(struct api *api, struct work *work);
 void work_cancel(struct api *api, struct work *work);
 void work_tick(struct api *api);
 
-/* ---- list.c: iteration over the objects at a path */
+/* ---- read/list.c: iteration over the objects at a path */
 /* A list position. Iteration resumes after the last key, even if that object was deleted. A zeroed
  * cursor starts at the beginning. */
 struct list_cursor {
@@ -416,14 +418,14 @@ bool objects_each(struct api *api, const struct model_kind_info *kind, const cha
 /* Responds with the list, or starts a watch. */
 void list_handle(struct api_connection *connection, const struct resource_path *path);
 
-/* ---- watch.c */
+/* ---- read/watch.c */
 /* Takes ownership of the contents of `view`. */
 void watch_handle(struct api_connection *connection, const struct resource_path *path,
                   const struct view *view);
 void watches_tick(struct api *api);
 boot_ms_t watches_deadline(const struct api *api);
 
-/* ---- changes.c. JSON results are new references. */
+/* ---- read/changes.c. JSON results are new references. */
 /* Returns the revision for a list or bookmark created now. */
 uint64_t revision_now(struct api *api);
 uint64_t revision_peer(struct api *api);
@@ -444,8 +446,8 @@ void roster_reset_handle(struct api_connection *connection);
 void logs_handle(struct api_connection *connection, const struct resource_path *path);
 /* Serves the logs of a deleted pod that ran on this node. */
 void logs_serve_terminated(struct api_connection *connection, const struct resource_path *path);
-/* logs_ended.c: finds a node that kept the logs of a deleted pod with this name, and serves
- * them. */
+/* streams/logs_terminated.c: finds a node that kept the logs of a deleted pod with this name, and
+ * serves them. */
 void logs_find_terminated(struct api_connection *connection, const struct resource_path *path);
 void logs_terminated_handle(struct api_connection *connection);
 void exec_handle(struct api_connection *connection, const struct resource_path *path);
@@ -482,21 +484,21 @@ void bans_list(struct api_connection *connection);
 void bans_put(struct api_connection *connection);
 void bans_delete(struct api_connection *connection);
 void metrics_handle(struct api_connection *connection);
-/* ---- requests.c: Ingress request statistics for all nodes, or for this node */
+/* ---- metrics/ingress_requests.c: Ingress request statistics for all nodes, or for this node */
 void requests_list(struct api_connection *connection);
 void requests_local(struct api_connection *connection);
-/* ---- volumes_list.c: PVC volumes on all nodes, or on this node */
+/* ---- volumes/disk_usage.c: PVC volumes on all nodes, or on this node */
 void volumes_list(struct api_connection *connection);
 void volumes_local(struct api_connection *connection);
-/* ---- usage.c: resource usage of this node's pods, or of all pods */
+/* ---- metrics/usage.c: resource usage of this node's pods, or of all pods */
 void usage_handle(struct api_connection *connection);
 void usage_all_handle(struct api_connection *connection);
 void history_handle(struct api_connection *connection, const struct resource_path *path);
 
-/* ---- plan.c */
+/* ---- read/plan.c */
 void plan_handle(struct api_connection *connection, const struct resource_path *path);
 
-/* ---- why.c */
+/* ---- read/why.c */
 void why_handle(struct api_connection *connection, const struct resource_path *path);
 void backup_handle(struct api_connection *connection);
 void health_handle(struct api_connection *connection);
@@ -509,7 +511,7 @@ void openapi_handle(struct api_connection *connection);
 void openapi_v3_list(struct api_connection *connection);
 void openapi_v3_document(struct api_connection *connection);
 
-/* ---- reseal.c: the next step in rotating the data key */
+/* ---- admin/reseal.c: the next step in rotating the data key */
 enum reseal_step {
     RESEAL_DONE,
     RESEAL_INSTALL, /* Install the new key `ret_key`. */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "spec/nearest.h"
+#include "model/validation/suggest.h"
 
 /* The getopt_long() value of option 0, chosen to be above every letter. */
 #define LONG_FIRST 1000

@@ -9,9 +9,9 @@
 
 #include "arguments.h"
 #include "base/buf.h"
-#include "client.h"
-#include "output.h"
-#include "spec/nearest.h"
+#include "client/client.h"
+#include "model/validation/suggest.h"
+#include "output/output.h"
 
 const struct cli_option cli_options_remote[] = {
     {.name = "server",

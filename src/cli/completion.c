@@ -5,8 +5,8 @@
 
 #include "arguments.h"
 #include "base/buf.h"
-#include "output.h"
-#include "spec/kind.h"
+#include "model/kind.h"
+#include "output/output.h"
 
 struct writer {
     const struct cli *cli;

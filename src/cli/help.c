@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/buf.h"
-#include "output.h"
+#include "output/output.h"
 
 #define SUMMARY_COLUMN 18
 #define OPTION_COLUMN  28

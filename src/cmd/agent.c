@@ -3,9 +3,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/agent.h"
 #include "base/memory.h"
 #include "cmd_internal.h"
-#include "loop/agent.h"
 
 const struct cli_option agent_command_options[] = {
     {.name = "name", .value = "NAME", .help = "Name of this node (default: the host name)"},

@@ -16,10 +16,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/agent.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
-#include "loop/agent.h"
-#include "podnet/podnet.h"
+#include "network/podnet.h"
 
 #define FREE_BYTES_MIN   ((uint64_t)2 << 30)
 #define KERNEL_MAJOR_MIN 5

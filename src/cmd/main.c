@@ -1,10 +1,10 @@
 /* The entry point of the `shoal` binary: the agent, the client commands, the simulator, and the
  * agent's child processes (shim, ingress proxy and API proxy). */
+#include "agent/backup.h"
 #include "cmd_internal.h"
-#include "edge/api_proxy.h"
-#include "edge/process.h"
-#include "loop/backup.h"
-#include "runtime/keeper.h"
+#include "ingress/api_proxy.h"
+#include "ingress/process.h"
+#include "runtime/shim.h"
 
 int main(int argc, char **argv)
 {
@@ -20,7 +20,7 @@ int main(int argc, char **argv)
         .image_build = image_build,
     };
     struct cli_io io;
-    if (shim_wanted(argc, argv)) /* Must come first; see runtime/keeper.h. */
+    if (shim_wanted(argc, argv)) /* Must come first; see runtime/shim.h. */
         return shim_main(argc, argv);
     if (ingress_wanted(argc, argv))
         return ingress_main();

@@ -5,11 +5,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/agent.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
-#include "loop/agent.h"
-#include "net/token_file.h"
 #include "seal/random.h"
+#include "transport/token_file.h"
 
 #define TTL_DEFAULT_S (24 * 3600)
 /* A longer-lived token would in effect be a key that is never rotated. */

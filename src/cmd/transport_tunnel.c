@@ -2,10 +2,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "cmd_internal.h"
-#include "net/resolve.h"
-#include "net/token_file.h"
-#include "net/tunnel.h"
 #include "seal/random.h"
+#include "transport/resolve.h"
+#include "transport/token_file.h"
+#include "transport/tunnel.h"
 
 struct endpoint {
     uv_loop_t *loop;

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "script.h"
+#include "registers/trial.h"
+#include "scenario/script.h"
 #include "sim/sim.h"
-#include "trial.h"
 
 static const char usage[] =
     "Usage: shoal sim [--nodes N] [--seed S | --first-seed S --seeds COUNT] [options]\n\n"

@@ -6,8 +6,8 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "script.h"
-#include "stats.h"
+#include "scenario/script.h"
+#include "scenario/stats.h"
 
 /* The time allowed for convergence after the last fault (invariants 10 and 18). It covers, in
  * sequence, the isolation guard, an unconfirmed suspicion, the startup delay, declines (15 s) and

@@ -5,7 +5,7 @@
 #include "base/intern.h"
 #include "base/prng.h"
 #include "base/tree.h"
-#include "shoal/brain.h"
+#include "shoal/core.h"
 #include "sim/sim.h"
 
 #define SIM_EPOCH_WALL_MS UINT64_C(1760000000000)
@@ -102,7 +102,7 @@ struct sim_node {
     struct core *core;     /* NULL while the agent is down. */
     int64_t clock_skew_ms; /* Wall clock offset. */
     int32_t drift_ppm;     /* Applies to both clocks. */
-    bool disturbed;        /* A fault affected it in this window (stats.h). */
+    bool disturbed;        /* A fault affected it in this window (scenario/stats.h). */
     bool newer;            /* Uses a newer protocol version. */
     uint64_t wake_number;
     boot_ms_t wake_at_ms;
@@ -125,7 +125,7 @@ struct sim_node {
 #define SIM_MEMORY_SMALL_BYTES (UINT64_C(640) << 20)
 #define SIM_PODS_MAX           110
 
-/* The intensity of this run's faults (mix.c). */
+/* The intensity of this run's faults (faults/fault_mix.c). */
 struct sim_mix {
     uint32_t gap_max_ms, loss_max_ppm, duplicate_ppm, late_ppm, late_max_ms, stall_max_ms,
         disk_max_ms, down_max_ms, flap_ms;
@@ -149,7 +149,7 @@ struct sim_workload {
     uint8_t deleted_uid[16]; /* The last UID whose deletion was acknowledged. */
 };
 
-/* The first node that had a PVC's data (claims.c). */
+/* The first node that had a PVC's data (workloads/volumes.c). */
 struct sim_volume {
     char pvc_key[64];
     uint8_t pvc_uid[16];
@@ -174,7 +174,7 @@ struct sim_pending {
     uint32_t replicas;
 };
 
-/* A rollout being checked (check_rollout.c). */
+/* A rollout being checked (checks/rollout.c). */
 struct sim_rollout {
     bool checked;
     bool updates_lost; /* Updates may be lost or very late, so the surge is not checked. */
@@ -227,14 +227,15 @@ struct sim {
     struct sim_leases *leases;
     struct sim_absences *absences; /* NULL outside the `absences` statement. */
     struct sim_once *once;         /* NULL without `options.run_once`. */
-    struct sim_copy *copy; /* The copy whose identity check is running (check_copies.c), or NULL. */
+    struct sim_copy
+        *copy; /* The copy whose identity check is running (checks/copied_disks.c), or NULL. */
     struct sim_rollout rollout;
-    struct sim_drain *drain;  /* NULL unless draining is being checked (check_drain.c). */
+    struct sim_drain *drain;  /* NULL unless draining is being checked (checks/drain.c). */
     uint64_t broken_template; /* A template whose pods never become Ready. */
     uint64_t hash;
 };
 
-/* ---- world.c */
+/* ---- events.c */
 void sim_schedule(struct sim *sim,
                   const struct sim_event *event); /* Takes ownership of the payload. */
 bool sim_next(struct sim *sim, uint64_t until_ms, struct sim_event *ret_event);
@@ -245,7 +246,7 @@ void sim_trace(const struct sim *sim, const char *format, ...)
 struct bytes sim_copy(struct bytes bytes);
 void sim_release(struct bytes bytes);
 
-/* ---- network.c */
+/* ---- cluster/network.c */
 struct address sim_address(uint32_t node);
 void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effect);
 void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect);
@@ -255,7 +256,7 @@ void sim_close_watches(struct sim *sim, const struct sim_node *node);
 struct sim_node *sim_node_of(const struct sim *sim, const struct core_member *member);
 bool sim_reaches(const struct sim *sim, uint32_t from, uint32_t to);
 
-/* ---- machine.c */
+/* ---- cluster/node.c */
 void node_init(struct sim *sim, uint32_t index);
 void node_fini(struct sim *sim, struct sim_node *node);
 struct instant node_now(const struct sim *sim, const struct sim_node *node);
@@ -265,7 +266,7 @@ void node_power_off(struct sim *sim, struct sim_node *node);
 void node_step(struct sim *sim, struct sim_node *node, const struct event *event);
 void node_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event);
 
-/* ---- identity.c */
+/* ---- cluster/identity.c */
 uint64_t node_memory_bytes(uint32_t index);
 /* `config` points to `name` and the node. */
 void node_configure(struct sim *sim, struct sim_node *node, char name[static 16],
@@ -276,7 +277,7 @@ struct bytes node_unknown_messages(void);
 void sim_sign(const void *node_id, struct bytes statement,
               uint8_t ret_signature[static SIGNER_SIGNATURE_BYTES]);
 
-/* ---- pods.c */
+/* ---- cluster/pods.c */
 struct sim_pod *sim_pods_first(struct sim_node *node);
 struct sim_pod *sim_pods_next(struct sim_pod *pod);
 /* Returns NULL if the node does not run the pod. */
@@ -298,7 +299,7 @@ void sim_pods_adopt(struct sim *sim, struct sim_node *node);
 /* Drops all pods after a power loss. */
 void sim_pods_lose(struct sim_node *node);
 
-/* ---- disk.c */
+/* ---- cluster/disk.c */
 /* Adds a write to the batch that a step commits atomically. */
 void sim_disk_collect(struct buf *batch, const struct effect *effect);
 void sim_disk_commit(struct sim *sim, struct sim_node *node, struct buf *batch, uint64_t sequence);
@@ -314,7 +315,7 @@ void sim_disk_each(struct sim *sim, struct sim_node *node, enum effect_table tab
 /* The node must be powered off. */
 void node_lose_disk(struct sim *sim, struct sim_node *node);
 
-/* ---- users.c */
+/* ---- workloads/deployments.c */
 void users_init(struct sim *sim);
 /* Returns a random node that accepts writes, or NULL. */
 struct sim_node *users_pick(struct sim *sim);
@@ -330,13 +331,13 @@ char *users_body(struct sim *sim, uint32_t workload, uint32_t replicas, const ch
 void users_put(struct sim *sim, uint32_t workload, const char *body, uint32_t replicas);
 void users_reply(struct sim *sim, struct sim_node *node, const struct effect *effect);
 
-/* ---- runs.c */
+/* ---- workloads/pipelines.c */
 /* Creates a pipeline run instead of Job `number`. */
 void runs_write(struct sim *sim, struct sim_node *node, uint32_t number);
 /* Returns true if the node sees the run as finished, or there is none. */
 bool runs_settled(const struct sim_node *node, uint32_t number, char *reason);
 
-/* ---- jobs.c */
+/* ---- workloads/jobs.c */
 /* Occasionally creates a Job. */
 void jobs_write(struct sim *sim, struct sim_node *node);
 /* Creates an object from the manifest in `text`. */
@@ -348,7 +349,7 @@ bool jobs_pod_fails(struct sim *sim, const struct wire_assignment *assignment);
 /* Returns true if all nodes see all Jobs finished. Otherwise sets `reason`. */
 bool jobs_settled(struct sim *sim, char *reason);
 
-/* ---- once.c, for `options.run_once` */
+/* ---- workloads/run_once.c, for `options.run_once` */
 /* Creates or edits a Pod with restartPolicy Never. The first call also creates a CronJob. */
 void once_write(struct sim *sim);
 /* Checks a pod that starts or restarts. Returns how long it runs, or 0 if until stopped. */
@@ -364,21 +365,21 @@ bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase);
 void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *policy,
                          uint32_t parallelism);
 
-/* ---- check_waits.c */
+/* ---- checks/tolerations.c */
 void check_waits(struct sim *sim);
 
-/* ---- soak.c, for `options.cron_runs` */
+/* ---- workloads/cron_soak.c, for `options.cron_runs` */
 void soak_configure(const struct sim *sim, struct core_config *config);
 void soak_run(struct sim *sim);
 
-/* ---- daemons.c */
+/* ---- workloads/daemonset.c */
 /* Occasionally changes the DaemonSet. */
 void daemons_write(struct sim *sim, struct sim_node *node);
 bool daemons_has(const struct wire_assignment *assignment); /* True for a DaemonSet pod. */
 /* Returns true if all nodes see a DaemonSet pod on each eligible node. Otherwise sets `reason`. */
 bool daemons_settled(struct sim *sim, char *reason);
 
-/* ---- rules.c */
+/* ---- workloads/affinity.c */
 uint32_t sim_zone(uint32_t node); /* 0 to 2 */
 /* Occasionally changes a Deployment with pod affinity rules. */
 void affinity_write(struct sim *sim, struct sim_node *node);
@@ -386,7 +387,7 @@ bool affinity_has(
     const struct wire_assignment *assignment); /* True for a pod of such a Deployment. */
 /* Returns true if all nodes see these pods running within their rules. Otherwise sets `reason`. */
 bool affinity_settled(struct sim *sim, char *reason);
-/* ---- members.c */
+/* ---- workloads/statefulset.c */
 /* Occasionally changes the StatefulSet. */
 void statefulset_write(struct sim *sim, struct sim_node *node);
 bool statefulset_has(const struct wire_assignment *assignment); /* True for a StatefulSet pod. */
@@ -397,7 +398,7 @@ void statefulset_faults_end(struct sim *sim);
 /* Returns true if all nodes see a pod for each StatefulSet replica. Otherwise sets `reason`. */
 bool statefulset_settled(struct sim *sim, char *reason);
 
-/* ---- claims.c */
+/* ---- workloads/volumes.c */
 /* Occasionally changes the PVC or the Deployment that uses it. */
 void volumes_write(struct sim *sim, struct sim_node *node);
 /* Occasionally changes the StatefulSet that has a PVC per replica. */
@@ -412,7 +413,7 @@ void volumes_pod_started(struct sim *sim, const struct sim_node *node,
 /* Returns true if all nodes see the pods running where their data is. Otherwise sets `reason`. */
 bool volumes_settled(struct sim *sim, char *reason);
 
-/* ---- promises.c */
+/* ---- checks/durability.c */
 void durability_init(struct sim *sim);
 void durability_free(struct sim *sim);
 /* Returns the acknowledgment level for the next write. */
@@ -429,7 +430,7 @@ void durability_acknowledged(struct sim *sim, uint32_t workload, const struct wi
 bool durability_lost_disks(const struct sim *sim);
 void durability_check(struct sim *sim, const struct sim_node *node, uint32_t workload);
 
-/* ---- leases.c */
+/* ---- workloads/leases.c */
 void leases_init(struct sim *sim);
 void leases_fini(struct sim *sim);
 void leases_act(struct sim *sim, uint64_t number);
@@ -438,11 +439,11 @@ bool leases_reply(struct sim *sim,
 void leases_power_off(struct sim *sim, const struct sim_node *node);
 void leases_check(struct sim *sim); /* Call after the faults have ended. */
 
-/* ---- mix.c */
+/* ---- faults/fault_mix.c */
 void mix_init(struct sim *sim);
 bool sim_has_fault(const struct sim *sim, enum sim_fault fault);
 
-/* ---- faults.c */
+/* ---- faults/faults.c */
 void faults_next(struct sim *sim);
 void faults_end(struct sim *sim);
 void fault_heal(struct sim *sim); /* Ends all network faults. */
@@ -450,7 +451,7 @@ void fault_flap(struct sim *sim);
 void fault_stall(struct sim *sim, struct sim_node *node, uint64_t for_ms);
 void fault_crash(struct sim *sim, struct sim_node *node, uint64_t down_ms);
 
-/* ---- reasons.c */
+/* ---- checks/scheduling.c */
 bool sim_wants_fast(uint32_t workload);
 bool sim_is_fast(uint32_t node);
 void check_constraints(struct sim *sim, const struct sim_node *node,
@@ -462,18 +463,18 @@ bool sim_backs_off(const struct sim *sim);
 /* Checks the pending reasons of a random workload on a random node. */
 void check_reasons(struct sim *sim);
 
-/* ---- liar.c, for `options.liar` */
+/* ---- faults/malicious_node.c, for `options.liar` */
 void liar_next(struct sim *sim);
 void liar_lie(struct sim *sim);
 
-/* ---- check_starts.c */
+/* ---- checks/pod_starts.c */
 void check_pod_started(struct sim *sim, struct sim_node *node,
                        const struct wire_assignment *assignment);
 /* Records that a power loss interrupted the pod. */
 void check_pod_interrupted(struct sim_node *node, const struct sim_pod *pod);
 void check_starts_free(struct sim_node *node);
 
-/* ---- check_state.c */
+/* ---- checks/replication.c */
 void check_object(struct sim *sim, struct sim_node *node, const char *key);
 void check_settled(struct sim *sim);
 /* Frees the node's check history. */
@@ -481,32 +482,32 @@ void check_free(struct sim_node *node);
 /* Drops the history that was not on disk when the agent crashed. */
 void check_forget(struct sim_node *node);
 
-/* ---- check_quiet.c */
+/* ---- checks/convergence.c */
 /* Returns true if the cluster has converged. Otherwise sets `reason`. */
 bool check_quiet(struct sim *sim, char *reason);
 /* Returns the core of a node other than `but`, preferably one that knows every member's status, or
  * NULL. */
 struct core *sim_any_core(const struct sim *sim, uint32_t but);
 
-/* ---- check_services.c */
+/* ---- checks/services.c */
 /* Creates a Service for the workload's pods. */
 void users_write_service(struct sim *sim, struct sim_node *node, uint32_t number);
 void check_services(struct sim *sim);
 
-/* ---- check_moves.c */
+/* ---- checks/rescheduling.c */
 void check_one_death(struct sim *sim);
 
-/* ---- check_spread.c */
+/* ---- checks/spread.c */
 #define SIM_NO_WORKLOAD UINT32_MAX
 /* Places a new workload and checks its spread. Returns its number, or `SIM_NO_WORKLOAD` on a
  * violation. */
 uint32_t check_spread_begin(struct sim *sim);
 void check_spread(struct sim *sim, uint32_t workload, const char *when);
 
-/* ---- check_priority.c */
+/* ---- checks/preemption.c */
 void check_priority(struct sim *sim);
 
-/* ---- check_rollout.c */
+/* ---- checks/rollout.c */
 /* Runs and checks several rollouts in a converged cluster. */
 void check_rollouts(struct sim *sim);
 /* Call when a pod starts, becomes Ready, stops or is gone. */
@@ -514,30 +515,30 @@ void check_rollout(struct sim *sim);
 /* Call when a node's view of a member changes. */
 void check_rollout_member(struct sim *sim, const struct sim_node *node, uint64_t node_id);
 
-/* ---- check_canary.c */
+/* ---- checks/canary.c */
 void check_canary(struct sim *sim);
 
-/* ---- check_drain.c */
+/* ---- checks/drain.c */
 /* Checks rollouts behind a Service while agents restart. */
 void check_drains(struct sim *sim);
 /* Call when a node tells a pod to stop. */
 void check_drained(struct sim *sim, const struct sim_node *node, const uint8_t uid[static 16]);
 
-/* ---- check_clocks.c */
+/* ---- checks/wrong_clocks.c */
 void check_clocks(struct sim *sim);
 
-/* ---- check_copies.c */
+/* ---- checks/copied_disks.c */
 void check_copies(struct sim *sim);
 /* Delivers a stream message for a copy's identity check. Returns false for any other message. */
 bool copies_receive(struct sim *sim, uint32_t from, const struct effect *effect);
 
-/* ---- check_undo.c */
+/* ---- checks/rollback.c */
 void check_undo(struct sim *sim);
 
-/* ---- check_duplicates.c */
+/* ---- checks/duplicate_pvcs.c */
 void check_duplicates(struct sim *sim);
 
-/* ---- check_alone.c */
+/* ---- checks/isolation.c */
 void check_alone(struct sim *sim);
 
 /* ---- sim.c */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "client.h"
-#include "spec/field.h"
+#include "model/encoding/json_field.h"
 
 #define BUDGETS  "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 #define EVICTION "{\"apiVersion\":\"policy/v1\",\"kind\":\"Eviction\",\"metadata\":{}}"

@@ -8,7 +8,7 @@
 #include "api_internal.h"
 #include "base/base64.h"
 #include "client.h"
-#include "spec/field.h"
+#include "model/encoding/json_field.h"
 
 #define RBAC      "/apis/rbac.authorization.k8s.io/v1"
 #define ACCOUNTS  "/api/v1/namespaces/default/serviceaccounts"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "journal.h"
+#include "read/journal.h"
 
 #define KEYS_COUNT    12
 #define CLIENTS_COUNT 4

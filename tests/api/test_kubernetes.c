@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "client.h"
-#include "spec/field.h"
+#include "model/encoding/json_field.h"
 
 #define STRATEGIC "application/strategic-merge-patch+json"
 #define MERGE     "application/merge-patch+json"

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "access.h"
+#include "auth/authorize.h"
 #include "client.h"
-#include "route.h"
+#include "server/route.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define RBAC         "/apis/rbac.authorization.k8s.io/v1"

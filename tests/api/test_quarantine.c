@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "client.h"
+#include "model/encoding/json_field.h"
 #include "shoal/quarantine.h"
-#include "spec/field.h"
 
 #define CONFIGMAPS  "/api/v1/namespaces/default/configmaps"
 #define QUOTAS      "/api/v1/namespaces/default/resourcequotas"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "client.h"
-#include "spec/field.h"
+#include "model/encoding/json_field.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
 #define SET_ASIDE  "/shoal/v1/set-aside"

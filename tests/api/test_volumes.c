@@ -5,9 +5,9 @@
 
 #include "api/adopt.h"
 #include "api_internal.h"
-#include "bindings.h"
 #include "client.h"
-#include "volumes_review.h"
+#include "volumes/bindings.h"
+#include "volumes/review.h"
 
 #define CLAIMS "/api/v1/namespaces/default/persistentvolumeclaims"
 #define MOVE   "/shoal/v1/volumes/move?claim=data&machine="

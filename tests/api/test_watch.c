@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "client.h"
-#include "spec/field.h"
+#include "model/encoding/json_field.h"
 
 #define CONFIGS    "/api/v1/namespaces/default/configmaps"
 #define EVENTS_MAX 2048

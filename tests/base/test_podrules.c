@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/podrules.h"
+#include "base/pod_rules.h"
 
 static char *repeated(char c, size_t count, const char *before)
 {

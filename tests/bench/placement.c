@@ -5,8 +5,8 @@
 #include <time.h>
 
 #include "base/assert.h"
-#include "control/control.h"
-#include "spec/load.h"
+#include "controllers/control.h"
+#include "model/load.h"
 #include "store/objects.h"
 
 #define NODES_COUNT 1000

@@ -2,7 +2,7 @@
  * one line a measurement, "NAME VALUE", for scripts/bench runtime. */
 #include <stdio.h>
 
-#include "podnet/podnet.h"
+#include "network/podnet.h"
 #include "rig.h"
 #include "runtime/exec.h"
 

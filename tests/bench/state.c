@@ -1,9 +1,9 @@
 /*
  * What a fresh member needs to take in a large state from another: processor time a record, heap a
- * claim and an object. One process, two brains (tests/brain/cluster), real encodings, a real disk:
- * all but the sealing and the wire. The member is what it would be in a cluster of 64: it knows all
- * members, and evaluates all workloads. Figures are of this machine, and
- * say nothing under a sanitizer.
+ * claim and an object. One process, two brains (tests/core/step/cluster), real encodings, a real
+ * disk: all but the sealing and the wire. The member is what it would be in a cluster of 64: it
+ * knows all members, and evaluates all workloads. Figures are of this machine, and say nothing
+ * under a sanitizer.
  *
  *     meson test --benchmark state --verbose          or    state [CLAIMS [OBJECTS]]
  */

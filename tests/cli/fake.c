@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "proxy/framing.h"
+#include "http1/framing.h"
 
 #define WRITABLE_BYTES ((size_t)64 << 10)
 

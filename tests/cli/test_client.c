@@ -1,5 +1,5 @@
 /* One request after the other over a connection that may end at any time. */
-#include "client.h"
+#include "client/client.h"
 
 #include <string.h>
 

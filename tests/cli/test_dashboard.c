@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dashboard.h"
+#include "dashboard/dashboard.h"
 
 #define KEY    "11111111111111111111111111111111"
 #define COOKIE "22222222222222222222222222222222"

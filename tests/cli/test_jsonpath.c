@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "jsonpath.h"
+#include "output/jsonpath.h"
 
 static const char document_text[] =
     "{\"kind\":\"List\",\"items\":["

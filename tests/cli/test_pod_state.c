@@ -1,5 +1,5 @@
 /* The words for a pod: kubectl's table, row by row. */
-#include "spec/pod_state.h"
+#include "model/pod/status.h"
 
 #include <check.h>
 #include <stdlib.h>

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "service_port.h"
-#include "spec/amount.h"
-#include "spec/field.h"
-#include "spec/when.h"
-#include "table.h"
+#include "model/encoding/json_field.h"
+#include "model/units/display.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+#include "pods/service_port.h"
 
 #define S ((uint64_t)1000)
 #define M (60 * S)

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# CronJobs. Their times are tested in tests/spec and tests/control, since a minute is long. kubectl as in 77-kubectl.sh: it is
+# CronJobs. Their times are tested in tests/model and tests/core/controllers, since a minute is long. kubectl as in 77-kubectl.sh: it is
 # older than batch/v1 CronJobs, which it shows but does not copy.
 
 case_a_cronjob_runs_when_asked() {

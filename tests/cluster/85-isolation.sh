@@ -2,7 +2,7 @@
 # shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
 # What a container can reach, beside what crun with Docker's defaults would let it.
 
-# _reach_of_docker NAME CAPABILITIES: what tests/runtime/reach.c tells under crun on m1, to the file docker.NAME.
+# _reach_of_docker NAME CAPABILITIES: what tests/node/runtime/reach.c tells under crun on m1, to the file docker.NAME.
 _reach_of_docker() {
     local folder=$MACHINES_DIR/shared/reach
     mkdir -p "$folder/root.$1/tmp"
@@ -39,7 +39,7 @@ case_a_container_reaches_no_more_than_docker_lets_it() {
     crun_prepare
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     mkdir -p "$folder"
-    gcc -O1 -static -D_GNU_SOURCE -o "$folder/reach" "$SHOAL_ROOT/tests/runtime/reach.c"
+    gcc -O1 -static -D_GNU_SOURCE -o "$folder/reach" "$SHOAL_ROOT/tests/node/runtime/reach.c"
     # The node's namespaces, for the program to know them by.
     machine_exec m1 bash -c 'readlink /proc/self/ns/*' >"$folder/node"
     { _reach_pod plain '' && _reach_pod tracer SYS_PTRACE; } | machine_exec m1 shoal apply -f -

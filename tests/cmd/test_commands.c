@@ -9,8 +9,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "cmd_internal.h"
-#include "net/token_file.h"
 #include "seal/random.h"
+#include "transport/token_file.h"
 
 struct run {
     int code;

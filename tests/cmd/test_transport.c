@@ -10,9 +10,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "cmd_internal.h"
-#include "net/token_file.h"
-#include "net/tunnel.h"
 #include "seal/random.h"
+#include "transport/token_file.h"
+#include "transport/tunnel.h"
 
 #define LARGE_BYTES ((size_t)3 << 20)
 

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "shoal/brain.h"
+#include "shoal/core.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

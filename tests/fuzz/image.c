@@ -23,14 +23,14 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/memory.h"
-#include "config.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
+#include "format/config.h"
+#include "format/manifest.h"
 #include "image/digest.h"
 #include "image/store.h"
-#include "index.h"
-#include "layer.h"
-#include "manifest.h"
+#include "layer/layer.h"
+#include "store/index.h"
 
 int LLVMFuzzerInitialize(int *argument_count, char ***arguments);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);

@@ -9,11 +9,11 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "spec/load.h"
-#include "spec/pod.h"
-#include "spec/podsecurity.h"
-#include "spec/workload.h"
-#include "spec/yaml_out.h"
+#include "model/admission/pod_security.h"
+#include "model/decode/pod.h"
+#include "model/decode/workload.h"
+#include "model/encoding/yaml_writer.h"
+#include "model/load.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

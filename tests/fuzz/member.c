@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 #include "effect/effects.h"
-#include "member/member.h"
+#include "membership/member.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -8,28 +8,28 @@ foreach function : ['pvc_read', 'configs_write', 'api_port_authority', 'image_st
   objects_link_args += '-Wl,--wrap=' + function # objects_node.c has the replacements
 endforeach
 objects_dep = declare_dependency(sources: files('objects_mutate.c', 'objects_node.c', 'objects_values.c'),
-  link_args: objects_link_args,
-  dependencies: [api_test_dep, loop_dep, net_dep, disk_dep, runtime_dep, image_dep, registry_dep, podnet_dep, device_dep, edge_dep,
-                 dns_dep, proxy_dep, service_values_dep, nl_dep])
+  include_directories: include_directories('../../src/agent', '../../src/ingress'), link_args: objects_link_args,
+  dependencies: [api_test_dep, agent_dep, transport_dep, disk_dep, runtime_dep, image_dep, registry_dep, network_dep, device_dep, ingress_dep,
+                 dns_dep, http1_dep, routing_dep, service_values_dep, nl_dep])
 # name, dependencies, C arguments
 fuzz_harnesses = [
   ['wire', [wire_dep], []],
-  ['manifest', [spec_dep], []],
+  ['manifest', [model_dep], []],
   ['datagram', [seal_dep], []],
   ['stream', [seal_dep], []],
-  ['member', [member_dep, effect_dep], []],
+  ['member', [membership_dep, effect_dep], []],
   ['image', [image_dep, image_private_dep, dirtree_dep], []],
   ['registry', [registry_dep, registry_private_dep], []],
-  ['brain', [brain_dep], []],
+  ['brain', [step_dep], []],
   ['store', [store_dep], []],
   ['api', [api_test_dep], []],
   ['objects', [objects_dep], []],
   ['dns', [dns_dep], []],
-  ['protobuf', [spec_dep], []],
+  ['protobuf', [model_dep], []],
   ['token', [api_dep, jansson_dep], []],
-  ['proxy', [proxy_dep], []],
+  ['proxy', [http1_dep, routing_dep], []],
   ['dockerfile', [dockerfile_dep], []],
-  ['tarball', [tarball_dep, tarball_private_dep], []],
+  ['tarball', [tar_dep, tar_private_dep], []],
   ['channels', [websocket_dep, spdy_dep], []],
   ['grpc_health', [runtime_dep, runtime_private_dep], []],
   ['profile', [runtime_dep, runtime_private_dep], []],

@@ -16,7 +16,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "spec/field.h"
+#include "model/encoding/json_field.h"
 
 int LLVMFuzzerInitialize(int *argument_count, char ***arguments);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);

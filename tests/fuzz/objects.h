@@ -5,8 +5,8 @@
 #include <jansson.h>
 
 #include "base/prng.h"
+#include "model/schema/schema.h"
 #include "rig.h"
-#include "spec/schema.h"
 
 #define LENGTH(array) (sizeof(array) / sizeof((array)[0]))
 #define STEPS_MAX     16 /* of one input; longer scenarios are slow and rarely reach more */
@@ -30,7 +30,7 @@ extern uint64_t stage_counts[STAGES_COUNT];
 
 /* Returns the steps of an input as a new array, which is empty if the input is not YAML. */
 json_t *steps_parse(const uint8_t *data, size_t size_bytes);
-/* Returns NULL if the step is not an object of a kind that spec/kind.h lists. */
+/* Returns NULL if the step is not an object of a kind that model/kind.h lists. */
 const struct model_kind_info *step_kind(const json_t *step);
 
 /* ---- objects_node.c: what an agent builds from the cluster's objects */

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "model/encoding/json_field.h"
+#include "model/load.h"
 #include "objects.h"
-#include "spec/field.h"
-#include "spec/load.h"
 
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size_bytes, size_t size_bytes_max,
                                unsigned seed);

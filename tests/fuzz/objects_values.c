@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../src/spec/names.h"
+#include "../../src/model/validation/formats.h"
 #include "base/memory.h"
 #include "objects.h"
 

@@ -1,10 +1,10 @@
 /* Seccomp profiles of a machine's owner: any text is compiled or refused, and what is compiled fits
  * the kernel. */
-#include "seccomp/own.h"
+#include "seccomp/localhost_profile.h"
 
 #include <stdlib.h>
 
-#include "seccomp/profile.h"
+#include "seccomp/default_profile.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)

@@ -4,8 +4,8 @@
 #include <stdint.h>
 
 #include "base/assert.h"
-#include "spec/load.h"
-#include "spec/protobuf.h"
+#include "model/encoding/protobuf.h"
+#include "model/load.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "proxy/forward.h"
-#include "proxy/framing.h"
-#include "proxy/routes.h"
+#include "http1/forward.h"
+#include "http1/framing.h"
+#include "routing/routes.h"
 
 static bool same(struct bytes a, struct bytes b)
 {

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "base/assert.h"
-#include "store/claims.h"
+#include "store/assignments.h"
 #include "store/objects.h"
 #include "store/store.h"
 #include "store/sync.h"

@@ -9,7 +9,7 @@
 #include "api/token.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "spec/field.h"
+#include "model/encoding/json_field.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

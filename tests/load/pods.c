@@ -1,6 +1,6 @@
 /*
- * Pods without containers: takes the place of src/loop/pods.c in an agent that is otherwise the
- * shipped one, so that a few members can publish more claims than machines could run pods
+ * Pods without containers: takes the place of src/agent/pods/pods.c in an agent that is otherwise
+ * the shipped one, so that a few members can publish more claims than machines could run pods
  * (scripts/bench state). It "finds them running": as soon as it knows one of the Deployments
  * web-FIRST .. web-FIRST+COUNT-1 of namespace default, it adopts all its replicas, Ready, by the
  * way on which an agent adopts what outlived its predecessor. Environment: SHOAL_LOAD="FIRST
@@ -14,12 +14,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/agent_internal.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "control/control_internal.h"
-#include "loop/agent_internal.h"
-#include "spec/workload.h"
+#include "core/controllers/control_internal.h"
+#include "model/decode/workload.h"
 
 #define LOOK_MS    50
 #define KEY_FORMAT "deployments.apps/default/web-%u"

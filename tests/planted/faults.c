@@ -5,9 +5,9 @@
 #include "api_internal.h"
 #include "base/assert.h"
 #include "control_internal.h"
-#include "podspec.h"
-#include "spec/network_policy.h"
-#include "spec/workload.h"
+#include "model/decode/network_policy.h"
+#include "model/decode/workload.h"
+#include "pods/podspec.h"
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
 WRAP(route);

@@ -1,5 +1,5 @@
 /* The judge of histories is judged: what is linearizable passes, everything else does not. */
-#include "linear.h"
+#include "registers/linearizability.h"
 
 #include <check.h>
 #include <stdlib.h>

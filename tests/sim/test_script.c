@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "script.h"
+#include "scenario/script.h"
 
 static char path[] = "/tmp/shoal-scenario-XXXXXX";
 

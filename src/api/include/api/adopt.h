@@ -3,7 +3,7 @@
 #define SHOAL_API_ADOPT_H
 
 #include "api/api.h"
-#include "spec/kind.h"
+#include "model/kind.h"
 
 /* Format string that takes the node name. */
 #define API_ADOPT_HAS_DATA                                                                         \

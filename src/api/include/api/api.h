@@ -17,7 +17,7 @@
 #include "base/limit.h"
 #include "base/time.h"
 #include "base/usage.h"
-#include "shoal/brain.h"
+#include "shoal/core.h"
 
 #define API_CONNECTIONS_MAX 1024
 /* Limit for clients that are not `local`, so that root on this node can always connect. */

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 
 #include "api/api.h"
-#include "shoal/brain.h"
-#include "spec/ingress.h"
+#include "model/decode/ingress.h"
+#include "shoal/core.h"
 
 /* Returns true unless an IngressClass of this name specifies another controller. Manifests often
  * use "nginx" or no class to mean the cluster's default controller. */

@@ -4,14 +4,14 @@
  * labels and the keys of `data` stay readable.
  *
  * A sealed value is "!" followed by the base64 encoding of the key's fingerprint (8 bytes) and the
- * ciphertext (seal/text.h). The ciphertext is bound to the object's key and the value's name. */
+ * ciphertext (seal/at_rest.h). The ciphertext is bound to the object's key and the value's name. */
 #ifndef SHOAL_API_VAULT_H
 #define SHOAL_API_VAULT_H
 
 #include <jansson.h>
 
 #include "api/api.h"
-#include "spec/kind.h"
+#include "model/kind.h"
 
 /* Appends the canonical object with its values sealed. `key` is the object's key. The output is
  * deterministic. Fails with ERROR_UNAVAILABLE if the cluster has no data key yet. */

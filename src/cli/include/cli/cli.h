@@ -35,7 +35,7 @@ struct cli_program {
     /* Implements `shoal backup --data-dir`: writes the state of a stopped agent to a new file. */
     int (*backup_offline)(const char *data_dir, const char *file, bool with_keys,
                           struct error *error);
-    /* Implements `shoal restore`; see loop/backup.h. */
+    /* Implements `shoal restore`; see agent/backup.h. */
     int (*restore_offline)(const char *data_dir, const char *file, bool force, bool *new_identity,
                            struct buf *ret_unopened, struct error *error);
     int (*backup_each_object)(const char *file, const char *data_dir,

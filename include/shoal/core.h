@@ -1,0 +1,502 @@
+/* The core: the pure, deterministic state machine of one Shoal node. All input arrives through
+ * `core_step`. The driver must also call it with EVENT_TIMER no later than `core_deadline`.
+ *
+ * The core performs no I/O, reads no clock, uses no entropy and has no globals: the same config and
+ * events produce the same effects, byte for byte. Its two drivers are the agent and the simulator.
+ * It is single-threaded.
+ *
+ * Lifecycle: `core_new`, `core_restore` for each record on disk, EVENT_START, EVENT_POD_ADOPTED for
+ * each running pod, EVENT_ADOPTION_DONE, any other events, `core_free`. Encoded records use the map
+ * form of proto/gossip.toml, as produced by `wire_*_encode`. */
+#ifndef SHOAL_CORE_H
+#define SHOAL_CORE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/address.h"
+#include "base/buf.h"
+#include "base/error.h"
+#include "base/intern.h"
+#include "base/time.h"
+#include "effect/effects.h"
+#include "seal/signer.h"
+#include "service/policy.h"
+#include "service/service.h"
+#include "wire/wire.h"
+
+enum core_profile {
+    CORE_PROFILE_LAN, /* The default, with a 500 ms probe period. */
+    CORE_PROFILE_WAN,
+    CORE_PROFILE_LOCAL,
+    CORE_PROFILE_FAST,
+};
+
+/* The version of the wire schema that this build implements (proto/README.md, section 5). */
+#define CORE_SCHEMA 10
+
+#define CORE_SEEDS_MAX          32
+#define CORE_PRESSURE_BYTES_MAX 160
+
+struct core_config {
+    /* The member record to advertise: node, generation, name, address, zone, labels, taints,
+     * capacity, software and public_key. Copied. The core sets incarnation, status and
+     * signature. */
+    struct wire_member self;
+    struct signer signer; /* If all zero, member records are neither signed nor verified. */
+    uint64_t seed;        /* Seeds every random choice. */
+    enum core_profile profile;
+    struct address seeds[CORE_SEEDS_MAX];
+    size_t seeds_count;
+    uint32_t forbidden; /* Privileges that no pod on this node may have
+                           (model/admission/pod_security.h). */
+    /* Why user namespaces (hostUsers: false) are unavailable; "" if they work. */
+    char userns_problem[CORE_PRESSURE_BYTES_MAX];
+    bool safe_mode; /* Objects are replicated and writable, but nothing acts on them. */
+    bool joining;   /* The node expects peers, even if no seed address is known yet. */
+    /* Host ports for HTTP and HTTPS while any Ingress exists; 0 for none. */
+    uint16_t ingress_ports[2];
+    struct service_agent_ports agent_ports;
+    size_t objects_max;     /* 0 selects 100,000. */
+    size_t assignments_max; /* 0 selects 200,000. */
+    size_t tombstones_max; /* Limits both young and old tombstones; 0 selects 100,000 and 65,536. */
+    /* A pool of immutable records shared by the cores of one process, which must outlive them; or
+     * NULL. */
+    struct intern *shared;
+};
+
+struct core;
+
+struct core *core_new(const struct core_config *config, struct instant now);
+void core_free(struct core *core);
+
+/* Loads one record from disk, before EVENT_START. Fails with ERROR_CORRUPT if it does not
+ * decode. */
+int core_restore(struct core *core, enum effect_table table, struct bytes key, struct bytes payload,
+                 struct error *error);
+
+/* A started core's own records, valid until its next step. Lets a simulation start from a formed
+ * cluster. */
+struct core_introduction {
+    const void *record, *status; /* Only for `core_introduce`. */
+};
+struct core_introduction core_introduction(const struct core *core);
+/* Adds another core with the same `shared` pool as a live, unbanned member, as if learned by
+ * gossip. Nothing is sent or written. O(n). */
+void core_introduce(struct core *core, struct instant now,
+                    const struct core_introduction *introduction);
+
+enum event_kind {
+    EVENT_START,
+    EVENT_TIMER,
+    EVENT_DATAGRAM, /* `payload` arrived from `address` and the authenticated `node`. */
+    EVENT_STREAM,   /* Like EVENT_DATAGRAM, for a reliable message. */
+    /* Sending to `address` failed. `refused` means ICMP port unreachable, otherwise a local
+     * error. */
+    EVENT_UNREACHABLE,
+    EVENT_STREAM_FAILED, /* A stream to `address` failed. `node` may be 0. */
+    EVENT_WATCH_LOST,    /* The EFFECT_WATCH connection to `node` closed or could not be opened. */
+    EVENT_DUPLICATE_IDENTITY, /* A datagram with this node's ID and a later boot came from
+                                 `address`. */
+    EVENT_SEEDS,              /* `seeds` holds the newly resolved seed addresses. */
+    EVENT_MOVED,              /* Peers now reach this node at `address`. */
+    EVENT_POD_SUBNET, /* `payload` is the node's new pod subnet, encoded as in its member record. */
+    /* `payload` is an encoded wire_member with this node's new labels, taints, cordon and
+     * devices. */
+    EVENT_NODE_METADATA,
+    EVENT_REQUEST,     /* A client's `request`. */
+    EVENT_POD_ADOPTED, /* `pod` was found running. `payload` is its tag from EFFECT_POD_START. */
+    EVENT_ADOPTION_DONE,
+    EVENT_POD_STATUS, /* The status of `pod` changed. */
+    /* `payload` says why the node accepts no new pods, in at most CORE_PRESSURE_BYTES_MAX bytes;
+     * empty if it accepts them. */
+    EVENT_PRESSURE,
+    /* `payload` says why the node's pods cannot reach other nodes; empty if they can. */
+    EVENT_NETWORK_PROBLEM,
+    /* `payload` describes a host route that overlaps a cluster subnet; empty if none does. */
+    EVENT_OVERLAP,
+    EVENT_USAGE,     /* `usage` has this node's pod usage and proxy request rates, every 15 s. */
+    EVENT_PERSISTED, /* All writes up to `sequence` are on disk. */
+};
+
+/* The runtime's report on one pod. `state` is starting, running, waiting, stopping, succeeded,
+ * failed, or released (fully removed). Pointers are valid only during the step. */
+struct core_pod {
+    uint8_t pod_uid[16];
+    enum wire_assignment_state state;
+    bool ready;
+    /* The pod cannot start here, for `reason`. It is retried with backoff unless it is released. */
+    bool refused;
+    uint8_t ip[16];      /* All zero if the pod has no address. */
+    const char *reason;  /* May be NULL. */
+    const char *message; /* May be NULL. */
+    const struct wire_container_status *containers;
+    size_t containers_count;
+};
+
+enum core_verb {
+    CORE_CREATE, /* Fails with ERROR_EXISTS if the object exists. */
+    /* Fails with ERROR_NOT_FOUND if the object is missing. A no-op write keeps the version. */
+    CORE_REPLACE,
+    CORE_APPLY, /* Creates or replaces. */
+    /* Runs the operation `strong` on the register `key`. The reply is a wire_register_response. */
+    CORE_REGISTER,
+    /* Deletes an object, or one pod ("pods/ns/name") of a workload, which is then replaced. */
+    CORE_DELETE,
+    /* The steps of a key rotation (proto/keys.md 4). */
+    /* Installs `ring_key`; ERROR_CONFLICT if another key is being installed. A non-cluster key is
+     * used immediately; ERROR_EXISTS if there is one, unless `force`. A new authority key replaces
+     * the others. */
+    CORE_KEY_INSTALL,
+    /* Seals with `key_id` from now on. ERROR_UNAVAILABLE while a live member lacks it. */
+    CORE_KEY_USE,
+    /* Removes `key_id`. ERROR_UNAVAILABLE while a live member seals with it; ERROR_CONFLICT if an
+     * unreachable member would be locked out, unless `force`. A non-cluster key is named by the
+     * purpose and fingerprint of `ring_key`; ERROR_CONFLICT if it is active. */
+    CORE_KEY_REMOVE,
+    /* Leaves the cluster. Pods get up to `ack_timeout_ms` to start elsewhere; then the rest stop
+     * and peers are notified. The reply comes at the end. */
+    CORE_LEAVE,
+    /* These act on the set-aside object `key` (shoal/set_aside.h), and fail with ERROR_NOT_FOUND if
+     * there is none. */
+    CORE_SET_ASIDE_RESTORE, /* Recreates the object with a new UID; fails like CORE_CREATE. */
+    CORE_SET_ASIDE_DISCARD, /* An empty key discards all set-aside objects. */
+};
+
+/* Operations on strong registers and leases (proto/registers.md). Each needs a majority of the
+ * voters and waits up to 5 s. ERROR_CONFLICT: the condition does not hold, and the reply has the
+ * current value. ERROR_UNAVAILABLE: no majority, nothing changed. ERROR_TIMEOUT: no majority, the
+ * value may have changed. */
+enum core_register_verb {
+    CORE_REGISTER_READ,
+    CORE_REGISTER_LIST,  /* Lists the registers whose keys start with `key`. */
+    CORE_REGISTER_WRITE, /* Writes the request's `body`. */
+    CORE_LEASE_ACQUIRE,  /* Uses `holder` and `duration_ms`. */
+    CORE_LEASE_RENEW,    /* Uses `token`. */
+    CORE_LEASE_RELEASE,  /* Uses `token`. */
+    /* Renews the lease if `holder` has it, otherwise acquires it; an empty holder releases it.
+     * ERROR_CONFLICT if there is no lease. */
+    CORE_LEASE_REPLACE,
+    CORE_REGISTER_DELETE, /* ERROR_CONFLICT if there is no value. */
+    CORE_ROSTER_RESET,    /* An operator declares the other voters permanently lost. */
+};
+
+struct core_register_request {
+    enum core_register_verb verb;
+    struct bytes holder; /* The holder's identity, 1 to 128 bytes. */
+    uint64_t token;
+    uint32_t duration_ms; /* 1,000 to 600,000. */
+    /* Require the value's sequence number to be `sequence` (0 for no value). */
+    bool check_sequence;
+    uint64_t sequence;
+};
+
+/* Which disks must hold a write before it is acknowledged (proto/state.md 9). */
+enum core_ack {
+    CORE_ACK_LOCAL, /* This node's disk. */
+    /* More than half of the known members. Dead members count until they leave or are forgotten. */
+    CORE_ACK_MAJORITY,
+    CORE_ACK_ALL, /* A majority, and every live member. */
+    /* This node's disk, and visible on every live member, so that clients read their writes on any
+     * node. After `ack_timeout_ms`, the local disk suffices. */
+    CORE_ACK_SHOWN,
+};
+#define CORE_ACK_TIMEOUT_MS 10000
+
+struct core_request {
+    uint64_t id; /* Nonzero, chosen by the driver, and returned in EFFECT_REPLY. */
+    enum core_verb verb;
+    const char *key;   /* "plural[.group]/namespace/name". */
+    struct bytes body; /* Canonical JSON; empty for a deletion. */
+    /* The expected resourceVersion, or 0. A mismatch fails with ERROR_CONFLICT. */
+    uint64_t precondition_hlc;
+    const uint8_t *precondition_uid; /* 16 bytes, or NULL. */
+    bool dry_run;
+    bool orphans;    /* For a deletion: orphan the dependents. */
+    bool foreground; /* For a deletion: keep the object until its dependents are gone. */
+    /* For CORE_DELETE: the pod's grace period, or 0 for the one in its spec. The grace period of a
+     * terminating pod can only be shortened. */
+    uint32_t grace_ms;
+    const struct core_register_request *strong; /* For CORE_REGISTER. */
+    /* If too few disks have the write after `ack_timeout_ms` (0 selects CORE_ACK_TIMEOUT_MS), the
+     * reply is ERROR_TIMEOUT with the object. The write is kept anyway. */
+    enum core_ack ack;
+    uint32_t ack_timeout_ms;
+    const struct wire_ring_key *ring_key; /* Uses fingerprint, id, created_wall_ms and secret. */
+    uint8_t key_id;
+    bool force;
+};
+
+struct event {
+    enum event_kind kind;
+    uint64_t node;
+    struct address address;
+    bool refused;
+    struct bytes payload;
+    uint8_t key_id; /* The cluster key that sealed a datagram or stream; 0 if unknown. */
+    bool by_token;  /* The stream's sender has a join token instead of the key. */
+    uint64_t sequence;
+    const struct address *seeds;
+    size_t seeds_count;
+    const struct wire_usage *usage;
+    struct core_request request;
+    struct core_pod pod;
+};
+
+/* Processes one event and appends to `effects`, without clearing it. Does bounded work, except that
+ * a stream message costs O(size). */
+void core_step(struct core *core, struct instant now, const struct event *event,
+               struct effects *effects);
+/* Returns when EVENT_TIMER is due, or BOOT_MS_NEVER. O(log n) or better. */
+boot_ms_t core_deadline(const struct core *core);
+/* While `paused`, steps handle their events but run no controllers. Controllers resume at the first
+ * step after the pause. For a driver that has been busy for too long. */
+void core_pause_control(struct core *core, bool paused);
+
+/* Turns message tracing on or off. Every incoming and outgoing message then produces an
+ * EFFECT_TRACE with `fine` set; gossip records are only counted. Tracing decodes each packet a
+ * second time and changes nothing else. */
+void core_watch_protocol(struct core *core, bool on);
+
+/* ---- Reading. All results below are valid until the next `core_step`. */
+
+struct core_object {
+    const char *key;
+    uint8_t uid[16];
+    struct wire_version version; /* `hlc` is the resourceVersion. */
+    uint64_t generation;
+    wall_ms_t created_wall_ms;
+    struct bytes body; /* Canonical JSON. */
+};
+
+/* Returns false if the object is missing, deleted or quarantined (shoal/quarantine.h). O(log n). */
+bool core_object(const struct core *core, const char *key, struct core_object *ret_object);
+/* Visits the objects whose keys start with `prefix` ("" for all), in key order. The callback
+ * returns false to stop. */
+typedef bool (*core_object_visit)(void *context, const struct core_object *object);
+void core_each_object(const struct core *core, const char *prefix, core_object_visit visit,
+                      void *context);
+/* Like `core_each_object`, but starts after the key `after`; "" starts at the beginning. */
+void core_each_object_after(const struct core *core, const char *prefix, const char *after,
+                            core_object_visit visit, void *context);
+/* Returns the resourceVersion that clients see: the object's version, or a later one if its
+ * assignments have changed since (store/revision.h). A write may use either as its precondition.
+ * O(log n). */
+uint64_t core_revision(const struct core *core, const struct core_object *object);
+/* Returns a revision of the same version that is greater than `above`, for a change that has no
+ * revision of its own. */
+uint64_t core_revision_raise(uint64_t revision, uint64_t above);
+/* Visits earlier and losing versions, newest first, without the current one. `lost` means that the
+ * writer that replaced the version had not seen it. */
+typedef bool (*core_version_visit)(void *context, const struct core_object *object, bool lost);
+void core_each_version(const struct core *core, const char *key, core_version_visit visit,
+                       void *context);
+/* Returns true if this node believes that it has caught up with its peers. False briefly after a
+ * node with peers starts. */
+bool core_synced(const struct core *core);
+/* Returns false from the moment a node joins without any state until it has received the cluster's
+ * state from a synchronized peer, across restarts (proto/state.md 10). Meanwhile writes of objects
+ * and keys fail with ERROR_UNAVAILABLE and this message. */
+bool core_has_synchronized(const struct core *core);
+#define CORE_UNSYNCHRONIZED_MESSAGE                                                                \
+    "this node has not received the cluster's state since it joined, and serves no objects until " \
+    "it has; "                                                                                     \
+    "if this lasts, check that it can reach a node that was in the cluster before"
+/* Returns the newest version seen, which is the resourceVersion of a list. */
+uint64_t core_hlc(const struct core *core);
+
+/* Returns true if this node still has the tombstone of the object with this UID. */
+bool core_is_deleted(const struct core *core, const char *key, const uint8_t uid[static 16]);
+
+enum core_member_status {
+    CORE_MEMBER_UNKNOWN, /* Known, but has not responded yet. */
+    CORE_MEMBER_ALIVE,
+    CORE_MEMBER_SUSPECT,
+    CORE_MEMBER_DEAD,
+    CORE_MEMBER_LEFT,
+};
+const char *core_member_status_name(enum core_member_status status);
+
+#define CORE_ACCUSERS_MAX 8
+
+struct core_member {
+    uint64_t node;
+    const struct wire_member *record; /* Includes the generation and incarnation. */
+    enum core_member_status status;
+    bool self;
+    bool evictable; /* Other nodes may take over its slots. */
+    bool banned;
+    bool assignments_complete;
+    boot_ms_t since_boot_ms;              /* When the member entered this status. */
+    boot_ms_t last_heard_boot_ms;         /* The last authenticated packet; 0 if none. */
+    uint32_t rtt_us;                      /* Smoothed; 0 if unknown. */
+    uint32_t distance_us;                 /* Estimated from network coordinates; 0 if unknown. */
+    bool name_shared;                     /* Another live member has the same name. */
+    uint64_t accusers[CORE_ACCUSERS_MAX]; /* Set while the member is suspect. */
+    size_t accusers_count;
+    const struct wire_resources *allocated; /* NULL until known. */
+    struct bytes pressure;        /* Why it accepts no new pods; empty if it accepts them. */
+    struct bytes network_problem; /* Why its pods cannot reach other nodes; empty if they can. */
+    struct bytes overlap; /* A route of the node that overlaps a cluster subnet; empty if none. */
+    const struct wire_problem *problems; /* Errors first; see shoal/problems.h. */
+    size_t problems_count;
+    /* Replication lag: the newest record received from the member in this generation, and when its
+     * digest last matched and last differed from this node's. Each is 0 if there is none. */
+    uint64_t records_seq;
+    boot_ms_t digest_equal_boot_ms, digest_differs_boot_ms;
+};
+
+typedef bool (*core_member_visit)(void *context, const struct core_member *member);
+/* Visits all members in node ID order, including this node and dead ones. */
+void core_each_member(const struct core *core, core_member_visit visit, void *context);
+/* Returns false if the node is unknown. */
+bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member);
+/* Returns true if every member that has not left, including dead ones, implements this version of
+ * the wire schema. A feature that older agents would misunderstand stays off until then. O(n). */
+bool core_all_support(const struct core *core, uint16_t schema);
+/* Estimates the round-trip time between two members (proto/gossip.md 4.10). Returns false if either
+ * has no known coordinate. O(log n). */
+bool core_latency_us(const struct core *core, uint64_t a, uint64_t b, uint32_t *ret_latency_us);
+/* Returns the network coordinate that this node advertises. */
+struct wire_coordinate core_coordinate(const struct core *core);
+
+/* The key of a ban is this prefix followed by the node ID in 16 hex digits. */
+#define CORE_BAN_PREFIX "bans.shoal.dev//"
+/* Returns the node that a ban key names, or 0 for any other key. */
+uint64_t core_ban_node(const char *key);
+/* O(log n). */
+bool core_is_banned(const struct core *core, uint64_t node);
+
+/* Visits the assignments that are not stale, ordered by workload, ordinal, node and pod. */
+typedef bool (*core_assignment_visit)(void *context, const struct wire_assignment *assignment);
+void core_each_assignment(const struct core *core, core_assignment_visit visit, void *context);
+void core_each_assignment_of(const struct core *core, const uint8_t workload_uid[static 16],
+                             core_assignment_visit visit, void *context);
+/* An iteration cursor that stays valid across changes. A zeroed cursor starts at the beginning. */
+struct core_assignment_cursor {
+    uint8_t workload_uid[16];
+    uint32_t ordinal;
+    uint64_t node;
+    uint8_t pod_uid[16];
+};
+void core_each_assignment_after(const struct core *core, const struct core_assignment_cursor *place,
+                                core_assignment_visit visit, void *context);
+void core_each_assignment_of_slot(const struct core *core, const struct wire_slot *slot,
+                                  core_assignment_visit visit, void *context);
+/* Visits the assignments of the namespace's workloads whose names are a prefix of `pod_name`.
+ * O(workloads). */
+void core_each_assignment_by_name(const struct core *core, const char *namespace_name,
+                                  const char *pod_name, core_assignment_visit visit, void *context);
+const struct wire_assignment *core_assignment_of_pod(const struct core *core,
+                                                     const uint8_t pod_uid[static 16]);
+
+/* Returns the workload version that the pod runs, as canonical JSON; later edits do not affect it.
+ * Empty if it is no longer in the history or the workload is deleted. */
+struct bytes core_assignment_body(struct core *core, const struct wire_assignment *assignment);
+
+/* Writes why a slot has no Ready pod, or "" if it has one. Returns `text`. */
+const char *core_why_pending(struct core *core, const uint8_t workload_uid[static 16],
+                             uint32_t ordinal, char *text, size_t text_bytes_max);
+
+/* Returns the data for `shoal why`, for one pod or, if `pod` is NULL, the whole workload; see
+ * `control_explain`. The caller owns the result. */
+json_t *core_explain(struct core *core, const uint8_t workload_uid[static 16],
+                     const struct wire_assignment *pod);
+
+/* Returns what writing a workload would do to its pods, without changing anything; see
+ * `control_plan`. The caller owns the result. */
+json_t *core_plan(struct core *core, const char *key, struct bytes body);
+
+/* Returns a workload's `status` as JSON: pod counts, conditions, and why slots are pending. Nodes
+ * with the same state return the same status. Returns {} for an unknown workload. The caller owns
+ * the result. O(assignments of the workload). */
+json_t *core_workload_status(struct core *core, const uint8_t workload_uid[static 16]);
+
+/* `core_services` returns the resolved Services, valid until the next `core_step` or call of either
+ * function. It recomputes only what has changed, which is cheap except the first time. To avoid
+ * blocking, first call `core_refresh_services` once per event loop iteration until it returns true;
+ * each call processes at most `steps_max` objects and workloads. */
+bool core_refresh_services(struct core *core, size_t steps_max);
+const struct services *core_services(struct core *core);
+/* Compiles the NetworkPolicies for this node's pods (service/policy.h). The result is allocated in
+ * `arena`. */
+struct policy_result core_network_policies(struct core *core, struct arena *arena);
+/* Returns NULL if the agent may connect to `to` on behalf of a namespace, or else the reason.
+ * Replaces the address of a Service by that of an endpoint. */
+struct tenant_request;
+const char *core_route_request(struct core *core, const struct tenant_request *request,
+                               struct address *to);
+
+#define CORE_KEYS_MAX 8
+
+/* Decodes the live keys of a key_ring, with the sealing key first. Fails with ERROR_CORRUPT if the
+ * ring is invalid or has no key. */
+int core_keys_decode(struct bytes ring, struct wire_ring_key ret_keys[CORE_KEYS_MAX],
+                     size_t *ret_count, struct error *error);
+
+/* Decodes a ring's used keys of a non-cluster purpose (proto/keys.md 8), with the active key first.
+ * Returns their number. */
+size_t core_keys_of_purpose(struct bytes ring, enum wire_key_purpose purpose,
+                            struct wire_ring_key ret_keys[CORE_KEYS_MAX]);
+
+/* A live key. The sealing key is visited first. Members list the keys they have confirmed in their
+ * member records. */
+struct core_key {
+    uint8_t id;
+    uint64_t fingerprint;
+    bool seals;
+    bool used; /* The key seals or has sealed; otherwise it is only installed. */
+    wall_ms_t created_wall_ms;
+};
+typedef bool (*core_key_visit)(void *context, const struct core_key *key);
+void core_each_key(const struct core *core, core_key_visit visit, void *context);
+/* Returns true if a key with this ID has been removed from the ring. */
+bool core_key_was_removed(const struct core *core, uint8_t key_id);
+
+struct core_stats {
+    uint64_t datagrams_received, streams_received,
+        messages_rejected;   /* Rejected messages were undecodable or invalid. */
+    uint64_t versions_ahead; /* Versions whose writer's clock was more than 500 ms ahead. */
+    uint64_t versions_ahead_rejected; /* Versions more than a day ahead. */
+    uint64_t records_forged;          /* Member records that their subject did not sign. */
+    uint64_t banned_rejected;         /* Messages from banned nodes, and records about them. */
+    uint64_t records_implausible;     /* Records that the node they name cannot have written. */
+    uint64_t rejected_by_verdict[16]; /* Indexed by `enum wire_verdict`. */
+    uint64_t probes_sent, probes_failed, suspicions_raised, refutations, deaths_declared;
+    uint64_t verifications, restarts, push_pulls, stale_messages, name_conflicts, gaps;
+    uint32_t local_health; /* Lifeguard's local health, from 0 (healthy) to 8. */
+    uint32_t members_unknown, members_alive, members_suspect, members_dead, members_left;
+    uint64_t members_hash; /* Equal on nodes that agree on which members are alive. */
+    uint32_t updates_system_queued, updates_state_queued;
+    uint64_t updates_bytes; /* Size of the queued updates. */
+    uint64_t updates_accepted, updates_sent, updates_hinted, updates_superseded, updates_dropped;
+    uint64_t anti_entropy_rounds, anti_entropy_equal, anti_entropy_repairs;
+    uint64_t objects, assignments, declines, tombstones, versions, conflicts_lost;
+    uint64_t records_bytes; /* Encoded size of all replicated state. */
+    uint64_t workload_reconciles;
+    uint64_t writes_unpersisted, replies_queued; /* Writes and replies that wait for the disk. */
+    bool holding;                                /* The isolation guard is active. */
+    uint64_t digest_root;                        /* Equal on nodes with the same state. */
+};
+void core_stats(const struct core *core, struct core_stats *ret_stats);
+
+/* The state of clock synchronization (proto/state.md 2). */
+struct core_clocks {
+    int64_t ahead_ms;     /* The system clock minus the peers' time. */
+    int64_t base_ms;      /* The time that the core uses, minus the boot clock. */
+    bool is_checked;      /* `base_ms` is more reliable than a new reading of the system clock. */
+    bool rejects_writes;  /* This node cannot safely timestamp versions. */
+    uint32_t peers_count; /* Peers compared so far; 0 if nothing is known yet. */
+    /* Versions whose writer's clock was more than 500 ms ahead, versions rejected for being too far
+     * ahead, and the last such writer (0 if none). */
+    uint64_t versions_ahead, versions_rejected;
+    uint64_t last_writer, last_ahead_ms;
+};
+void core_clocks(const struct core *core, struct core_clocks *ret_clocks);
+
+/* Asserts the invariants of every module. For tests and the simulator. O(n). */
+void core_validate(struct core *core);
+
+#endif

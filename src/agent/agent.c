@@ -1,0 +1,525 @@
+#include "agent/agent.h"
+
+#include <errno.h>
+#include <malloc.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "cluster/peer_file.h"
+#include "health.h"
+#include "images/blob_server.h"
+#include "images/pulls.h"
+#include "ingress_proxy/drain.h"
+#include "ingress_proxy/ingress_proxy.h"
+#include "jobs.h"
+#include "network/policies.h"
+#include "network/services.h"
+#include "pods/devices.h"
+#include "seal/random.h"
+#include "state/crash_quarantine.h"
+#include "volumes/nfs_servers.h"
+#include "volumes/volume_review.h"
+
+/* Open file limit. It covers peer and API connections, pods, images and state. */
+#define FILES_MAX 16384
+
+/* ---- packets */
+
+static void on_datagram(void *context, const struct net_origin *from, struct bytes payload)
+{
+    identity_close(context);
+    agent_step(context, &(struct event){.kind = EVENT_DATAGRAM,
+                                        .node = from->id,
+                                        .address = from->address,
+                                        .key_id = from->key_id,
+                                        .payload = payload});
+}
+
+static bool admits(void *context, uint64_t id)
+{
+    const struct agent *agent = context;
+    return agent->core == NULL || !core_is_banned(agent->core, id);
+}
+
+static bool find_key(void *context, uint64_t id, uint8_t ret_public_key[SEAL_PUBLIC_KEY_BYTES])
+{
+    const struct agent *agent = context;
+    struct core_member member;
+    if (agent->core == NULL || !core_member(agent->core, id, &member) ||
+        member.record->public_key.size_bytes != SEAL_PUBLIC_KEY_BYTES)
+        return false;
+    memcpy(ret_public_key, member.record->public_key.data, SEAL_PUBLIC_KEY_BYTES);
+    return true;
+}
+
+static void on_unknown_key(void *context, const struct address *from, uint64_t sender_id,
+                           uint8_t key_id)
+{
+    keys_unknown(context, from, sender_id, key_id);
+}
+
+static void on_unreachable(void *context, const struct address *address, int errnum)
+{
+    agent_step(context, &(struct event){.kind = EVENT_UNREACHABLE,
+                                        .address = *address,
+                                        .refused = errnum == ECONNREFUSED});
+}
+
+static void on_stream_message(void *context, const struct net_origin *from, struct bytes message)
+{
+    if (!identity_admits_stream(context, from->id))
+        return;
+    agent_step(context, &(struct event){.kind = EVENT_STREAM,
+                                        .node = from->id,
+                                        .address = from->address,
+                                        .key_id = from->key_id,
+                                        .by_token = from->by_token,
+                                        .payload = message});
+}
+
+static void on_stream_failed(void *context, uint64_t to_id, const struct address *address,
+                             const struct error *error)
+{
+    (void)error;
+    agent_step(context,
+               &(struct event){.kind = EVENT_STREAM_FAILED, .node = to_id, .address = *address});
+}
+
+static void on_watch_lost(void *context, uint64_t id)
+{
+    agent_step(context, &(struct event){.kind = EVENT_WATCH_LOST, .node = id});
+}
+
+static void on_twin(void *context, const struct address *from)
+{
+    agent_step(context, &(struct event){.kind = EVENT_DUPLICATE_IDENTITY, .address = *from});
+}
+
+static int open_net(struct agent *agent, const struct address *listen, struct error *error)
+{
+    const struct net_callbacks callbacks = {
+        .context = agent,
+        .on_datagram = on_datagram,
+        .on_unreachable = on_unreachable,
+        .on_stream_message = on_stream_message,
+        .on_stream_failed = on_stream_failed,
+        .on_watch_lost = on_watch_lost,
+        .on_tunnel = listeners_on_tunnel,
+        .on_duplicate_identity = on_twin,
+        .on_unknown_key = on_unknown_key,
+        .admits = admits,
+        .find_key = find_key,
+    };
+    const struct net_config config = {
+        .identity = &agent->identity,
+        .cluster = &agent->cluster,
+        .generation = agent->generation,
+        .listen = *listen,
+    };
+    return net_open(agent->loop, &config, &callbacks, &agent->net, error);
+}
+
+static int parse_listen(const struct agent *agent, struct address *ret_listen, struct error *error)
+{
+    *ret_listen = (struct address){.port = NET_PORT_DEFAULT};
+    if (agent->options->listen != NULL &&
+        address_parse(agent->options->listen, NET_PORT_DEFAULT, ret_listen, error) < 0)
+        return error_prefix(error, "--listen");
+    return 0;
+}
+
+/* ---- seeds; names are resolved at startup and periodically afterward */
+
+static void on_resolved(void *context, const struct address *addresses, size_t addresses_count,
+                        const struct error *error)
+{
+    struct agent *agent = context;
+    agent->resolving_count--;
+    if (error != NULL && agent->log_resolve_errors)
+        agent_log(agent, "--join: %s", error->message);
+    for (size_t i = 0; i < addresses_count && agent->seeds_count < CORE_SEEDS_MAX; i++)
+        agent->seeds[agent->seeds_count++] = addresses[i];
+    if (agent->resolving_count > 0 || agent->closing)
+        return;
+    if (agent->core == NULL)
+        uv_stop(agent->loop);
+    else if (agent->seeds_count > 0)
+        agent_step(agent, &(struct event){.kind = EVENT_SEEDS,
+                                          .seeds = agent->seeds,
+                                          .seeds_count = agent->seeds_count});
+}
+
+void seeds_resolve(struct agent *agent)
+{
+    if (agent->resolving_count > 0)
+        return;
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    agent->log_resolve_errors = agent->resolve_logged_boot_ms == 0 ||
+                                now_boot_ms >= agent->resolve_logged_boot_ms + SEEDS_LOG_MS;
+    if (agent->log_resolve_errors)
+        agent->resolve_logged_boot_ms = now_boot_ms;
+    agent->seeds_count = 0;
+    agent->resolving_count = agent->options->join_count;
+    for (size_t i = 0; i < agent->options->join_count; i++)
+        (void)net_resolve(agent->loop, agent->options->join[i], NET_PORT_DEFAULT, on_resolved,
+                          agent);
+}
+
+static void on_resolve_timer(uv_timer_t *timer)
+{
+    seeds_resolve(timer->data);
+}
+
+/* ---- the core */
+
+static struct bytes text_bytes(const char *text)
+{
+    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
+}
+
+/* Determines which pod features this node does not allow. */
+static int find_rejected(const struct agent *agent, struct core_config *config, struct error *error)
+{
+    struct error reason = ERROR_INIT;
+    if (runtime_try_users(agent->options->data_dir, &reason) < 0)
+        (void)snprintf(config->userns_problem, sizeof(config->userns_problem), "%s",
+                       reason.message);
+    return host_forbidden(agent->options->forbid, &config->forbidden, error);
+}
+
+static int open_core(struct agent *agent, struct error *error)
+{
+    struct labels labels;
+    struct core_config *config = MEM_NEW(struct core_config);
+    struct wire_member *self = &config->self;
+    self->node = agent->identity.id;
+    self->generation = agent->generation;
+    self->name = text_bytes(agent->name);
+    memcpy(self->address.ip, agent->advertise.ip, sizeof(self->address.ip));
+    self->address.port = agent->advertise.port;
+    self->api_port = agent->options->api_port;
+    self->zone = text_bytes(agent->options->zone != NULL ? agent->options->zone : "");
+    labels_fill(agent, &labels, self);
+    self->software = text_bytes(AGENT_SOFTWARE);
+    uint8_t pod_subnet[5];
+    self->pod_subnet = subnet_encode(&agent->pod_subnet, pod_subnet);
+    uint8_t tunnel_key[PODNET_KEY_BYTES];
+    if (podnet_key(agent->podnet, tunnel_key))
+        self->tunnel_key = (struct bytes){tunnel_key, sizeof(tunnel_key)};
+    self->wireguard_only = agent->options->encrypts;
+    self->public_key =
+        (struct bytes){agent->identity.public_key, sizeof(agent->identity.public_key)};
+    config->signer = seal_signer(&agent->identity);
+    config->profile = agent->options->profile;
+    config->safe_mode = agent->options->safe_mode;
+    config->objects_max = agent->options->objects_max;
+    config->joining = agent->options->join_count > 0;
+    config->ingress_ports[0] = agent->options->http_port;
+    config->ingress_ports[1] = agent->options->https_port;
+    config->agent_ports =
+        (struct service_agent_ports){.members = net_address(agent->net).port,
+                                     .api = agent->options->api_port,
+                                     .tunnels = {PODNET_TUNNEL_PORT, PODNET_WIREGUARD_PORT}};
+    config->seeds_count = agent->seeds_count;
+    memcpy(config->seeds, agent->seeds, sizeof(agent->seeds[0]) * agent->seeds_count);
+    seal_random_bytes(&config->seed, sizeof(config->seed));
+    devices_open(agent);
+    int result = host_capacity(agent, &self->capacity, error);
+    if (result == 0)
+        result = find_rejected(agent, config, error);
+    if (result == 0)
+        agent->core = core_new(config, agent_now());
+    mem_free(config);
+    if (result == 0)
+        result = state_restore(agent, error);
+    return result == 0 ? keys_publish(agent, error) : -1;
+}
+
+/* ---- startup */
+
+static void init_handles(struct agent *agent)
+{
+    uv_timer_t *const timers[] = {
+        &agent->commit_retry,  &agent->commit_gather, &agent->resolve_timer, &agent->image_timer,
+        &agent->configs_timer, &agent->core_timer,    &agent->api_timer,     &agent->secrets_timer,
+        &agent->usage_timer,   &agent->left_timer,    &agent->start_timer,   &agent->clones_timer,
+        &agent->health_timer,  &agent->volumes_timer};
+    uv_signal_t *const signals[] = {&agent->sigterm, &agent->sigint};
+    for (size_t i = 0; i < sizeof(timers) / sizeof(timers[0]); i++) {
+        ASSERT(uv_timer_init(agent->loop, timers[i]) == 0);
+        timers[i]->data = agent;
+    }
+    for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++) {
+        ASSERT(uv_signal_init(agent->loop, signals[i]) == 0);
+        signals[i]->data = agent;
+    }
+    ASSERT(uv_pipe_init(agent->loop, &agent->socket, 0) == 0);
+    agent->socket.data = agent;
+}
+
+static int create_dir(const char *path, mode_t mode, struct error *error)
+{
+    if (mkdir(path, mode) < 0 && errno != EEXIST)
+        return error_set_errno(error, errno, "cannot create directory %s", path);
+    return 0;
+}
+
+static int open_images_and_network(struct agent *agent, struct error *error)
+{
+    char path[4096];
+    (void)snprintf(path, sizeof(path), "%s/images", agent->options->data_dir);
+    return image_store_open(path, &agent->images, error) < 0 ? -1 : network_open(agent, error);
+}
+
+/* Opens everything that acts on objects, except in safe mode. */
+static int open_workloads(struct agent *agent, struct error *error)
+{
+    if (agent->options->safe_mode) {
+        agent_log(agent, "safe mode: only gossip and the API run; pods are not started, stopped or "
+                         "probed, and Services are not updated on this node");
+        return 0;
+    }
+    if (pods_open(agent, error) < 0)
+        return -1;
+    ingress_proxy_open(agent);
+    services_open(agent);
+    policies_open(agent);
+    usage_open(agent);
+    return 0;
+}
+
+static int open_all(struct agent *agent, struct error *error)
+{
+    if (subnet_check_given(agent, error) < 0) /* Check before joining a cluster. */
+        return -1;
+    if (create_dir(agent->options->data_dir, 0700, error) < 0 ||
+        create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
+        labels_load(agent, error) < 0)
+        return -1;
+    seeds_resolve(agent);
+    peer_file_load(agent);
+    if (agent->resolving_count > 0)
+        (void)uv_run(agent->loop, UV_RUN_DEFAULT);
+    if (agent->has_token && !agent->closing && join_run(agent, error) < 0)
+        return -1;
+    struct address listen;
+    if (parse_listen(agent, &listen, error) < 0 ||
+        (!agent->closing && identity_open(agent, &listen, error) < 0))
+        return -1;
+    if (agent->closing)
+        return 0;
+    if (open_net(agent, &listen, error) < 0)
+        return -1;
+    struct address bound = net_address(agent->net);
+    if (host_advertise(agent, &bound, error) < 0 || open_images_and_network(agent, error) < 0 ||
+        open_core(agent, error) < 0)
+        return -1;
+    quarantine_open(agent);
+    agent_step(agent, &(struct event){.kind = EVENT_START});
+    if (listeners_open(agent, error) < 0 || open_workloads(agent, error) < 0)
+        return -1;
+    secrets_open(agent);
+    health_open(agent);
+    if (agent->options->join_count > 0)
+        (void)uv_timer_start(&agent->resolve_timer, on_resolve_timer, SEEDS_RESOLVE_MS,
+                             SEEDS_RESOLVE_MS);
+    return 0;
+}
+
+/* ---- shutdown; pods and the shim keep running */
+
+static void close_handle(uv_handle_t *handle)
+{
+    if (!uv_is_closing(handle))
+        uv_close(handle, NULL);
+}
+
+static void close_all(struct agent *agent)
+{
+    agent->closing = agent->shut_down = true;
+    if (agent->api != NULL)
+        listeners_close(agent);
+    identity_close(agent);
+    api_port_close(agent);
+    ingress_drain_close(agent);
+    network_stop(agent);
+    ingress_proxy_close(agent);
+    services_close(agent);
+    policies_close(agent);
+    if (agent->runtime != NULL)
+        pods_close(agent);
+    pulls_close(agent);
+    blobs_close(agent);
+    nfs_servers_close(agent);
+    jobs_close(agent->jobs);
+    if (agent->net != NULL)
+        net_close(agent->net, NULL, NULL);
+    uv_handle_t *const handles[] = {(uv_handle_t *)&agent->health_timer,
+                                    (uv_handle_t *)&agent->commit_retry,
+                                    (uv_handle_t *)&agent->commit_gather,
+                                    (uv_handle_t *)&agent->resolve_timer,
+                                    (uv_handle_t *)&agent->image_timer,
+                                    (uv_handle_t *)&agent->configs_timer,
+                                    (uv_handle_t *)&agent->core_timer,
+                                    (uv_handle_t *)&agent->api_timer,
+                                    (uv_handle_t *)&agent->secrets_timer,
+                                    (uv_handle_t *)&agent->usage_timer,
+                                    (uv_handle_t *)&agent->left_timer,
+                                    (uv_handle_t *)&agent->clones_timer,
+                                    (uv_handle_t *)&agent->start_timer,
+                                    (uv_handle_t *)&agent->sigterm,
+                                    (uv_handle_t *)&agent->sigint,
+                                    (uv_handle_t *)&agent->socket,
+                                    (uv_handle_t *)&agent->iterations.prepare,
+                                    (uv_handle_t *)&agent->volumes_timer};
+    for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++)
+        close_handle(handles[i]);
+    (void)uv_run(agent->loop, UV_RUN_DEFAULT);
+    volume_review_close(agent);
+    if (agent->displaced) {
+        identity_stop_pods(agent);
+        (void)uv_run(agent->loop, UV_RUN_DEFAULT);
+    }
+    api_port_free(agent);
+    api_free(agent->api);
+    network_free(agent);
+    ingress_proxy_free(agent);
+    services_release(agent);
+    policies_release(agent);
+    image_store_close(agent->images);
+    state_close(agent);
+    devices_close(agent);
+    json_decref(agent->labels);
+    json_decref(agent->reloader);
+    crashes_close();
+    core_free(agent->core);
+    effects_fini(&agent->effects);
+    mem_free(agent->deferred);
+    host_forget_submits(agent);
+    seal_identity_fini(&agent->identity);
+    seal_cluster_fini(&agent->cluster);
+    seal_cluster_fini(&agent->token);
+    buf_fini(&agent->ring);
+    explicit_bzero(agent->secrets, sizeof(agent->secrets));
+}
+
+static void on_signal(uv_signal_t *signal, int number)
+{
+    struct agent *agent = signal->data;
+    agent_log(agent,
+              "%s: stopping the agent; its pods keep running and the next agent will adopt them",
+              number == SIGTERM ? "SIGTERM" : "SIGINT");
+    agent_stop(agent);
+}
+
+static void log_startup(const struct agent *agent)
+{
+    char address[ADDRESS_TEXT_BYTES_MAX];
+    (void)address_format(&agent->advertise, address);
+    agent_log(agent, "shoal %s: node %s (%016llx) of cluster %.8s at %s", SHOAL_VERSION,
+              agent->name, (unsigned long long)agent->identity.id, agent->cluster_id, address);
+    if (agent->options->join_count > 0)
+        return;
+    (void)fprintf(
+        stderr,
+        "To add a node:\n"
+        "  here:   shoal token > token     (a secret, valid for one day; copy it with scp)\n"
+        "  there:  chmod 600 token; shoal agent --join %s --token-file token\n",
+        address);
+}
+
+static int set_name(struct agent *agent, const char *name, struct error *error)
+{
+    if (name == NULL && gethostname(agent->name, sizeof(agent->name)) < 0)
+        return error_set_errno(error, errno, "cannot read the host name; use --name");
+    if (name != NULL && strlen(name) >= sizeof(agent->name))
+        return error_set(error, ERROR_INVALID, "--name is longer than %zu characters",
+                         sizeof(agent->name) - 1);
+    if (name != NULL)
+        (void)snprintf(agent->name, sizeof(agent->name), "%s", name);
+    agent->name[sizeof(agent->name) - 1] = '\0';
+    for (char *c = agent->name; *c != '\0'; c++) /* Kubernetes node names are lowercase. */
+        *c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c;
+    return agent->name[0] != '\0'
+               ? 0
+               : error_set(error, ERROR_INVALID, "the host name is empty; use --name");
+}
+
+/* Unauthenticated clients must not exhaust the descriptors that pods and state need. */
+static void raise_files_limit(void)
+{
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) < 0 || files.rlim_cur >= FILES_MAX)
+        return;
+    files.rlim_cur = files.rlim_max < FILES_MAX ? files.rlim_max : FILES_MAX;
+    (void)setrlimit(RLIMIT_NOFILE, &files);
+}
+
+/* The kubelet's value, so that the OOM killer picks pods first. If setting it is not permitted, the
+ * agent has no more privileges than its pods. */
+#define OOM_SCORE_ADJ "-999"
+
+static void hide_from_oom_killer(void)
+{
+    FILE *file = fopen("/proc/self/oom_score_adj", "we");
+    if (file == NULL)
+        return;
+    (void)fputs(OOM_SCORE_ADJ, file);
+    (void)fclose(file);
+}
+
+int agent_run(const struct agent_options *options, struct error *error)
+{
+    uv_loop_t loop;
+    struct agent_options filled = *options;
+    /* Zero asks for a random seed, so that users cannot choose JSON keys that collide. */
+    json_object_seed(0);
+    if (filled.data_dir == NULL)
+        filled.data_dir = AGENT_DATA_DIR_DEFAULT;
+    if (filled.run_dir == NULL)
+        filled.run_dir = AGENT_RUN_DIR_DEFAULT;
+    if (filled.registries_file == NULL)
+        filled.registries_file = AGENT_REGISTRIES_FILE_DEFAULT;
+    if (filled.cgroup_parent == NULL)
+        filled.cgroup_parent = "shoal";
+    struct agent *agent = MEM_NEW(struct agent);
+    agent->options = &filled;
+    agent->loop = &loop;
+    (void)signal(SIGPIPE, SIG_IGN);
+    raise_files_limit();
+    hide_from_oom_killer();
+    /* Use one heap for all threads, so that memory freed by a worker can be reused by the main
+     * thread. */
+    (void)mallopt(M_ARENA_MAX, 1);
+    effects_init(&agent->effects);
+    RB_INIT(&agent->pods);
+    ASSERT(uv_loop_init(&loop) == 0);
+    iterations_open(&agent->iterations, &loop);
+    init_handles(agent);
+    (void)uv_signal_start(&agent->sigterm, on_signal, SIGTERM);
+    (void)uv_signal_start(&agent->sigint, on_signal, SIGINT);
+    int result = set_name(agent, options->name, error);
+    if (result == 0)
+        result = seal_init(error);
+    if (result == 0)
+        result = open_all(agent, error);
+    if (result == 0 && !agent->closing) {
+        log_startup(agent);
+        (void)uv_run(&loop, UV_RUN_DEFAULT);
+        if (agent->fatal.code != ERROR_NONE) {
+            *error = agent->fatal;
+            result = -1;
+        }
+    }
+    close_all(agent);
+    ASSERT(uv_loop_close(&loop) == 0);
+    mem_free(agent);
+    return result;
+}

@@ -1,0 +1,157 @@
+/* The node's labels, taints and cordon. They start from the agent's flags. Changes by users
+ * (`kubectl label node`, `taint`, `cordon`) are stored as a difference, so that flags added later
+ * still take effect. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/architecture.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "model/encoding/json_field.h"
+#include "pods/devices.h"
+
+#define LABELS_KEY "marks" /* JSON in DISK_META. */
+
+static struct bytes text_bytes(const char *text)
+{
+    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
+}
+
+/* ---- labels */
+
+/* Lists the built-in labels and those from flags. */
+static size_t initial_labels(const struct agent *agent,
+                             struct wire_label labels[static WIRE_MEMBER_LABELS_COUNT_MAX])
+{
+    const struct agent_options *options = agent->options;
+    const char *const fixed[][2] = {
+        {"kubernetes.io/hostname", agent->name},
+        {"kubernetes.io/os", "linux"},
+        {"kubernetes.io/arch", ARCHITECTURE},
+        {"topology.kubernetes.io/zone", options->zone},
+    };
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
+        if (fixed[i][1] != NULL)
+            labels[count++] = (struct wire_label){.name = text_bytes(fixed[i][0]),
+                                                  .value = text_bytes(fixed[i][1])};
+    for (size_t i = 0; i < options->labels_count; i++)
+        labels[count++] = (struct wire_label){.name = text_bytes(options->labels[i].name),
+                                              .value = text_bytes(options->labels[i].value)};
+    return count;
+}
+
+static size_t find_label(const struct wire_label *labels, size_t count, const char *name)
+{
+    size_t at = 0;
+    while (at < count && (labels[at].name.size_bytes != strlen(name) ||
+                          memcmp(labels[at].name.data, name, strlen(name)) != 0))
+        at++;
+    return at;
+}
+
+static bool equals_string(struct bytes bytes, const char *text)
+{
+    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
+}
+
+/* Returns how the labels of `node` differ from the initial ones, as in {"disk": "ssd", "old":
+ * null}. */
+static json_t *changed_labels(const struct agent *agent, const json_t *node)
+{
+    struct wire_label first[WIRE_MEMBER_LABELS_COUNT_MAX];
+    size_t count = initial_labels(agent, first);
+    json_t *labels = field_at(node, "metadata.labels"), *changes = json_object(), *value = NULL;
+    const char *name = NULL;
+    json_object_foreach(labels, name, value)
+    {
+        size_t at = find_label(first, count, name);
+        if (at == count || !equals_string(first[at].value, json_text(value)))
+            (void)json_object_set(changes, name, value);
+    }
+    for (size_t i = 0; i < count; i++) {
+        char *text = mem_strndup((const char *)first[i].name.data, first[i].name.size_bytes);
+        if (json_object_get(labels, text) == NULL)
+            (void)json_object_set_new(changes, text, json_null());
+        mem_free(text);
+    }
+    return changes;
+}
+
+/* ---- the member record */
+
+void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record)
+{
+    json_t *value = NULL;
+    const char *name = NULL;
+    size_t count = initial_labels(agent, labels->labels);
+    json_object_foreach(json_object_get(agent->labels, "labels"), name, value)
+    {
+        size_t at = find_label(labels->labels, count, name);
+        if (json_is_null(value) && at < count)
+            labels->labels[at] = labels->labels[--count];
+        else if (json_is_string(value) && at < WIRE_MEMBER_LABELS_COUNT_MAX) {
+            labels->labels[at] = (struct wire_label){.name = text_bytes(name),
+                                                     .value = text_bytes(json_text(value))};
+            count += at == count;
+        }
+    }
+    const json_t *taints = json_object_get(agent->labels, "taints");
+    size_t taints_count = json_array_size(taints);
+    if (taints_count > WIRE_MEMBER_TAINTS_COUNT_MAX)
+        taints_count = WIRE_MEMBER_TAINTS_COUNT_MAX;
+    for (size_t i = 0; i < taints_count; i++) {
+        const json_t *taint = json_array_get(taints, i);
+        labels->taints[i] = (struct wire_taint){.name = text_bytes(field_text(taint, "key")),
+                                                .value = text_bytes(field_text(taint, "value")),
+                                                .effect = text_bytes(field_text(taint, "effect"))};
+    }
+    ret_record->labels = labels->labels;
+    ret_record->labels_count = count;
+    ret_record->taints = labels->taints;
+    ret_record->taints_count = taints_count;
+    ret_record->unschedulable = field_true(agent->labels, "unschedulable");
+}
+
+/* ---- persistence */
+
+int labels_load(struct agent *agent, struct error *error)
+{
+    struct buf text = BUF_INIT;
+    int result = disk_get(agent->disk, DISK_META, text_bytes(LABELS_KEY), &text, error);
+    if (result == 0)
+        agent->labels = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
+    buf_fini(&text);
+    return result < 0 && error->code != ERROR_NOT_FOUND ? -1 : 0;
+}
+
+void labels_set(void *context, const json_t *node)
+{
+    struct agent *agent = context;
+    json_t *taints = field_at(node, "spec.taints");
+    json_decref(agent->labels);
+    agent->labels = json_pack("{s:o, s:O?, s:b}", "labels", changed_labels(agent, node), "taints",
+                              taints, "unschedulable", (int)field_true(node, "spec.unschedulable"));
+    char *text = json_dumps(agent->labels, JSON_COMPACT);
+    disk_batch_put(agent->filling, DISK_META, text_bytes(LABELS_KEY), text_bytes(text));
+    agent->filling_urgent = true;
+    free(text);
+    labels_report(agent);
+}
+
+void labels_report(struct agent *agent)
+{
+    struct labels labels;
+    struct core_member self;
+    struct buf encoded = BUF_INIT;
+    if (!core_member(agent->core, agent->identity.id, &self))
+        return;
+    struct wire_member record = *self.record;
+    labels_fill(agent, &labels, &record);
+    devices_advertise(agent, &record.capacity);
+    wire_member_encode(&record, &encoded);
+    agent_step(agent, &(struct event){.kind = EVENT_NODE_METADATA,
+                                      .payload = {encoded.data, encoded.size_bytes}});
+    buf_fini(&encoded);
+}

@@ -1,0 +1,113 @@
+#include "peer_file.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PEERS_MAX      8
+#define PATH_BYTES_MAX 4096
+#define FILE_BYTES_MAX 1024
+
+static void path_of(const struct agent *agent, const char *name, char path[static PATH_BYTES_MAX])
+{
+    (void)snprintf(path, PATH_BYTES_MAX, "%.4000s/%s", agent->options->data_dir, name);
+}
+
+/* Returns an empty string if the file cannot be read. */
+static void read_file(const struct agent *agent, char text[static FILE_BYTES_MAX])
+{
+    char path[PATH_BYTES_MAX];
+    path_of(agent, "peers", path);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t size_bytes = fd < 0 ? 0 : read(fd, text, FILE_BYTES_MAX - 1);
+    text[size_bytes > 0 ? size_bytes : 0] = '\0';
+    if (fd >= 0)
+        (void)close(fd);
+}
+
+static void write_file(const struct agent *agent, const struct buf *text)
+{
+    char path[PATH_BYTES_MAX], new_path[PATH_BYTES_MAX];
+    path_of(agent, "peers", path);
+    path_of(agent, "peers.new", new_path);
+    int fd = open(new_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return;
+    /* Skip fsync, which would stall the event loop. The next start rewrites the file after a power
+     * loss. */
+    bool written = write(fd, text->data, text->size_bytes) == (ssize_t)text->size_bytes;
+    if (close(fd) != 0 || !written || rename(new_path, path) != 0)
+        (void)unlink(new_path);
+}
+
+static bool count_member(void *context, struct bytes key, struct bytes value)
+{
+    size_t *count = context;
+    (void)key;
+    (void)value;
+    return ++*count < 2;
+}
+
+void peer_file_load(struct agent *agent)
+{
+    char text[FILE_BYTES_MAX], *rest = NULL;
+    struct error ignored = ERROR_INIT;
+    size_t members_count = 0;
+    (void)disk_each(agent->disk, DISK_MEMBERS, count_member, &members_count, &ignored);
+    if (agent->options->join_count > 0 || members_count > 1)
+        return;
+    read_file(agent, text);
+    const char *line = strtok_r(text, "\n", &rest);
+    if (line == NULL || strcmp(line, agent->cluster_id) != 0)
+        return;
+    while (agent->seeds_count < PEERS_MAX && (line = strtok_r(NULL, "\n", &rest)) != NULL)
+        if (address_parse(line, NET_PORT_DEFAULT, &agent->seeds[agent->seeds_count], &ignored) == 0)
+            agent->seeds_count++;
+    if (agent->seeds_count > 0)
+        agent_log(agent,
+                  "the state lists no other node, but %s/peers does; joining them. If they are all "
+                  "lost, run `shoal restore`, or move state.mdb and peers away to start alone",
+                  agent->options->data_dir);
+}
+
+struct listing {
+    const struct agent *agent;
+    bool wants_dead;
+    size_t count;
+    struct buf text;
+};
+
+static bool list_member(void *context, const struct core_member *member)
+{
+    struct listing *listing = context;
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    if (member->record == NULL)
+        return true;
+    struct address address = {.port = member->record->address.port};
+    memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
+    if (listing->count < PEERS_MAX && !member->self && !member->banned &&
+        member->status != CORE_MEMBER_LEFT &&
+        (member->status == CORE_MEMBER_DEAD) == listing->wants_dead &&
+        !address_equal(&address, &listing->agent->advertise)) {
+        buf_printf(&listing->text, "%s\n", address_format(&address, text));
+        listing->count++;
+    }
+    return listing->count < PEERS_MAX;
+}
+
+void peer_file_update(const struct agent *agent)
+{
+    char stored[FILE_BYTES_MAX];
+    struct listing listing = {.agent = agent, .text = BUF_INIT};
+    if (!core_has_synchronized(agent->core)) /* The peers are not known yet. */
+        return;
+    buf_printf(&listing.text, "%s\n", agent->cluster_id);
+    core_each_member(agent->core, list_member, &listing);
+    listing.wants_dead = true;
+    core_each_member(agent->core, list_member, &listing);
+    read_file(agent, stored);
+    if (strcmp(stored, buf_text(&listing.text)) != 0)
+        write_file(agent, &listing.text);
+    buf_fini(&listing.text);
+}

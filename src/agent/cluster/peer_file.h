@@ -1,0 +1,15 @@
+/* Maintains DATA_DIR/peers: the cluster's ID and the addresses of some other nodes, one per line.
+ * The file survives the loss of state.mdb. Without it, a node that was started without --join and
+ * lost its state would act as a one-node cluster, accepting writes as its own majority. */
+#ifndef SHOAL_AGENT_CLUSTER_PEER_FILE_H
+#define SHOAL_AGENT_CLUSTER_PEER_FILE_H
+
+#include "agent_internal.h"
+
+/* Uses the stored addresses as seeds if the agent has no --join and its state lists no other node.
+ * Call it after opening the state. Ignores a missing file or one from another cluster. */
+void peer_file_load(struct agent *agent);
+/* Updates the file. If that fails, the next call tries again. */
+void peer_file_update(const struct agent *agent);
+
+#endif

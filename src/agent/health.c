@@ -1,0 +1,89 @@
+#include "health.h"
+
+#include <sys/statvfs.h>
+
+#include "cluster/peer_file.h"
+#include "ingress_proxy/ingress_proxy.h"
+#include "network/policies.h"
+#include "problems.h"
+
+#define CHECK_MS 2000
+/* Counting open files reads a directory of up to 16,384 entries, so the result is cached. */
+#define FILES_COUNT_MS 30000
+
+/* Counts like df(1): blocks reserved for root are neither used nor available. */
+static struct limit_usage disk_space(const char *path)
+{
+    struct statvfs info;
+    if (statvfs(path, &info) != 0)
+        return (struct limit_usage){.max = 0};
+    uint64_t used_bytes = (uint64_t)(info.f_blocks - info.f_bfree) * info.f_frsize;
+    return (struct limit_usage){used_bytes, used_bytes + (uint64_t)info.f_bavail * info.f_frsize};
+}
+
+static struct limit_usage open_files(struct agent *agent)
+{
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (now_boot_ms >= agent->files_due_boot_ms) {
+        struct api_process process;
+        metrics_process(agent, &process);
+        agent->open_files = (struct limit_usage){process.files_count, process.files_max};
+        agent->files_due_boot_ms = now_boot_ms + FILES_COUNT_MS;
+    }
+    return agent->open_files;
+}
+
+void health_measure_limits(void *context, struct limits *ret_limits)
+{
+    struct agent *agent = context;
+    struct limit_usage *of = ret_limits->of;
+    struct disk_usage state;
+    *ret_limits = (struct limits){.of = {{0}}};
+    disk_usage(agent->disk, &state);
+    core_measure_limits(agent->core, ret_limits);
+    api_measure_limits(agent->api, ret_limits);
+    of[LIMIT_NAMESPACE_DNS_BYTES] = ingress_proxy_largest_namespace(agent);
+    of[LIMIT_POLICY_PERCENT] = (struct limit_usage){policies_budget_percent(agent), 100};
+    of[LIMIT_DISK_BYTES] = disk_space(agent->options->data_dir);
+    of[LIMIT_STATE_FILE_BYTES] = (struct limit_usage){state.used_bytes, state.file_bytes_max};
+    of[LIMIT_OPEN_FILES] = open_files(agent);
+    of[LIMIT_PEER_CONNECTIONS] =
+        (struct limit_usage){net_stats(agent->net)->connections_count, NET_CONNECTIONS_MAX};
+}
+
+static void check_limits(struct agent *agent)
+{
+    struct limits limits;
+    struct buf message = BUF_INIT;
+    health_measure_limits(agent, &limits);
+    for (enum limit limit = 0; limit < LIMITS_COUNT; limit++) {
+        bool is_reached = limit_percent(limits.of[limit]) >= 100;
+        buf_clear(&message);
+        limit_describe(limit, limits.of[limit], &message);
+        agent_problem(agent, limit_info(limit)->reason,
+                      is_reached ? PROBLEM_ERROR : PROBLEM_WARNING, buf_text(&message));
+    }
+    buf_fini(&message);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    struct core_member self;
+    bool shares_name = core_member(agent->core, agent->identity.id, &self) && self.name_shared;
+    agent_problem(agent, "DuplicateName", PROBLEM_ERROR,
+                  shares_name ? "another live node has the same name; restart one of them with "
+                                "another --name"
+                              : NULL);
+    agent_problem(agent, "DiskFull", PROBLEM_ERROR,
+                  disk_is_low(agent->disk)
+                      ? "the disk is full, so the node accepts only deletions; free some space"
+                      : NULL);
+    check_limits(agent);
+    peer_file_update(agent);
+}
+
+void health_open(struct agent *agent)
+{
+    (void)uv_timer_start(&agent->health_timer, on_timer, 0, CHECK_MS);
+}

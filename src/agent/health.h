@@ -1,0 +1,14 @@
+/* Checks the node's disk, name and limits every few seconds, and reports what it finds as problems
+ * of the node (problems.h). Subsystems report their own failures when they happen. */
+#ifndef SHOAL_AGENT_HEALTH_H
+#define SHOAL_AGENT_HEALTH_H
+
+#include "agent_internal.h"
+#include "base/limit.h"
+
+/* Starts the checks; the API must be open. They stop when `agent->health_timer` is closed. */
+void health_open(struct agent *agent);
+/* Measures every limit. Implements `struct api_host`; `context` is the agent. */
+void health_measure_limits(void *context, struct limits *ret_limits);
+
+#endif

@@ -1,0 +1,328 @@
+/* Serves image blobs to peers: from the store, from a pull in progress, or from the registry if
+ * this node was chosen to fetch them. */
+#include "blob_server.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/queue.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "image/source.h"
+#include "jobs.h"
+#include "pull_secrets.h"
+#include "pulls.h"
+#include "registry/registry.h"
+
+/* Concurrent registry fetches for peers. Beyond this limit, peers try the next node. */
+#define FETCHES_MAX 8
+/* Polling interval for readers of a blob that is still downloading. */
+#define WAIT_MS 20
+/* Read-ahead size, so that the event loop finds the next chunks in the page cache. */
+#define AHEAD_BYTES (4 << 20)
+/* How long blobs are kept after the last fetch for peers. By then, all nodes that start a workload
+ * together have them. */
+#define KEEP_MS 600000
+
+/* A blob that is being downloaded from the registry. */
+struct fetch {
+    TAILQ_ENTRY(fetch) entry;
+    struct blobs *blobs;
+    char *image, *secrets;
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    uint64_t size_bytes;
+    size_t readers_count;
+    struct image_progress progress;
+    bool ended;
+    struct error error;
+};
+
+/* A peer that is reading a blob. */
+struct reader {
+    TAILQ_ENTRY(reader) entry;
+    struct agent *agent;
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    struct fetch *fetch; /* NULL if no fetch was started for this reader. */
+    int fd;              /* -1 until data arrives. */
+    uint64_t offset_bytes;
+    bool waits;
+    void (*on_more)(void *user);
+    void *user;
+};
+
+TAILQ_HEAD(fetches, fetch);
+TAILQ_HEAD(readers, reader);
+
+struct blobs {
+    struct agent *agent;
+    struct fetches fetches;
+    struct readers readers;
+    size_t running_count;
+    uv_timer_t timer; /* Wakes waiting readers. */
+    uv_timer_t
+        cleanup; /* Deletes blobs that were fetched for peers and that no local image needs. */
+    size_t handles_count;
+};
+
+/* ---- fetching from the registry */
+
+static void run(void *context)
+{
+    struct fetch *fetch = context;
+    struct agent *agent = fetch->blobs->agent;
+    struct buf missing = BUF_INIT;
+    const struct registry_options options = {
+        .config_file = agent->options->registries_file,
+        .docker_config_file = REGISTRY_DOCKER_CONFIG_FILE,
+        .logins = pull_secrets_read(agent, fetch->secrets, &missing),
+        .cancelled = &fetch->progress.cancelled,
+    };
+    struct registry *registry = NULL;
+    if (registry_new(&options, fetch->image, &registry, &fetch->error) == 0)
+        (void)image_store_fetch(agent->images, fetch->image, fetch->digest, fetch->size_bytes,
+                                registry_source(registry), &fetch->progress, &fetch->error);
+    registry_free(registry);
+    json_decref(options.logins);
+    buf_fini(&missing); /* The requesting node reports missing Secrets itself. */
+}
+
+static void release(struct fetch *fetch)
+{
+    if (!fetch->ended || fetch->readers_count > 0)
+        return;
+    TAILQ_REMOVE(&fetch->blobs->fetches, fetch, entry);
+    mem_free(fetch->image);
+    mem_free(fetch->secrets);
+    mem_free(fetch);
+}
+
+static void on_cleanup(uv_timer_t *timer)
+{
+    const struct blobs *blobs = timer->data;
+    pulls_clean(blobs->agent);
+}
+
+static void on_ended(void *context)
+{
+    struct fetch *fetch = context;
+    fetch->ended = true;
+    fetch->blobs->running_count--;
+    (void)uv_timer_start(&fetch->blobs->cleanup, on_cleanup, KEEP_MS, 0);
+    release(fetch);
+}
+
+static struct fetch *find(struct blobs *blobs, const char *digest)
+{
+    struct fetch *fetch = NULL;
+    TAILQ_FOREACH (fetch, &blobs->fetches, entry)
+        if (!fetch->ended && strcmp(fetch->digest, digest) == 0)
+            return fetch;
+    return NULL;
+}
+
+static int begin_fetch(struct blobs *blobs, const struct api_blob_request *request,
+                       struct fetch **ret_fetch, struct error *error)
+{
+    struct fetch *fetch = find(blobs, request->digest);
+    if (fetch == NULL && blobs->running_count == FETCHES_MAX)
+        return error_set(error, ERROR_UNAVAILABLE, "this node is already fetching %d blobs",
+                         FETCHES_MAX);
+    if (fetch == NULL) {
+        fetch = MEM_NEW(struct fetch);
+        fetch->blobs = blobs;
+        fetch->image = mem_strdup(request->image);
+        fetch->secrets = mem_strdup(request->secrets != NULL ? request->secrets : "");
+        fetch->size_bytes = request->size_bytes;
+        memcpy(fetch->digest, request->digest, strlen(request->digest) + 1);
+        TAILQ_INSERT_TAIL(&blobs->fetches, fetch, entry);
+        if (!jobs_start(blobs->agent->jobs, run, on_ended, fetch)) {
+            fetch->ended = true;
+            release(fetch);
+            return error_set(error, ERROR_UNAVAILABLE, "this node cannot start a thread");
+        }
+        blobs->running_count++;
+    }
+    fetch->readers_count++;
+    *ret_fetch = fetch;
+    return 0;
+}
+
+/* ---- reading */
+
+/* Resolves `text`, a digest or an image name, to a digest. A name resolves to its manifest. */
+static int find_digest(struct agent *agent, const char *text,
+                       char ret_digest[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
+{
+    struct image_reference reference;
+    struct image_known known;
+    if (image_digest_is_valid(text)) {
+        memcpy(ret_digest, text, strlen(text) + 1);
+        return 0;
+    }
+    if (image_reference_parse(text, &reference, error) < 0)
+        return -1;
+    if (!image_store_has(agent->images, &reference, &known))
+        return error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on node %s", text,
+                         agent->name);
+    memcpy(ret_digest, known.manifest_digest, sizeof(known.manifest_digest));
+    return 0;
+}
+
+int blobs_open_one(void *context, const struct api_blob_request *given, void (*on_more)(void *user),
+                   void *user, void **ret_blob, struct error *error)
+{
+    struct agent *agent = context;
+    struct fetch *fetch = NULL;
+    int fd = -1;
+    struct api_blob_request wanted = *given;
+    const struct api_blob_request *request = &wanted;
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    if (find_digest(agent, given->digest, digest, error) < 0)
+        return -1;
+    wanted.digest = digest;
+    if (agent->blobs == NULL || agent->closing)
+        return error_set(error, ERROR_UNAVAILABLE, "the agent is starting or stopping");
+    enum image_blob_state state = image_store_blob(agent->images, request->digest, &fd);
+    if (state == IMAGE_BLOB_DOWNLOADING && request->complete) {
+        (void)close(fd);
+        return error_set(error, ERROR_NOT_FOUND, "%s is not on this node yet", request->digest);
+    }
+    if (state == IMAGE_BLOB_NONE) {
+        if (request->image == NULL)
+            return error_set(error, ERROR_NOT_FOUND, "%s is not on this node", request->digest);
+        if (begin_fetch(agent->blobs, request, &fetch, error) < 0)
+            return -1;
+    }
+    struct reader *reader = MEM_NEW(struct reader);
+    *reader = (struct reader){.agent = agent,
+                              .fetch = fetch,
+                              .fd = fd,
+                              .offset_bytes = request->offset_bytes,
+                              .on_more = on_more,
+                              .user = user};
+    memcpy(reader->digest, request->digest, strlen(request->digest) + 1);
+    TAILQ_INSERT_TAIL(&agent->blobs->readers, reader, entry);
+    *ret_blob = reader;
+    return 0;
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct blobs *blobs = timer->data;
+    struct reader *reader = TAILQ_FIRST(&blobs->readers);
+    while (reader != NULL) {
+        struct reader *next = TAILQ_NEXT(reader, entry);
+        if (reader->waits)
+            reader->on_more(reader->user); /* May close this reader, but no other. */
+        reader = next;
+    }
+    if (TAILQ_EMPTY(&blobs->readers))
+        (void)uv_timer_stop(timer);
+}
+
+/* Decides, when no data is available, whether the blob is complete, still downloading or lost. */
+static int at_end(struct reader *reader, enum image_blob_state state, enum api_log_state *ret_state,
+                  struct error *error)
+{
+    struct stat status;
+    bool fetching = reader->fetch != NULL && !reader->fetch->ended;
+    /* A discarded partial download is unlinked; a complete blob is not. */
+    bool gone = reader->fd >= 0 && (fstat(reader->fd, &status) < 0 || status.st_nlink == 0);
+    if (gone || (state == IMAGE_BLOB_NONE && !fetching))
+        return error_set(error, ERROR_UNAVAILABLE, "the download of the blob was aborted");
+    if (state == IMAGE_BLOB_COMPLETE && reader->fd >= 0) {
+        *ret_state = reader->offset_bytes < (uint64_t)status.st_size ? API_LOG_MORE : API_LOG_END;
+        return 0;
+    }
+    struct blobs *blobs = reader->agent->blobs;
+    reader->waits = true;
+    *ret_state = API_LOG_WAIT;
+    if (uv_is_active((uv_handle_t *)&blobs->timer) == 0)
+        (void)uv_timer_start(&blobs->timer, on_timer, WAIT_MS, WAIT_MS);
+    return 0;
+}
+
+int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes_max,
+                   enum api_log_state *ret_state, struct error *error)
+{
+    struct agent *agent = context;
+    struct reader *reader = blob;
+    uint8_t data[64 << 10];
+    reader->waits = false;
+    /* Check the state before reading, so that a complete blob is known to have all of its bytes. */
+    enum image_blob_state state =
+        image_store_blob(agent->images, reader->digest, reader->fd < 0 ? &reader->fd : NULL);
+    if (reader->fd < 0)
+        return at_end(reader, state, ret_state, error);
+    ssize_t size =
+        pread(reader->fd, data, size_bytes_max < sizeof(data) ? size_bytes_max : sizeof(data),
+              (off_t)reader->offset_bytes);
+    if (size < 0)
+        return error_set_errno(error, errno, "cannot read %s", reader->digest);
+    if (size == 0)
+        return at_end(reader, state, ret_state, error);
+    if (reader->offset_bytes % AHEAD_BYTES < (uint64_t)size)
+        (void)posix_fadvise(reader->fd, (off_t)reader->offset_bytes, 2L * AHEAD_BYTES,
+                            POSIX_FADV_WILLNEED);
+    buf_append(out, data, (size_t)size);
+    reader->offset_bytes += (uint64_t)size;
+    agent->passed_bytes += (size_t)size;
+    *ret_state = API_LOG_MORE;
+    return 0;
+}
+
+void blobs_close_one(void *context, void *blob)
+{
+    struct agent *agent = context;
+    struct reader *reader = blob;
+    TAILQ_REMOVE(&agent->blobs->readers, reader, entry);
+    if (reader->fd >= 0)
+        (void)close(reader->fd);
+    if (reader->fetch != NULL) {
+        /* The fetch continues without a reader, because a disconnected peer will soon request the
+         * rest. */
+        reader->fetch->readers_count--;
+        release(reader->fetch);
+    }
+    mem_free(reader);
+}
+
+/* ---- lifecycle */
+
+void blobs_open(struct agent *agent)
+{
+    struct blobs *blobs = MEM_NEW(struct blobs);
+    blobs->agent = agent;
+    TAILQ_INIT(&blobs->fetches);
+    TAILQ_INIT(&blobs->readers);
+    ASSERT(uv_timer_init(agent->loop, &blobs->timer) == 0);
+    ASSERT(uv_timer_init(agent->loop, &blobs->cleanup) == 0);
+    blobs->timer.data = blobs->cleanup.data = blobs;
+    blobs->handles_count = 2;
+    agent->blobs = blobs;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct blobs *blobs = handle->data;
+    if (--blobs->handles_count == 0)
+        mem_free(blobs);
+}
+
+void blobs_close(struct agent *agent)
+{
+    struct blobs *blobs = agent->blobs;
+    struct fetch *fetch = NULL;
+    if (blobs == NULL)
+        return;
+    TAILQ_FOREACH (fetch, &blobs->fetches, entry)
+        atomic_store(&fetch->progress.cancelled, true);
+    while (blobs->running_count > 0 || !TAILQ_EMPTY(&blobs->readers))
+        (void)uv_run(agent->loop, UV_RUN_ONCE);
+    agent->blobs = NULL;
+    uv_close((uv_handle_t *)&blobs->timer, on_closed);
+    uv_close((uv_handle_t *)&blobs->cleanup, on_closed);
+}

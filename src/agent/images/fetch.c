@@ -1,0 +1,114 @@
+#include "fetch.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "image_scope.h"
+#include "pull_secrets.h"
+#include "registry/registry.h"
+
+bool fetch_request_equal(const struct fetch_request *a, const struct fetch_request *b)
+{
+    return strcmp(a->image, b->image) == 0 && strcmp(a->pinned_digest, b->pinned_digest) == 0 &&
+           strcmp(a->loaded.digest, b->loaded.digest) == 0 && strcmp(a->secrets, b->secrets) == 0;
+}
+
+static int pull(struct agent *agent, const char *reference, const char *name,
+                const struct peers_options *from, struct image_progress *progress,
+                struct error *error)
+{
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    const struct image_load_options options = {.name = name};
+    struct peers *peers = peers_new(from);
+    int result = image_store_pull(agent->images, reference, peers_source(peers), &options, progress,
+                                  digest, error);
+    peers_free(peers);
+    return result;
+}
+
+/* Fetches a manually loaded image from peers, by digest, and stores it under its name. */
+static int fetch_loaded(struct agent *agent, const struct loaded_image *loaded,
+                        struct peers_options *from, struct image_progress *progress,
+                        struct error *error)
+{
+    char reference[IMAGE_REFERENCE_BYTES_MAX + IMAGE_DIGEST_BYTES_MAX];
+    (void)snprintf(reference, sizeof(reference), "%s@%s", loaded->name, loaded->digest);
+    from->loaded = loaded;
+    return pull(agent, reference, loaded->name, from, progress, error);
+}
+
+/* Pulls from a registry, and records who may use the image. A public image stays public. */
+static int pull_and_grant(struct agent *agent, const char *text, struct peers_options *from,
+                          struct image_progress *progress, struct error *error)
+{
+    const char *data_dir = agent->options->data_dir;
+    struct image_reference reference;
+    struct image_known before, known;
+    if (image_reference_parse(text, &reference, error) < 0)
+        return -1;
+    bool has = image_store_has(agent->images, &reference, &before);
+    bool was_public = has && image_scope_is_granted(data_dir, &before, "");
+    /* A replica of a running version may get the manifest from a peer. That proves that its
+     * namespace has access, but not that the image is public. */
+    bool pinned = from->pinned_digest[0] != '\0';
+    from->authorizes = !pinned && !(has && reference.digest[0] != '\0' &&
+                                    image_scope_is_granted(data_dir, &before, from->secrets));
+    if (pull(agent, text, NULL, from, progress, error) < 0)
+        return -1;
+    if ((!from->authorizes && from->secrets[0] == '\0') ||
+        !image_store_has(agent->images, &reference, &known) ||
+        (was_public && strcmp(before.id, known.id) == 0))
+        return 0;
+    return image_scope_grant(data_dir, agent->images, &known, from->secrets, error);
+}
+
+/* Fetches from peers and the image's registry. An image with a pinned digest is stored without its
+ * tag, which may refer to another image by now. */
+static int fetch_from_registry(struct agent *agent, const struct fetch_request *request,
+                               struct peers_options *from, struct image_progress *progress,
+                               struct error *error)
+{
+    const char *digest = request->pinned_digest;
+    struct buf missing = BUF_INIT;
+    const struct registry_options options = {
+        .config_file = agent->options->registries_file,
+        .docker_config_file = REGISTRY_DOCKER_CONFIG_FILE,
+        .logins = pull_secrets_read(agent, request->secrets, &missing),
+        .cancelled = &progress->cancelled,
+    };
+    char reference[IMAGE_REFERENCE_BYTES_MAX + IMAGE_DIGEST_BYTES_MAX];
+    struct registry *registry = NULL;
+    (void)snprintf(reference, sizeof(reference), "%s%s%s", request->image,
+                   digest[0] != '\0' ? "@" : "", digest);
+    int result = registry_new(&options, request->image, &registry, error);
+    if (result == 0) {
+        from->registry = registry_source(registry);
+        from->pinned_digest = digest;
+        result = pull_and_grant(agent, reference, from, progress, error);
+    }
+    if (result < 0 && missing.size_bytes > 0) {
+        const struct error rejected = *error;
+        (void)error_set(error, rejected.code, "%s%s", rejected.message, buf_text(&missing));
+    }
+    registry_free(registry);
+    json_decref(options.logins);
+    buf_fini(&missing);
+    return result;
+}
+
+int fetch_image(struct agent *agent, const struct fetch_request *request,
+                struct image_progress *progress, struct peers_progress *peer_progress,
+                struct error *error)
+{
+    struct peers_options from = {.jobs = agent->jobs,
+                                 .image = request->image,
+                                 .secrets = request->secrets,
+                                 .pinned_digest = "",
+                                 .cancelled = &progress->cancelled,
+                                 .progress = peer_progress};
+    const char *loaded = request->loaded.digest;
+    if (loaded[0] != '\0' &&
+        (request->pinned_digest[0] == '\0' || strcmp(request->pinned_digest, loaded) == 0))
+        return fetch_loaded(agent, &request->loaded, &from, progress, error);
+    return fetch_from_registry(agent, request, &from, progress, error);
+}

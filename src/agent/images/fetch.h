@@ -1,0 +1,25 @@
+/* Fetches one image from its registry and peers, or from peers only. */
+#ifndef SHOAL_AGENT_IMAGES_FETCH_H
+#define SHOAL_AGENT_IMAGES_FETCH_H
+
+#include "loaded_images.h"
+#include "peer_source.h"
+
+/* Specifies which image to fetch for a name. */
+struct fetch_request {
+    const char *image; /* As written in the pod spec. */
+    /* The digest that the pod's version already runs (pinned_digest.h), or "". */
+    char pinned_digest[IMAGE_DIGEST_BYTES_MAX];
+    /* Otherwise, the image loaded under this name. Its digest is empty if there is none. */
+    struct loaded_image loaded;
+    const char *secrets; /* Pull secrets in the format of pull_secrets.h, or "". */
+};
+
+bool fetch_request_equal(const struct fetch_request *a, const struct fetch_request *b);
+
+/* Fetches the image and returns like image_store_pull(). Call it from a job's thread. */
+int fetch_image(struct agent *agent, const struct fetch_request *request,
+                struct image_progress *progress, struct peers_progress *peer_progress,
+                struct error *error);
+
+#endif

@@ -1,0 +1,30 @@
+/* Decides which namespaces may use an image in the node's store (docs/adr/0053).
+ *
+ * - The files of a pipeline step belong to the namespace in their name, under any name or digest.
+ * - An image pulled with imagePullSecrets is private. A pod uses the stored copy only if it has
+ *   pull secrets and the registry has accepted those of its namespace before. Any other pod must
+ *   contact the registry.
+ * - All other images are public: those loaded by an administrator or pulled without secrets.
+ *
+ * The file private-images/ID in the data directory lists the namespaces of a private image, one per
+ * line. `secrets` is a list as in pull_secrets.h, "NAMESPACE/NAME,...", or "". */
+#ifndef SHOAL_AGENT_IMAGES_IMAGE_SCOPE_H
+#define SHOAL_AGENT_IMAGES_IMAGE_SCOPE_H
+
+#include "image/store.h"
+
+/* Fails with ERROR_DENIED if the reference names pipeline files of another namespace. */
+int image_scope_check_name(const char *reference, const char *namespace_name, struct error *error);
+/* Performs the same check on a stored image, which may have been found by digest. */
+int image_scope_check(const struct image *image, const char *namespace_name, struct error *error);
+
+/* Returns true if a pod with these secrets may use the stored image without contacting its
+ * registry. Reads one small file. */
+bool image_scope_is_granted(const char *data_dir, const struct image_known *image,
+                            const char *secrets);
+/* Records a successful pull with these secrets. A pull without secrets makes the image public. Also
+ * removes the records of deleted images. Thread-safe. */
+int image_scope_grant(const char *data_dir, struct image_store *store,
+                      const struct image_known *image, const char *secrets, struct error *error);
+
+#endif

@@ -1,0 +1,40 @@
+/* Replicates images that a user loaded on any node. A LoadedImage object maps the name to a digest
+ * for the whole cluster. Three nodes of the right architecture, chosen by digest, keep a copy, so
+ * that the image survives the loss of the original node. */
+#ifndef SHOAL_AGENT_IMAGES_LOADED_IMAGES_H
+#define SHOAL_AGENT_IMAGES_LOADED_IMAGES_H
+
+#include "agent_internal.h"
+
+#define LOADED_REPLICAS_MAX 3
+
+struct loaded_image {
+    char name[IMAGE_REFERENCE_BYTES_MAX]; /* Canonical form. */
+    char digest[IMAGE_DIGEST_BYTES_MAX];  /* Digest of the manifest. */
+    char architecture[16];                /* "" if unknown. */
+    uint64_t node;                        /* The node where it was loaded. */
+};
+
+/* Looks up a loaded image by name. Returns false if there is none. */
+bool loaded_find(struct agent *agent, const struct image_reference *reference,
+                 struct loaded_image *ret_image);
+
+/* Announces locally loaded images. Calls `done` once the objects are written and at least one other
+ * node has the images, or after LOADED_COPY_MS_MAX. Takes ownership of `references`. */
+void loaded_announce(struct agent *agent, struct image_strings *references,
+                     void (*done)(void *user), void *user);
+#define LOADED_COPY_MS_MAX 60000
+
+/* Deletes the name from the cluster. `reply` is called later on the event loop, with
+ * ERROR_NOT_FOUND if no such image was loaded. */
+void loaded_forget(struct agent *agent, const struct image_reference *reference,
+                   void (*reply)(void *user, enum error_code code, const char *message,
+                                 struct bytes object),
+                   void *user);
+
+/* Fetches the images that this node should keep. Runs periodically and after a LoadedImage
+ * changes. */
+void loaded_reconcile(struct agent *agent);
+void loaded_changed(struct agent *agent, struct bytes key);
+
+#endif

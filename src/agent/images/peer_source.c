@@ -1,0 +1,348 @@
+#include "peer_source.h"
+
+#include <jansson.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "cluster/peer_request.h"
+#include "image/digest.h"
+#include "ranking.h"
+
+/* Nodes that may fetch a blob from the registry. Two of them may fail. */
+#define COORDINATORS_MAX 3
+/* Nodes to try among those that run the image. One may be stopping. */
+#define HOLDERS_MAX    2
+#define CANDIDATES_MAX (HOLDERS_MAX + RANKING_MAX + 1)
+/* A peer that sends no headers within this time is not used again. A peer that waits for the
+ * registry sends them immediately. */
+#define HEAD_MS_MAX 1000
+/* Only peers have manually loaded images, so a busy peer gets more time. */
+#define HEAD_LOADED_MS_MAX 5000
+#define BODY_MS_MAX        10000
+#define FAILED_MAX         32
+
+struct peers {
+    struct peers_options options;
+    struct image_source source;
+    pthread_mutex_t lock; /* Guards the following fields; layers download in parallel. */
+    /* Digest of the index or manifest as it appears in assignments, or "" until it is known. */
+    char running[IMAGE_DIGEST_BYTES_MAX];
+    uint64_t failed[FAILED_MAX];
+    size_t failed_count;
+    bool distrusted; /* A peer sent bad data, so only the registry is used. */
+};
+
+/* ---- choosing peers, on the event loop */
+
+struct query {
+    const struct peers_options *options;
+    const char *digest;
+    const char *running; /* See `struct peers`. */
+    uint64_t nodes[CANDIDATES_MAX];
+    size_t count;
+    /* Leading entries that run the image and must not contact the registry. */
+    size_t holders_count;
+};
+
+struct holders {
+    const char *running;
+    struct ranking ranking;
+};
+
+static bool add_holder(void *context, const struct wire_assignment *assignment)
+{
+    struct holders *holders = context;
+    size_t size_bytes = strlen(holders->running);
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct bytes id = assignment->containers[i].image_id;
+        if (id.size_bytes == size_bytes && memcmp(id.data, holders->running, size_bytes) == 0)
+            ranking_add(&holders->ranking, assignment->node);
+    }
+    return true;
+}
+
+static void add(struct query *query, uint64_t node, uint64_t self)
+{
+    bool known = node == self || node == 0;
+    for (size_t i = 0; i < query->count; i++)
+        known = known || query->nodes[i] == node;
+    if (!known)
+        query->nodes[query->count++] = node;
+}
+
+static void choose_peers_on_loop(void *owner, void *context)
+{
+    const struct agent *agent = owner;
+    struct query *query = context;
+    const struct loaded_image *loaded = query->options->loaded;
+    struct holders holders = {
+        .running = query->running,
+        .ranking = {.digest = query->digest, .count_max = HOLDERS_MAX},
+    };
+    /* Three nodes keep a loaded image in full. A new node may have displaced one that still has
+     * it. */
+    struct ranking coordinators = {.digest = query->digest, .count_max = COORDINATORS_MAX};
+    if (loaded != NULL)
+        coordinators = (struct ranking){.digest = loaded->digest,
+                                        .count_max = RANKING_MAX,
+                                        .architecture = loaded->architecture};
+    if (agent->closing)
+        return;
+    uint64_t self = ranking_add_members(&coordinators, agent->core);
+    if (query->running[0] != '\0')
+        core_each_assignment(agent->core, add_holder, &holders);
+    for (size_t i = 0; i < holders.ranking.count; i++)
+        add(query, holders.ranking.nodes[i], self);
+    query->holders_count = query->count;
+    for (size_t i = 0; i < coordinators.count; i++) {
+        if (coordinators.nodes[i] == self && loaded == NULL)
+            return; /* This node is the coordinator, so the registry is next. */
+        add(query, coordinators.nodes[i], self);
+    }
+    if (loaded != NULL)
+        add(query, loaded->node, self);
+}
+
+/* ---- requesting from one peer */
+
+/* Records whether any bytes reached the sink, and whether the sink caused a failure. */
+struct transfer {
+    const struct image_sink *sink;
+    bool begun, rejected;
+};
+
+static int copy_body(struct http_exchange *exchange, struct transfer *transfer, struct error *error)
+{
+    struct bytes piece = {.data = NULL};
+    do {
+        if (http_read(exchange, &piece, error) < 0)
+            return -1;
+        transfer->begun = transfer->begun || piece.size_bytes > 0;
+        if (piece.size_bytes > 0 && transfer->sink->write(transfer->sink->context, piece.data,
+                                                          piece.size_bytes, error) < 0) {
+            transfer->rejected = true;
+            return -1;
+        }
+    } while (piece.size_bytes > 0);
+    return 0;
+}
+
+bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
+                    const atomic_bool *cancelled)
+{
+    struct http_exchange *exchange = NULL;
+    struct error ignored = ERROR_INIT;
+    struct peer_target target = PEER_TARGET("/shoal/v1/blobs");
+    peer_target_segment(&target, digest);
+    bool has = peer_get(jobs, node, &target, HEAD_MS_MAX, cancelled, &exchange, &ignored) == 0;
+    if (has)
+        http_end(exchange);
+    peer_target_fini(&target);
+    return has;
+}
+
+static int fetch_from_peer(struct peers *peers, uint64_t node, const struct peer_target *target,
+                           struct transfer *transfer, struct error *error)
+{
+    struct http_exchange *exchange = NULL;
+    uint32_t head_ms_max = peers->options.registry != NULL ? HEAD_MS_MAX : HEAD_LOADED_MS_MAX;
+    if (peer_get(peers->options.jobs, node, target, head_ms_max, peers->options.cancelled,
+                 &exchange, error) < 0)
+        return -1;
+    http_set_idle_timeout(exchange, BODY_MS_MAX);
+    atomic_store(&peers->options.progress->node, node);
+    int result = copy_body(exchange, transfer, error);
+    http_end(exchange);
+    return result;
+}
+
+/* ---- the source */
+
+static bool has_failed(struct peers *peers, uint64_t node)
+{
+    bool found = false;
+    pthread_mutex_lock(&peers->lock);
+    for (size_t i = 0; i < peers->failed_count; i++)
+        found = found || peers->failed[i] == node;
+    pthread_mutex_unlock(&peers->lock);
+    return found;
+}
+
+static void remember_failure(struct peers *peers, uint64_t node)
+{
+    pthread_mutex_lock(&peers->lock);
+    if (peers->failed_count < FAILED_MAX)
+        peers->failed[peers->failed_count++] = node;
+    pthread_mutex_unlock(&peers->lock);
+}
+
+/* Records the digest of the first manifest, which identifies the image in the assignments of nodes
+ * that run it. */
+static void learn_digest(struct peers *peers, const struct buf *manifest)
+{
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    digest_of(manifest->data, manifest->size_bytes, digest);
+    pthread_mutex_lock(&peers->lock);
+    if (peers->running[0] == '\0')
+        memcpy(peers->running, digest, sizeof(digest));
+    pthread_mutex_unlock(&peers->lock);
+}
+
+static void choose_peers(struct peers *peers, struct query *query,
+                         char running[static IMAGE_DIGEST_BYTES_MAX])
+{
+    pthread_mutex_lock(&peers->lock);
+    memcpy(running, peers->running, sizeof(peers->running));
+    bool distrusted = peers->distrusted && peers->options.registry != NULL;
+    pthread_mutex_unlock(&peers->lock);
+    query->options = &peers->options;
+    query->running = running;
+    if (!distrusted)
+        jobs_call(peers->options.jobs, choose_peers_on_loop, query);
+}
+
+static struct peer_target blob_target(const struct peers *peers, const char *digest,
+                                      uint64_t size_bytes, uint64_t offset_bytes, bool may_fetch)
+{
+    struct peer_target target = PEER_TARGET("/shoal/v1/blobs");
+    peer_target_segment(&target, digest);
+    peer_target_number(&target, "offset", offset_bytes);
+    peer_target_number(&target, "size", size_bytes);
+    /* A registry blob can be streamed from a peer that is still downloading it, because peers are
+     * ordered. A loaded image has no such order. */
+    if (peers->options.registry == NULL)
+        peer_target_query(&target, "complete", "1");
+    if (may_fetch)
+        peer_target_query(&target, "image", peers->options.image);
+    if (may_fetch && peers->options.secrets[0] != '\0')
+        peer_target_query(&target, "secrets", peers->options.secrets);
+    return target;
+}
+
+/* Returns 0 if a peer sent the whole blob, 1 if no peer has it, and -1 if the transfer was
+ * interrupted or the sink rejected the data. */
+static int from_peers(struct peers *peers, const char *digest, uint64_t size_bytes,
+                      uint64_t offset_bytes, const struct image_sink *sink, struct error *error)
+{
+    struct query query = {.digest = digest};
+    struct transfer transfer = {.sink = sink};
+    char running[IMAGE_DIGEST_BYTES_MAX];
+    choose_peers(peers, &query, running);
+    for (size_t i = 0; i < query.count; i++) {
+        uint64_t node = query.nodes[i];
+        /* A manifest has no size here. It is requested from the registry directly. */
+        bool may_fetch =
+            i >= query.holders_count && peers->options.registry != NULL && size_bytes > 0;
+        if (has_failed(peers, node))
+            continue;
+        struct peer_target target = blob_target(peers, digest, size_bytes, offset_bytes, may_fetch);
+        int result = fetch_from_peer(peers, node, &target, &transfer, error);
+        peer_target_fini(&target);
+        if (result == 0)
+            return 0;
+        if (transfer.rejected)
+            return -1;
+        if (error->code != ERROR_NOT_FOUND)
+            remember_failure(peers, node);
+        if (transfer.begun) /* The store knows where to resume. */
+            return error_set(error, ERROR_UNAVAILABLE, "a peer interrupted the transfer");
+    }
+    return 1;
+}
+
+static int not_found(const struct peers *peers, struct error *error)
+{
+    return error_set(error, ERROR_NOT_FOUND,
+                     "the image was loaded manually and no live node has it: load \"%s\" again",
+                     peers->options.image);
+}
+
+static int blob(void *context, const struct image_reference *reference, const char *digest,
+                uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
+                struct error *error)
+{
+    struct peers *peers = context;
+    const struct image_source *registry = peers->options.registry;
+    int result = from_peers(peers, digest, size_bytes, offset_bytes, sink, error);
+    if (result <= 0)
+        return result;
+    if (registry == NULL)
+        return not_found(peers, error);
+    atomic_store(&peers->options.progress->node, 0);
+    return registry->blob(registry->context, reference, digest, size_bytes, offset_bytes, sink,
+                          error);
+}
+
+static int on_manifest_bytes(void *context, const void *data, size_t size_bytes,
+                             struct error *error)
+{
+    struct buf *text = context;
+    buf_append(text, data, size_bytes);
+    return text->overflowed ? error_set(error, ERROR_LIMIT, "the manifest is too large") : 0;
+}
+
+static int manifest(void *context, const struct image_reference *reference, struct buf *text,
+                    struct error *error)
+{
+    struct peers *peers = context;
+    const struct image_source *registry = peers->options.registry;
+    const struct image_sink sink = {.context = text, .write = on_manifest_bytes};
+    /* Only the registry can resolve a tag. It is also tried first for a digest, because peers
+     * cannot authorize access. An image that the workload already runs needs no authorization. */
+    int result = 1;
+    if (reference->digest[0] != '\0' &&
+        (registry == NULL || peers->options.pinned_digest[0] != '\0'))
+        result = from_peers(peers, reference->digest, 0, 0, &sink, error);
+    if (result > 0 && registry == NULL)
+        return not_found(peers, error);
+    if (result != 0 && registry != NULL) {
+        buf_clear(text);
+        result = registry->manifest(registry->context, reference, text, error);
+    }
+    if (result == 0)
+        learn_digest(peers, text);
+    return result;
+}
+
+static bool distrust(void *context, const char *digest)
+{
+    struct peers *peers = context;
+    uint64_t node = atomic_load(&peers->options.progress->node);
+    (void)digest;
+    if (node != 0)
+        remember_failure(peers, node);
+    pthread_mutex_lock(&peers->lock);
+    bool first = !peers->distrusted && node != 0;
+    peers->distrusted = true;
+    pthread_mutex_unlock(&peers->lock);
+    return first;
+}
+
+struct peers *peers_new(const struct peers_options *options)
+{
+    struct peers *peers = MEM_NEW(struct peers);
+    peers->options = *options;
+    memcpy(peers->running, options->pinned_digest, strlen(options->pinned_digest) + 1);
+    peers->source = (struct image_source){.context = peers,
+                                          .manifest = manifest,
+                                          .blob = blob,
+                                          .report_corrupt = distrust,
+                                          .authorizes = options->authorizes};
+    ASSERT(pthread_mutex_init(&peers->lock, NULL) == 0);
+    return peers;
+}
+
+void peers_free(struct peers *peers)
+{
+    (void)pthread_mutex_destroy(&peers->lock);
+    mem_free(peers);
+}
+
+const struct image_source *peers_source(struct peers *peers)
+{
+    return &peers->source;
+}

@@ -1,0 +1,43 @@
+/* An image source that fetches blobs from peers: first from nodes that run the image, then from the
+ * blob's coordinators. Only coordinators contact the registry, so it serves each blob about once,
+ * however many nodes start the image. Manually loaded images come only from peers. The store
+ * verifies digests. A peer that fails or sends bad data is not used again. */
+#ifndef SHOAL_AGENT_IMAGES_PEER_SOURCE_H
+#define SHOAL_AGENT_IMAGES_PEER_SOURCE_H
+
+#include <stdatomic.h>
+
+#include "image/source.h"
+#include "jobs.h"
+#include "loaded_images.h"
+
+/* Progress that the event loop reads. */
+struct peers_progress {
+    atomic_uint_fast64_t node; /* The node that is sending, or 0 for the registry. */
+};
+
+/* Everything referenced must outlive the source. */
+struct peers_options {
+    struct jobs *jobs;
+    const char *image;   /* The name in the registry. */
+    const char *secrets; /* Pull secrets (pull_secrets.h) for peers that contact the registry. */
+    const struct image_source *registry; /* NULL for a manually loaded image. */
+    const char *pinned_digest;           /* The manifest that the pod's version already runs. */
+    const struct loaded_image *loaded;   /* Set for a manually loaded image. */
+    bool authorizes;                     /* See `struct image_source`. */
+    const atomic_bool *cancelled;
+    struct peers_progress *progress;
+};
+
+struct peers;
+
+/* All functions in this file must be called from a job's thread. */
+struct peers *peers_new(const struct peers_options *options);
+void peers_free(struct peers *peers);
+const struct image_source *peers_source(struct peers *peers);
+
+/* Returns true if the node has the blob. Returns false if it does not respond within a second. */
+bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
+                    const atomic_bool *cancelled);
+
+#endif

@@ -1,0 +1,13 @@
+/* Pins an image tag to one digest for each version of a workload, so that all of its pods run the
+ * same image. */
+#ifndef SHOAL_AGENT_IMAGES_PINNED_DIGEST_H
+#define SHOAL_AGENT_IMAGES_PINNED_DIGEST_H
+
+#include "agent_internal.h"
+
+/* Gets the manifest digest that this container runs in the oldest other pod of the same version, or
+ * else from the workload's history. The result is "" for a new version. */
+void pinned_image_digest(const struct agent *agent, const struct agent_pod *pod,
+                         const char *container, char ret_digest[static IMAGE_DIGEST_BYTES_MAX]);
+
+#endif

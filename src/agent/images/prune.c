@@ -1,0 +1,234 @@
+#include "prune.h"
+
+#include <string.h>
+#include <sys/statvfs.h>
+
+#include "base/memory.h"
+#include "jobs.h"
+#include "loaded_images.h"
+#include "shoal/quarantine.h"
+
+/* Minimum interval between automatic prunes. Each removes all that it can. */
+#define PAUSE_MS 60000
+/* Newer images are kept, because their pods may be about to start. */
+#define NEW_S 120
+
+struct prune {
+    struct agent *agent;
+    char *name;                  /* The image to remove, or NULL for all unused images. */
+    struct image_strings wanted; /* Canonical names and digests to keep. */
+    uint64_t before_wall_s;
+    struct image_strings removed;
+    uint64_t freed_bytes;
+    struct error error;
+    void (*done)(void *user, const char *names, uint64_t freed_bytes, const struct error *error);
+    void *user;
+};
+
+/* ---- finding referenced images */
+
+/* Adds every value of `member`, such as "\"image\":\"", found at any depth of a canonical JSON
+ * object. */
+static void add_values(struct image_strings *wanted, struct bytes body, const char *member)
+{
+    const char *at = (const char *)body.data;
+    const char *end = at + body.size_bytes;
+    while ((at = memmem(at, (size_t)(end - at), member, strlen(member))) != NULL) {
+        struct image_reference reference;
+        struct error ignored = ERROR_INIT;
+        char text[IMAGE_REFERENCE_BYTES_MAX];
+        at += strlen(member);
+        const char *quote = memchr(at, '"', (size_t)(end - at));
+        if (quote == NULL)
+            return;
+        if ((size_t)(quote - at) >= sizeof(text))
+            continue;
+        memcpy(text, at, (size_t)(quote - at));
+        text[quote - at] = '\0';
+        if (image_reference_parse(text, &reference, &ignored) < 0)
+            continue;
+        image_strings_add(wanted, reference.digest[0] != '\0'
+                                      ? reference.digest
+                                      : image_reference_format(&reference, text));
+    }
+}
+
+/* Adds every digest in the body. This covers manually loaded images and those in a workload's
+ * history. */
+static void add_digests(struct image_strings *wanted, struct bytes body)
+{
+    static const char begin[] = "sha256:";
+    const char *at = (const char *)body.data;
+    const char *end = at + body.size_bytes;
+    while ((at = memmem(at, (size_t)(end - at), begin, strlen(begin))) != NULL) {
+        char digest[IMAGE_DIGEST_BYTES_MAX] = "";
+        size_t left_bytes = (size_t)(end - at);
+        memcpy(digest, at, left_bytes < sizeof(digest) - 1 ? left_bytes : sizeof(digest) - 1);
+        if (image_digest_is_valid(digest))
+            image_strings_add(wanted, digest);
+        at += strlen(begin);
+    }
+}
+
+static void add_body(struct image_strings *wanted, struct bytes body)
+{
+    add_values(wanted, body, "\"image\":\"");
+    add_values(wanted, body, "\"reference\":\""); /* Image volumes. */
+    add_digests(wanted, body);
+}
+
+static bool add_version(void *context, const struct core_object *object, bool lost)
+{
+    struct prune *prune = context;
+    (void)lost;
+    add_body(&prune->wanted, object->body);
+    return true;
+}
+
+static bool add_object(void *context, const struct core_object *object)
+{
+    struct prune *prune = context;
+    add_body(&prune->wanted, object->body);
+    core_each_version(prune->agent->core, object->key, add_version, prune);
+    return true;
+}
+
+/* ---- in a job */
+
+static void run(void *context)
+{
+    struct prune *prune = context;
+    struct image_store *store = prune->agent->images;
+    image_strings_sort(&prune->wanted);
+    if (prune->name == NULL) {
+        (void)image_store_prune(store, &prune->wanted, prune->before_wall_s, &prune->removed,
+                                &prune->freed_bytes, &prune->error);
+        return;
+    }
+    if (image_store_remove(store, prune->name, &prune->error) == 0) {
+        image_strings_add(&prune->removed, prune->name);
+        (void)image_store_gc(store, &prune->freed_bytes, &prune->error);
+    }
+}
+
+static void finish(void *context)
+{
+    struct prune *prune = context;
+    struct buf names = BUF_INIT;
+    for (size_t i = 0; i < prune->removed.count; i++)
+        buf_printf(&names, "%s\n", prune->removed.items[i]);
+    prune->done(prune->user, buf_text(&names), prune->freed_bytes,
+                prune->error.code != ERROR_NONE ? &prune->error : NULL);
+    buf_fini(&names);
+    image_strings_fini(&prune->removed);
+    image_strings_fini(&prune->wanted);
+    mem_free(prune->name);
+    mem_free(prune);
+}
+
+static void start(struct prune *prune)
+{
+    if (prune->agent->closing || !jobs_start(prune->agent->jobs, run, finish, prune)) {
+        (void)error_set(&prune->error, ERROR_UNAVAILABLE,
+                        "the agent is stopping or cannot start a thread");
+        finish(prune);
+    }
+}
+
+static struct prune *prune_new(struct agent *agent,
+                               void (*done)(void *user, const char *names, uint64_t freed_bytes,
+                                            const struct error *error),
+                               void *user)
+{
+    struct prune *prune = MEM_NEW(struct prune);
+    *prune = (struct prune){.agent = agent, .done = done, .user = user};
+    return prune;
+}
+
+static void prune_all(struct prune *prune, uint64_t before_wall_s)
+{
+    prune->before_wall_s = before_wall_s;
+    /* Quarantined objects keep their images too. */
+    core_each_raw_object_after(prune->agent->core, "", "", add_object, prune);
+    start(prune);
+}
+
+/* ---- on request */
+
+static void on_name_deleted(void *user, enum error_code code, const char *message,
+                            struct bytes object)
+{
+    struct prune *prune = user;
+    (void)object;
+    if (code == ERROR_NONE || code == ERROR_NOT_FOUND) {
+        start(prune);
+        return;
+    }
+    (void)error_set(&prune->error, code, "%s", message);
+    finish(prune);
+}
+
+static int check_removal(struct agent *agent, const char *name, struct image_reference *reference,
+                         struct error *error)
+{
+    struct image_known known;
+    struct loaded_image loaded;
+    if (image_reference_parse(name, reference, error) < 0)
+        return -1;
+    bool has = image_store_has(agent->images, reference, &known);
+    if (has && known.pins_count > 0)
+        return error_set(error, ERROR_CONFLICT,
+                         "image \"%s\" is in use on node %s (containers: %u)", name, agent->name,
+                         known.pins_count);
+    if (!has && !loaded_find(agent, reference, &loaded))
+        return error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on node %s", name,
+                         agent->name);
+    return 0;
+}
+
+void prune_or_remove(void *context, const char *name,
+                     void (*done)(void *user, const char *names, uint64_t freed_bytes,
+                                  const struct error *error),
+                     void *user)
+{
+    struct agent *agent = context;
+    struct prune *prune = prune_new(agent, done, user);
+    struct image_reference reference;
+    if (name == NULL) {
+        prune_all(prune, agent_now().wall_ms / 1000 + 1);
+        return;
+    }
+    prune->name = mem_strdup(name);
+    if (check_removal(agent, name, &reference, &prune->error) < 0)
+        finish(prune);
+    else
+        loaded_forget(agent, &reference, on_name_deleted, prune);
+}
+
+/* ---- on low disk space */
+
+static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
+                      const struct error *error)
+{
+    struct agent *agent = user;
+    size_t count = 0;
+    for (; *names != '\0'; names++)
+        count += *names == '\n';
+    if (error != NULL)
+        agent_log(agent, "disk space is low and unused images cannot be removed: %s",
+                  error->message);
+    else if (count > 0)
+        agent_log(agent, "disk space is low: removed %zu unused images, %llu MB", count,
+                  (unsigned long long)(freed_bytes / 1000000));
+}
+
+void prune_if_full(struct agent *agent)
+{
+    struct statvfs disk;
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (now_boot_ms < agent->prune_boot_ms || statvfs(agent->options->data_dir, &disk) != 0 ||
+        disk.f_bavail * 100 >= disk.f_blocks * PRUNE_FREE_PERCENT)
+        return;
+    agent->prune_boot_ms = now_boot_ms + PAUSE_MS;
+    prune_all(prune_new(agent, on_pruned, agent), agent_now().wall_ms / 1000 - NEW_S);
+}

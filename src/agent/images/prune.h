@@ -1,0 +1,19 @@
+/* Removes unused images: those that no workload or rollback revision refers to, that were not
+ * loaded manually, and that no container runs. */
+#ifndef SHOAL_AGENT_IMAGES_PRUNE_H
+#define SHOAL_AGENT_IMAGES_PRUNE_H
+
+#include "agent_internal.h"
+
+/* Removes the image `name`, or all unused images if it is NULL. Implements `struct api_host`. */
+void prune_or_remove(void *context, const char *name,
+                     void (*done)(void *user, const char *names, uint64_t freed_bytes,
+                                  const struct error *error),
+                     void *user);
+
+/* Removes unused images when less than PRUNE_FREE_PERCENT of the disk is free, which is the
+ * kubelet's threshold. */
+void prune_if_full(struct agent *agent);
+#define PRUNE_FREE_PERCENT 15
+
+#endif

@@ -1,0 +1,102 @@
+#include "pull_secrets.h"
+
+#include <string.h>
+
+#include "base/base64.h"
+#include "base/pod_rules.h"
+#include "jobs.h"
+#include "model/encoding/json_field.h"
+#include "model/kind.h"
+#include "pods/configs.h"
+
+/* Limit for one Docker configuration. It fits 50 registries with the longest tokens. */
+#define CONFIG_BYTES_MAX ((size_t)256 << 10)
+
+/* ---- listing a pod's Secrets */
+
+static void append(const char *namespace_name, const char *name, struct buf *secrets)
+{
+    /* Other characters could add entries to the list, or lines to a request that carries it. */
+    if (name[0] != '\0' && name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-")] == '\0')
+        buf_printf(secrets, "%s%s/%s", secrets->size_bytes > 0 ? "," : "", namespace_name, name);
+}
+
+void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct buf *secrets)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct error ignored = ERROR_INIT;
+    for (size_t i = 0; i < pod->pull_secrets.count; i++)
+        append(pod->namespace_name, pod->pull_secrets.items[i], secrets);
+    if (pod->pull_secrets.count > 0)
+        return;
+    (void)snprintf(key, sizeof(key), "serviceaccounts/%s/%s", pod->namespace_name,
+                   pod->service_account);
+    json_t *account = configs_object(agent, key, &ignored);
+    const json_t *list = json_object_get(account, "imagePullSecrets");
+    for (size_t i = 0; i < json_array_size(list) && i < POD_PULL_SECRETS_MAX; i++)
+        append(pod->namespace_name, field_text(json_array_get(list, i), "name"), secrets);
+    json_decref(account);
+}
+
+/* ---- reading the Secrets */
+
+/* Parses the value of a key as JSON. Returns NULL if it is missing or invalid. */
+static json_t *load_key(const json_t *secret, const char *key)
+{
+    struct buf text = BUF_INIT;
+    const char *encoded = json_string_value(json_object_get(json_object_get(secret, "data"), key));
+    if (encoded != NULL)
+        base64_decode(encoded, &text);
+    json_t *json = text.size_bytes <= CONFIG_BYTES_MAX
+                       ? json_loadb(buf_text(&text), text.size_bytes, 0, NULL)
+                       : NULL;
+    buf_fini(&text);
+    return json;
+}
+
+static void read_one(struct agent *agent, const char *name, json_t *logins, struct buf *missing)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct error error = ERROR_INIT;
+    (void)snprintf(key, sizeof(key), "secrets/%s", name);
+    json_t *secret = configs_object(agent, key, &error);
+    json_t *config = load_key(secret, ".dockerconfigjson");
+    json_t *hosts = config == NULL ? load_key(secret, ".dockercfg") : NULL;
+    if (hosts != NULL) /* The legacy format has only the contents of "auths". */
+        config = json_pack("{s:o}", "auths", hosts);
+    if (secret == NULL)
+        buf_printf(missing, "; imagePullSecrets: %s", error.message);
+    else if (config == NULL)
+        buf_printf(
+            missing,
+            "; imagePullSecrets: secret \"%s\" has no valid .dockerconfigjson of at most %zu KiB",
+            name, CONFIG_BYTES_MAX >> 10);
+    else
+        (void)json_array_append_new(logins, config);
+    json_decref(secret);
+}
+
+struct query {
+    char name[MODEL_KEY_TEXT_BYTES_MAX]; /* "namespace/name" */
+    json_t *logins;
+    struct buf *missing;
+};
+
+static void read_on_loop(void *owner, void *context)
+{
+    const struct query *query = context;
+    read_one(owner, query->name, query->logins, query->missing);
+}
+
+json_t *pull_secrets_read(struct agent *agent, const char *secrets, struct buf *missing)
+{
+    struct query query = {.logins = json_array(), .missing = missing};
+    /* Read one Secret per event loop iteration, because each may be a megabyte. */
+    for (size_t i = 0; i < POD_PULL_SECRETS_MAX && secrets[0] != '\0'; i++) {
+        size_t size_bytes = strcspn(secrets, ",");
+        (void)snprintf(query.name, sizeof(query.name), "%.*s", (int)size_bytes, secrets);
+        jobs_call(agent->jobs, read_on_loop, &query);
+        secrets += size_bytes + (secrets[size_bytes] == ',');
+    }
+    return query.logins;
+}

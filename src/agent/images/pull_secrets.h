@@ -1,0 +1,18 @@
+/* Reads registry credentials from the imagePullSecrets of pods. */
+#ifndef SHOAL_AGENT_IMAGES_PULL_SECRETS_H
+#define SHOAL_AGENT_IMAGES_PULL_SECRETS_H
+
+#include <jansson.h>
+
+#include "agent_internal.h"
+#include "model/decode/pod.h"
+
+/* Appends the pod's pull secrets as "NAMESPACE/NAME,...". As in Kubernetes, a pod without any uses
+ * those of its service account. */
+void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct buf *secrets);
+
+/* Returns a new array with the current Docker config.json of each Secret. Appends a message to
+ * `missing` for each Secret that is absent or invalid. Call it from a job's thread. */
+json_t *pull_secrets_read(struct agent *agent, const char *secrets, struct buf *missing);
+
+#endif

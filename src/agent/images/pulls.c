@@ -1,0 +1,413 @@
+/* Runs each image pull in its own low-priority thread, so that neither TLS nor unpacking delays the
+ * event loop. Pods that need the same image share a pull. A pull is canceled when it has no
+ * waiters. */
+#include <stdio.h>
+#include <string.h>
+#include <sys/queue.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "fetch.h"
+#include "image/source.h"
+#include "jobs.h"
+#include "pulls.h"
+
+/* Maximum concurrent pulls; the rest are queued. Each uses three connections. */
+#define RUNNING_MAX 3
+/* Interval between progress reports. Each report is gossiped to every node. */
+#define TICK_MS 2000
+/* Kubernetes' backoff after a failed pull. */
+#define PAUSE_FIRST_MS 10000
+#define PAUSE_MAX_MS   300000
+/* Pulls from peers are retried sooner, because a new node may not know all peers yet. */
+#define PAUSE_PEERS_MS 1000
+
+enum pull_state {
+    PULL_QUEUED,
+    PULL_RUNNING, /* A job is running. */
+    PULL_FAILED,  /* Queued again at `next_boot_ms`. */
+    PULL_DONE,    /* Kept until the waiting pods have started. */
+};
+
+struct pull {
+    TAILQ_ENTRY(pull) entry; /* In request order. */
+    struct pulls *pulls;
+    char *image, *secrets;
+    struct fetch_request request; /* Points to `image` and `secrets`. */
+    bool kept, still_kept;        /* A replica for the cluster; counts as a waiting pod. */
+    enum pull_state state;
+    size_t pods_count; /* Number of waiters. */
+    struct image_progress progress;
+    struct peers_progress peer_progress; /* The current sender. */
+    bool succeeded;                      /* The running job owns this field and `error`. */
+    struct error error;
+    unsigned int failures_count;
+    boot_ms_t failed_boot_ms, next_boot_ms;
+};
+
+TAILQ_HEAD(pulls_list, pull);
+
+struct pulls {
+    struct agent *agent;
+    struct pulls_list list;
+    size_t running_count;
+    uv_timer_t tick, review;
+    size_t handles_count;
+    uv_work_t clean_work;
+    bool cleaning, dirty; /* Another cleanup is due after the current one. */
+};
+
+/* ---- the job */
+
+static void run(void *context)
+{
+    struct pull *pull = context;
+    pull->succeeded = fetch_image(pull->pulls->agent, &pull->request, &pull->progress,
+                                  &pull->peer_progress, &pull->error) == 0;
+}
+
+static void on_ended(void *context);
+
+static void start(struct pull *pull)
+{
+    pull->error = ERROR_INIT;
+    atomic_store(&pull->progress.cancelled, false);
+    atomic_store(&pull->progress.total_bytes, 0);
+    atomic_store(&pull->progress.done_bytes, 0);
+    if (!jobs_start(pull->pulls->agent->jobs, run, on_ended, pull))
+        return; /* The pull stays queued, and the next tick retries. */
+    pull->state = PULL_RUNNING;
+    pull->pulls->running_count++;
+}
+
+static void start_queued(struct pulls *pulls)
+{
+    struct pull *pull = NULL;
+    TAILQ_FOREACH (pull, &pulls->list, entry)
+        if (pull->state == PULL_QUEUED && pulls->running_count < RUNNING_MAX)
+            start(pull);
+}
+
+/* ---- leftovers */
+
+static void clean_in_worker(uv_work_t *work)
+{
+    const struct pulls *pulls = work->data;
+    struct error ignored = ERROR_INIT;
+    (void)image_store_clean(pulls->agent->images, &ignored); /* The next cleanup retries. */
+}
+
+static void clean(struct pulls *pulls);
+
+static void on_cleaned(uv_work_t *work, int status)
+{
+    struct pulls *pulls = work->data;
+    (void)status;
+    pulls->cleaning = false;
+    if (pulls->dirty && !pulls->agent->closing)
+        clean(pulls);
+}
+
+void pulls_clean(struct agent *agent)
+{
+    clean(agent->pulls);
+}
+
+static void clean(struct pulls *pulls)
+{
+    pulls->dirty = pulls->cleaning;
+    if (pulls->cleaning)
+        return;
+    pulls->cleaning = true;
+    pulls->clean_work.data = pulls;
+    ASSERT(uv_queue_work(pulls->agent->loop, &pulls->clean_work, clean_in_worker, on_cleaned) == 0);
+}
+
+/* ---- waiters */
+
+static void forget(struct pull *pull)
+{
+    struct pulls *pulls = pull->pulls;
+    bool left_something = pull->state != PULL_DONE;
+    TAILQ_REMOVE(&pulls->list, pull, entry);
+    mem_free(pull->image);
+    mem_free(pull->secrets);
+    mem_free(pull);
+    if (left_something && !pulls->agent->closing)
+        clean(pulls);
+    if (TAILQ_EMPTY(&pulls->list))
+        (void)uv_timer_stop(&pulls->tick);
+}
+
+static void on_tick(uv_timer_t *timer);
+
+static struct pull *find_or_create(struct pulls *pulls, const struct fetch_request *request)
+{
+    struct pull *pull = NULL;
+    TAILQ_FOREACH (pull, &pulls->list, entry)
+        if (fetch_request_equal(&pull->request, request))
+            return pull;
+    pull = MEM_NEW(struct pull);
+    pull->pulls = pulls;
+    pull->request = *request;
+    pull->request.image = pull->image = mem_strdup(request->image);
+    pull->request.secrets = pull->secrets = mem_strdup(request->secrets);
+    TAILQ_INSERT_TAIL(&pulls->list, pull, entry);
+    if (uv_is_active((uv_handle_t *)&pulls->tick) == 0)
+        (void)uv_timer_start(&pulls->tick, on_tick, TICK_MS, TICK_MS);
+    return pull;
+}
+
+struct pull *pulls_hold(struct agent *agent, const struct fetch_request *request)
+{
+    struct pull *pull = find_or_create(agent->pulls, request);
+    pull->pods_count++;
+    start_queued(agent->pulls);
+    return pull;
+}
+
+bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_request *request)
+{
+    for (size_t i = 0; i < pod->pulls_count; i++)
+        if (fetch_request_equal(&pod->pulls[i]->request, request))
+            return pod->pulls[i]->state == PULL_DONE;
+    struct pull *pull = pulls_hold(agent, request);
+    pod->pulls = mem_realloc(pod->pulls, pod->pulls_count + 1, sizeof(pod->pulls[0]));
+    pod->pulls[pod->pulls_count++] = pull;
+    return pull->state == PULL_DONE;
+}
+
+void pulls_release(struct pull *pull)
+{
+    if (--pull->pods_count > 0)
+        return;
+    if (pull->state == PULL_RUNNING)
+        atomic_store(&pull->progress.cancelled, true);
+    else
+        forget(pull);
+}
+
+void pulls_leave(struct agent_pod *pod)
+{
+    for (size_t i = 0; i < pod->pulls_count; i++)
+        pulls_release(pod->pulls[i]);
+    mem_free(pod->pulls);
+    pod->pulls = NULL;
+    pod->pulls_count = 0;
+}
+
+void pulls_secret_changed(struct agent *agent, const char *secret)
+{
+    struct pull *pull = NULL;
+    if (agent->pulls == NULL)
+        return;
+    TAILQ_FOREACH (pull, &agent->pulls->list, entry)
+        if (pull->state == PULL_FAILED && strstr(pull->secrets, secret) != NULL)
+            pull->next_boot_ms = 0; /* The next tick queues the pull. */
+}
+
+/* ---- replicas of loaded images */
+
+void pulls_keep_begin(struct agent *agent)
+{
+    struct pull *pull = NULL;
+    TAILQ_FOREACH (pull, &agent->pulls->list, entry)
+        pull->still_kept = false;
+}
+
+void pulls_keep(struct agent *agent, const struct loaded_image *image)
+{
+    struct fetch_request request = {.loaded = *image, .secrets = ""};
+    request.image = request.loaded.name;
+    struct pull *pull = find_or_create(agent->pulls, &request);
+    pull->still_kept = true;
+    pull->pods_count += !pull->kept;
+    pull->kept = true;
+    start_queued(agent->pulls);
+}
+
+void pulls_keep_end(struct agent *agent)
+{
+    struct pull *pull = TAILQ_FIRST(&agent->pulls->list);
+    while (pull != NULL) {
+        struct pull *next = TAILQ_NEXT(pull, entry);
+        if (pull->kept && !pull->still_kept) {
+            pull->kept = false;
+            pulls_release(pull);
+        }
+        pull = next;
+    }
+}
+
+static void on_review(uv_timer_t *timer)
+{
+    const struct pulls *pulls = timer->data;
+    loaded_reconcile(pulls->agent);
+    pods_try_waiting(pulls->agent); /* A pod may be waiting for a newly announced image. */
+}
+
+void pulls_reconcile_soon(struct agent *agent)
+{
+    (void)uv_timer_start(&agent->pulls->review, on_review, 0, 0);
+}
+
+/* ---- progress messages */
+
+static uint64_t megabytes(uint64_t size_bytes)
+{
+    return (size_bytes + 999999) / 1000000;
+}
+
+/* Formats the sender as ", from m2", or as "" for the registry. */
+static void name_sender(const struct pull *pull, char text[static 80])
+{
+    struct core_member member;
+    uint64_t node = atomic_load(&pull->peer_progress.node);
+    text[0] = '\0';
+    if (node != 0 && core_member(pull->pulls->agent->core, node, &member) && member.record != NULL)
+        (void)snprintf(text, 80, ", from %.*s", (int)member.record->name.size_bytes,
+                       (const char *)member.record->name.data);
+}
+
+static void describe(const struct pull *pull, struct pulls_wait *wait)
+{
+    char sender[80];
+    name_sender(pull, sender);
+    uint64_t total_bytes = atomic_load(&pull->progress.total_bytes);
+    uint64_t done_bytes = atomic_load(&pull->progress.done_bytes);
+    const char *reason = "Pulling";
+    if (pull->state == PULL_FAILED)
+        reason = agent_now().boot_ms - pull->failed_boot_ms < TICK_MS ? "ErrImagePull"
+                                                                      : "ImagePullBackOff";
+    (void)snprintf(wait->reason, sizeof(wait->reason), "%s", reason);
+    if (pull->state == PULL_FAILED)
+        (void)snprintf(wait->message, sizeof(wait->message), "image \"%s\": %s", pull->image,
+                       pull->error.message);
+    else if (pull->state == PULL_QUEUED)
+        (void)snprintf(wait->message, sizeof(wait->message),
+                       "image \"%s\": waiting for other pulls to finish", pull->image);
+    else if (total_bytes == 0)
+        (void)snprintf(wait->message, sizeof(wait->message), "image \"%s\": resolving",
+                       pull->image);
+    else
+        (void)snprintf(wait->message, sizeof(wait->message), "image \"%s\": %llu of %llu MB%s",
+                       pull->image, (unsigned long long)megabytes(done_bytes),
+                       (unsigned long long)megabytes(total_bytes), sender);
+}
+
+void pulls_get_state(const struct pull *pull, struct api_pull *ret_state)
+{
+    *ret_state = (struct api_pull){
+        .done_bytes = atomic_load(&pull->progress.done_bytes),
+        .total_bytes = atomic_load(&pull->progress.total_bytes),
+        .ended = pull->state == PULL_DONE || pull->state == PULL_FAILED,
+        .error = pull->state == PULL_FAILED ? &pull->error : NULL,
+    };
+}
+
+void pulls_describe(const struct agent_pod *pod, struct pulls_wait *wait)
+{
+    const struct pull *first = NULL;
+    for (size_t i = 0; i < pod->pulls_count; i++) {
+        const struct pull *pull = pod->pulls[i];
+        if (pull->state != PULL_DONE && (first == NULL || pull->state == PULL_FAILED))
+            first = pull;
+    }
+    if (first != NULL)
+        describe(first, wait);
+}
+
+/* ---- on the event loop */
+
+static void fail(struct pull *pull)
+{
+    uint64_t pause_ms = pull->request.loaded.digest[0] != '\0' ? PAUSE_PEERS_MS : PAUSE_FIRST_MS;
+    for (unsigned int i = 0; i < pull->failures_count && pause_ms < PAUSE_MAX_MS; i++)
+        pause_ms *= 2;
+    pull->failures_count++;
+    pull->state = PULL_FAILED;
+    pull->failed_boot_ms = agent_now().boot_ms;
+    pull->next_boot_ms = pull->failed_boot_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
+    agent_log(pull->pulls->agent, "image \"%s\": %s", pull->image, pull->error.message);
+}
+
+static void finish(struct pull *pull)
+{
+    pull->pulls->running_count--;
+    if (pull->succeeded && pull->kept) { /* The stored image needs no further hold. */
+        pull->kept = false;
+        pull->pods_count--;
+    }
+    if (pull->pods_count == 0) {
+        pull->state = pull->succeeded ? PULL_DONE : PULL_FAILED;
+        forget(pull);
+    } else if (pull->succeeded) {
+        pull->state = PULL_DONE;
+        agent_log(pull->pulls->agent, "pulled image \"%s\"", pull->image);
+    } else if (atomic_load(&pull->progress.cancelled)) {
+        pull->state = PULL_QUEUED; /* The image was requested again after the cancellation. */
+    } else {
+        fail(pull);
+    }
+}
+
+static void on_ended(void *context)
+{
+    struct pull *pull = context;
+    struct pulls *pulls = pull->pulls;
+    finish(pull);
+    if (pulls->agent->closing)
+        return;
+    start_queued(pulls);
+    pods_try_waiting(pulls->agent);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct pulls *pulls = timer->data;
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    struct pull *pull = NULL;
+    TAILQ_FOREACH (pull, &pulls->list, entry)
+        if (pull->state == PULL_FAILED && now_boot_ms >= pull->next_boot_ms)
+            pull->state = PULL_QUEUED;
+    start_queued(pulls);
+    pods_report_progress(pulls->agent);
+}
+
+void pulls_open(struct agent *agent)
+{
+    struct pulls *pulls = MEM_NEW(struct pulls);
+    pulls->agent = agent;
+    TAILQ_INIT(&pulls->list);
+    ASSERT(uv_timer_init(agent->loop, &pulls->tick) == 0);
+    ASSERT(uv_timer_init(agent->loop, &pulls->review) == 0);
+    pulls->tick.data = pulls->review.data = pulls;
+    pulls->handles_count = 2;
+    agent->pulls = pulls;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct pulls *pulls = handle->data;
+    if (--pulls->handles_count == 0)
+        mem_free(pulls);
+}
+
+void pulls_close(struct agent *agent)
+{
+    struct pulls *pulls = agent->pulls;
+    struct pull *pull = NULL;
+    if (pulls == NULL)
+        return;
+    pulls_keep_begin(agent);
+    pulls_keep_end(agent);
+    TAILQ_FOREACH (pull, &pulls->list, entry)
+        ASSERT(pull->pods_count == 0 && atomic_load(&pull->progress.cancelled));
+    while (pulls->running_count > 0 || pulls->cleaning)
+        (void)uv_run(agent->loop, UV_RUN_ONCE);
+    ASSERT(TAILQ_EMPTY(&pulls->list));
+    agent->pulls = NULL;
+    uv_close((uv_handle_t *)&pulls->tick, on_closed);
+    uv_close((uv_handle_t *)&pulls->review, on_closed);
+}

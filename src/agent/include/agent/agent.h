@@ -1,0 +1,62 @@
+/* Entry point of `shoal agent`. The agent runs until SIGTERM or SIGINT; pods and the shim keep
+ * running. */
+#ifndef SHOAL_AGENT_H
+#define SHOAL_AGENT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/cidr.h"
+#include "base/error.h"
+#include "shoal/core.h"
+
+#define AGENT_DATA_DIR_DEFAULT        "/var/lib/shoal"
+#define AGENT_RUN_DIR_DEFAULT         "/run/shoal"
+#define AGENT_REGISTRIES_FILE_DEFAULT "/etc/shoal/registries.yaml"
+#define AGENT_API_PORT_DEFAULT        6443
+#define AGENT_HTTP_PORT_DEFAULT       80
+#define AGENT_HTTPS_PORT_DEFAULT      443
+#define AGENT_JOIN_MAX                CORE_SEEDS_MAX
+#define AGENT_TRUSTED_PROXIES_MAX     64
+#define AGENT_LABELS_MAX              48
+
+struct agent_label {
+    const char *name;
+    const char *value;
+};
+
+/* NULL or 0 selects the default shown in brackets. */
+struct agent_options {
+    const char *name;     /* [host name] */
+    const char *data_dir; /* [AGENT_DATA_DIR_DEFAULT] */
+    const char *run_dir;  /* [AGENT_RUN_DIR_DEFAULT] */
+    const char *listen;   /* IP[:PORT] [all addresses, port 7600] */
+    /* IP[:PORT] [the address that reaches the first seed, or else the host's first address] */
+    const char *advertise;
+    const char *token_file;         /* Join token; required the first time a joining node starts. */
+    const char *cgroup_parent;      /* ["shoal"] */
+    const char *pod_cidr;           /* [a /24 of 10.128.0.0/9 chosen by node id] */
+    const char *registries_file;    /* Mirrors, passwords and CAs [AGENT_REGISTRIES_FILE_DEFAULT] */
+    uint16_t api_port;              /* Kubernetes API port; 0 disables it. */
+    uint16_t http_port, https_port; /* Ingress ports; 0 disables a port. */
+    struct cidr trusted_proxies[AGENT_TRUSTED_PROXIES_MAX]; /* Allowed to set X-Forwarded-Proto. */
+    size_t trusted_proxies_count;
+    const char *zone;
+    const char *capacity;             /* "cpu=4,memory=8Gi,pods=110" [detected] */
+    bool encrypts;                    /* Pod traffic between nodes must use WireGuard. */
+    const char *forbid;               /* "privileged,hostPath" [nothing] */
+    const char *join[AGENT_JOIN_MAX]; /* host[:port] */
+    size_t join_count;
+    struct agent_label labels[AGENT_LABELS_MAX];
+    size_t labels_count;
+    enum core_profile profile;
+    size_t objects_max; /* 0 selects the default. */
+    bool safe_mode;     /* Run only gossip and the API, and leave pods untouched. */
+    bool take_over;     /* Start even if the data directory is a stale copy. */
+    bool verbose;
+};
+
+/* Runs the agent. Returns 0 after a clean shutdown, or -1 if it cannot start or continue. */
+int agent_run(const struct agent_options *options, struct error *error);
+
+#endif

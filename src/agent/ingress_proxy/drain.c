@@ -1,0 +1,76 @@
+#include "drain.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "ingress_proxy.h"
+
+/* Matches a pod's default grace period. WebSockets are closed afterward. */
+#define WAIT_MS_MAX 30000
+#define CHECK_MS    50
+
+struct ingress_drain {
+    uv_timer_t timer;
+    int fd; /* Hangs up when the draining proxy process exits. */
+    uint64_t until_ms;
+    void (*done)(void *user);
+    void *user;
+};
+
+static void on_closed(uv_handle_t *handle)
+{
+    mem_free(handle);
+}
+
+void ingress_drain_close(struct agent *agent)
+{
+    struct ingress_drain *last = agent->ingress_drain;
+    if (last == NULL)
+        return;
+    agent->ingress_drain = NULL;
+    (void)close(last->fd);
+    uv_close((uv_handle_t *)&last->timer, on_closed);
+    last->done(last->user);
+}
+
+static void on_check(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    struct pollfd hangup = {.fd = agent->ingress_drain->fd};
+    bool late = uv_now(agent->loop) >= agent->ingress_drain->until_ms;
+    if (late)
+        agent_log(agent, "leaving: Ingress connections are still open and will be dropped");
+    if (late || poll(&hangup, 1, 0) > 0)
+        ingress_drain_close(agent);
+}
+
+bool ingress_drain_await(void *context, void (*done)(void *user), void *user)
+{
+    struct agent *agent = context;
+    if (agent->leaves)
+        return false;
+    agent->leaves = true;
+    int fd = ingress_proxy_close_ports(agent);
+    if (fd < 0) {
+        done(user);
+        return true;
+    }
+    struct ingress_drain *last = MEM_NEW(struct ingress_drain);
+    *last = (struct ingress_drain){
+        .fd = fd, .until_ms = uv_now(agent->loop) + WAIT_MS_MAX, .done = done, .user = user};
+    ASSERT(uv_timer_init(agent->loop, &last->timer) == 0);
+    last->timer.data = agent;
+    agent->ingress_drain = last;
+    (void)uv_timer_start(&last->timer, on_check, CHECK_MS, CHECK_MS);
+    return true;
+}
+
+void ingress_drain_cancel(void *context)
+{
+    struct agent *agent = context;
+    ASSERT(agent->leaves && agent->ingress_drain == NULL);
+    agent->leaves = false;
+    ingress_proxy_services_changed(agent);
+}

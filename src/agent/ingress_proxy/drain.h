@@ -1,0 +1,18 @@
+/* Drains ingress traffic before the node leaves the cluster: closes the Ingress ports and waits for
+ * requests in flight. Other nodes have no route back to it afterward, so those requests would
+ * fail. */
+#ifndef SHOAL_AGENT_INGRESS_PROXY_DRAIN_H
+#define SHOAL_AGENT_INGRESS_PROXY_DRAIN_H
+
+#include "agent_internal.h"
+
+/* Starts draining. Calls `done` exactly once: when the last request has finished, after 30 s, or
+ * when the agent stops. Returns false without calling it if the node is already leaving. `context`
+ * is the agent. */
+bool ingress_drain_await(void *context, void (*done)(void *user), void *user);
+/* Reopens the ports when the node does not leave after all. Implements `struct api_host`. */
+void ingress_drain_cancel(void *context);
+/* Call it before the event loop stops. */
+void ingress_drain_close(struct agent *agent);
+
+#endif

@@ -1,0 +1,137 @@
+#include "ingress_entries.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api/ingress.h"
+#include "ingress/feed.h"
+#include "routing/routes.h"
+#include "service/ingress.h"
+#include "service_entries.h"
+#include "tls/certificate.h"
+
+/* An admitted Ingress always fits a frame, with a certificate of at most 32 KiB. */
+_Static_assert(INGRESS_BYTES_MAX + (64 << 10) <= INGRESS_FRAME_BYTES_MAX,
+               "an Ingress must fit in a frame");
+
+static const uint8_t redirects[] = {[MODEL_INGRESS_REDIRECT_TLS_HOSTS] = INGRESS_REDIRECT_TLS_HOSTS,
+                                    [MODEL_INGRESS_REDIRECT_NONE] = INGRESS_REDIRECT_NONE,
+                                    [MODEL_INGRESS_REDIRECT_ALL] = INGRESS_REDIRECT_ALL};
+
+/* Appends the path in the normalized form that is used to match requests. */
+static void put_path(const char *path, struct buf *value)
+{
+    struct buf space = BUF_INIT;
+    struct bytes normal =
+        routes_normalize((struct bytes){(const uint8_t *)path, strlen(path)}, &space);
+    buf_append(value, normal.data, normal.size_bytes);
+    buf_append_byte(value, 0);
+    buf_fini(&space);
+}
+
+/* Skips routes for hosts that other namespaces own. */
+static void put_routes(const struct services *services, const struct model_ingress *ingress,
+                       wall_ms_t created_wall_ms, struct buf *frames)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX], backend[INGRESS_PROXY_BACKEND_BYTES_MAX];
+    struct buf value = BUF_INIT;
+    ingress_put_u64(&value, created_wall_ms);
+    ingress_put_u8(&value, ingress->backend_h2);
+    ingress_put_u64(&value, ingress->body_bytes_max);
+    ingress_put_u64(&value, ingress->idle_timeout_ms);
+    ingress_put_string(&value, ingress->namespace_name);
+    ingress_put_u32(&value, ingress->canary.weight_total);
+    ingress_put_u32(&value, ingress->canary.weight);
+    ingress_put_u8(&value, ingress->canary.mirrors);
+    ingress_put_string(&value, ingress->canary.header);
+    ingress_put_string(&value, ingress->canary.header_value);
+    ingress_put_string(&value, ingress->canary.cookie);
+    for (size_t i = 0; i < ingress->routes_count; i++) {
+        const struct model_ingress_route *route = &ingress->routes[i];
+        const char *owner = services_host_owner(services, route->host);
+        if (owner == NULL || strcmp(owner, ingress->namespace_name) != 0)
+            continue;
+        ingress_put_string(&value, route->host);
+        put_path(route->path, &value);
+        ingress_put_u8(&value, route->exact);
+        ingress_put_u8(&value, redirects[ingress->redirect]);
+        ingress_put_string(&value, ingress_proxy_backend_key(ingress->namespace_name,
+                                                             route->service, route->port, backend));
+        ingress_put_string(&value, route->replacement);
+        ingress_put_u8(&value, route->replaces_all);
+    }
+    int key_bytes = snprintf(key, sizeof(key), "%s/%s", ingress->namespace_name, ingress->name);
+    ingress_put_frame(frames, INGRESS_ROUTES,
+                      (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
+                      (struct bytes){value.data, value.size_bytes});
+    buf_fini(&value);
+}
+
+/* Appends a certificate for the hosts that it lists, or else for the hosts of the rules. These
+ * remain TLS hosts even without a certificate, so that they are not served in plain text. */
+static void put_certificate(const struct model_ingress *ingress, size_t index,
+                            const struct ingress_certificate *pem, wall_ms_t created_wall_ms,
+                            struct buf *frames)
+{
+    const struct model_ingress_certificate *certificate = &ingress->certificates[index];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct buf value = BUF_INIT;
+    ingress_put_u64(&value, created_wall_ms);
+    ingress_put_string(&value, ingress->namespace_name);
+    ingress_put_string(&value, buf_text(&pem->chain));
+    ingress_put_string(&value, buf_text(&pem->key));
+    for (size_t i = 0; i < certificate->hosts_count; i++)
+        ingress_put_string(&value, certificate->hosts[i]);
+    for (size_t i = 0; i < ingress->hosts_count && certificate->hosts_count == 0; i++)
+        ingress_put_string(&value, ingress->hosts[i].name);
+    int key_bytes =
+        snprintf(key, sizeof(key), "%s/%s %zu", ingress->namespace_name, ingress->name, index);
+    ingress_put_frame(frames, INGRESS_CERTIFICATE,
+                      (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
+                      (struct bytes){value.data, value.size_bytes});
+    buf_fini(&value);
+}
+
+static void put_certificates(struct agent *agent, const struct model_ingress *ingress,
+                             wall_ms_t created_wall_ms, struct buf *frames)
+{
+    struct ingress_certificate pem = {0};
+    struct api_host host;
+    host_init(agent, &host);
+    for (size_t i = 0; i < ingress->certificates_count; i++) {
+        struct error ignored = ERROR_INIT; /* The Ingress's status reports the error. */
+        if (!ingress->certificates[i].requires_tls)
+            continue;
+        (void)ingress_certificate_read(&host, ingress->namespace_name,
+                                       ingress->certificates[i].secret, &pem, &ignored);
+        put_certificate(ingress, i, &pem, created_wall_ms, frames);
+    }
+    ingress_certificate_fini(&pem);
+}
+
+void table_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
+                              struct buf *frames)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    struct model_ingress ingress;
+    struct error error = ERROR_INIT;
+    const struct services *services = core_services(agent->core);
+    if (!model_key_set(&key, MODEL_KIND_INGRESS, namespace_name, name) ||
+        !core_object(agent->core, model_key_format(&key, text), &object) ||
+        !services_ingress_is_admitted(services, text) ||
+        model_ingress_decode(object.body, &ingress, &error) < 0)
+        return;
+    (void)ingress_apply_canary_step(agent->core, object.uid, &ingress);
+    put_routes(services, &ingress, object.created_wall_ms, frames);
+    put_certificates(agent, &ingress, object.created_wall_ms, frames);
+    model_ingress_fini(&ingress);
+}
+
+int ingress_proxy_check_certificate(void *context, const char *chain, const char *key,
+                                    struct error *error)
+{
+    (void)context;
+    return tls_certificate_check(chain, key, agent_now().wall_ms / 1000, error);
+}

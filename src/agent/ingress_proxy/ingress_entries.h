@@ -1,0 +1,16 @@
+/* Converts an Ingress into table entries for the ingress proxy: its routes and TLS certificates. */
+#ifndef SHOAL_AGENT_INGRESS_PROXY_INGRESS_ENTRIES_H
+#define SHOAL_AGENT_INGRESS_PROXY_INGRESS_ENTRIES_H
+
+#include "agent_internal.h"
+
+/* Appends nothing if the Ingress does not exist, belongs to another controller, or exceeds its
+ * namespace's budget. */
+void table_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
+                              struct buf *frames);
+
+/* Implements `struct api_host`. `context` is the agent. */
+int ingress_proxy_check_certificate(void *context, const char *chain, const char *key,
+                                    struct error *error);
+
+#endif

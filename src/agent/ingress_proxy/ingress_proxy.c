@@ -1,0 +1,565 @@
+#include "ingress_proxy.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "api/ingress.h"
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "ingress/feed.h"
+#include "ingress_entries.h"
+#include "model/kind.h"
+#include "network/api_service.h"
+#include "network/services.h"
+#include "problems.h"
+#include "request_counts.h"
+#include "service/ingress.h"
+#include "service_entries.h"
+#include "state/crash_quarantine.h"
+#include "table_cache.h"
+
+/* Limits on the time spent, and the part of a full table sent, in one loop iteration. */
+#define ITERATION_US     2000
+#define SERVICES_MAX     100 /* Processed between two reads of the clock. */
+#define ITERATION_BYTES  ((size_t)256 << 10)
+#define UNSENT_BYTES_MAX ((size_t)1 << 20)
+/* A running proxy has better data than an agent that has just started. The agent sends nothing
+ * until it has synchronized with its peers or this time has passed. */
+#define SYNC_TIMEOUT_MS 10000
+/* Retry interval while the process is restarting. */
+#define CONNECT_RETRY_MS 200
+/* Delay after the process closes the connection. Its replacement is already running. */
+#define CONNECT_AGAIN_MS 10
+#define READ_BYTES       ((size_t)64 << 10)
+/* The process cannot see the node's files. The agent checks this one for changes once a second. */
+#define RESOLVER_PATH      "/etc/resolv.conf"
+#define RESOLVER_MS        1000
+#define RESOLVER_BYTES_MAX ((size_t)16 << 10)
+/* Prefixes of object names in the table cache. */
+#define SERVICE_PREFIX "s/"
+#define INGRESS_PREFIX "i/"
+
+struct ingress_proxy {
+    struct agent *agent;
+    struct table_cache *mirror;
+    uv_timer_t update_timer, resolver_check;
+    uint64_t resolver_hash; /* Hash of the contents last sent. */
+    uv_pipe_t *pipe;        /* NULL if not connected. */
+    bool served;            /* The shim has confirmed that it serves the proxy. */
+    bool resending;         /* A full table is being sent. */
+    boot_ms_t opened_boot_ms;
+    uint64_t seen_revision, seen_ingress_revision;
+    bool ingresses_stale, services_stale;                 /* All of them must be rebuilt. */
+    char marked_namespace[MODEL_NAMESPACE_CHARS_MAX + 1]; /* Marked since the last iteration. */
+    bool serves_http;                                     /* The cluster has Ingresses. */
+    uint16_t ports[2];                                    /* Open Ingress ports. */
+    struct request_counts *counts;
+    char problem[ERROR_MESSAGE_BYTES_MAX]; /* The problem last logged. */
+};
+
+static uint64_t now_us(void)
+{
+    struct instant now = agent_now();
+    return now.boot_ms * 1000 + now.sub_us;
+}
+
+static void on_update_timer(uv_timer_t *timer);
+
+/* Schedules an update in a later loop iteration. A timer that restarts itself without delay would
+ * starve everything else. */
+static void schedule(struct ingress_proxy *ingress_proxy, uint64_t delay_ms)
+{
+    if (ingress_proxy->served && !ingress_proxy->agent->closing)
+        (void)uv_timer_start(&ingress_proxy->update_timer, on_update_timer,
+                             delay_ms > 0 ? delay_ms : 1, 0);
+}
+
+/* ---- the connection */
+
+struct write {
+    uv_write_t request;
+    struct ingress_proxy *ingress_proxy;
+    uint8_t *data;
+};
+
+static void on_pipe_closed(uv_handle_t *handle)
+{
+    mem_free(handle);
+}
+
+static void disconnect(struct ingress_proxy *ingress_proxy)
+{
+    if (ingress_proxy->pipe != NULL)
+        uv_close((uv_handle_t *)ingress_proxy->pipe, on_pipe_closed);
+    ingress_proxy->pipe = NULL;
+    (void)uv_timer_stop(&ingress_proxy->resolver_check);
+    ingress_proxy->resending = false;
+}
+
+static void on_written(uv_write_t *request, int status)
+{
+    struct write *write = request->data;
+    if (status == 0)
+        schedule(write->ingress_proxy, 0);
+    mem_free(write->data);
+    mem_free(write);
+}
+
+static void send_frames(struct ingress_proxy *ingress_proxy, struct buf *frames)
+{
+    size_t size_bytes;
+    if (ingress_proxy->pipe == NULL || frames->size_bytes == 0) {
+        buf_fini(frames);
+        return;
+    }
+    struct write *write = MEM_NEW(struct write);
+    write->ingress_proxy = ingress_proxy;
+    write->data = buf_take(frames, &size_bytes);
+    write->request.data = write;
+    uv_buf_t buffer = uv_buf_init((char *)write->data, (unsigned)size_bytes);
+    if (uv_write(&write->request, (uv_stream_t *)ingress_proxy->pipe, &buffer, 1, on_written) < 0)
+        on_written(&write->request, UV_EPIPE); /* The read callback detects the disconnect. */
+}
+
+static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
+{
+    static char bytes[READ_BYTES];
+    (void)handle;
+    (void)suggested_bytes;
+    *ret_buffer = uv_buf_init(bytes, sizeof(bytes));
+}
+
+static bool check_canary(void *user, const char *ingress, uint64_t requests_count,
+                         uint64_t failed_count)
+{
+    const struct agent *agent = user;
+    return api_canary_failed(agent->api, ingress, requests_count, failed_count);
+}
+
+static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
+{
+    struct ingress_proxy *ingress_proxy = stream->data;
+    if ((uv_stream_t *)ingress_proxy->pipe != stream)
+        return;
+    if (count >= 0 && request_counts_parse(ingress_proxy->counts, buffer->base, (size_t)count)) {
+        request_counts_check_canaries(ingress_proxy->counts, check_canary, ingress_proxy->agent);
+        return;
+    }
+    disconnect(ingress_proxy);
+    schedule(ingress_proxy, CONNECT_AGAIN_MS);
+}
+
+static void put_settings(const struct agent_options *options, struct buf *frames)
+{
+    struct buf value = BUF_INIT;
+    ingress_put_string(&value, CLUSTER_DOMAIN);
+    ingress_put_frame(frames, INGRESS_DOMAIN, (struct bytes){0},
+                      (struct bytes){value.data, value.size_bytes});
+    buf_fini(&value);
+    ingress_put_frame(frames, INGRESS_TRUSTED_PROXIES, (struct bytes){0},
+                      (struct bytes){(const uint8_t *)options->trusted_proxies,
+                                     options->trusted_proxies_count * sizeof(struct cidr)});
+}
+
+/* Appends the node's resolver configuration if it has changed or `always` is set. */
+static void put_resolver(struct ingress_proxy *ingress_proxy, bool always, struct buf *frames)
+{
+    uint8_t text[RESOLVER_BYTES_MAX];
+    int fd = open(RESOLVER_PATH, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    ssize_t count = fd >= 0 ? read(fd, text, sizeof(text) - 1) : 0;
+    size_t size_bytes = count > 0 ? (size_t)count : 0;
+    if (fd >= 0)
+        close(fd);
+    text[size_bytes++] = '\n'; /* An empty value would remove the entry. */
+    uint64_t hash = hash64(text, size_bytes, 0);
+    if (always || hash != ingress_proxy->resolver_hash)
+        ingress_put_frame(frames, INGRESS_RESOLVER, (struct bytes){0},
+                          (struct bytes){text, size_bytes});
+    ingress_proxy->resolver_hash = hash;
+}
+
+static void on_resolver_check(uv_timer_t *timer)
+{
+    struct buf frames = BUF_INIT;
+    put_resolver(timer->data, false, &frames);
+    send_frames(timer->data, &frames);
+}
+
+static bool connect_ingress_proxy(struct ingress_proxy *ingress_proxy)
+{
+    struct error error = ERROR_INIT;
+    struct buf frames = BUF_INIT;
+    int fd = runtime_connect_ingress_proxy(ingress_proxy->agent->runtime, &error);
+    if (fd < 0)
+        return false;
+    ingress_proxy->pipe = MEM_NEW(uv_pipe_t);
+    ASSERT(uv_pipe_init(ingress_proxy->agent->loop, ingress_proxy->pipe, 0) == 0);
+    ingress_proxy->pipe->data = ingress_proxy;
+    ASSERT(uv_pipe_open(ingress_proxy->pipe, fd) == 0);
+    ASSERT(uv_read_start((uv_stream_t *)ingress_proxy->pipe, on_alloc, on_read) == 0);
+    request_counts_clear(ingress_proxy->counts);
+    ingress_put_frame(&frames, INGRESS_BEGIN, (struct bytes){0}, (struct bytes){0});
+    put_settings(ingress_proxy->agent->options, &frames);
+    put_resolver(ingress_proxy, true, &frames);
+    (void)uv_timer_start(&ingress_proxy->resolver_check, on_resolver_check, RESOLVER_MS,
+                         RESOLVER_MS);
+    table_cache_rewind(ingress_proxy->mirror);
+    ingress_proxy->resending = true;
+    send_frames(ingress_proxy, &frames);
+    return true;
+}
+
+/* ---- building the table */
+
+static bool mark_service(void *context, const struct service *service)
+{
+    struct ingress_proxy *ingress_proxy = context;
+    char name[sizeof(SERVICE_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
+    (void)snprintf(name, sizeof(name), SERVICE_PREFIX "%s/%s", service->namespace_name,
+                   service->name);
+    table_cache_mark(ingress_proxy->mirror, name);
+    return true;
+}
+
+static void mark_ingress(struct ingress_proxy *ingress_proxy, const struct model_key *key)
+{
+    char name[sizeof(INGRESS_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
+    (void)snprintf(name, sizeof(name), INGRESS_PREFIX "%s/%s", key->namespace_name, key->name);
+    table_cache_mark(ingress_proxy->mirror, name);
+    runtime_start_ingress_proxy(
+        ingress_proxy->agent->runtime); /* Clients also connect to nodes without pods. */
+}
+
+static bool visit_ingress(void *context, const struct core_object *object)
+{
+    struct model_key key;
+    if (model_key_parse(object->key, &key))
+        mark_ingress(context, &key);
+    return true;
+}
+
+/* Handles an Ingress that has gained or lost a host name, or its place in the budget. */
+static void on_problems_changed(void *context, const char *text)
+{
+    struct ingress_proxy *ingress_proxy = context;
+    struct model_key key;
+    if (model_key_parse(text, &key))
+        mark_ingress(ingress_proxy, &key);
+    ingress_record_problems(ingress_proxy->agent->api, text);
+}
+
+/* Visits the Ingresses of a namespace, or of all if `namespace_name` is NULL. */
+static void each_ingress(const struct agent *agent, const char *namespace_name,
+                         core_object_visit visit, void *context)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    core_each_object(agent->core, model_key_prefix(&model_kind_ingress, namespace_name, prefix),
+                     visit, context);
+}
+
+/* Returns false if there are more changes to process. */
+static bool mark_changes(struct ingress_proxy *ingress_proxy)
+{
+    if (ingress_proxy->ingresses_stale)
+        each_ingress(ingress_proxy->agent, NULL, visit_ingress, ingress_proxy);
+    ingress_proxy->ingresses_stale = false;
+    ingress_proxy->marked_namespace[0] = '\0';
+    if (!core_refresh_services(ingress_proxy->agent->core, SERVICES_MAX))
+        return false;
+    const struct services *services = core_services(ingress_proxy->agent->core);
+    ingress_proxy->seen_ingress_revision = services_each_changed_ingress(
+        services, ingress_proxy->seen_ingress_revision, on_problems_changed, ingress_proxy);
+    if (ingress_proxy->services_stale ||
+        !services_each_changed(services, ingress_proxy->seen_revision, mark_service,
+                               ingress_proxy)) {
+        services_each(services, NULL, mark_service, ingress_proxy);
+        table_cache_mark(ingress_proxy->mirror,
+                         SERVICE_PREFIX MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME);
+    }
+    ingress_proxy->services_stale = false;
+    ingress_proxy->seen_revision = services_revision(services);
+    return true;
+}
+
+static void put_api(struct ingress_proxy *ingress_proxy, struct buf *frames)
+{
+    struct arena arena;
+    arena_init(&arena, 0);
+    table_entries_of_service(api_service_build(ingress_proxy->agent, &arena), false, frames);
+    arena_fini(&arena);
+}
+
+/* Appends the entries of `object`, which is a name in the table cache. */
+static void put_entries(struct ingress_proxy *ingress_proxy, const char *object, struct buf *frames)
+{
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    const char *name = object + strlen(SERVICE_PREFIX), *slash = strchr(name, '/');
+    ASSERT(slash != NULL);
+    (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)(slash - name), name);
+    if (strncmp(object, INGRESS_PREFIX, strlen(INGRESS_PREFIX)) == 0) {
+        char key[MODEL_KEY_TEXT_BYTES_MAX];
+        (void)snprintf(key, sizeof(key), "ingresses.networking.k8s.io/%s", name);
+        core_enter(ingress_proxy->agent->core, key);
+        table_entries_of_ingress(ingress_proxy->agent, namespace_name, slash + 1, frames);
+        core_leave(ingress_proxy->agent->core);
+        return;
+    }
+    const struct service *service =
+        services_find(core_services(ingress_proxy->agent->core), namespace_name, slash + 1);
+    if (service != NULL)
+        table_entries_of_service(service, ingress_proxy->serves_http, frames);
+    else if (strcmp(name, MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME) == 0)
+        put_api(ingress_proxy, frames);
+}
+
+/* Rebuilds the frames of marked objects. Returns false if some remain. */
+static bool rebuild_marked(struct ingress_proxy *ingress_proxy, uint64_t end_us,
+                           struct buf *changes)
+{
+    const char *object;
+    while ((object = table_cache_marked(ingress_proxy->mirror)) != NULL) {
+        struct buf frames = BUF_INIT;
+        put_entries(ingress_proxy, object, &frames);
+        if (strncmp(object, SERVICE_PREFIX, strlen(SERVICE_PREFIX)) == 0 &&
+            !table_cache_admit(ingress_proxy->mirror, object, &frames))
+            agent_log(ingress_proxy->agent,
+                      "Service %s has no DNS records and gets no Ingress requests: its namespace "
+                      "exceeds the limit of %zu MiB",
+                      object + strlen(SERVICE_PREFIX), TABLE_CACHE_GROUP_BYTES_MAX >> 20);
+        table_cache_set(ingress_proxy->mirror, object, &frames, changes);
+        if (now_us() >= end_us || changes->size_bytes >= ITERATION_BYTES)
+            return table_cache_marked(ingress_proxy->mirror) == NULL;
+    }
+    return true;
+}
+
+/* Appends the next part of the full table for a new process. */
+static void append_full_table(struct ingress_proxy *ingress_proxy, struct buf *frames)
+{
+    while (ingress_proxy->resending && frames->size_bytes < ITERATION_BYTES)
+        if (!table_cache_next(ingress_proxy->mirror, frames)) {
+            ingress_put_frame(frames, INGRESS_END, (struct bytes){0}, (struct bytes){0});
+            ingress_proxy->resending = false;
+        }
+}
+
+static bool is_synced(const struct ingress_proxy *ingress_proxy)
+{
+    return core_synced(ingress_proxy->agent->core) ||
+           agent_now().boot_ms >= ingress_proxy->opened_boot_ms + SYNC_TIMEOUT_MS;
+}
+
+/* Chooses the Ingress ports. A port that a Service uses is left closed, because a Service cannot
+ * take a port that a host process listens on. Returns true if the ports changed. */
+static bool choose_ports(struct ingress_proxy *ingress_proxy)
+{
+    const struct services *services = core_services(ingress_proxy->agent->core);
+    const uint16_t *all = services_ingress_ports(services);
+    bool changed = false;
+    for (size_t i = 0; i < 2; i++) {
+        bool open = ingress_proxy->serves_http && !ingress_proxy->agent->leaves &&
+                    services_at_port(services, MODEL_PROTOCOL_TCP, all[i]) == NULL;
+        uint16_t port = open ? all[i] : 0;
+        changed |= port != ingress_proxy->ports[i];
+        ingress_proxy->ports[i] = port;
+    }
+    return changed;
+}
+
+/* Opens the ports when the first Ingress is created and closes them after the last is deleted. */
+static void follow_ingresses(struct ingress_proxy *ingress_proxy)
+{
+    if (!is_synced(ingress_proxy))
+        return;
+    bool serves = table_cache_has_prefix(ingress_proxy->mirror, INGRESS_PREFIX);
+    if (serves != ingress_proxy->serves_http)
+        ingress_proxy->services_stale = true; /* Adds or removes the Services' backends. */
+    ingress_proxy->serves_http = serves;
+    if (choose_ports(ingress_proxy))
+        ingress_proxy_update_listeners(ingress_proxy->agent);
+}
+
+static void on_update_timer(uv_timer_t *timer)
+{
+    struct ingress_proxy *ingress_proxy = timer->data;
+    struct buf frames = BUF_INIT;
+    uint64_t end_us = now_us() + ITERATION_US;
+    /* Process all marked objects first, so that a new process gets a complete table. */
+    bool done = mark_changes(ingress_proxy) && rebuild_marked(ingress_proxy, end_us, &frames);
+    if (done)
+        follow_ingresses(ingress_proxy);
+    if (!done || ingress_proxy->services_stale) {
+        send_frames(ingress_proxy, &frames);
+        schedule(ingress_proxy, 0);
+        return;
+    }
+    if (ingress_proxy->pipe == NULL) {
+        buf_fini(&frames);
+        if (!is_synced(ingress_proxy) || !connect_ingress_proxy(ingress_proxy))
+            schedule(ingress_proxy, CONNECT_RETRY_MS);
+        return;
+    }
+    put_resolver(ingress_proxy, false, &frames);
+    if (uv_stream_get_write_queue_size((uv_stream_t *)ingress_proxy->pipe) < UNSENT_BYTES_MAX)
+        append_full_table(ingress_proxy, &frames);
+    send_frames(ingress_proxy, &frames); /* `on_written` sends the rest. */
+}
+
+/* ---- the interface */
+
+void ingress_proxy_serving(struct agent *agent, const char *problem)
+{
+    struct ingress_proxy *ingress_proxy = agent->ingress_proxy;
+    if (ingress_proxy == NULL)
+        return;
+    agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, problem);
+    (void)snprintf(ingress_proxy->problem, sizeof(ingress_proxy->problem), "%s",
+                   problem != NULL ? problem : "");
+    ingress_proxy->served = true;
+    services_try_again(agent); /* A Service may be waiting for an Ingress port. */
+    schedule(ingress_proxy, 0);
+}
+
+struct limit_usage ingress_proxy_largest_namespace(const struct agent *agent)
+{
+    size_t size_bytes =
+        agent->ingress_proxy != NULL ? table_cache_largest_bytes(agent->ingress_proxy->mirror) : 0;
+    return (struct limit_usage){size_bytes, TABLE_CACHE_GROUP_BYTES_MAX};
+}
+
+void ingress_proxy_services_changed(struct agent *agent)
+{
+    if (agent->ingress_proxy != NULL)
+        schedule(agent->ingress_proxy, 0);
+}
+
+void ingress_proxy_update_listeners(struct agent *agent)
+{
+    struct address gateway;
+    podnet_gateway(agent->podnet, &gateway);
+    const struct runtime_ingress_proxy served = {
+        .dns_ip = (uint32_t)gateway.ip[12] << 24 | (uint32_t)gateway.ip[13] << 16 |
+                  (uint32_t)gateway.ip[14] << 8 | gateway.ip[15],
+        .http_port = agent->ingress_proxy->ports[0],
+        .https_port = agent->ingress_proxy->ports[1]};
+    runtime_serve_ingress_proxy(agent->runtime, &served);
+}
+
+/* Marks only one namespace's Ingresses, so that its Secrets do not cause all others to be
+ * rebuilt. */
+static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *namespace_name)
+{
+    if (!ingress_proxy->ingresses_stale &&
+        strcmp(ingress_proxy->marked_namespace, namespace_name) != 0)
+        each_ingress(ingress_proxy->agent, namespace_name, visit_ingress, ingress_proxy);
+    (void)snprintf(ingress_proxy->marked_namespace, sizeof(ingress_proxy->marked_namespace), "%s",
+                   namespace_name);
+}
+
+void ingress_proxy_object_changed(struct agent *agent, struct bytes key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key parsed;
+    if (agent->ingress_proxy == NULL || key.size_bytes >= sizeof(text))
+        return;
+    memcpy(text, key.data, key.size_bytes);
+    text[key.size_bytes] = '\0';
+    const struct model_kind_info *kind = model_key_kind(text);
+    if (kind == &model_kind_ingress && model_key_parse(text, &parsed))
+        mark_ingress(agent->ingress_proxy, &parsed);
+    else if ((kind == &model_kind_secret || kind == &model_kind_canaryprogress) &&
+             model_key_parse(text, &parsed))
+        mark_namespace(agent->ingress_proxy, parsed.namespace_name);
+    else if (kind == &model_kind_ingressclass)
+        agent->ingress_proxy->ingresses_stale = true;
+    else
+        return;
+    schedule(agent->ingress_proxy, 0);
+}
+
+void ingress_proxy_keys_changed(struct agent *agent)
+{
+    if (agent->ingress_proxy == NULL)
+        return;
+    agent->ingress_proxy->ingresses_stale = true;
+    schedule(agent->ingress_proxy, 0);
+}
+
+int ingress_proxy_close_ports(struct agent *agent)
+{
+    struct ingress_proxy *ingress_proxy = agent->ingress_proxy;
+    int fd = -1;
+    ASSERT(agent->leaves);
+    if (ingress_proxy == NULL || !choose_ports(ingress_proxy))
+        return -1;
+    ingress_proxy_update_listeners(agent);
+    if (ingress_proxy->pipe == NULL || uv_fileno((uv_handle_t *)ingress_proxy->pipe, &fd) < 0)
+        return -1;
+    return fcntl(fd, F_DUPFD_CLOEXEC, 0);
+}
+
+bool ingress_proxy_serves_http(const struct agent *agent)
+{
+    return agent->ingress_proxy != NULL && agent->ingress_proxy->serves_http;
+}
+
+void ingress_proxy_requests_each(void *context, api_requests_visit visit, void *user)
+{
+    const struct agent *agent = context;
+    if (agent->ingress_proxy != NULL)
+        request_counts_each(agent->ingress_proxy->counts, visit, user);
+}
+
+void ingress_proxy_each_request_delta(struct agent *agent, request_delta_visit visit, void *user)
+{
+    if (agent->ingress_proxy != NULL)
+        request_counts_each_delta(agent->ingress_proxy->counts, visit, user);
+}
+
+static bool note_ingress(void *context, const struct core_object *object)
+{
+    (void)object;
+    *(bool *)context = true;
+    return false;
+}
+
+void ingress_proxy_open(struct agent *agent)
+{
+    struct ingress_proxy *ingress_proxy = MEM_NEW(struct ingress_proxy);
+    ingress_proxy->agent = agent;
+    ingress_proxy->opened_boot_ms = agent_now().boot_ms;
+    ingress_proxy->mirror = table_cache_new();
+    ASSERT(uv_timer_init(agent->loop, &ingress_proxy->update_timer) == 0);
+    ASSERT(uv_timer_init(agent->loop, &ingress_proxy->resolver_check) == 0);
+    ingress_proxy->update_timer.data = ingress_proxy->resolver_check.data = ingress_proxy;
+    ingress_proxy->counts = request_counts_new();
+    ingress_proxy->ingresses_stale = true;
+    /* Keep the ports open that a previous agent opened. */
+    each_ingress(agent, NULL, note_ingress, &ingress_proxy->serves_http);
+    (void)choose_ports(ingress_proxy);
+    agent->ingress_proxy = ingress_proxy;
+    ingress_proxy_update_listeners(agent);
+    if (ingress_proxy->serves_http)
+        runtime_start_ingress_proxy(agent->runtime);
+}
+
+void ingress_proxy_close(struct agent *agent)
+{
+    if (agent->ingress_proxy == NULL)
+        return;
+    disconnect(agent->ingress_proxy);
+    uv_close((uv_handle_t *)&agent->ingress_proxy->update_timer, NULL);
+    uv_close((uv_handle_t *)&agent->ingress_proxy->resolver_check, NULL);
+}
+
+void ingress_proxy_free(struct agent *agent)
+{
+    if (agent->ingress_proxy != NULL)
+        table_cache_free(agent->ingress_proxy->mirror);
+    if (agent->ingress_proxy != NULL)
+        request_counts_free(agent->ingress_proxy->counts);
+    mem_free(agent->ingress_proxy);
+}

@@ -1,0 +1,41 @@
+/* The agent's side of the ingress proxy (ingress/process.h). Has the shim start the process, and
+ * sends it the table built from Services and Ingresses. */
+#ifndef SHOAL_AGENT_INGRESS_PROXY_INGRESS_PROXY_H
+#define SHOAL_AGENT_INGRESS_PROXY_INGRESS_PROXY_H
+
+#include "agent_internal.h"
+#include "request_counts.h"
+
+/* Requires the runtime. */
+void ingress_proxy_open(struct agent *agent);
+/* Sends the current pod gateway address and Ingress ports to the shim. */
+void ingress_proxy_update_listeners(struct agent *agent);
+/* Handles the shim's report that it runs or has restarted the process. `problem` describes what
+ * cannot be served, or is NULL. */
+void ingress_proxy_serving(struct agent *agent, const char *problem);
+/* Returns the usage of LIMIT_NAMESPACE_DNS_BYTES. */
+struct limit_usage ingress_proxy_largest_namespace(const struct agent *agent);
+/* Handles a change to Services or their endpoints. */
+void ingress_proxy_services_changed(struct agent *agent);
+/* Handles a change to an object. */
+void ingress_proxy_object_changed(struct agent *agent, struct bytes key);
+/* Handles a change to the keys that decrypt Secrets. */
+void ingress_proxy_keys_changed(struct agent *agent);
+/* Closes the Ingress ports once `agent->leaves` is set. The old process finishes its requests.
+ * Returns a descriptor, owned by the caller, that polls POLLHUP when that process exits, or -1 if
+ * there is nothing to wait for. */
+int ingress_proxy_close_ports(struct agent *agent);
+/* Returns true if the cluster has an Ingress. */
+bool ingress_proxy_serves_http(const struct agent *agent);
+/* Visits the request counters of each route. Implements `struct api_host`; `context` is the
+ * agent. */
+void ingress_proxy_requests_each(void *context, api_requests_visit visit, void *user);
+/* Disconnects and leaves the process running. Call `ingress_proxy_free` after the event loop has
+ * stopped. */
+void ingress_proxy_close(struct agent *agent);
+void ingress_proxy_free(struct agent *agent);
+
+/* Visits the requests that this node has forwarded since the last call (request_counts.h). */
+void ingress_proxy_each_request_delta(struct agent *agent, request_delta_visit visit, void *user);
+
+#endif

@@ -1,0 +1,177 @@
+#include "request_counts.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "base/tree.h"
+#include "ingress/feed.h"
+
+_Static_assert(API_DURATIONS_COUNT == INGRESS_BUCKETS_COUNT, "the duration buckets must match");
+
+struct entry {
+    RB_ENTRY(entry) node;
+    uint64_t codes[INGRESS_CODES_COUNT], buckets[INGRESS_BUCKETS_COUNT + 1], duration_ms;
+    bool is_seen; /* `seen_count` holds the total at the last `request_counts_each_delta`. */
+    uint64_t seen_count;
+    bool is_checked; /* The next two fields hold the totals at the start of the canary check. */
+    uint64_t checked_count, checked_failed_count;
+    const char *host, *path, *service; /* Point into `key`. */
+    char key[];                        /* Four NUL-terminated strings. */
+};
+
+static int compare(const struct entry *a, const struct entry *b)
+{
+    int order = strcmp(a->key, b->key);
+    if (order == 0)
+        order = strcmp(a->host, b->host);
+    if (order == 0)
+        order = strcmp(a->path, b->path);
+    return order != 0 ? order : strcmp(a->service, b->service);
+}
+
+RB_HEAD(entries, entry);
+TREE_GENERATE(entries, entry, node, compare)
+
+struct request_counts {
+    struct entries entries;
+    struct buf input;
+};
+
+struct request_counts *request_counts_new(void)
+{
+    struct request_counts *counts = MEM_NEW(struct request_counts);
+    RB_INIT(&counts->entries);
+    return counts;
+}
+
+void request_counts_clear(struct request_counts *counts)
+{
+    while (!RB_EMPTY(&counts->entries)) {
+        struct entry *entry = RB_ROOT(&counts->entries);
+        RB_REMOVE(entries, &counts->entries, entry);
+        mem_free(entry);
+    }
+    buf_fini(&counts->input);
+}
+
+void request_counts_free(struct request_counts *counts)
+{
+    if (counts != NULL)
+        request_counts_clear(counts);
+    mem_free(counts);
+}
+
+/* Finds or creates the entry for a key of the form "INGRESS HOST PATH NAMESPACE/SERVICE:PORT". No
+ * part contains a space. */
+static struct entry *find_or_add(struct request_counts *counts, struct bytes key)
+{
+    struct entry *entry = mem_alloc(1, sizeof(*entry) + key.size_bytes + 1);
+    memcpy(entry->key, key.data, key.size_bytes);
+    char *host = strchr(entry->key, ' ');
+    char *path = host != NULL ? strchr(host + 1, ' ') : NULL;
+    char *service = path != NULL ? strchr(path + 1, ' ') : NULL;
+    char *port = service != NULL ? strrchr(service + 1, ':') : NULL;
+    if (port == NULL) {
+        mem_free(entry);
+        return NULL;
+    }
+    *host = *path = *service = *port = '\0';
+    entry->host = host + 1;
+    entry->path = path + 1;
+    entry->service = service + 1;
+    struct entry *old = RB_INSERT(entries, &counts->entries, entry);
+    if (old != NULL)
+        mem_free(entry);
+    return old != NULL ? old : entry;
+}
+
+static bool apply_frame(struct request_counts *counts, const struct ingress_frame *frame)
+{
+    struct ingress_reader reader = {frame->value.data, frame->value.data + frame->value.size_bytes,
+                                    false};
+    struct entry *entry = frame->kind == INGRESS_COUNTS ? find_or_add(counts, frame->key) : NULL;
+    if (entry == NULL)
+        return false;
+    if (frame->value.size_bytes == 0) {
+        RB_REMOVE(entries, &counts->entries, entry);
+        mem_free(entry);
+        return true;
+    }
+    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
+        entry->codes[i] = ingress_take_number(&reader, 8);
+    for (size_t i = 0; i <= INGRESS_BUCKETS_COUNT; i++)
+        entry->buckets[i] = ingress_take_number(&reader, 8);
+    entry->duration_ms = ingress_take_number(&reader, 8);
+    return !reader.bad;
+}
+
+bool request_counts_parse(struct request_counts *counts, const void *data, size_t size_bytes)
+{
+    size_t at = 0, frame_bytes = 1;
+    bool good = true;
+    buf_append(&counts->input, data, size_bytes);
+    while (good && frame_bytes > 0) {
+        struct ingress_frame frame;
+        struct bytes rest = {counts->input.data + at, counts->input.size_bytes - at};
+        good = ingress_take_frame(rest, &frame, &frame_bytes) &&
+               (frame_bytes == 0 || apply_frame(counts, &frame));
+        at += frame_bytes;
+    }
+    buf_consume(&counts->input, at);
+    return good;
+}
+
+void request_counts_each(const struct request_counts *counts, api_requests_visit visit, void *user)
+{
+    struct entry *entry;
+    RB_FOREACH (entry, entries, (struct entries *)(uintptr_t)&counts->entries) {
+        const struct api_requests requests = {
+            .ingress = entry->key,
+            .host = entry->host,
+            .path = entry->path,
+            .service = entry->service,
+            .by_code = entry->codes,
+            .by_duration = entry->buckets,
+            .durations_ms = ingress_buckets_ms,
+            .duration_ms = entry->duration_ms,
+        };
+        visit(user, &requests);
+    }
+}
+
+static uint64_t requests_of(const struct entry *entry)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
+        count += entry->codes[i];
+    return count;
+}
+
+void request_counts_check_canaries(struct request_counts *counts, canary_check check, void *user)
+{
+    struct entry *entry;
+    RB_FOREACH (entry, entries, &counts->entries) {
+        uint64_t count = requests_of(entry) - entry->checked_count;
+        uint64_t failed_count = entry->codes[5] - entry->checked_failed_count;
+        if (entry->is_checked &&
+            (failed_count == 0 || !check(user, entry->key, count, failed_count)) &&
+            count < API_CANARY_REQUESTS)
+            continue;
+        entry->is_checked = true;
+        entry->checked_count = requests_of(entry);
+        entry->checked_failed_count = entry->codes[5];
+    }
+}
+
+void request_counts_each_delta(struct request_counts *counts, request_delta_visit visit, void *user)
+{
+    struct entry *entry;
+    RB_FOREACH (entry, entries, &counts->entries) {
+        uint64_t count = requests_of(entry);
+        if (entry->is_seen)
+            visit(user, entry->key, entry->service, count - entry->seen_count);
+        entry->is_seen = true;
+        entry->seen_count = count;
+    }
+}

@@ -1,0 +1,32 @@
+/* Request counters reported by the ingress proxy (INGRESS_COUNTS). Performs no I/O. */
+#ifndef SHOAL_AGENT_INGRESS_PROXY_REQUEST_COUNTS_H
+#define SHOAL_AGENT_INGRESS_PROXY_REQUEST_COUNTS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "api/api.h"
+
+struct request_counts;
+
+struct request_counts *request_counts_new(void);
+void request_counts_free(struct request_counts *counts); /* Accepts NULL. */
+/* Resets the counters for a new proxy process. */
+void request_counts_clear(struct request_counts *counts);
+/* Parses the next bytes from the process. Returns false if they are malformed. */
+bool request_counts_parse(struct request_counts *counts, const void *data, size_t size_bytes);
+void request_counts_each(const struct request_counts *counts, api_requests_visit visit, void *user);
+/* Receives the number of requests for a route since the last call. Routes seen for the first time
+ * are skipped, because their counts cover an unknown period. */
+typedef void (*request_delta_visit)(void *user, const char *ingress, const char *service,
+                                    uint64_t requests_count);
+void request_counts_each_delta(struct request_counts *counts, request_delta_visit visit,
+                               void *user);
+
+/* Decides whether a path's failed requests are too many for its Ingress. The path's count restarts
+ * if they are, or after API_CANARY_REQUESTS. */
+typedef bool (*canary_check)(void *user, const char *ingress, uint64_t requests_count,
+                             uint64_t failed_count);
+void request_counts_check_canaries(struct request_counts *counts, canary_check judge, void *user);
+
+#endif

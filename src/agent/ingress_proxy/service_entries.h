@@ -1,0 +1,20 @@
+/* Converts a Service into table entries for the ingress proxy (ingress/feed.h). Performs no I/O. */
+#ifndef SHOAL_AGENT_INGRESS_PROXY_SERVICE_ENTRIES_H
+#define SHOAL_AGENT_INGRESS_PROXY_SERVICE_ENTRIES_H
+
+#include "base/buf.h"
+#include "service/service.h"
+
+#define CLUSTER_DOMAIN "cluster.local"
+
+/* Appends the frames of a Service: its DNS names and, if `backends` is set, the pods behind each
+ * port. */
+void table_entries_of_service(const struct service *service, bool backends, struct buf *frames);
+
+/* A backend key identifies a Service port by number or name, as in "default/web:80". */
+#define INGRESS_PROXY_BACKEND_BYTES_MAX 384
+const char *ingress_proxy_backend_key(const char *namespace_name, const char *service,
+                                      const char *port,
+                                      char key[static INGRESS_PROXY_BACKEND_BYTES_MAX]);
+
+#endif

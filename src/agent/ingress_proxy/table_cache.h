@@ -1,0 +1,44 @@
+/* Caches the table entries sent to the ingress proxy, by object, so that a change sends only the
+ * difference and a new process can get the full table. Only reverse DNS names may belong to several
+ * objects (ptr_records.h). Performs no I/O. */
+#ifndef SHOAL_AGENT_INGRESS_PROXY_TABLE_CACHE_H
+#define SHOAL_AGENT_INGRESS_PROXY_TABLE_CACHE_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+/* Limits the frames of a group: the objects whose names match up to the last '/', such as a
+ * namespace's Services. It allows about 50,000 pods behind headless Services. */
+#define TABLE_CACHE_GROUP_BYTES_MAX ((size_t)16 << 20)
+
+struct table_cache;
+
+struct table_cache *table_cache_new(void);
+void table_cache_free(struct table_cache *cache); /* Accepts NULL. */
+
+/* Marks the object's frames for rebuilding. */
+void table_cache_mark(struct table_cache *cache, const char *object);
+/* Returns the object that was marked first, or NULL. The name is valid until that object is set. */
+const char *table_cache_marked(const struct table_cache *cache);
+/* Checks an object against its group's budget; call it before `table_cache_set`. Returns false and
+ * empties `frames` if they do not fit. The object is marked again when space is free. */
+bool table_cache_admit(struct table_cache *cache, const char *object, struct buf *frames);
+/* Unmarks the object and takes ownership of its new frames. Appends new and changed entries to
+ * `changes`, then empty entries for removed ones. O(n log n) in its frames. */
+void table_cache_set(struct table_cache *cache, const char *object, struct buf *frames,
+                     struct buf *changes);
+
+/* Returns the size of the largest group, or the limit if any group has rejected an object.
+ * O(groups). */
+size_t table_cache_largest_bytes(struct table_cache *cache);
+
+/* Returns true if an object whose name starts with `prefix` has frames. O(log n). */
+bool table_cache_has_prefix(const struct table_cache *cache, const char *prefix);
+
+/* To get all frames, call `table_cache_rewind` and then `table_cache_next` until it returns
+ * false. */
+void table_cache_rewind(struct table_cache *cache);
+bool table_cache_next(struct table_cache *cache, struct buf *frames);
+
+#endif

@@ -1,0 +1,250 @@
+/* Manages the TCP listeners and the serving certificate of the Kubernetes API. */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "api_child.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "ingress/api_proxy.h"
+#include "problems.h"
+#include "tls/authority.h"
+
+/* Interval between checks of the listeners and the certificate. */
+#define RECONCILE_MS 10000
+/* Certificates are valid for a year. Renewing early helps a node whose clock has jumped. */
+#define RENEW_S   (30 * UINT64_C(86400))
+#define NAMES_MAX 16
+/* Maximum number of host addresses in the certificate. */
+#define ADDRESSES_MAX 32
+#define BACKLOG       1024
+
+struct listener {
+    struct address address;
+    bool is_open;
+};
+
+struct api_port {
+    struct agent *agent;
+    uv_timer_t timer;
+    struct api_child *proxy;
+    struct listener listeners[API_PROXY_LISTENERS_COUNT]; /* The advertised address and loopback. */
+    struct tls_authority *authority;
+    uint64_t authority_fingerprint, authority_wall_s;
+    uint64_t issued_wall_s;   /* 0 if there is no certificate. */
+    struct address issued_to; /* The advertised address when the certificate was issued. */
+};
+
+/* ---- the certificate */
+
+/* Updates the certificate authority from the key ring. Returns false if the ring has no authority
+ * key yet. */
+static bool update_authority(struct api_port *api_port)
+{
+    struct wire_ring_key key;
+    if (!keys_secret(api_port->agent, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key))
+        return false;
+    uint64_t begin_wall_s =
+        tls_authority_begin_s(key.created_wall_ms / 1000, agent_now().wall_ms / 1000);
+    if (api_port->authority == NULL || key.fingerprint != api_port->authority_fingerprint ||
+        begin_wall_s != api_port->authority_wall_s) {
+        tls_authority_free(api_port->authority);
+        api_port->authority = tls_authority_new(key.secret, begin_wall_s);
+        api_port->authority_wall_s = begin_wall_s;
+        api_port->authority_fingerprint = key.fingerprint;
+        api_port->issued_wall_s = 0;
+    }
+    explicit_bzero(&key, sizeof(key));
+    return true;
+}
+
+static bool is_dns_name(const char *name)
+{
+    return name[0] != '\0' &&
+           strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-.") == strlen(name);
+}
+
+static size_t list_addresses(const struct agent *agent, struct address ret_addresses[ADDRESSES_MAX])
+{
+    static const struct address fixed[] = {{.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}},
+                                           {.ip = {[15] = 1}},
+                                           {.ip = {[10] = 0xff, [11] = 0xff, 10, 96, 0, 1}}};
+    uv_interface_address_t *interfaces = NULL;
+    int interfaces_count = 0;
+    size_t count = 0;
+    ret_addresses[count++] = agent->advertise;
+    /* Loopback and the API Service (network/api_service.h). */
+    for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
+        ret_addresses[count++] = fixed[i];
+    if (uv_interface_addresses(&interfaces, &interfaces_count) != 0)
+        return count;
+    for (int i = 0; i < interfaces_count && count < ADDRESSES_MAX; i++) {
+        struct address *address = &ret_addresses[count];
+        if (interfaces[i].is_internal)
+            continue;
+        *address = (struct address){.port = 0};
+        if (interfaces[i].address.address4.sin_family == AF_INET6) {
+            memcpy(address->ip, &interfaces[i].address.address6.sin6_addr, 16);
+        } else {
+            memset(address->ip + 10, 0xff, 2);
+            memcpy(address->ip + 12, &interfaces[i].address.address4.sin_addr, 4);
+        }
+        count++;
+    }
+    uv_free_interface_addresses(interfaces, interfaces_count);
+    return count;
+}
+
+static void issue(struct api_port *api_port, uint64_t now_wall_s)
+{
+    const struct agent *agent = api_port->agent;
+    struct address addresses[ADDRESSES_MAX];
+    const char *names[NAMES_MAX] = {agent->name,
+                                    API_COMMON_NAME,
+                                    "localhost",
+                                    "kubernetes",
+                                    "kubernetes.default",
+                                    "kubernetes.default.svc",
+                                    "kubernetes.default.svc.cluster.local"};
+    size_t skipped = is_dns_name(agent->name) ? 0 : 1;
+    const struct tls_names all = {.names = names + skipped,
+                                  .names_count = 7 - skipped,
+                                  .addresses = addresses,
+                                  .addresses_count = list_addresses(agent, addresses)};
+    struct buf certificate = BUF_INIT, key = BUF_INIT;
+    tls_authority_issue(api_port->authority, &all, now_wall_s, &certificate, &key);
+    api_child_set_certificate(api_port->proxy, buf_text(&certificate), buf_text(&key));
+    explicit_bzero(key.data, key.size_bytes);
+    buf_fini(&certificate);
+    buf_fini(&key);
+    api_port->issued_wall_s = now_wall_s;
+    api_port->issued_to = agent->advertise;
+}
+
+static bool reconcile_certificate(struct api_port *api_port)
+{
+    uint64_t now_wall_s = agent_now().wall_ms / 1000;
+    if (!update_authority(api_port))
+        return false;
+    if (now_wall_s < api_port->issued_wall_s || now_wall_s > api_port->issued_wall_s + RENEW_S ||
+        !address_equal(&api_port->issued_to, &api_port->agent->advertise))
+        issue(api_port, now_wall_s);
+    return true;
+}
+
+bool api_port_authority(void *context, struct buf *text)
+{
+    struct api_port *api_port = ((struct agent *)context)->api_port;
+    if (api_port == NULL || !update_authority(api_port))
+        return false;
+    tls_authority_text(api_port->authority, text);
+    return true;
+}
+
+/* ---- the port */
+
+/* Returns a listening socket, or a negative errno value. */
+static int listen_at(const struct address *address)
+{
+    static const int on = 1;
+    struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(address->port)};
+    struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(address->port)};
+    bool is_v4 = address_is_ipv4(address);
+    memcpy(&v4.sin_addr, address->ip + 12, 4);
+    memcpy(&v6.sin6_addr, address->ip, 16);
+    int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return -errno;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    int bound = is_v4 ? bind(fd, (const struct sockaddr *)&v4, sizeof(v4))
+                      : bind(fd, (const struct sockaddr *)&v6, sizeof(v6));
+    if (bound == 0 && listen(fd, BACKLOG) == 0)
+        return fd;
+    int errnum = errno;
+    close(fd);
+    return -errnum;
+}
+
+static void close_listener(struct api_port *api_port, size_t index)
+{
+    api_child_set_listener(api_port->proxy, index, -1);
+    api_port->listeners[index].is_open = false;
+}
+
+static void open_listener(struct api_port *api_port, size_t index, const struct address *address,
+                          struct error *error)
+{
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    int fd = listen_at(address);
+    api_port->listeners[index] = (struct listener){.address = *address, .is_open = fd >= 0};
+    if (fd >= 0)
+        api_child_set_listener(api_port->proxy, index, fd);
+    if (fd < 0)
+        (void)error_set(error, ERROR_UNAVAILABLE,
+                        "%s: %s; free the port, or choose another with --api-port",
+                        address_format(address, text), strerror(-fd));
+    else if (index == 0)
+        agent_log(api_port->agent, "serving the Kubernetes API at https://%s (shoal kubeconfig)",
+                  address_format(address, text));
+}
+
+static void reconcile_port(struct api_port *api_port)
+{
+    struct error error = ERROR_INIT;
+    struct address wanted[2] = {api_port->agent->advertise,
+                                {.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}}};
+    for (size_t i = 0; i < 2; i++) {
+        const struct listener *listener = &api_port->listeners[i];
+        wanted[i].port = api_port->agent->options->api_port;
+        if (i == 1 && address_equal(&wanted[0], &wanted[1]))
+            continue;
+        if (listener->is_open && !address_equal(&listener->address, &wanted[i]))
+            close_listener(api_port, i);
+        if (!listener->is_open)
+            open_listener(api_port, i, &wanted[i], &error);
+    }
+    agent_failure(api_port->agent, "APIUnavailable", "Kubernetes clients cannot connect", &error);
+}
+
+/* ---- lifecycle */
+
+static void reconcile(uv_timer_t *timer)
+{
+    struct api_port *api_port = timer->data;
+    if (api_port->agent->options->api_port != 0 && api_port->agent->listening &&
+        reconcile_certificate(api_port))
+        reconcile_port(api_port);
+}
+
+void api_port_open(struct agent *agent)
+{
+    struct api_port *api_port = MEM_NEW(struct api_port);
+    api_port->agent = agent;
+    api_port->proxy = api_child_new(agent);
+    ASSERT(uv_timer_init(agent->loop, &api_port->timer) == 0);
+    api_port->timer.data = api_port;
+    agent->api_port = api_port;
+}
+
+void api_port_reconcile(struct agent *agent)
+{
+    (void)uv_timer_start(&agent->api_port->timer, reconcile, 0, RECONCILE_MS);
+}
+
+void api_port_close(struct agent *agent)
+{
+    if (agent->api_port == NULL)
+        return;
+    api_child_close(agent->api_port->proxy);
+    uv_close((uv_handle_t *)&agent->api_port->timer, NULL);
+}
+
+void api_port_free(struct agent *agent)
+{
+    if (agent->api_port == NULL)
+        return;
+    api_child_free(agent->api_port->proxy);
+    tls_authority_free(agent->api_port->authority);
+    mem_free(agent->api_port);
+}

@@ -1,0 +1,77 @@
+#include "api_service.h"
+
+#include <string.h>
+
+#include "base/hash.h"
+
+/* Number of nodes that serve as endpoints. More are not needed. */
+#define ENDPOINTS_MAX 16
+
+struct collector {
+    struct arena *arena;
+    struct service_endpoint *endpoints;
+    size_t count;
+    uint64_t hash;
+};
+
+static void add(struct collector *collector, const struct core_member *member)
+{
+    const struct wire_member *record = member->record;
+    const uint8_t *ip = record->address.ip;
+    uint16_t *port = arena_alloc(collector->arena, 1, sizeof(*port));
+    struct service_endpoint *endpoint = &collector->endpoints[collector->count++];
+    *port = record->api_port;
+    *endpoint = (struct service_endpoint){.node = member->node,
+                                          .ip = (uint32_t)ip[12] << 24 | (uint32_t)ip[13] << 16 |
+                                                (uint32_t)ip[14] << 8 | ip[15],
+                                          .pod_name = "",
+                                          .hostname = "",
+                                          .node_name = "",
+                                          .serving = true,
+                                          .ready = true,
+                                          .ports = port};
+    collector->hash = hash64_pair(collector->hash, (uint64_t)endpoint->ip << 16 | *port);
+}
+
+static bool visit(void *context, const struct core_member *member)
+{
+    static const uint8_t ipv4[12] = {[10] = 0xff, [11] = 0xff};
+    struct collector *collector = context;
+    const struct wire_member *record = member->record;
+    bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
+    if (record != NULL && is_live && !member->banned && record->api_port != 0 &&
+        memcmp(record->address.ip, ipv4, sizeof(ipv4)) == 0)
+        add(collector, member);
+    return collector->count < ENDPOINTS_MAX;
+}
+
+const struct service *api_service_build(const struct agent *agent, struct arena *arena)
+{
+    static const struct model_service_port port = {.name = "https",
+                                                   .protocol = MODEL_PROTOCOL_TCP,
+                                                   .port = API_SERVICE_PORT,
+                                                   .target_name = "",
+                                                   .app_protocol = ""};
+    static const struct model_service spec = {.namespace_name = MODEL_API_SERVICE_NAMESPACE,
+                                              .name = MODEL_API_SERVICE_NAME,
+                                              .cluster_ip = MODEL_API_SERVICE_IP,
+                                              .external_name = "",
+                                              .ports = &port,
+                                              .ports_count = 1};
+    static const uint16_t none = 0;
+    struct collector collector = {
+        .arena = arena,
+        .endpoints = arena_alloc(arena, ENDPOINTS_MAX, sizeof(*collector.endpoints))};
+    struct service *service = arena_alloc(arena, 1, sizeof(*service));
+    core_each_member(agent->core, visit, &collector);
+    *service = (struct service){.spec = &spec,
+                                .namespace_name = spec.namespace_name,
+                                .name = spec.name,
+                                .cluster_ip = MODEL_API_SERVICE_IP,
+                                .node_ports = &none,
+                                .balancer_ports = &none,
+                                .endpoints = collector.endpoints,
+                                .endpoints_count = collector.count,
+                                .revision = collector.hash};
+    return service;
+}

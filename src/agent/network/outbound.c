@@ -1,0 +1,101 @@
+#include "outbound.h"
+
+#include <errno.h>
+#include <ifaddrs.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "model/decode/workload.h"
+#include "service/tenant_request.h"
+
+struct search {
+    const struct address *address;
+    enum request_place place;
+};
+
+static bool visit_member(void *context, const struct core_member *member)
+{
+    struct search *search = context;
+    const struct address *address = search->address;
+    struct subnet pods;
+    if (member->record == NULL)
+        return true;
+    if (memcmp(member->record->address.ip, address->ip, sizeof(address->ip)) == 0) {
+        search->place =
+            member->record->address.port == address->port ? REQUEST_RESERVED : REQUEST_NODE;
+    } else if (search->place == REQUEST_OUTSIDE &&
+               subnet_decode(member->record->pod_subnet, &pods) &&
+               subnet_overlaps(&pods, &(struct subnet){*address, 32})) {
+        pods.network.ip[15]++; /* The gateway. */
+        search->place = memcmp(pods.network.ip, address->ip, sizeof(address->ip)) == 0
+                            ? REQUEST_RESERVED
+                            : REQUEST_POD_NETWORK;
+    }
+    return search->place != REQUEST_RESERVED;
+}
+
+static bool is_local(const struct address *address)
+{
+    struct ifaddrs *all;
+    bool found = false;
+    if (getifaddrs(&all) < 0)
+        return true; /* Assume the stricter case. */
+    for (const struct ifaddrs *at = all; at != NULL && !found; at = at->ifa_next)
+        found = at->ifa_addr != NULL && at->ifa_addr->sa_family == AF_INET &&
+                memcmp(&((const struct sockaddr_in *)(void *)at->ifa_addr)->sin_addr,
+                       address->ip + 12, 4) == 0;
+    freeifaddrs(all);
+    return found;
+}
+
+/* A pod cannot publish a port that a program on the node listens on. */
+static bool has_listener(const struct address *address)
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(address->port)};
+    memcpy(&at.sin_addr, address->ip + 12, 4);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return false;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+    bool taken = bind(fd, (const struct sockaddr *)&at, sizeof(at)) < 0 && errno == EADDRINUSE;
+    close(fd);
+    return taken;
+}
+
+static enum request_place locate(void *context, const struct address *address)
+{
+    struct agent *agent = context;
+    struct search search = {address, REQUEST_OUTSIDE};
+    core_each_member(agent->core, visit_member, &search);
+    if (search.place == REQUEST_POD_NETWORK || search.place == REQUEST_RESERVED)
+        return search.place;
+    if (address->port == PODNET_GOSSIP_PORT)
+        return REQUEST_RESERVED;
+    if (!is_local(address))
+        return search.place;
+    if (address->port == net_address(agent->net).port)
+        return REQUEST_RESERVED;
+    return has_listener(address) ? REQUEST_NODE : REQUEST_HOST_PORT;
+}
+
+int outbound_route(struct agent *agent, const char *key, struct address *to, struct error *error)
+{
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    struct core_object object;
+    struct model_key parsed;
+    void *memory;
+    if (!model_key_parse(key, &parsed) || !core_object(agent->core, key, &object))
+        return error_set(error, ERROR_NOT_FOUND, "%s not found", key);
+    const struct tenant_request request = {.namespace_name = parsed.namespace_name,
+                                           .labels = model_labels_decode(object.body, &memory),
+                                           .locate = locate,
+                                           .context = agent};
+    (void)address_format(to, text);
+    const char *problem = core_route_request(agent->core, &request, to);
+    model_labels_free(memory);
+    return problem == NULL
+               ? 0
+               : error_set(error, ERROR_DENIED, "cannot connect to %s: %s", text, problem);
+}

@@ -1,0 +1,15 @@
+/* Checks connections that the agent opens on behalf of a namespace (service/tenant_request.h). */
+#ifndef SHOAL_AGENT_NETWORK_OUTBOUND_H
+#define SHOAL_AGENT_NETWORK_OUTBOUND_H
+
+#include "base/address.h"
+#include "base/error.h"
+
+struct agent;
+
+/* Checks that a pod with the namespace and labels of the object `key` could connect to `to`, and
+ * replaces `to` with the address to use. Do not resolve the host name again afterward. Call it on
+ * the event loop. Fails with ERROR_DENIED, or with ERROR_NOT_FOUND if the object is gone. */
+int outbound_route(struct agent *agent, const char *key, struct address *to, struct error *error);
+
+#endif

@@ -1,0 +1,92 @@
+/* Sets up the node's pod network and connects it to the runtime. */
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "model/decode/service.h"
+
+/* ---- startup */
+
+/* Derives the name of the device and the table from the data directory, so that several agents can
+ * share a host. */
+static void choose_name(const struct agent *agent, char name[static PODNET_NAME_BYTES_MAX])
+{
+    char path[PATH_MAX];
+    const char *data_dir = agent->options->data_dir;
+    if (realpath(data_dir, path) != NULL)
+        data_dir = path;
+    if (strcmp(data_dir, AGENT_DATA_DIR_DEFAULT) == 0)
+        (void)snprintf(name, PODNET_NAME_BYTES_MAX, "%s", PODNET_NAME_DEFAULT);
+    else
+        (void)snprintf(name, PODNET_NAME_BYTES_MAX, "shoal%08x",
+                       (unsigned int)hash64(data_dir, strlen(data_dir), 0));
+}
+
+static struct address virtual_network(void)
+{
+    const uint32_t ip = MODEL_SERVICE_NETWORK;
+    return (struct address){
+        .ip = {[10] = 0xff, 0xff, (uint8_t)(ip >> 24), (uint8_t)(ip >> 16), (uint8_t)(ip >> 8)}};
+}
+
+int network_open(struct agent *agent, struct error *error)
+{
+    char name[PODNET_NAME_BYTES_MAX];
+    struct podnet_config config = {.name = name, .agents_port = net_address(agent->net).port};
+    choose_name(agent, name);
+    if (subnet_open(agent, &agent->pod_subnet, error) < 0)
+        return -1;
+    config.subnet = agent->pod_subnet.network;
+    config.prefix_bits = agent->pod_subnet.prefix_bits;
+    config.encrypts = agent->options->encrypts;
+    config.virtual_network = virtual_network();
+    config.virtual_bits = MODEL_SERVICE_PREFIX_BITS;
+    if (podnet_open(&config, &agent->podnet, error) < 0)
+        return -1;
+    /* Pods must not reach the gossip port. */
+    return net_block_subnet(agent->net, &config.subnet, config.prefix_bits, error);
+}
+
+/* ---- runtime callbacks */
+
+/* Converts the pod, because the runtime and the pod network do not depend on each other. */
+static struct podnet_pod pod_of(const struct runtime_pod *pod)
+{
+    struct podnet_port *ports = MEM_NEW_ARRAY(struct podnet_port, pod->ports_count + 1);
+    for (size_t i = 0; i < pod->ports_count; i++)
+        ports[i] = (struct podnet_port){.host = pod->ports[i].host,
+                                        .pod_port = pod->ports[i].pod_port,
+                                        .protocol = pod->ports[i].protocol};
+    return (struct podnet_pod){.id = pod->id, .ports = ports, .ports_count = pod->ports_count};
+}
+
+static int attach(void *user, int netns_fd, const struct runtime_pod *pod,
+                  const struct address *wanted, struct address *ret_address, struct error *error)
+{
+    struct podnet_pod converted = pod_of(pod);
+    int result = podnet_attach(user, netns_fd, &converted, wanted, ret_address, error);
+    mem_free((void *)(uintptr_t)converted.ports);
+    return result;
+}
+
+static void adopt(void *user, const struct runtime_pod *pod, const struct address *address)
+{
+    struct podnet_pod converted = pod_of(pod);
+    podnet_adopt(user, &converted, address);
+    mem_free((void *)(uintptr_t)converted.ports);
+}
+
+static void release(void *user, const struct address *address)
+{
+    podnet_release(user, address);
+}
+
+struct runtime_network network_of_runtime(struct agent *agent)
+{
+    return (struct runtime_network){
+        .user = agent->podnet, .attach = attach, .adopt = adopt, .release = release};
+}

@@ -1,0 +1,327 @@
+#include "services.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api_service.h"
+#include "base/arena.h"
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "policies.h"
+#include "problems.h"
+#include "service/service.h"
+#include "state/crash_quarantine.h"
+
+/* Objects and workloads processed per loop iteration; about a millisecond. */
+#define STEPS_PER_ITERATION 500
+/* Retry interval after a failure, or while a host process holds a port. */
+#define RETRY_MS 30000
+/* First retry after a port was released. Its previous owner needs a moment to close it. */
+#define RETRY_SOON_MS 250
+
+/* `owners` points only into `arena`. The worker owns both while `working`. */
+struct service_feed {
+    struct agent *agent;
+    uv_timer_t timer, retry_timer;
+    uint64_t retry_ms; /* Doubles up to RETRY_MS. */
+    uv_work_t work;
+    struct trail_subject suspect; /* Blamed if the worker crashes. */
+    bool working, stopped;
+    bool changed;          /* Set if anything changed since the last batch. */
+    uint64_t revision;     /* Table revision of the last batch; 0 forces a full update. */
+    uint64_t api_revision; /* Revision of the API Service in the last batch. */
+    /* Inputs and results of the worker: */
+    struct arena arena;
+    struct podnet_owner *owners;
+    const char **names; /* "namespace/name" of each owner. */
+    size_t owners_count, owners_capacity, names_capacity;
+    bool begin, settle;
+    bool settled;
+    struct error error;
+};
+
+/* ---- converting a Service to frontends */
+
+static uint8_t protocol_of(enum model_protocol protocol)
+{
+    static const uint8_t numbers[] = {[MODEL_PROTOCOL_TCP] = IPPROTO_TCP,
+                                      [MODEL_PROTOCOL_UDP] = IPPROTO_UDP,
+                                      [MODEL_PROTOCOL_SCTP] = IPPROTO_SCTP};
+    return numbers[protocol];
+}
+
+/* Returns true if the endpoint is outside the pod network: a host-network pod or an external
+ * address. */
+static bool is_outside_pod_network(const struct service_feed *feed,
+                                   const struct service_endpoint *endpoint)
+{
+    struct core_member member;
+    if (endpoint->pod_name[0] == '\0')
+        return true;
+    if (!core_member(feed->agent->core, endpoint->node, &member) || member.record == NULL)
+        return false;
+    const uint8_t *ip = member.record->address.ip + 12;
+    return endpoint->ip ==
+           ((uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3]);
+}
+
+static bool is_local(const struct service_feed *feed, const struct service_endpoint *endpoint)
+{
+    return endpoint->node == feed->agent->identity.id ||
+           strcmp(endpoint->node_name, feed->agent->name) == 0;
+}
+
+/* If `local` is set, uses only this node's pods, which preserves the client's address and avoids a
+ * second hop. */
+static void put_backends(struct service_feed *feed, const struct service *service, size_t port,
+                         bool local, struct podnet_frontend *frontend)
+{
+    struct podnet_backend *backends =
+        arena_alloc(&feed->arena, service->endpoints_count + 1, sizeof(backends[0]));
+    for (size_t i = 0; i < service->endpoints_count; i++) {
+        const struct service_endpoint *endpoint = &service->endpoints[i];
+        if (!endpoint->ready || endpoint->ports[port] == 0 || (local && !is_local(feed, endpoint)))
+            continue;
+        backends[frontend->backends_count++] =
+            (struct podnet_backend){.ip = endpoint->ip, .port = endpoint->ports[port]};
+        frontend->masqueraded = frontend->masqueraded || is_outside_pod_network(feed, endpoint);
+    }
+    frontend->backends = backends;
+}
+
+static void put_port(struct service_feed *feed, const struct service *service, size_t port,
+                     struct podnet_owner *owner)
+{
+    const struct model_service *spec = service->spec;
+    const struct {
+        uint32_t ip;
+        uint16_t port;
+        bool local;
+    } places[] = {
+        {service->cluster_ip, service->cluster_ip != 0 ? spec->ports[port].port : 0,
+         spec->internal_local},
+        {0, service->node_ports[port], spec->external_local},
+        {0, service->balancer_ports[port], spec->external_local},
+    };
+    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+        if (places[i].port == 0)
+            continue;
+        struct podnet_frontend *frontend = &owner->frontends[owner->frontends_count++];
+        *frontend = (struct podnet_frontend){.ip = places[i].ip,
+                                             .protocol = protocol_of(spec->ports[port].protocol),
+                                             .port = places[i].port,
+                                             .sticky = spec->client_affinity};
+        put_backends(feed, service, port, places[i].local, frontend);
+        /* externalTrafficPolicy applies only to external clients. The host and its pods are still
+         * served. */
+        frontend->inside_only =
+            frontend->ip == 0 && places[i].local && frontend->backends_count == 0;
+        if (frontend->inside_only)
+            put_backends(feed, service, port, false, frontend);
+    }
+}
+
+/* Derives the owner's ID from the name, which is all that remains of a deleted Service. */
+static void name_owner(struct service_feed *feed, const struct service *service,
+                       struct podnet_owner *owner)
+{
+    struct buf name = BUF_INIT;
+    buf_printf(&name, "%s/%s", service->namespace_name, service->name);
+    for (uint64_t i = 0; i < 2; i++) {
+        uint64_t hash = hash64(name.data, name.size_bytes, i);
+        memcpy(owner->id + 8 * i, &hash, sizeof(hash));
+    }
+    feed->names[feed->owners_count] =
+        (const char *)arena_copy(&feed->arena, name.data, name.size_bytes).data;
+    buf_fini(&name);
+}
+
+static bool visit(void *context, const struct service *service)
+{
+    struct service_feed *feed = context;
+    MEM_GROW(feed->owners, feed->owners_count, feed->owners_capacity);
+    MEM_GROW(feed->names, feed->owners_count, feed->names_capacity);
+    struct podnet_owner owner = {.frontends_count = 0};
+    name_owner(feed, service, &owner);
+    size_t ports_count = service->spec != NULL ? service->spec->ports_count : 0;
+    owner.frontends = arena_alloc(&feed->arena, 3 * ports_count + 1, sizeof(owner.frontends[0]));
+    for (size_t i = 0; i < ports_count; i++)
+        put_port(feed, service, i, &owner);
+    feed->owners[feed->owners_count++] = owner;
+    return true;
+}
+
+/* ---- in the worker */
+
+static void install(void *context)
+{
+    struct service_feed *feed = context;
+    struct podnet *podnet = feed->agent->podnet;
+    if (feed->begin)
+        podnet_begin_frontends(podnet);
+    if (podnet_set_frontends(podnet, feed->owners, feed->owners_count, &feed->error) == 0 &&
+        feed->settle)
+        (void)podnet_sync_frontends(podnet, &feed->error);
+}
+
+static void work(uv_work_t *request)
+{
+    struct service_feed *feed = request->data;
+    crashes_run(&feed->suspect, install, feed);
+}
+
+/* ---- on the event loop */
+
+static void wake(struct service_feed *feed);
+
+static void on_retry(uv_timer_t *timer)
+{
+    struct service_feed *feed = timer->data;
+    feed->revision = 0;
+    feed->settled = false;
+    wake(feed);
+}
+
+static void report_port_conflicts(struct service_feed *feed)
+{
+    bool any = false;
+    for (size_t i = 0; i < feed->owners_count; i++)
+        for (size_t j = 0; j < feed->owners[i].frontends_count; j++) {
+            const struct podnet_frontend *frontend = &feed->owners[i].frontends[j];
+            if (!frontend->rejected)
+                continue;
+            any = true;
+            if (feed->retry_ms == RETRY_MS)
+                agent_log(
+                    feed->agent,
+                    "Service %s: port %u is in use by a process on this node and is not forwarded",
+                    feed->names[i], (unsigned)frontend->port);
+        }
+    if (!any)
+        return;
+    (void)uv_timer_start(&feed->retry_timer, on_retry, feed->retry_ms, 0);
+    feed->retry_ms = 2 * feed->retry_ms < RETRY_MS ? 2 * feed->retry_ms : RETRY_MS;
+}
+
+static void on_worked(uv_work_t *request, int status)
+{
+    struct service_feed *feed = request->data;
+    const struct error *error = &feed->error;
+    (void)status;
+    feed->working = false;
+    if (feed->stopped)
+        return;
+    bool failed = error->code != ERROR_NONE;
+    agent_failure(feed->agent, "ServicesUnavailable", "Services do not work on this node", error);
+    feed->settled = feed->settle && !failed;
+    if (failed)
+        (void)uv_timer_start(&feed->retry_timer, on_retry, RETRY_MS, 0);
+    else
+        report_port_conflicts(feed);
+    if (feed->changed)
+        wake(feed);
+}
+
+/* A large table takes several loop iterations. */
+static void on_timer(uv_timer_t *timer)
+{
+    struct service_feed *feed = timer->data;
+    struct core *core = feed->agent->core;
+    if (!core_refresh_services(core, STEPS_PER_ITERATION)) {
+        wake(feed);
+        return;
+    }
+    const struct services *services = core_services(core);
+    if (feed->changed)
+        api_services_changed(feed->agent->api);
+    feed->changed = false;
+    policies_update(feed->agent);
+    arena_clear(&feed->arena);
+    const struct service *api = api_service_build(feed->agent, &feed->arena);
+    if (feed->settled && feed->revision == services_revision(services) &&
+        feed->api_revision == api->revision)
+        return;
+    static const char *const sources[] = {"services/", "endpoints/",
+                                          "endpointslices.discovery.k8s.io/", NULL};
+    core_enter_newest(core, sources, agent_now().wall_ms);
+    crashes_capture(&feed->suspect);
+    feed->owners_count = 0;
+    feed->error = ERROR_INIT;
+    feed->begin = !services_each_changed(services, feed->revision, visit, feed);
+    if (feed->begin)
+        services_each(services, NULL, visit, feed);
+    if (services_find(services, api->namespace_name, api->name) == NULL)
+        (void)visit(feed, api);
+    feed->revision = services_revision(services);
+    feed->api_revision = api->revision;
+    /* Keep the previous agent's frontends until this agent has synchronized. */
+    feed->settle = feed->agent->listening;
+    core_leave(core);
+    feed->working = true;
+    ASSERT(uv_queue_work(feed->agent->loop, &feed->work, work, on_worked) == 0);
+}
+
+static void wake(struct service_feed *feed)
+{
+    if (!feed->working && !feed->stopped)
+        (void)uv_timer_start(&feed->timer, on_timer, 0, 0);
+}
+
+void services_changed(struct agent *agent)
+{
+    if (agent->services == NULL)
+        return;
+    agent->services->changed = true;
+    wake(agent->services);
+}
+
+void services_member_changed(struct agent *agent)
+{
+    if (agent->services != NULL)
+        wake(agent->services);
+}
+
+void services_try_again(struct agent *agent)
+{
+    struct service_feed *feed = agent->services;
+    if (feed == NULL || feed->stopped)
+        return;
+    feed->retry_ms = RETRY_SOON_MS;
+    if (uv_is_active((uv_handle_t *)&feed->retry_timer))
+        (void)uv_timer_start(&feed->retry_timer, on_retry, RETRY_SOON_MS, 0);
+}
+
+void services_open(struct agent *agent)
+{
+    struct service_feed *feed = MEM_NEW(struct service_feed);
+    feed->agent = agent;
+    feed->retry_ms = RETRY_MS;
+    arena_init(&feed->arena, SIZE_MAX);
+    ASSERT(uv_timer_init(agent->loop, &feed->timer) == 0 &&
+           uv_timer_init(agent->loop, &feed->retry_timer) == 0);
+    feed->timer.data = feed->retry_timer.data = feed->work.data = feed;
+    agent->services = feed;
+    services_changed(agent);
+}
+
+void services_close(struct agent *agent)
+{
+    if (agent->services == NULL)
+        return;
+    agent->services->stopped = true;
+    uv_close((uv_handle_t *)&agent->services->timer, NULL);
+    uv_close((uv_handle_t *)&agent->services->retry_timer, NULL);
+}
+
+void services_release(struct agent *agent)
+{
+    struct service_feed *feed = agent->services;
+    if (feed == NULL)
+        return;
+    arena_fini(&feed->arena);
+    mem_free(feed->owners);
+    mem_free(feed->names);
+    mem_free(feed);
+    agent->services = NULL;
+}

@@ -1,0 +1,21 @@
+/* Installs the core's Service table as frontends of the pod network. Changes are applied
+ * immediately. Blocking operations run in a worker, one at a time. */
+#ifndef SHOAL_AGENT_NETWORK_SERVICES_H
+#define SHOAL_AGENT_NETWORK_SERVICES_H
+
+struct agent;
+
+/* Call it after `network_start_reconciling`. */
+void services_open(struct agent *agent);
+/* Schedules an update. Called for EFFECT_SERVICES, and when the agent has synchronized with its
+ * peers. */
+void services_changed(struct agent *agent);
+/* Handles a change to a member's record, which may change the API's endpoints. */
+void services_member_changed(struct agent *agent);
+/* Call `services_release` after the event loop has stopped. */
+void services_close(struct agent *agent);
+void services_release(struct agent *agent);
+/* Retries soon, because a host port that a Service needs may have become free. */
+void services_try_again(struct agent *agent);
+
+#endif

@@ -1,0 +1,169 @@
+/* A node's pod subnet is derived from its ID, stored on disk and published in its member record.
+ * Two nodes may choose the same subnet before they know each other. The one with the larger ID then
+ * chooses again (docs/adr/0030). */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "base/hash.h"
+#include "model/decode/service.h"
+
+/* 10.128.0.0/9 contains 32,768 /24 subnets. */
+#define POD_NETWORKS_FIRST 128u
+#define SUBNETS_COUNT      32768u
+#define PREFIX_BITS        24
+/* Candidates to try before accepting a subnet that conflicts with a host route. */
+#define ATTEMPTS_MAX 256u
+
+/* ---- encoding in member records */
+
+struct bytes subnet_encode(const struct subnet *subnet, uint8_t storage[static 5])
+{
+    memcpy(storage, subnet->network.ip + 12, 4);
+    storage[4] = subnet->prefix_bits;
+    return (struct bytes){storage, 5};
+}
+
+bool subnet_decode(struct bytes record, struct subnet *ret_subnet)
+{
+    if (record.size_bytes != 5 || record.data[4] < PODNET_PREFIX_BITS_MIN ||
+        record.data[4] > PODNET_PREFIX_BITS_MAX)
+        return false;
+    *ret_subnet =
+        (struct subnet){.network.ip = {[10] = 0xff, [11] = 0xff}, .prefix_bits = record.data[4]};
+    memcpy(ret_subnet->network.ip + 12, record.data, 4);
+    return true;
+}
+
+static uint32_t number_of(const struct subnet *subnet)
+{
+    const uint8_t *ip = subnet->network.ip + 12;
+    return (uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3];
+}
+
+bool subnet_overlaps(const struct subnet *a, const struct subnet *b)
+{
+    uint8_t common_bits = a->prefix_bits < b->prefix_bits ? a->prefix_bits : b->prefix_bits;
+    return number_of(a) >> (32 - common_bits) == number_of(b) >> (32 - common_bits);
+}
+
+/* ---- choosing */
+
+struct search {
+    const struct subnet *candidate;
+    bool taken;
+};
+
+static bool visit(void *context, const struct core_member *member)
+{
+    struct search *search = context;
+    struct subnet subnet;
+    search->taken = !member->self && member->status != CORE_MEMBER_LEFT &&
+                    subnet_decode(member->record->pod_subnet, &subnet) &&
+                    subnet_overlaps(&subnet, search->candidate);
+    return !search->taken;
+}
+
+/* `agent->core` is NULL at startup, when no peers are known. */
+void subnet_choose(const struct agent *agent, struct subnet *ret_subnet)
+{
+    for (uint32_t attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        uint32_t number = (uint32_t)(hash64_pair(agent->identity.id, attempt) % SUBNETS_COUNT);
+        struct subnet subnet = {.prefix_bits = PREFIX_BITS,
+                                .network.ip = {[10] = 0xff,
+                                               0xff,
+                                               10,
+                                               (uint8_t)(POD_NETWORKS_FIRST + (number >> 8)),
+                                               (uint8_t)number}};
+        struct search search = {.candidate = &subnet};
+        if (agent->core != NULL)
+            core_each_member(agent->core, visit, &search);
+        if (attempt == 0)
+            *ret_subnet = subnet;
+        if (search.taken || podnet_is_routed(&subnet.network, subnet.prefix_bits))
+            continue;
+        *ret_subnet = subnet;
+        return;
+    }
+}
+
+/* ---- --pod-cidr */
+
+#define ADVICE "choose a subnet that is unused in your network, or omit the option"
+
+static int parse_given(const struct agent *agent, struct subnet *ret_subnet, struct error *error)
+{
+    if (podnet_parse_cidr(agent->options->pod_cidr, &ret_subnet->network, &ret_subnet->prefix_bits,
+                          error) < 0)
+        return error_prefix(error, "--pod-cidr");
+    return 0;
+}
+
+int subnet_check_given(const struct agent *agent, struct error *error)
+{
+    _Static_assert(MODEL_SERVICE_PREFIX_BITS <= PODNET_PREFIX_BITS_MIN, "no pod subnet is wider");
+    const unsigned host_bits = 32 - MODEL_SERVICE_PREFIX_BITS;
+    struct subnet subnet;
+    struct error conflict = ERROR_INIT;
+    if (agent->options->pod_cidr == NULL)
+        return 0;
+    if (parse_given(agent, &subnet, error) < 0)
+        return -1;
+    if (number_of(&subnet) >> host_bits == MODEL_SERVICE_NETWORK >> host_bits)
+        return error_set(error, ERROR_INVALID,
+                         "--pod-cidr: %s is in the Service range 10.96.0.0/12; " ADVICE,
+                         agent->options->pod_cidr);
+    if (podnet_check_subnet(&subnet.network, subnet.prefix_bits, &conflict) < 0)
+        return error_set(error, ERROR_INVALID, "--pod-cidr: %s; " ADVICE, conflict.message);
+    return 0;
+}
+
+/* ---- on disk */
+
+static void path_of(const struct agent *agent, char path[static 4096])
+{
+    (void)snprintf(path, 4096, "%s/pod-subnet", agent->options->data_dir);
+}
+
+static bool read_saved(const struct agent *agent, struct subnet *ret_subnet)
+{
+    char path[4096], text[32] = "";
+    struct error ignored = ERROR_INIT;
+    path_of(agent, path);
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return false;
+    bool read = fscanf(file, "%31s", text) == 1;
+    (void)fclose(file);
+    return read &&
+           podnet_parse_cidr(text, &ret_subnet->network, &ret_subnet->prefix_bits, &ignored) == 0;
+}
+
+void subnet_save(const struct agent *agent, const struct subnet *subnet)
+{
+    char path[4096], new_path[4104];
+    const uint8_t *ip = subnet->network.ip + 12;
+    path_of(agent, path);
+    (void)snprintf(new_path, sizeof(new_path), "%s.new", path);
+    FILE *file = fopen(new_path, "we");
+    bool written = file != NULL && fprintf(file, "%u.%u.%u.%u/%u\n", ip[0], ip[1], ip[2], ip[3],
+                                           subnet->prefix_bits) > 0;
+    written = written && fflush(file) == 0 && fsync(fileno(file)) == 0;
+    if (file != NULL)
+        written = fclose(file) == 0 && written;
+    if (!written || rename(new_path, path) < 0)
+        agent_log(agent, "cannot save the pod subnet in %s: %s", path, strerror(errno));
+}
+
+int subnet_open(const struct agent *agent, struct subnet *ret_subnet, struct error *error)
+{
+    if (agent->options->pod_cidr != NULL)
+        return parse_given(agent, ret_subnet, error);
+    if (read_saved(agent, ret_subnet))
+        return 0;
+    subnet_choose(agent, ret_subnet);
+    subnet_save(agent, ret_subnet);
+    return 0;
+}

@@ -1,0 +1,219 @@
+#include "step_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/json_text.h"
+#include "images/pulls.h"
+#include "model/encoding/json_field.h"
+#include "model/pipeline/pipeline.h"
+
+int step_files_open(struct agent *agent, struct error *error)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY, agent->options->data_dir);
+    return mkdir(path, 0700) < 0 && errno != EEXIST ? error_set_errno(error, errno, "%s", path) : 0;
+}
+
+static bool is_well_formed(const json_t *wanted)
+{
+    json_t *to = json_object_get(wanted, "to"), *from = json_object_get(wanted, "from"),
+           *digest = NULL;
+    const char *step = NULL;
+    if (!json_is_object(wanted) || (to != NULL && !podrules_is_label(json_text(to))) ||
+        (from != NULL && !json_is_object(from)) || json_object_size(from) > MODEL_STEPS_MAX)
+        return false;
+    json_object_foreach(from, step, digest)
+    {
+        if (!podrules_is_label(step) || !image_digest_is_valid(json_text(digest)))
+            return false;
+    }
+    return true;
+}
+
+/* Parses the annotation that lists the pod's input and output files. `ret_wanted` is a new
+ * reference, or NULL if there is no annotation. An older build accepted any string in it. */
+static int read_wanted(const struct model_pod *spec, json_t **ret_wanted, struct error *error)
+{
+    const char *text = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_FILES);
+    json_t *wanted = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    if (text != NULL && !is_well_formed(wanted)) {
+        json_decref(wanted);
+        return error_set(error, ERROR_INVALID,
+                         "annotation " MODEL_ANNOTATION_FILES
+                         " is invalid; pipelines set it, so remove it from the pod template");
+    }
+    *ret_wanted = wanted;
+    return 0;
+}
+
+/* ---- checking availability */
+
+/* Returns true if the image with these files is stored locally. Only peers can provide it. */
+static bool is_available(struct agent *agent, struct agent_pod *pod, const char *name,
+                         struct pulls_wait *wait)
+{
+    struct image_reference reference;
+    struct image_known known;
+    struct error error = ERROR_INIT;
+    struct fetch_request request = {.image = name, .secrets = ""};
+    if (image_reference_parse(name, &reference, &error) < 0) {
+        (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
+        (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
+        return false;
+    }
+    if (image_store_has(agent->images, &reference, &known))
+        return true;
+    if (loaded_find(agent, &reference, &request.loaded))
+        return pulls_join(agent, pod, &request);
+    (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+    (void)snprintf(wait->message, sizeof(wait->message),
+                   "the files of an earlier step (%s) are not known on this node yet", name);
+    return false;
+}
+
+bool step_files_are_available(struct agent *agent, struct agent_pod *pod,
+                              const struct model_pod *spec, struct pulls_wait *wait)
+{
+    struct error error = ERROR_INIT;
+    json_t *wanted = NULL, *digest = NULL;
+    const char *step = NULL;
+    bool all = read_wanted(spec, &wanted, &error) == 0;
+    if (!all) {
+        (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
+        (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
+    }
+    json_object_foreach(json_object_get(wanted, "from"), step, digest)
+    {
+        char name[MODEL_FILES_IMAGE_BYTES_MAX];
+        model_files_image(spec->namespace_name, json_text(digest), name);
+        all = is_available(agent, pod, name, wait) && all;
+    }
+    json_decref(wanted);
+    return all;
+}
+
+/* ---- volumes */
+
+static void add_mount(struct podspec *podspec, struct model_container *container, const char *step,
+                      bool read_only)
+{
+    struct model_mount *mounts =
+        arena_alloc(&podspec->arena, container->mounts_count + 1, sizeof(*mounts));
+    char path[sizeof(MODEL_FILES_PATH) + 1 + MODEL_NAME_CHARS_MAX];
+    (void)snprintf(path, sizeof(path), MODEL_FILES_PATH "/%s", step);
+    for (size_t i = 0; i < container->mounts_count; i++) {
+        mounts[i] = container->mounts[i];
+        if (strcmp(mounts[i].path, path) == 0)
+            return; /* The user's own mount takes precedence. */
+    }
+    mounts[container->mounts_count++] =
+        (struct model_mount){.volume = podspec->spec.volumes_count - 1,
+                             .path = podspec_strdup(podspec, path),
+                             .sub_path = "",
+                             .read_only = read_only};
+    container->mounts = mounts;
+}
+
+static const struct model_container *add_mounts(struct podspec *podspec,
+                                                const struct model_container *containers,
+                                                size_t count, const char *step, bool read_only)
+{
+    struct model_container *changed = arena_alloc(&podspec->arena, count + 1, sizeof(*changed));
+    for (size_t i = 0; i < count; i++) {
+        changed[i] = containers[i];
+        add_mount(podspec, &changed[i], step, read_only);
+    }
+    return changed;
+}
+
+/* Adds the volume and mounts it in all containers, under the name of the step that writes it. */
+static void add_volume(struct podspec *podspec, const struct model_volume *volume, const char *step)
+{
+    struct model_pod *spec = &podspec->spec;
+    bool read_only = volume->read_only;
+    struct model_volume *volumes =
+        arena_alloc(&podspec->arena, spec->volumes_count + 1, sizeof(*volumes));
+    if (spec->volumes_count > 0)
+        memcpy(volumes, spec->volumes, spec->volumes_count * sizeof(*volumes));
+    volumes[spec->volumes_count++] = *volume;
+    spec->volumes = volumes;
+    spec->init_containers =
+        add_mounts(podspec, spec->init_containers, spec->init_containers_count, step, read_only);
+    spec->containers =
+        add_mounts(podspec, spec->containers, spec->containers_count, step, read_only);
+}
+
+/* Adds the image's only layer as a volume, directly from the store. `place` is the index of its
+ * pin. */
+static int add_from(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
+                    size_t place, const char *step, const char *digest, struct error *error)
+{
+    char name[MODEL_FILES_IMAGE_BYTES_MAX], pin[PIN_NAME_BYTES], volume[32];
+    struct image *image = NULL;
+    model_files_image(podspec->spec.namespace_name, digest, name);
+    if (place >= RUNTIME_CONTAINERS_MAX)
+        return error_set(error, ERROR_LIMIT, "more than %d containers and steps with files",
+                         RUNTIME_CONTAINERS_MAX);
+    if (image_store_find(agent->images, name, &image, error) < 0)
+        return -1;
+    pin_name(pod->uid, place, pin);
+    (void)snprintf(volume, sizeof(volume), STEP_FILES_VOLUME "-%zu", place);
+    int result = image_store_pin(agent->images, pin, image->id, error);
+    if (result == 0)
+        add_volume(
+            podspec,
+            &(struct model_volume){.name = podspec_strdup(podspec, volume),
+                                   .kind = MODEL_VOLUME_HOST_PATH,
+                                   .host_path = podspec_strdup(podspec, image->lowerdirs.items[0]),
+                                   .host_path_type = MODEL_HOST_PATH_DIRECTORY,
+                                   .read_only = true},
+            step);
+    image_free(image);
+    return result;
+}
+
+/* Records, before the pod starts, that it will produce output files. */
+static int expect_files(const struct agent *agent, const struct agent_pod *pod,
+                        const char *namespace_name, struct error *error)
+{
+    char id[RUNTIME_POD_ID_CHARS + 1], path[PATH_MAX];
+    pod_id_format(pod->uid, id);
+    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY "/%s", agent->options->data_dir,
+                   id);
+    if (mkdir(path, 0700) < 0 && errno != EEXIST)
+        return error_set_errno(error, errno, "%s", path);
+    (void)snprintf(path, sizeof(path), "%s/" STEP_FILES_DIRECTORY "/%s/for",
+                   agent->options->data_dir, id);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    ssize_t size_bytes = (ssize_t)strlen(namespace_name);
+    bool written = fd >= 0 && write(fd, namespace_name, (size_t)size_bytes) == size_bytes;
+    int result = written ? 0 : error_set_errno(error, errno, "%s", path);
+    if (fd >= 0)
+        (void)close(fd);
+    return result;
+}
+
+int step_files_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
+                   struct error *error)
+{
+    json_t *wanted = NULL, *digest = NULL;
+    int result = read_wanted(&podspec->spec, &wanted, error);
+    const char *step = NULL, *to = field_text(wanted, "to");
+    size_t place = podspec->images_count;
+    json_object_foreach(json_object_get(wanted, "from"), step, digest) if (result == 0) result =
+        add_from(agent, pod, podspec, place++, step, json_text(digest), error);
+    if (result == 0 && to[0] != '\0')
+        result = expect_files(agent, pod, podspec->spec.namespace_name, error);
+    if (result == 0 && to[0] != '\0')
+        add_volume(podspec,
+                   &(struct model_volume){.name = STEP_FILES_VOLUME,
+                                          .size_limit_bytes = MODEL_FILES_BYTES_MAX},
+                   to);
+    json_decref(wanted);
+    return result;
+}

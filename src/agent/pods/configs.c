@@ -1,0 +1,460 @@
+#include "configs.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "api/vault.h"
+#include "base/memory.h"
+#include "config_files.h"
+#include "dirtree/dirtree.h"
+#include "images/pulls.h"
+#include "jobs.h"
+#include "model/encoding/json_parser.h"
+#include "model/kind.h"
+#include "model/pod/config_refs.h"
+#include "reloader.h"
+#include "secret_dir.h"
+#include "service_account.h"
+#include "state/crash_quarantine.h"
+
+/* Holds "namespace/name", a newline, and the workload's canonical JSON. */
+#define DESCRIPTION "pod"
+/* Time budget for updates in one loop iteration. */
+#define REFRESH_MS_MAX   3
+#define REFRESH_PAUSE_MS 20
+/* Delay before updating files, so that a burst of changes needs only one pass. */
+#define REFRESH_DELAY_MS 200
+/* Per-pod limits, because objects are parsed and tokens are signed on the event loop. */
+#define OBJECTS_BYTES_MAX ((size_t)8 << 20)
+#define TOKENS_MAX        16
+
+/* ---- reading objects */
+
+json_t *configs_object(struct agent *agent, const char *key, struct error *error)
+{
+    struct api_host host;
+    struct core_object object;
+    const struct model_kind_info *kind = model_key_kind(key);
+    /* Do not report it as missing: optional files must stay. */
+    if (core_is_quarantined(agent->core, key)) {
+        (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
+        return NULL;
+    }
+    if (!core_object(agent->core, key, &object)) {
+        (void)error_set(error, ERROR_NOT_FOUND, "%s not found", key);
+        return NULL;
+    }
+    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
+    host_init(agent, &host);
+    if (kind == NULL || !kind->sealed || vault_open(&host, key, json, error) == 0)
+        return json;
+    json_decref(json);
+    return NULL;
+}
+
+/* Adds one ConfigMap or Secret to `configs`, if it exists, and its size to `*size_bytes`. */
+static int read_object(struct agent *agent, const struct model_pod *spec, const char *name,
+                       json_t *configs, size_t *size_bytes, struct error *error)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    struct error unreadable = ERROR_INIT;
+    if (!model_config_object(spec, name, &key) ||
+        !core_object(agent->core, model_key_format(&key, text), &object))
+        return 0;
+    *size_bytes += object.body.size_bytes;
+    if (*size_bytes > OBJECTS_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT,
+                         "the ConfigMaps and Secrets of a pod are limited to %zu MiB in total; put "
+                         "large files in an image or a persistent volume",
+                         OBJECTS_BYTES_MAX >> 20);
+    json_t *json = configs_object(agent, text, &unreadable);
+    if (json != NULL)
+        model_config_put(configs, name, json);
+    else
+        model_config_put_broken(configs, name, unreadable.message);
+    json_decref(json);
+    return 0;
+}
+
+int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
+                 struct error *error)
+{
+    const struct model_pod *spec = &podspec->spec;
+    json_t *names = model_config_names(spec), *none = NULL;
+    const char *name = NULL;
+    size_t size_bytes = 0, tokens_count = 0;
+    int result = 0;
+    podspec->configs = json_object();
+    json_object_foreach(names, name, none)
+    {
+        tokens_count += strncmp(name, MODEL_CONFIG_TOKENS, strlen(MODEL_CONFIG_TOKENS)) == 0;
+        if (tokens_count > TOKENS_MAX)
+            result =
+                error_set(error, ERROR_LIMIT,
+                          "a pod is limited to %d different service account tokens", TOKENS_MAX);
+        else if (!service_account_read(agent, spec, place, name, podspec->configs))
+            result = read_object(agent, spec, name, podspec->configs, &size_bytes, error);
+        if (result < 0)
+            break;
+    }
+    json_decref(names);
+    return result;
+}
+
+/* ---- volume directories */
+
+static int open_configs(const struct agent *agent, struct error *error)
+{
+    int data_fd = open(agent->options->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = data_fd < 0 ? error_set_errno(error, errno, "%s", agent->options->data_dir)
+                         : config_files_open_directory(data_fd, PODSPEC_CONFIGS_NAME, error);
+    if (data_fd >= 0)
+        (void)close(data_fd);
+    return fd;
+}
+
+static int write_volume(const struct agent *agent, int pod_fd, const struct podspec *podspec,
+                        const struct model_volume *volume, struct error *error)
+{
+    struct error missing = ERROR_INIT;
+    int secrets_fd = -1, secret_fd = -1, fd = -1, result = -1;
+    if (volume->secret) {
+        secrets_fd = secret_dir_open(agent->options->run_dir, error);
+        secret_fd =
+            secrets_fd < 0 ? -1 : config_files_open_directory(secrets_fd, podspec->id, error);
+    }
+    int parent_fd = volume->secret ? secret_fd : pod_fd;
+    bool complete = model_config_check_volume(volume, podspec->configs, &missing) == 0;
+    /* Files stay unchanged when their object is deleted, as in Kubernetes. */
+    if (parent_fd >= 0 && !complete && faccessat(parent_fd, volume->name, F_OK, 0) == 0)
+        result = 0;
+    else if (parent_fd >= 0)
+        fd = config_files_open_directory(parent_fd, volume->name, error);
+    if (fd >= 0) {
+        /* Volumes on disk use an ID-mapped mount, which tmpfs supports only since Linux 6.3. */
+        result = config_files_update(fd, volume, &podspec->spec, &podspec->facts,
+                                     volume->secret ? podspec->users_base : 0, error);
+        (void)close(fd);
+    }
+    if (secret_fd >= 0)
+        (void)close(secret_fd);
+    if (secrets_fd >= 0)
+        (void)close(secrets_fd);
+    return result < 0 ? error_prefix(error, "volume %s", volume->name) : 0;
+}
+
+static int write_volumes(const struct agent *agent, int pod_fd, const struct podspec *podspec,
+                         struct error *error)
+{
+    const struct model_pod *spec = &podspec->spec;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == MODEL_VOLUME_FILES &&
+            write_volume(agent, pod_fd, podspec, &spec->volumes[i], error) < 0)
+            return -1;
+    return 0;
+}
+
+/* ---- writing many files in a job, one pod at a time */
+
+struct writing {
+    struct agent *agent;
+    uint8_t pod_uid[16];
+    int pod_fd;
+    struct podspec *podspec; /* Owned. */
+    struct error error;
+};
+
+static void run_writing(void *context)
+{
+    struct writing *writing = context;
+    (void)write_volumes(writing->agent, writing->pod_fd, writing->podspec, &writing->error);
+}
+
+static void on_written(void *context)
+{
+    struct writing *writing = context;
+    struct agent *agent = writing->agent;
+    struct agent_pod *pod = agent_pod_find(agent, writing->pod_uid);
+    agent->configs_job = NULL;
+    if (writing->error.code != ERROR_NONE)
+        agent_log(agent, "pod %s: %s", writing->podspec->id, writing->error.message);
+    if (pod == NULL && !agent->closing) {
+        configs_remove(agent, writing->pod_uid);
+    } else if (pod != NULL && !pod->in_runtime) {
+        mem_free(pod->files_result);
+        pod->files_result = mem_dup(&writing->error, sizeof(writing->error));
+        pod->retry_boot_ms = 0;
+    }
+    (void)close(writing->pod_fd);
+    podspec_free(writing->podspec);
+    mem_free(writing);
+    if (!agent->closing)
+        pods_try_waiting(agent);
+}
+
+static bool is_being_written(const struct agent *agent, const uint8_t pod_uid[static 16])
+{
+    return agent->configs_job != NULL && memcmp(agent->configs_job->pod_uid, pod_uid, 16) == 0;
+}
+
+/* Starts the job unless one is running. The job takes `*podspec` and sets it to NULL. */
+static void begin_writing(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
+                          struct podspec **podspec)
+{
+    int fd = agent->configs_job == NULL ? fcntl(pod_fd, F_DUPFD_CLOEXEC, 0) : -1;
+    if (fd < 0)
+        return;
+    struct writing *writing = MEM_NEW(struct writing);
+    *writing = (struct writing){.agent = agent, .pod_fd = fd, .podspec = *podspec};
+    memcpy(writing->pod_uid, pod_uid, sizeof(writing->pod_uid));
+    if (jobs_start(agent->jobs, run_writing, on_written, writing)) {
+        agent->configs_job = writing;
+        *podspec = NULL;
+        return;
+    }
+    (void)close(fd);
+    mem_free(writing);
+}
+
+/* Writes a few files immediately. Leaves many files to a job and fails with ERROR_UNAVAILABLE. */
+static int write_files(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
+                       struct podspec **podspec, struct error *error)
+{
+    bool is_large = false;
+    if (config_files_check(&(*podspec)->spec, &(*podspec)->facts, &is_large, error) < 0)
+        return -1;
+    if (!is_large && !is_being_written(agent, pod_uid))
+        return write_volumes(agent, pod_fd, *podspec, error);
+    begin_writing(agent, pod_uid, pod_fd, podspec);
+    return error_set(error, ERROR_UNAVAILABLE, "the pod's volume files are being written");
+}
+
+/* ---- the pods */
+
+static bool has_files(const struct model_pod *spec)
+{
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == MODEL_VOLUME_FILES)
+            return true;
+    return false;
+}
+
+static int write_description(int pod_fd, const struct agent_pod *pod, struct error *error)
+{
+    struct buf text = BUF_INIT;
+    buf_printf(&text, "%s\n", pod->key);
+    buf_append(&text, pod->body.data, pod->body.size_bytes);
+    int result = config_files_write(pod_fd, DESCRIPTION, 0600,
+                                    (struct bytes){text.data, text.size_bytes}, error);
+    buf_fini(&text);
+    return result;
+}
+
+static int take_result(struct agent_pod *pod, struct error *error)
+{
+    bool failed = pod->files_result->code != ERROR_NONE;
+    if (failed)
+        *error = *pod->files_result;
+    mem_free(pod->files_result);
+    pod->files_result = NULL;
+    return failed ? -1 : 0;
+}
+
+int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **podspec,
+                  struct error *error)
+{
+    if (!has_files(&(*podspec)->spec))
+        return 0;
+    if (pod->files_result != NULL)
+        return take_result(pod, error);
+    int configs_fd = open_configs(agent, error);
+    int pod_fd =
+        configs_fd < 0 ? -1 : config_files_open_directory(configs_fd, (*podspec)->id, error);
+    int result = pod_fd < 0 || write_description(pod_fd, pod, error) < 0
+                     ? -1
+                     : write_files(agent, pod->uid, pod_fd, podspec, error);
+    if (pod_fd >= 0)
+        (void)close(pod_fd);
+    if (configs_fd >= 0)
+        (void)close(configs_fd);
+    return result;
+}
+
+void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
+{
+    struct error error = ERROR_INIT;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    if (is_being_written(agent, pod_uid))
+        return; /* `on_written` removes the files. */
+    int fd = open_configs(agent, &error);
+    int run_fd = open(agent->options->run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int secrets_fd = openat(run_fd, SECRET_DIR_NAME, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    pod_id_format(pod_uid, id);
+    if (fd >= 0 && (agent->runtime == NULL || !runtime_discard(agent->runtime, fd, id)))
+        (void)dirtree_remove(fd, id);
+    if (secrets_fd >= 0)
+        (void)dirtree_remove(secrets_fd, id);
+    const int fds[] = {fd, run_fd, secrets_fd};
+    for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
+        if (fds[i] >= 0)
+            (void)close(fds[i]);
+}
+
+/* ---- changes */
+
+/* Returns false if the pod has no files. */
+static bool read_description(int pod_fd, struct buf *text)
+{
+    char piece[4096];
+    ssize_t size_bytes = 0;
+    int fd = openat(pod_fd, DESCRIPTION, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    while (fd >= 0 && (size_bytes = read(fd, piece, sizeof(piece))) > 0)
+        buf_append(text, piece, (size_t)size_bytes);
+    if (fd >= 0)
+        (void)close(fd);
+    return strchr(buf_text(text), '\n') != NULL;
+}
+
+static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struct buf *text,
+                      struct error *error)
+{
+    char *line_end = strchr((char *)text->data, '\n');
+    size_t key_bytes = (size_t)(line_end - (char *)text->data);
+    *line_end = '\0';
+    struct podspec *podspec = podspec_new(
+        (struct bytes){text->data + key_bytes + 1, text->size_bytes - key_bytes - 1}, error);
+    if (podspec == NULL)
+        return -1;
+    struct podspec_place place;
+    char host_ip[ADDRESS_TEXT_BYTES_MAX];
+    podspec_place_here(agent, uid, (const char *)text->data, host_ip, &place);
+    service_account_add(agent, podspec);
+    int result = configs_read(agent, podspec, &place, error);
+    if (result == 0)
+        result = podspec_choose_users(agent, podspec, &place, error);
+    podspec_set_facts(podspec, &place);
+    if (result == 0)
+        result = write_files(agent, uid, pod_fd, &podspec, error);
+    if (podspec == NULL)
+        return 0; /* A job has taken the podspec. */
+    podspec_free(podspec);
+    return result;
+}
+
+static void refresh_pod(struct agent *agent, int configs_fd, const uint8_t uid[static 16])
+{
+    struct buf text = BUF_INIT;
+    struct error error = ERROR_INIT;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(uid, id);
+    int pod_fd = openat(configs_fd, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (pod_fd < 0)
+        return;
+    if (read_description(pod_fd, &text) && update_pod(agent, pod_fd, uid, &text, &error) < 0)
+        agent_log(agent, "pod %s: cannot update ConfigMap and Secret files: %s", id, error.message);
+    buf_fini(&text);
+    (void)close(pod_fd);
+}
+
+/* Returns true if there is more to do. */
+static bool refresh_some(struct agent *agent)
+{
+    struct error error = ERROR_INIT;
+    struct agent_pod *pod = NULL;
+    boot_ms_t began_boot_ms = agent_now().boot_ms;
+    int fd = open_configs(agent, &error);
+    while ((pod = pods_next(agent, pod)) != NULL) {
+        if (!pod->configs_stale)
+            continue;
+        if (fd < 0 || agent->configs_job != NULL ||
+            agent_now().boot_ms - began_boot_ms >= REFRESH_MS_MAX)
+            break;
+        pod->configs_stale = false;
+        if (quarantine_enter_pod(agent, pod->uid))
+            refresh_pod(agent, fd, pod->uid);
+        core_leave(agent->core);
+    }
+    if (fd >= 0)
+        (void)close(fd);
+    return pod != NULL;
+}
+
+/* Returns true if there may be more to do. */
+static bool check_reloader(struct agent *agent)
+{
+    boot_ms_t began_boot_ms = agent_now().boot_ms;
+    while (reloader_check_next(agent))
+        if (agent_now().boot_ms - began_boot_ms >= REFRESH_MS_MAX)
+            return true;
+    return false;
+}
+
+static void on_renewal(uv_timer_t *timer)
+{
+    configs_refresh(timer->data);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    struct agent_pod *pod = NULL;
+    if (agent->configs_changed) {
+        char namespace_name[sizeof(agent->configs_namespace)];
+        memcpy(namespace_name, agent->configs_namespace, sizeof(namespace_name));
+        agent->configs_changed = false;
+        while ((pod = pods_next(agent, pod)) != NULL)
+            pod->configs_stale = true;
+        pods_try_waiting(agent);
+        reloader_enqueue(agent, namespace_name);
+    }
+    uint64_t began_us = iterations_cpu_us();
+    bool has_more = refresh_some(agent);
+    has_more = check_reloader(agent) || has_more;
+    /* After an expensive pod or workload, leave at least half of the time to everything else. */
+    uint64_t pause_ms = REFRESH_PAUSE_MS + (iterations_cpu_us() - began_us) / 1000;
+    uv_update_time(agent->loop);
+    if (has_more || agent->configs_changed)
+        (void)uv_timer_start(timer, on_timer, pause_ms, 0);
+    else
+        (void)uv_timer_start(timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);
+}
+
+static void schedule_update(struct agent *agent, const char *namespace_name)
+{
+    if (!agent->configs_changed) {
+        (void)snprintf(agent->configs_namespace, sizeof(agent->configs_namespace), "%s",
+                       namespace_name);
+        (void)uv_timer_start(&agent->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
+    } else if (strcmp(agent->configs_namespace, namespace_name) != 0) {
+        agent->configs_namespace[0] = '\0';
+    }
+    agent->configs_changed = true;
+}
+
+void configs_refresh(struct agent *agent)
+{
+    schedule_update(agent, "");
+}
+
+void configs_changed(struct agent *agent, struct bytes key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key parsed;
+    if (key.size_bytes >= sizeof(text))
+        return;
+    memcpy(text, key.data, key.size_bytes);
+    text[key.size_bytes] = '\0';
+    const struct model_kind_info *kind = model_key_kind(text);
+    if ((kind != &model_kind_configmap && kind != &model_kind_secret &&
+         kind != &model_kind_serviceaccount) ||
+        !model_key_parse(text, &parsed))
+        return;
+    if (kind == &model_kind_secret)
+        pulls_secret_changed(agent, strchr(text, '/') + 1);
+    schedule_update(agent, parsed.namespace_name);
+}

@@ -1,0 +1,33 @@
+/* Provides ConfigMaps and Secrets to this node's pods as read-only files that are updated while the
+ * pod runs. Volumes with a Secret are kept in memory (secret_dir.h). Others are in `configs/POD` in
+ * the data directory, next to the pod's description. */
+#ifndef SHOAL_AGENT_PODS_CONFIGS_H
+#define SHOAL_AGENT_PODS_CONFIGS_H
+
+#include <jansson.h>
+
+#include "agent_internal.h"
+#include "model/decode/pod.h"
+#include "podspec.h"
+
+/* Returns a new reference to an object, decrypted if it is a Secret. Returns NULL if it does not
+ * exist (ERROR_NOT_FOUND) or cannot be decrypted. */
+json_t *configs_object(struct agent *agent, const char *key, struct error *error);
+/* Fills in `podspec->configs` with the objects and tokens that the pod refers to. Fails with
+ * ERROR_LIMIT if they are too large or too many. */
+int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
+                 struct error *error);
+/* Writes the files of the pod's volumes. If there are many, fails with ERROR_UNAVAILABLE; a job
+ * writes them and then retries the pod. The job may take `*podspec` and set it to NULL. */
+int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **podspec,
+                  struct error *error);
+void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);
+
+/* Handles a write to an object. For a ConfigMap or Secret, schedules a retry of waiting pods and an
+ * update of files, spread over several loop iterations if necessary. */
+void configs_changed(struct agent *agent, struct bytes key);
+
+/* Schedules the same work for all namespaces. */
+void configs_refresh(struct agent *agent);
+
+#endif

@@ -1,0 +1,32 @@
+/* Advertises this node's GPUs and other devices (device/device.h) and allocates them to pods. The
+ * runtime stores each pod's devices with the pod, so there is no second record to keep
+ * consistent. */
+#ifndef SHOAL_AGENT_PODS_DEVICES_H
+#define SHOAL_AGENT_PODS_DEVICES_H
+
+#include "device/device.h"
+#include "podspec.h"
+#include "runtime/runtime.h"
+#include "wire/wire.h"
+
+struct agent;
+
+struct devices {
+    struct device_table table;
+    struct wire_device_count counts[DEVICE_KINDS_MAX]; /* Derived from `table`. */
+};
+
+/* Discovers and logs the devices. Call it before creating the core. */
+void devices_open(struct agent *agent);
+void devices_close(struct agent *agent);
+/* Scans again and reports any change to the core. Devices can be hot-plugged. */
+void devices_rescan(struct agent *agent);
+/* Adds the devices to the node's capacity. The result is valid until the next scan. */
+void devices_advertise(const struct agent *agent, struct wire_resources *capacity);
+
+/* Allocates devices that no other pod of `runtime` holds to the pod's containers, and fills in
+ * `podspec->grants`. Fails with ERROR_UNAVAILABLE if too few are free. */
+int devices_grant(const struct devices *devices, struct runtime *runtime, struct podspec *podspec,
+                  struct error *error);
+
+#endif

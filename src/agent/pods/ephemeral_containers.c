@@ -1,0 +1,174 @@
+#include "ephemeral_containers.h"
+
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/memory.h"
+#include "configs.h"
+#include "images/image_scope.h"
+#include "images/pull_secrets.h"
+#include "images/pulls.h"
+#include "model/admission/pod_security.h"
+#include "model/pod/config_refs.h"
+#include "podspec.h"
+#include "service_account.h"
+#include "volumes/pvc.h"
+
+struct addition {
+    struct agent *agent;
+    uint8_t pod_uid[16];
+    char *key;
+    struct podspec *podspec;
+    char *target, *text;
+    void *pull;
+    void (*done)(void *user, const struct error *error);
+    void *user;
+};
+
+static void finish(struct addition *addition, const struct error *error)
+{
+    addition->done(addition->user, error);
+    podspec_free(addition->podspec);
+    mem_free(addition->key);
+    mem_free(addition->target);
+    mem_free(addition->text);
+    mem_free(addition);
+}
+
+/* Returns false if the image is stored here, but is private to other namespaces. */
+static bool is_granted(const struct addition *addition)
+{
+    struct agent *agent = addition->agent;
+    const struct model_pod *spec = &addition->podspec->spec;
+    struct image_reference reference;
+    struct image_known known;
+    struct error ignored = ERROR_INIT;
+    struct buf secrets = BUF_INIT;
+    if (image_reference_parse(spec->containers[0].image, &reference, &ignored) < 0 ||
+        !image_store_has(agent->images, &reference, &known))
+        return true;
+    pull_secrets_list(agent, spec, &secrets);
+    bool granted = image_scope_is_granted(agent->options->data_dir, &known, buf_text(&secrets));
+    buf_fini(&secrets);
+    return granted;
+}
+
+/* Pins the image for the lifetime of the pod. */
+static int hold_image(const struct addition *addition, struct error *error)
+{
+    struct agent *agent = addition->agent;
+    struct podspec *podspec = addition->podspec;
+    struct runtime_status status;
+    char id[RUNTIME_POD_ID_CHARS + 1], pin[PIN_NAME_BYTES];
+    pod_id_format(addition->pod_uid, id);
+    if (runtime_pod_status(agent->runtime, id, &status, error) < 0)
+        return -1;
+    if (image_store_find(agent->images, podspec->spec.containers[0].image, &podspec->images[0],
+                         error) < 0)
+        return -1;
+    podspec->images_count = 1;
+    if (image_scope_check(podspec->images[0], podspec->spec.namespace_name, error) < 0)
+        return -1;
+    if (!is_granted(addition))
+        return error_set(error, ERROR_DENIED,
+                         "image \"%s\" requires imagePullSecrets in this namespace",
+                         podspec->spec.containers[0].image);
+    pin_name(addition->pod_uid, status.containers_count, pin);
+    return image_store_pin(agent->images, pin, podspec->images[0]->id, error);
+}
+
+static int start(const struct addition *addition, struct error *error)
+{
+    struct agent *agent = addition->agent;
+    struct podspec *podspec = addition->podspec;
+    char host_ip[ADDRESS_TEXT_BYTES_MAX];
+    struct podspec_place place;
+    podspec_place_here(agent, addition->pod_uid, addition->key, host_ip, &place);
+    service_account_add(agent, podspec);
+    if (configs_read(agent, podspec, &place, error) < 0 ||
+        model_config_check(&podspec->spec, podspec->configs, error) < 0 ||
+        pvc_read(agent, podspec, error) < 0 || hold_image(addition, error) < 0 ||
+        podspec_translate(podspec, &place, error) < 0)
+        return -1;
+    struct runtime_container container = podspec->pod.containers[0];
+    container.ephemeral = addition->text;
+    container.target = addition->target[0] != '\0' ? addition->target : NULL;
+    return runtime_add_container(agent->runtime, podspec->id, &container, error);
+}
+
+static void try_start(struct addition *addition)
+{
+    struct error error = ERROR_INIT;
+    int result = start(addition, &error);
+    finish(addition, result < 0 ? &error : NULL);
+}
+
+static void on_pull(void *user, const struct api_pull *state)
+{
+    struct addition *addition = user;
+    if (!state->ended)
+        return;
+    struct error error = state->error != NULL ? *state->error : ERROR_INIT;
+    pull_client_leave(addition->agent, addition->pull);
+    if (error.code == ERROR_NONE) {
+        try_start(addition);
+        return;
+    }
+    (void)error_prefix(&error, "image %s", addition->podspec->spec.containers[0].image);
+    finish(addition, &error);
+}
+
+static bool has_image(const struct addition *addition)
+{
+    const struct model_container *container = &addition->podspec->spec.containers[0];
+    struct error ignored = ERROR_INIT;
+    struct image *image = NULL;
+    if (container->pull_policy == MODEL_PULL_ALWAYS || !is_granted(addition) ||
+        image_store_find(addition->agent->images, container->image, &image, &ignored) < 0)
+        /* Starting then reports the missing image. */
+        return container->pull_policy == MODEL_PULL_NEVER;
+    image_free(image);
+    return true;
+}
+
+/* Fails if the container needs a privilege that this node forbids. */
+static int check_forbidden(const struct agent *agent, struct bytes body, struct error *error)
+{
+    model_privileges_t forbidden = 0;
+    if (host_forbidden(agent->options->forbid, &forbidden, error) < 0)
+        return -1;
+    forbidden &= model_privileges_of(body);
+    return forbidden == 0 ? 0
+                          : error_set(error, ERROR_DENIED, "node %s forbids %s", agent->name,
+                                      model_privilege_name(forbidden));
+}
+
+void ephemeral_add(void *context, const uint8_t pod_uid[static 16], const char *key,
+                   struct bytes body, const char *target, const char *text,
+                   void (*done)(void *user, const struct error *error), void *user)
+{
+    struct agent *agent = context;
+    struct error error = ERROR_INIT;
+    struct addition *addition = MEM_NEW(struct addition);
+    *addition = (struct addition){.agent = agent,
+                                  .key = mem_strdup(key),
+                                  .target = mem_strdup(target),
+                                  .text = mem_strdup(text),
+                                  .done = done,
+                                  .user = user};
+    memcpy(addition->pod_uid, pod_uid, sizeof(addition->pod_uid));
+    int result = check_forbidden(agent, body, &error);
+    if (result == 0) {
+        addition->podspec = podspec_new(body, &error);
+        result = addition->podspec != NULL ? 0 : -1;
+    }
+    if (result == 0 && has_image(addition)) {
+        try_start(addition);
+        return;
+    }
+    if (result == 0)
+        result = pull_client_join(agent, addition->podspec->spec.containers[0].image, on_pull,
+                                  addition, &addition->pull, &error);
+    if (result < 0)
+        finish(addition, &error);
+}

@@ -1,0 +1,125 @@
+#include "pod_exec.h"
+
+#include "agent_internal.h"
+#include "runtime/dial.h"
+#include "runtime/exec.h"
+
+int pod_exec_open(void *context, const uint8_t pod_uid[static 16],
+                  const struct api_exec_options *options,
+                  const struct api_exec_callbacks *callbacks, void **ret_exec, struct error *error)
+{
+    struct agent *agent = context;
+    struct runtime_exec *exec = NULL;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    static const enum runtime_copy copies[] = {
+        [API_EXEC_COPY_OUT] = RUNTIME_COPY_OUT, [API_EXEC_COPY_IN] = RUNTIME_COPY_IN};
+    const struct runtime_exec_options converted = {
+        .copy = copies[options->kind],
+        .container = options->container,
+        .argv = options->argv,
+        .argv_count = options->argv_count,
+        .terminal = options->terminal,
+    };
+    const struct runtime_exec_callbacks passed = {
+        .user = callbacks->user,
+        .on_output = callbacks->on_output,
+        .on_writable = callbacks->on_input_sent,
+        .on_ended = callbacks->on_ended,
+    };
+    pod_id_format(pod_uid, id);
+    int result = options->kind == API_EXEC_ATTACH
+                     ? runtime_exec_attach(agent->runtime, id, options->container, options->input,
+                                           &passed, &exec, error)
+                     : runtime_exec_start(agent->runtime, id, &converted, &passed, &exec, error);
+    if (result < 0)
+        return -1;
+    *ret_exec = exec;
+    return 0;
+}
+
+void pod_exec_write(void *context, void *exec, struct bytes data)
+{
+    (void)context;
+    runtime_exec_write(exec, data);
+}
+
+size_t pod_exec_queued_bytes(void *context, void *exec)
+{
+    (void)context;
+    return runtime_exec_queued_bytes(exec);
+}
+
+void pod_exec_end_input(void *context, void *exec)
+{
+    (void)context;
+    runtime_exec_close_input(exec);
+}
+
+void pod_exec_pause(void *context, void *exec, bool paused)
+{
+    (void)context;
+    runtime_exec_pause(exec, paused);
+}
+
+void pod_exec_resize(void *context, void *exec, uint16_t rows, uint16_t columns)
+{
+    (void)context;
+    runtime_exec_resize(exec, rows, columns);
+}
+
+void pod_exec_close(void *context, void *exec)
+{
+    (void)context;
+    runtime_exec_close(exec);
+}
+
+/* ---- port forwarding */
+
+int pod_dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port,
+                  const struct api_dial_callbacks *callbacks, void **ret_dial, struct error *error)
+{
+    struct agent *agent = context;
+    struct runtime_dial *dial = NULL;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    const struct runtime_dial_callbacks passed = {
+        .user = callbacks->user,
+        .on_data = callbacks->on_data,
+        .on_writable = callbacks->on_sent,
+        .on_ended = callbacks->on_ended,
+    };
+    pod_id_format(pod_uid, id);
+    if (runtime_dial_open(agent->runtime, id, port, &passed, &dial, error) < 0)
+        return -1;
+    *ret_dial = dial;
+    return 0;
+}
+
+void pod_dial_write(void *context, void *dial, struct bytes data)
+{
+    (void)context;
+    runtime_dial_write(dial, data);
+}
+
+size_t pod_dial_queued_bytes(void *context, void *dial)
+{
+    (void)context;
+    return runtime_dial_queued_bytes(dial);
+}
+
+void pod_dial_shutdown(void *context, void *dial)
+{
+    (void)context;
+    runtime_dial_shutdown(dial);
+}
+
+void pod_dial_pause(void *context, void *dial, bool paused)
+{
+    (void)context;
+    runtime_dial_pause(dial, paused);
+}
+
+void pod_dial_close(void *context, void *dial)
+{
+    (void)context;
+    runtime_dial_close(dial);
+}

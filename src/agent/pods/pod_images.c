@@ -1,0 +1,254 @@
+/* Fetches the images of a pod's containers and volumes before it starts, and pins them while it
+ * runs. */
+#include <stdio.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/memory.h"
+#include "configs.h"
+#include "devices.h"
+#include "images/image_scope.h"
+#include "images/pinned_digest.h"
+#include "images/pull_secrets.h"
+#include "images/pulls.h"
+#include "model/pod/config_refs.h"
+#include "pipelines/step_files.h"
+#include "service_account.h"
+#include "service_links.h"
+#include "volumes/nfs_servers.h"
+#include "volumes/pvc.h"
+
+/* Limit for all image configurations of one pod. They are parsed on the event loop, once per
+ * container and volume. A typical one is 10 KB. */
+#define CONFIGS_BYTES_MAX ((size_t)4 << 20)
+
+/* ---- checking availability */
+
+struct wanted_image {
+    const char *name;
+    enum model_pull_policy policy;
+    const char *container; /* The container that runs the image, or NULL for a volume. */
+    const char *namespace_name;
+};
+
+/* Returns true if the node has the image and needs no network request. */
+static bool has_image(struct agent *agent, const struct wanted_image *wanted,
+                      const struct image_reference *reference, const struct fetch_request *request)
+{
+    struct image_known known;
+    struct image_reference pinned = {.name = ""};
+    bool has = image_store_has(agent->images, reference, &known);
+    if (request->pinned_digest[0] != '\0') {
+        memcpy(pinned.digest, request->pinned_digest, sizeof(pinned.digest));
+        return image_store_has(agent->images, &pinned, &known);
+    }
+    if (request->loaded.digest[0] != '\0')
+        return has && strcmp(known.manifest_digest, request->loaded.digest) == 0;
+    return has && (wanted->policy != MODEL_PULL_ALWAYS || !known.is_pulled) &&
+           image_scope_is_granted(agent->options->data_dir, &known, request->secrets);
+}
+
+/* Returns true if the image is available under its pull policy. Otherwise starts a pull, or sets
+ * the reason in `wait`. */
+static bool is_available(struct agent *agent, struct agent_pod *pod,
+                         const struct wanted_image *wanted, const char *secrets,
+                         struct pulls_wait *wait)
+{
+    struct image_reference reference;
+    struct error error = ERROR_INIT;
+    struct fetch_request request = {.image = wanted->name, .secrets = secrets};
+    if (image_reference_parse(wanted->name, &reference, &error) < 0 ||
+        image_scope_check_name(reference.name, wanted->namespace_name, &error) < 0) {
+        (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
+        (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
+        return false;
+    }
+    if (reference.digest[0] == '\0' && wanted->container != NULL)
+        pinned_image_digest(agent, pod, wanted->container, request.pinned_digest);
+    bool loaded = loaded_find(agent, &reference, &request.loaded);
+    if (has_image(agent, wanted, &reference, &request))
+        return true;
+    if (wanted->policy != MODEL_PULL_NEVER || loaded)
+        return pulls_join(agent, pod, &request);
+    (void)snprintf(wait->reason, sizeof(wait->reason), "ErrImageNeverPull");
+    (void)snprintf(wait->message, sizeof(wait->message),
+                   "image \"%s\" is not on node %s and its %s is Never; load it with: shoal image "
+                   "load FILE",
+                   wanted->name, agent->name,
+                   wanted->container != NULL ? "imagePullPolicy" : "pullPolicy");
+    return false;
+}
+
+/* Returns true if all images are available under their pull policies. Otherwise `ret_wait`
+ * describes the pull in progress or the failure. */
+static bool all_are_available(struct agent *agent, struct agent_pod *pod,
+                              const struct podspec *podspec, struct pulls_wait *ret_wait)
+{
+    const struct model_pod *spec = &podspec->spec;
+    size_t containers_count = spec->init_containers_count + spec->containers_count;
+    struct pulls_wait wait = {.reason = ""};
+    struct buf secrets = BUF_INIT;
+    bool ready = true;
+    pull_secrets_list(agent, spec, &secrets);
+    for (size_t i = 0; i < containers_count; i++) {
+        const struct model_container *container = podspec_container(podspec, i);
+        const struct wanted_image wanted = {container->image, container->pull_policy,
+                                            container->name, spec->namespace_name};
+        ready = is_available(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
+    }
+    for (size_t i = 0; i < spec->volumes_count; i++) {
+        const struct model_volume *volume = &spec->volumes[i];
+        const struct wanted_image wanted = {volume->image, volume->pull_policy, NULL,
+                                            spec->namespace_name};
+        if (volume->kind == MODEL_VOLUME_IMAGE)
+            ready = is_available(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
+    }
+    ready = step_files_are_available(agent, pod, spec, &wait) && ready;
+    buf_fini(&secrets);
+    if (!ready && wait.reason[0] == '\0')
+        pulls_describe(pod, &wait);
+    *ret_wait = wait;
+    return ready;
+}
+
+/* ---- pinning */
+
+/* Pins the image under the container's index and adds it to `podspec`. */
+static int pin_image(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+                     const struct model_container *container, struct error *error)
+{
+    char name[PIN_NAME_BYTES];
+    struct image **image = &podspec->images[podspec->images_count];
+    /* Prefer the digest that other pods of this version run to the tag's current digest. */
+    char pinned_digest[IMAGE_DIGEST_BYTES_MAX];
+    pinned_image_digest(agent, pod, container->name, pinned_digest);
+    if ((pinned_digest[0] == '\0' ||
+         image_store_find(agent->images, pinned_digest, image, error) < 0) &&
+        image_store_find(agent->images, container->image, image, error) < 0)
+        return -1;
+    pin_name(pod->uid, podspec->images_count++, name);
+    if (image_scope_check(*image, podspec->spec.namespace_name, error) < 0)
+        return -1;
+    return image_store_pin(agent->images, name, (*image)->id, error);
+}
+
+static int pin_volume(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+                      size_t index, struct error *error)
+{
+    char name[PIN_NAME_BYTES];
+    const struct model_volume *volume = &podspec->spec.volumes[index];
+    struct image **image = &podspec->volume_images[index];
+    if (volume->kind != MODEL_VOLUME_IMAGE)
+        return 0;
+    if (image_store_find(agent->images, volume->image, image, error) < 0 ||
+        image_scope_check(*image, podspec->spec.namespace_name, error) < 0)
+        return -1;
+    pin_volume_name(pod->uid, index, name);
+    return image_store_pin(agent->images, name, (*image)->id, error);
+}
+
+/* Adds the size of the image's configuration to `*size_bytes`. `image` may be NULL. */
+static int count_config(const struct image *image, size_t *size_bytes, struct error *error)
+{
+    *size_bytes += image != NULL ? image->config_bytes : 0;
+    return *size_bytes > CONFIGS_BYTES_MAX
+               ? error_set(error, ERROR_LIMIT,
+                           "the configurations of a pod's images are limited to %zu MiB in total, "
+                           "counting each use; remove large labels from the images",
+                           CONFIGS_BYTES_MAX >> 20)
+               : 0;
+}
+
+static int pin_images(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+                      struct error *error)
+{
+    const struct model_pod *spec = &podspec->spec;
+    size_t count = spec->init_containers_count + spec->containers_count;
+    size_t size_bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        if (pin_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0 ||
+            count_config(podspec->images[i], &size_bytes, error) < 0)
+            return -1;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (pin_volume(agent, podspec, pod, i, error) < 0 ||
+            count_config(podspec->volume_images[i], &size_bytes, error) < 0)
+            return -1;
+    return 0;
+}
+
+void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16], const char *key,
+                        char host_ip[static ADDRESS_TEXT_BYTES_MAX],
+                        struct podspec_place *ret_place)
+{
+    struct wire_resources capacity = {.pods = 0};
+    struct error ignored = ERROR_INIT;
+    (void)host_capacity(agent, &capacity, &ignored); /* Validated at startup. */
+    (void)address_format_ip(agent->advertise.ip, host_ip);
+    struct address gateway;
+    podnet_gateway(agent->podnet, &gateway);
+    *ret_place = (struct podspec_place){
+        .uid = uid,
+        .key = key,
+        .node_name = agent->name,
+        .host_ip = host_ip,
+        .data_dir = agent->options->data_dir,
+        .run_dir = agent->options->run_dir,
+        .cpu_milli = capacity.cpu_milli,
+        .memory_bytes = capacity.memory_bytes,
+        .ephemeral_bytes = capacity.ephemeral_bytes,
+        .pods_memory_bytes = host_pods_memory_bytes(),
+    };
+    (void)snprintf(ret_place->dns_ip, sizeof(ret_place->dns_ip), "%u.%u.%u.%u", gateway.ip[12],
+                   gateway.ip[13], gateway.ip[14], gateway.ip[15]);
+}
+
+int podspec_choose_users(struct agent *agent, const struct podspec *podspec,
+                         struct podspec_place *place, struct error *error)
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    if (!podspec->spec.user_namespace)
+        return 0;
+    pod_id_format(place->uid, id);
+    return runtime_choose_users(agent->runtime, id, &place->users_base, error);
+}
+
+int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **ret_podspec,
+                  struct pulls_wait *wait, struct error *error)
+{
+    char host_ip[ADDRESS_TEXT_BYTES_MAX];
+    struct podspec_place place;
+    podspec_place_here(agent, pod->uid, pod->key, host_ip, &place);
+    place.tag = (struct bytes){.data = pod->tag.data, .size_bytes = pod->tag.size_bytes};
+    struct bytes body = {.data = pod->body.data, .size_bytes = pod->body.size_bytes};
+    struct podspec *podspec = podspec_new(body, error);
+    if (podspec == NULL)
+        return -1;
+    service_links_add(agent, podspec);
+    service_account_add(agent, podspec);
+    bool complete = all_are_available(agent, pod, podspec, wait);
+    int result = complete ? configs_read(agent, podspec, &place, error)
+                          : error_set(error, ERROR_UNAVAILABLE, "%s", wait->message);
+    if (result == 0)
+        result = model_config_check(&podspec->spec, podspec->configs, error);
+    if (complete)
+        (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
+    if (result == 0 &&
+        (pvc_read(agent, podspec, error) < 0 || nfs_servers_find(agent, podspec, error) < 0)) {
+        (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+        result = -1;
+    }
+    if (result == 0 && pin_images(agent, podspec, pod, error) == 0 &&
+        step_files_add(agent, pod, podspec, error) == 0 &&
+        devices_grant(agent->devices, agent->runtime, podspec, error) == 0 &&
+        podspec_choose_users(agent, podspec, &place, error) == 0 &&
+        podspec_translate(podspec, &place, error) == 0) {
+        if (configs_write(agent, pod, &podspec, error) == 0) {
+            *ret_podspec = podspec;
+            return 0;
+        }
+        if (error->code == ERROR_UNAVAILABLE)
+            (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+    }
+    podspec_free(podspec);
+    return -1;
+}

@@ -1,0 +1,235 @@
+#include "service_account.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api/token.h"
+#include "base/base64.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/kind.h"
+#include "model/pod/config_refs.h"
+#include "network/api_service.h"
+
+#define VOLUME_NAME "kube-api-access"
+#define CA_OBJECT   "configmaps/kube-root-ca.crt" /* Exists implicitly in every namespace. */
+#define CA_KEY      "ca.crt"
+#define MODE        0644
+
+/* ---- the account */
+
+/* Returns a new reference to the service account, or NULL if it does not exist. */
+static json_t *find_account(const struct agent *agent, const struct model_pod *spec,
+                            uint8_t ret_uid[static 16])
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    if (!model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, spec->namespace_name,
+                       spec->service_account) ||
+        !core_object(agent->core, model_key_format(&key, text), &object))
+        return NULL;
+    memcpy(ret_uid, object.uid, sizeof(object.uid));
+    return model_stored_parse(object.body.data, object.body.size_bytes);
+}
+
+/* The pod's setting overrides its account's. */
+static bool wants_token(const struct agent *agent, const struct model_pod *spec)
+{
+    uint8_t uid[16];
+    if (spec->token_mount != MODEL_MOUNT_DEFAULT)
+        return spec->token_mount == MODEL_MOUNT_ALWAYS;
+    json_t *account = find_account(agent, spec, uid);
+    bool rejected = json_is_false(json_object_get(account, "automountServiceAccountToken"));
+    json_decref(account);
+    return !rejected;
+}
+
+/* ---- the volume */
+
+static bool has_volume(const struct model_pod *spec, const char *name)
+{
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (strcmp(spec->volumes[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+/* Returns a volume name that the pod does not use. */
+static const char *name_volume(struct podspec *podspec)
+{
+    char name[64] = VOLUME_NAME;
+    for (size_t suffix = 1; has_volume(&podspec->spec, name); suffix++)
+        (void)snprintf(name, sizeof(name), VOLUME_NAME "-%zu", suffix);
+    return (const char *)arena_copy(&podspec->arena, name, strlen(name)).data;
+}
+
+static void add_volume(struct podspec *podspec)
+{
+    static const struct model_volume_item items[] = {
+        {.path = "token",
+         .mode = MODE,
+         .value = {.source = MODEL_VALUE_KEY,
+                   .text = MODEL_CONFIG_TOKEN_KEY,
+                   .object = MODEL_CONFIG_TOKENS "3607/"}},
+        {.path = "ca.crt",
+         .mode = MODE,
+         .value = {.source = MODEL_VALUE_KEY, .text = CA_KEY, .object = CA_OBJECT}},
+        {.path = "namespace", .mode = MODE, .value = {.source = MODEL_VALUE_POD_NAMESPACE}},
+    };
+    struct model_pod *spec = &podspec->spec;
+    const char *name = name_volume(podspec);
+    struct model_volume *volumes =
+        arena_alloc(&podspec->arena, spec->volumes_count + 1, sizeof(*volumes));
+    if (spec->volumes_count > 0)
+        memcpy(volumes, spec->volumes, spec->volumes_count * sizeof(*volumes));
+    volumes[spec->volumes_count++] =
+        (struct model_volume){.name = name,
+                              .kind = MODEL_VOLUME_FILES,
+                              .items = items,
+                              .items_count = sizeof(items) / sizeof(items[0]),
+                              .secret = true};
+    spec->volumes = volumes;
+}
+
+/* ---- containers */
+
+/* Returns false if the container mounts something at or below the path, and so has its own API
+ * access. */
+static bool is_path_free(const struct model_container *container)
+{
+    const size_t length = strlen(SERVICE_ACCOUNT_PATH);
+    for (size_t i = 0; i < container->mounts_count; i++) {
+        const char *path = container->mounts[i].path;
+        if (strncmp(path, SERVICE_ACCOUNT_PATH, length) == 0 &&
+            (path[length] == '\0' || path[length] == '/'))
+            return false;
+    }
+    return true;
+}
+
+static void add_mount(struct podspec *podspec, struct model_container *container)
+{
+    struct model_mount *mounts =
+        arena_alloc(&podspec->arena, container->mounts_count + 1, sizeof(*mounts));
+    if (container->mounts_count > 0)
+        memcpy(mounts, container->mounts, container->mounts_count * sizeof(*mounts));
+    mounts[container->mounts_count++] =
+        (struct model_mount){.volume = podspec->spec.volumes_count - 1,
+                             .path = SERVICE_ACCOUNT_PATH,
+                             .sub_path = "",
+                             .read_only = true};
+    container->mounts = mounts;
+}
+
+/* The container's own variables come later and take precedence. */
+static void add_variables(struct podspec *podspec, struct model_container *container)
+{
+    static const struct {
+        const char *name, *value;
+    } variables[] = {{"KUBERNETES_SERVICE_HOST", MODEL_API_SERVICE_IP_TEXT},
+                     {"KUBERNETES_SERVICE_PORT", "443"},
+                     {"KUBERNETES_SERVICE_PORT_HTTPS", "443"}};
+    const size_t count = sizeof(variables) / sizeof(variables[0]);
+    struct model_env *env =
+        arena_alloc(&podspec->arena, container->env_count + count, sizeof(*env));
+    for (size_t i = 0; i < count; i++)
+        env[i] =
+            (struct model_env){.name = variables[i].name, .value = {.text = variables[i].value}};
+    if (container->env_count > 0)
+        memcpy(env + count, container->env, container->env_count * sizeof(*env));
+    container->env = env;
+    container->env_count += count;
+}
+
+static const struct model_container *add_api_access(struct podspec *podspec,
+                                                    const struct model_container *containers,
+                                                    size_t count, bool mounted)
+{
+    struct model_container *changed = arena_alloc(&podspec->arena, count + 1, sizeof(*changed));
+    for (size_t i = 0; i < count; i++) {
+        changed[i] = containers[i];
+        add_variables(podspec, &changed[i]);
+        if (mounted && is_path_free(&changed[i]))
+            add_mount(podspec, &changed[i]);
+    }
+    return changed;
+}
+
+void service_account_add(const struct agent *agent, struct podspec *podspec)
+{
+    struct model_pod *spec = &podspec->spec;
+    if (agent->options->api_port == 0)
+        return;
+    bool mounted = wants_token(agent, spec);
+    if (mounted)
+        add_volume(podspec);
+    spec->init_containers =
+        add_api_access(podspec, spec->init_containers, spec->init_containers_count, mounted);
+    spec->containers = add_api_access(podspec, spec->containers, spec->containers_count, mounted);
+}
+
+/* ---- file contents */
+
+static void put_authority(const struct agent *agent, json_t *configs)
+{
+    struct buf text = BUF_INIT, pem = BUF_INIT;
+    if (api_port_authority((void *)(uintptr_t)agent, &text)) {
+        base64_decode(buf_text(&text), &pem);
+        model_config_put_text(configs, CA_OBJECT, CA_KEY, buf_text(&pem));
+    }
+    buf_fini(&text);
+    buf_fini(&pem);
+}
+
+/* Rounds the issue time down, so that the token and its file stay the same for a while. */
+static void put_token(const struct agent *agent, const struct model_pod *spec,
+                      const struct podspec_place *place, const char *name, json_t *configs)
+{
+    struct wire_ring_key authority;
+    struct model_config_token wanted = model_config_token(name);
+    char pod_uid[37], account_uid[37] = "";
+    uint8_t uid[16];
+    uint64_t step_s = wanted.ttl_s / 5;
+    uint64_t issued_wall_s = agent_now().wall_ms / 1000 / step_s * step_s;
+    struct buf text = BUF_INIT;
+    json_t *account = find_account(agent, spec, uid);
+    json_t *audiences = wanted.audience[0] != '\0' ? json_pack("[s]", wanted.audience) : NULL;
+    podspec_format_uid(place->uid, pod_uid);
+    if (account != NULL)
+        podspec_format_uid(uid, account_uid);
+    const struct token_claims claims = {.namespace_name = spec->namespace_name,
+                                        .account = spec->service_account,
+                                        .account_uid = account_uid,
+                                        .pod_name = strchr(place->key, '/') + 1,
+                                        .pod_uid = pod_uid,
+                                        .audiences = audiences,
+                                        .issued_wall_s = issued_wall_s,
+                                        .expires_wall_s = issued_wall_s + wanted.ttl_s};
+    if (account == NULL && strcmp(spec->service_account, "default") != 0) {
+        buf_printf(&text, "serviceaccount \"%s\" not found", spec->service_account);
+        model_config_put_broken(configs, name, buf_text(&text));
+    } else if (!keys_secret(agent, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
+        model_config_put_broken(configs, name, "the cluster has no token signing key yet");
+    } else {
+        token_format(&authority, &claims, &text);
+        model_config_put_text(configs, name, MODEL_CONFIG_TOKEN_KEY, buf_text(&text));
+        explicit_bzero(&authority, sizeof(authority));
+    }
+    json_decref(audiences);
+    json_decref(account);
+    buf_fini(&text);
+}
+
+bool service_account_read(const struct agent *agent, const struct model_pod *spec,
+                          const struct podspec_place *place, const char *name, json_t *configs)
+{
+    bool is_token = strncmp(name, MODEL_CONFIG_TOKENS, strlen(MODEL_CONFIG_TOKENS)) == 0;
+    if (is_token)
+        put_token(agent, spec, place, name, configs);
+    else if (strcmp(name, CA_OBJECT) == 0)
+        put_authority(agent, configs);
+    else
+        return false;
+    return true;
+}

@@ -1,0 +1,22 @@
+/* Gives pods in-cluster API access as Kubernetes client libraries expect it. The service account
+ * token, CA certificate and namespace are files in SERVICE_ACCOUNT_PATH, and environment variables
+ * give the API's address. */
+#ifndef SHOAL_AGENT_PODS_SERVICE_ACCOUNT_H
+#define SHOAL_AGENT_PODS_SERVICE_ACCOUNT_H
+
+#include "agent_internal.h"
+#include "podspec.h"
+
+#define SERVICE_ACCOUNT_PATH "/var/run/secrets/kubernetes.io/serviceaccount"
+/* Tokens are renewed within the first fifth of their lifetime, which is at least 600 s. */
+#define SERVICE_ACCOUNT_RENEW_MS 300000
+
+/* Adds the variables, and the token volume unless the pod or its account opts out. Call it before
+ * reading the pod's objects. */
+void service_account_add(const struct agent *agent, struct podspec *podspec);
+/* Adds the token or CA certificate that `name` (model/pod/config_refs.h) refers to. Returns false
+ * if `name` refers to a stored object. */
+bool service_account_read(const struct agent *agent, const struct model_pod *spec,
+                          const struct podspec_place *place, const char *name, json_t *configs);
+
+#endif

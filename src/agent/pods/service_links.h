@@ -1,0 +1,13 @@
+/* Environment variables for the Services in a pod's namespace, as in Kubernetes
+ * (enableServiceLinks). They cover the Services that exist when the pod starts. */
+#ifndef SHOAL_AGENT_PODS_SERVICE_LINKS_H
+#define SHOAL_AGENT_PODS_SERVICE_LINKS_H
+
+#include "agent_internal.h"
+#include "podspec.h"
+
+/* Adds the variables before the containers' own, which take precedence. Adds at most
+ * RUNTIME_SERVICE_LINKS_MAX, taking Services in name order. */
+void service_links_add(const struct agent *agent, struct podspec *podspec);
+
+#endif

@@ -1,0 +1,124 @@
+/* Reports pod resource usage and ingress request rates to the core every 15 s, for autoscalers. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/memory.h"
+#include "ingress_proxy/ingress_proxy.h"
+
+#define USAGE_MS 15000
+
+struct pod_usages {
+    struct wire_pod_usage *items;
+    size_t count, capacity;
+};
+
+static uint32_t saturate_u32(uint64_t value)
+{
+    return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
+}
+
+/* Adds the total usage of the pod's containers. */
+static void add_pod(void *user, const struct pod_usage *usage)
+{
+    struct pod_usages *pod_usages = user;
+    uint64_t cpu_nano = 0, memory_bytes = 0;
+    for (size_t i = 0; i < usage->containers_count; i++) {
+        cpu_nano += usage->containers[i].cpu_nano;
+        memory_bytes += usage->containers[i].memory_bytes;
+    }
+    MEM_GROW(pod_usages->items, pod_usages->count, pod_usages->capacity);
+    struct wire_pod_usage *usage_item = &pod_usages->items[pod_usages->count++];
+    *usage_item = (struct wire_pod_usage){.cpu_milli = saturate_u32(cpu_nano / 1000000),
+                                          .memory_kib = saturate_u32(memory_bytes >> 10)};
+    pod_id_parse(usage->id, usage_item->pod_uid);
+}
+
+/* ---- requests */
+
+struct rates {
+    struct agent *agent;
+    uint64_t elapsed_ms; /* Time since the last report. */
+    struct wire_request_rate *items;
+    size_t count, capacity;
+};
+
+/* `name` has the form "namespace/name". */
+static void add_rate(struct rates *rates, enum model_kind kind, const char *name,
+                     uint64_t requests_count)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    (void)model_key_prefix(model_kind_info(kind), NULL, text);
+    size_t prefix_bytes = strlen(text);
+    if (prefix_bytes + strlen(name) >= sizeof(text))
+        return;
+    memcpy(text + prefix_bytes, name, strlen(name) + 1);
+    if (!core_object(rates->agent->core, text, &object))
+        return;
+    MEM_GROW(rates->items, rates->count, rates->capacity);
+    struct wire_request_rate *rate = &rates->items[rates->count++];
+    *rate = (struct wire_request_rate){
+        .requests_milli = saturate_u32(requests_count * 1000000 / rates->elapsed_ms)};
+    memcpy(rate->object_uid, object.uid, sizeof(rate->object_uid));
+}
+
+static void add_route(void *user, const char *ingress, const char *service, uint64_t requests_count)
+{
+    add_rate(user, MODEL_KIND_INGRESS, ingress, requests_count);
+    add_rate(user, MODEL_KIND_SERVICE, service, requests_count);
+}
+
+static int compare(const void *a, const void *b)
+{
+    const struct wire_request_rate *x = a, *y = b;
+    return memcmp(x->object_uid, y->object_uid, sizeof(x->object_uid));
+}
+
+/* Sums the rates per object. An Ingress has several routes, and a Service may be behind several
+ * Ingresses. */
+static void add_up(struct rates *rates)
+{
+    size_t count = 0;
+    if (rates->count > 1)
+        qsort(rates->items, rates->count, sizeof(rates->items[0]), compare);
+    for (size_t i = 0; i < rates->count; i++) {
+        struct wire_request_rate *last = count > 0 ? &rates->items[count - 1] : NULL;
+        if (last != NULL && compare(last, &rates->items[i]) == 0)
+            last->requests_milli =
+                saturate_u32((uint64_t)last->requests_milli + rates->items[i].requests_milli);
+        else
+            rates->items[count++] = rates->items[i];
+    }
+    rates->count = count;
+}
+
+/* ---- the timer */
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    struct pod_usages pod_usages = {.items = NULL};
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    struct rates rates = {.agent = agent, .elapsed_ms = now_boot_ms - agent->usage_boot_ms};
+    if (agent->closing || agent->shut_down || rates.elapsed_ms == 0)
+        return;
+    agent->usage_boot_ms = now_boot_ms;
+    runtime_each_usage(agent->runtime, false, add_pod, &pod_usages);
+    ingress_proxy_each_request_delta(agent, add_route, &rates);
+    add_up(&rates);
+    const struct wire_usage usage = {.usages = pod_usages.items,
+                                     .usages_count = pod_usages.count,
+                                     .rates = rates.items,
+                                     .rates_count = rates.count};
+    if (pod_usages.count + rates.count > 0)
+        agent_step(agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+    mem_free(pod_usages.items);
+    mem_free(rates.items);
+}
+
+void usage_open(struct agent *agent)
+{
+    agent->usage_boot_ms = agent_now().boot_ms;
+    (void)uv_timer_start(&agent->usage_timer, on_timer, USAGE_MS, USAGE_MS);
+}

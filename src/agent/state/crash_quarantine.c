@@ -1,0 +1,38 @@
+#include "crash_quarantine.h"
+
+#include <stdio.h>
+
+static void restore_culprit(void *context, const struct trail_subject *culprit)
+{
+    struct agent *agent = context;
+    core_restore_culprit(agent->core, culprit);
+    agent->has_culprits = true;
+}
+
+void quarantine_open(struct agent *agent)
+{
+    struct error error = ERROR_INIT;
+    if (crashes_open(agent->options->data_dir, core_trail(agent->core), CRASHES_LIMITS_DEFAULT,
+                     &error) < 0)
+        agent_log(agent, "objects that crash this agent cannot be quarantined: %s", error.message);
+    crashes_each_culprit(restore_culprit, agent);
+}
+
+void quarantine_committed(struct agent *agent)
+{
+    if (!agent->has_culprits || !core_has_recorded_culprits(agent->core))
+        return;
+    crashes_forget_culprits();
+    agent->has_culprits = false;
+}
+
+bool quarantine_enter_pod(struct agent *agent, const uint8_t pod_uid[static 16])
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
+    const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, pod_uid);
+    if (assignment != NULL)
+        (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
+                       (const char *)assignment->workload_key.data);
+    core_enter(agent->core, key);
+    return !core_is_quarantined(agent->core, key);
+}

@@ -1,0 +1,19 @@
+/* Connects the record of crashes (crashes.h) to the core's quarantine (shoal/quarantine.h). */
+#ifndef SHOAL_AGENT_STATE_CRASH_QUARANTINE_H
+#define SHOAL_AGENT_STATE_CRASH_QUARANTINE_H
+
+#include "agent_internal.h"
+#include "crashes.h"
+#include "shoal/quarantine.h"
+
+/* Starts recording crashes, and passes the culprits of earlier ones to the core. Call it before
+ * EVENT_START. On failure, logs the error and continues without this protection. */
+void quarantine_open(struct agent *agent);
+/* Forgets the culprits once the core's records of them are on disk. Call it after a commit. */
+void quarantine_committed(struct agent *agent);
+
+/* Enters the crash trail with the workload of a local pod. Always call `core_leave` afterward.
+ * Returns false if the workload is quarantined, in which case the pod's spec must not be read. */
+bool quarantine_enter_pod(struct agent *agent, const uint8_t pod_uid[static 16]);
+
+#endif

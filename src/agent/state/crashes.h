@@ -1,0 +1,45 @@
+/* Attributes the agent's crashes and hangs to versions of objects, and counts them in a file that
+ * the next agent reads (docs/adr/0051). SIGKILL, power loss and signals sent by other processes do
+ * not count.
+ *
+ * The state is global, because signal handlers are. Call everything except `crashes_run` from the
+ * event loop's thread. */
+#ifndef SHOAL_AGENT_STATE_CRASHES_H
+#define SHOAL_AGENT_STATE_CRASHES_H
+
+#include "base/error.h"
+#include "base/trail.h"
+
+/* One crash may be a coincidence. */
+#define CRASHES_PER_CULPRIT 2
+
+/* How long the event loop may spend on one object before the agent aborts, in watchdog checks. */
+struct crashes_limits {
+    uint32_t check_every_ms;
+    uint32_t busy_checks;    /* Measured in CPU time, so a slow or paused node does not reach it. */
+    uint32_t blocked_checks; /* Asleep in a system call. Waiting for a disk does not count. */
+};
+#define CRASHES_LIMITS_DEFAULT                                                                     \
+    ((struct crashes_limits){.check_every_ms = 1000, .busy_checks = 3, .blocked_checks = 30})
+
+/* Reads or creates the file `crashes` in `data_dir`, installs handlers for fatal signals, and
+ * starts the watchdog thread. `trail` must live until crashes_close. A damaged file counts as
+ * empty. Fails with the errno of open(2) or write(2), and then installs nothing. */
+int crashes_open(const char *data_dir, const struct trail *trail, struct crashes_limits limits,
+                 struct error *error);
+/* Does nothing unless open. */
+void crashes_close(void);
+
+/* Visits the versions on which earlier agents failed CRASHES_PER_CULPRIT times or more, and
+ * the requests on which one failed. */
+void crashes_each_culprit(void (*visit)(void *context, const struct trail_subject *culprit),
+                          void *context);
+/* Removes the culprits from the file. Call it once their quarantine is on disk. */
+void crashes_forget_culprits(void);
+
+/* Copies the subject that the event loop is processing, to be passed to crashes_run. */
+void crashes_capture(struct trail_subject *ret_subject);
+/* Calls `run` on the calling worker thread, and attributes a crash in it to `subject`. */
+void crashes_run(const struct trail_subject *subject, void (*run)(void *context), void *context);
+
+#endif

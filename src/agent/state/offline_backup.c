@@ -1,0 +1,231 @@
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/backup.h"
+#include "agent_internal.h"
+#include "api/vault.h"
+#include "model/encoding/json_parser.h"
+#include "volume/manifest.h"
+#include "volume/volume.h"
+
+static struct bytes text_bytes(const char *text)
+{
+    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
+}
+
+/* Returns an edit that removes all node-specific state and keeps the cluster's. */
+static struct disk_edit omit_identity(struct disk_batch *changes)
+{
+    disk_batch_delete(changes, DISK_META, text_bytes("node-seed"));
+    disk_batch_delete(changes, DISK_META, text_bytes("generation"));
+    return (struct disk_edit){.tables_emptied =
+                                  1U << DISK_ASSIGNMENTS | 1U << DISK_PODS | 1U << DISK_REGISTERS,
+                              .changes = changes};
+}
+
+/* Adds the key ring, which is a separate file on a node but part of the state in a backup. */
+static int add_ring(const char *data_dir, struct disk_batch *changes, struct error *error)
+{
+    uint8_t cluster_id[SEAL_CLUSTER_ID_BYTES];
+    struct buf ring = BUF_INIT;
+    int result = ring_file_read(data_dir, cluster_id, &ring, error);
+    if (result == 0)
+        disk_batch_put(changes, DISK_META, text_bytes("ring"),
+                       (struct bytes){ring.data, ring.size_bytes});
+    buf_fini(&ring);
+    return result;
+}
+
+int backup_copy(struct disk *disk, const char *data_dir, const char *file, bool with_keys,
+                struct error *error)
+{
+    struct disk_batch *changes = disk_batch_new();
+    struct disk_edit edit = {.changes = changes};
+    int result = 0;
+    if (with_keys)
+        result = add_ring(data_dir, changes, error);
+    else
+        edit = omit_identity(changes);
+    if (result == 0)
+        result = disk_backup_edited(disk, file, &edit, error);
+    disk_batch_free(changes);
+    return result;
+}
+
+int backup_offline(const char *data_dir, const char *file, bool with_keys, struct error *error)
+{
+    char path[4096];
+    struct disk *disk = NULL;
+    const struct disk_config config = {.path = data_dir};
+    (void)snprintf(path, sizeof(path), "%s/state.mdb", data_dir);
+    if (access(path, F_OK) != 0) /* Opening would create the file. */
+        return error_set_errno(error, errno, "there is no state in %s", data_dir);
+    if (disk_open(&config, &disk, error) < 0)
+        return -1;
+    int result = backup_copy(disk, data_dir, file, with_keys, error);
+    disk_close(disk);
+    return result;
+}
+
+/* ---- reading objects */
+
+struct reading {
+    struct wire_ring_key keys[2 * CORE_KEYS_MAX]; /* Data keys only. */
+    size_t keys_count;
+    backup_object_visit visit;
+    void *context;
+    int result;
+    struct error *error;
+};
+
+static bool find_key(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
+                     struct wire_ring_key *ret_key)
+{
+    const struct reading *reading = context;
+    for (size_t i = 0; i < reading->keys_count && purpose == WIRE_KEY_PURPOSE_DATA; i++)
+        if (reading->keys[i].fingerprint == fingerprint) {
+            *ret_key = reading->keys[i];
+            return true;
+        }
+    return false;
+}
+
+static void add_keys(struct reading *reading, const struct buf *ring)
+{
+    reading->keys_count +=
+        core_keys_of_purpose((struct bytes){ring->data, ring->size_bytes}, WIRE_KEY_PURPOSE_DATA,
+                             reading->keys + reading->keys_count);
+}
+
+/* Loads the keys in the backup and those of this node. */
+static void load_keys(struct disk *disk, const char *data_dir, struct reading *reading)
+{
+    uint8_t cluster_id[SEAL_CLUSTER_ID_BYTES];
+    struct buf ring = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    if (disk_get(disk, DISK_META, text_bytes("ring"), &ring, &ignored) == 0)
+        add_keys(reading, &ring);
+    buf_clear(&ring);
+    if (ring_file_read(data_dir, cluster_id, &ring, &ignored) == 0)
+        add_keys(reading, &ring);
+    buf_fini(&ring);
+}
+
+static void visit_object(struct reading *reading, const struct wire_object *object)
+{
+    const struct api_host host = {.context = reading, .key_secret = find_key};
+    struct error ignored = ERROR_INIT;
+    struct buf key = BUF_INIT;
+    buf_append(&key, object->key.data, object->key.size_bytes);
+    const struct model_kind_info *kind = model_key_kind(buf_text(&key));
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (kind != NULL && json_is_object(json)) {
+        bool is_sealed = kind->sealed && vault_open(&host, buf_text(&key), json, &ignored) < 0;
+        reading->visit(reading->context, buf_text(&key), object->uid, object->version.hlc >> 16,
+                       json, is_sealed);
+    }
+    json_decref(json);
+    buf_fini(&key);
+}
+
+static bool read_record(void *context, struct bytes key, struct bytes value)
+{
+    struct reading *reading = context;
+    struct wire_arena arena;
+    struct wire_object object;
+    wire_arena_init(&arena, value.size_bytes * WIRE_EXPANSION_MAX);
+    if (wire_object_decode(value, &arena, &object) != WIRE_OK)
+        reading->result = error_set(reading->error, ERROR_CORRUPT, "cannot decode %.*s",
+                                    (int)key.size_bytes, (const char *)key.data);
+    else if (!object.deleted)
+        visit_object(reading, &object);
+    wire_arena_fini(&arena);
+    return reading->result == 0;
+}
+
+int backup_each_object(const char *file, const char *data_dir, backup_object_visit visit,
+                       void *context, struct error *error)
+{
+    struct reading reading = {.visit = visit, .context = context, .error = error};
+    struct disk *disk = NULL;
+    if (disk_open_backup(file, &disk, error) < 0)
+        return -1;
+    load_keys(disk, data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT, &reading);
+    int result = disk_each(disk, DISK_OBJECTS, read_record, &reading, error);
+    explicit_bzero(reading.keys, sizeof(reading.keys));
+    disk_close(disk);
+    return result < 0 ? -1 : reading.result;
+}
+
+/* ---- restoring a whole node */
+
+static void note_sealed(void *context, const char *key, const uint8_t uid[static 16],
+                        wall_ms_t written_wall_ms, json_t *object, bool is_sealed)
+{
+    struct buf *names = context;
+    (void)uid;
+    (void)written_wall_ms;
+    (void)object;
+    if (is_sealed)
+        buf_printf(names, "%s%s", names->size_bytes > 0 ? ", " : "", strchr(key, '/') + 1);
+}
+
+struct owner_search {
+    uint64_t node;
+    bool found_node, found_other;
+};
+
+static bool note_owner(void *context, const char *name, struct bytes about)
+{
+    struct owner_search *search = context;
+    struct volume_manifest manifest;
+    (void)name;
+    volume_manifest_decode(about, &manifest);
+    search->found_node = volume_manifest_has_node(&manifest, search->node);
+    search->found_other |= manifest.nodes[0] != 0;
+    return !search->found_node;
+}
+
+/* Sets `*ret_foreign` if the backup has a node key, and the volumes on this disk belong to other
+ * nodes. Under that key, this node would serve its own, older copy of any volume of that node. */
+static int check_disk_owner(const char *data_dir, const char *file, bool *ret_foreign,
+                            struct error *error)
+{
+    struct disk *disk = NULL;
+    struct buf seed = BUF_INIT;
+    struct error missing = ERROR_INIT;
+    struct seal_identity identity;
+    int result = 0;
+    if (disk_open_backup(file, &disk, error) < 0)
+        return -1;
+    if (disk_get(disk, DISK_META, text_bytes("node-seed"), &seed, &missing) == 0 &&
+        seed.size_bytes == SEAL_SEED_BYTES && seal_identity_from_seed(seed.data, &identity)) {
+        struct owner_search search = {.node = identity.id};
+        result = volume_each(data_dir, note_owner, &search, error);
+        *ret_foreign = search.found_other && !search.found_node;
+    }
+    explicit_bzero(&identity, sizeof(identity));
+    buf_fini(&seed);
+    disk_close(disk);
+    return result;
+}
+
+int restore_offline(const char *data_dir, const char *file, bool force, bool *new_identity,
+                    struct buf *ret_undecryptable, struct error *error)
+{
+    struct disk_restore restore = {.file = file, .force = force};
+    const char *directory = data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT;
+    if (!*new_identity && check_disk_owner(directory, file, new_identity, error) < 0)
+        return -1;
+    struct disk_batch *changes = disk_batch_new();
+    if (*new_identity)
+        restore.edit = omit_identity(changes);
+    int result = volume_distrust_records(directory, error) < 0
+                     ? -1
+                     : disk_restore_backup(directory, &restore, error);
+    disk_batch_free(changes);
+    return result < 0 ? -1
+                      : backup_each_object(file, directory, note_sealed, ret_undecryptable, error);
+}

@@ -1,0 +1,280 @@
+/* Persists the node's identity, its generation and the core's tables in LMDB. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "crash_quarantine.h"
+#include "problems.h"
+#include "seal/random.h"
+#include "volume/volume.h"
+
+/* A commit takes time proportional to the batch, so the retry delay grows with each multiple of
+ * this size. */
+#define RETRY_BYTES ((size_t)64 << 20)
+
+static const enum disk_table disk_tables[] = {
+    [EFFECT_TABLE_MEMBER] = DISK_MEMBERS,     [EFFECT_TABLE_OBJECT] = DISK_OBJECTS,
+    [EFFECT_TABLE_HISTORY] = DISK_HISTORY,    [EFFECT_TABLE_ASSIGNMENT] = DISK_ASSIGNMENTS,
+    [EFFECT_TABLE_REGISTER] = DISK_REGISTERS, [EFFECT_TABLE_META] = DISK_META,
+};
+
+static struct bytes text_bytes(const char *text)
+{
+    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
+}
+
+/* ---- identity */
+
+static int load_identity(struct agent *agent, struct disk_batch *batch, struct error *error)
+{
+    struct buf value = BUF_INIT;
+    uint8_t seed[SEAL_SEED_BYTES];
+    int result = disk_get(agent->disk, DISK_META, text_bytes("node-seed"), &value, error);
+    if (result == 0 && value.size_bytes != sizeof(seed))
+        result = error_set(error, ERROR_CORRUPT, "the node key in %s has the wrong size",
+                           agent->options->data_dir);
+    else if (result == 0 && !seal_identity_from_seed(value.data, &agent->identity))
+        result = error_set(error, ERROR_CORRUPT, "the node key in %s is invalid",
+                           agent->options->data_dir);
+    else if (result < 0 && error->code == ERROR_NOT_FOUND) {
+        seal_random_identity(&agent->identity);
+        seal_identity_seed(&agent->identity, seed);
+        disk_batch_put(batch, DISK_META, text_bytes("node-seed"),
+                       (struct bytes){seed, sizeof(seed)});
+        /* A new node has no volumes yet. */
+        (void)volume_records_exist(agent->options->data_dir, true);
+        result = 0;
+    }
+    agent->volumes_unrecorded = !volume_records_exist(agent->options->data_dir, false);
+    buf_fini(&value);
+    return result;
+}
+
+static int load_generation(struct agent *agent, struct disk_batch *batch, struct error *error)
+{
+    struct buf value = BUF_INIT;
+    char text[32];
+    uint64_t last = 0;
+    if (disk_get(agent->disk, DISK_META, text_bytes("generation"), &value, error) == 0)
+        last = strtoull(buf_text(&value), NULL, 10);
+    else if (error->code != ERROR_NOT_FOUND)
+        return -1;
+    buf_fini(&value);
+    uint64_t now_s = agent_now().wall_ms / 1000;
+    if (now_s > UINT32_MAX * UINT64_C(2)) /* Before 1970 or after 2242. */
+        now_s = 0;
+    agent->generation = last + 1 > now_s ? last + 1 : now_s;
+    (void)snprintf(text, sizeof(text), "%" PRIu64, agent->generation);
+    disk_batch_put(batch, DISK_META, text_bytes("generation"), text_bytes(text));
+    return 0;
+}
+
+int state_open(struct agent *agent, struct error *error)
+{
+    const struct disk_config config = {.path = agent->options->data_dir};
+    if (disk_open(&config, &agent->disk, error) < 0)
+        return -1;
+    struct disk_batch *batch = disk_batch_new();
+    int result = load_identity(agent, batch, error);
+    if (result == 0)
+        result = load_generation(agent, batch, error);
+    if (result == 0)
+        result = keys_load(agent, batch, error);
+    /* Commit before sending any packet, so that a generation is never used twice. */
+    if (result == 0)
+        result = disk_commit(agent->disk, batch, error);
+    disk_batch_free(batch);
+    agent->filling = disk_batch_new();
+    agent->writing = disk_batch_new();
+    return result;
+}
+
+/* ---- the core's tables */
+
+struct restoring {
+    struct agent *agent;
+    enum effect_table table;
+    struct error *error;
+    int result;
+};
+
+static bool restore_one(void *context, struct bytes key, struct bytes value)
+{
+    struct restoring *restoring = context;
+    size_t prefix_bytes = strlen(EFFECT_META_PREFIX);
+    if (restoring->table == EFFECT_TABLE_META &&
+        (key.size_bytes < prefix_bytes || memcmp(key.data, EFFECT_META_PREFIX, prefix_bytes) != 0))
+        return true;
+    restoring->result =
+        core_restore(restoring->agent->core, restoring->table, key, value, restoring->error);
+    return restoring->result == 0;
+}
+
+int state_restore(struct agent *agent, struct error *error)
+{
+    static const enum effect_table order[] = {EFFECT_TABLE_META,       EFFECT_TABLE_HISTORY,
+                                              EFFECT_TABLE_OBJECT,     EFFECT_TABLE_MEMBER,
+                                              EFFECT_TABLE_ASSIGNMENT, EFFECT_TABLE_REGISTER};
+    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
+        struct restoring restoring = {.agent = agent, .table = order[i], .error = error};
+        if (disk_each(agent->disk, disk_tables[order[i]], restore_one, &restoring, error) < 0)
+            return -1;
+        if (restoring.result < 0)
+            return error_prefix(error,
+                                "%s/state.mdb is damaged (move only this file away and start the "
+                                "agent with --join, or run `shoal restore`; keep the rest of the "
+                                "directory, which holds the volumes)",
+                                agent->options->data_dir);
+    }
+    agent->restored_at = agent_now();
+    agent->restored_hlc = core_hlc(agent->core);
+    return 0;
+}
+
+void state_persist(struct agent *agent, const struct effect *effect)
+{
+    if (effect->table == EFFECT_TABLE_KEYS) {
+        buf_clear(&agent->filling_ring);
+        buf_append(&agent->filling_ring, effect->payload.data, effect->payload.size_bytes);
+    } else if (effect->payload.size_bytes > 0) {
+        disk_batch_put(agent->filling, disk_tables[effect->table], effect->key, effect->payload);
+    } else {
+        disk_batch_delete(agent->filling, disk_tables[effect->table], effect->key);
+    }
+    agent->filling_sequence = effect->sequence;
+    agent->filling_urgent = agent->filling_urgent || effect->table != EFFECT_TABLE_MEMBER;
+}
+
+static int write_changes(struct agent *agent, const struct disk_batch *batch,
+                         const struct buf *ring, struct error *error)
+{
+    if (disk_batch_count(batch) > 0 && disk_commit(agent->disk, batch, error) < 0)
+        return -1;
+    return ring->size_bytes == 0
+               ? 0
+               : ring_file_write(agent->options->data_dir, agent->cluster.id,
+                                 (struct bytes){ring->data, ring->size_bytes}, error);
+}
+
+static void commit_in_worker(uv_work_t *work)
+{
+    struct agent *agent = work->data;
+    if (agent->commit_error.code != ERROR_NONE)
+        disk_batch_compact(agent->writing, agent->disk);
+    agent->commit_error = ERROR_INIT;
+    (void)write_changes(agent, agent->writing, &agent->writing_ring, &agent->commit_error);
+}
+
+static void start_commit(struct agent *agent);
+
+/* Merges the changes since the failure into the same transaction, where they can be compacted. */
+static void on_commit_retry(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    disk_batch_absorb(agent->writing, agent->filling);
+    if (agent->filling_ring.size_bytes > 0) {
+        buf_fini(&agent->writing_ring);
+        agent->writing_ring = agent->filling_ring;
+        agent->filling_ring = (struct buf)BUF_INIT;
+    }
+    agent->writing_sequence = agent->filling_sequence;
+    start_commit(agent);
+}
+
+static void commit_failed(struct agent *agent)
+{
+    agent->disk_error = agent->commit_error;
+    host_disk_failed(agent);
+    /* The batch has dropped changes, so only a restart can bring the disk up to date. */
+    if (agent->disk_error.code == ERROR_LIMIT) {
+        agent->fatal = agent->disk_error;
+        agent_stop(agent);
+    }
+    if (agent->closing)
+        return;
+    uint64_t delay_ms = COMMIT_RETRY_MS * (1 + disk_batch_bytes(agent->writing) / RETRY_BYTES);
+    (void)uv_timer_start(&agent->commit_retry, on_commit_retry, delay_ms, 0);
+}
+
+static void commit_done(uv_work_t *work, int status)
+{
+    struct agent *agent = work->data;
+    (void)status;
+    agent_failure(agent, "StateNotWritable",
+                  "the state cannot be written, so the node rejects writes and starts no pods",
+                  &agent->commit_error);
+    if (agent->commit_error.code != ERROR_NONE) {
+        commit_failed(agent);
+        return;
+    }
+    if (agent->disk_error.code != ERROR_NONE)
+        agent_log(agent, "state can be written again");
+    agent->disk_error = ERROR_INIT;
+    agent->committing = false;
+    disk_batch_clear(agent->writing);
+    buf_clear(&agent->writing_ring);
+    if (agent->closing)
+        return;
+    agent_step(agent,
+               &(struct event){.kind = EVENT_PERSISTED, .sequence = agent->writing_sequence});
+    quarantine_committed(agent);
+}
+
+static void start_commit(struct agent *agent)
+{
+    agent->commit_work.data = agent;
+    ASSERT(uv_queue_work(agent->loop, &agent->commit_work, commit_in_worker, commit_done) == 0);
+}
+
+static void on_gathered(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    agent->filling_urgent = true;
+    state_commit(agent);
+}
+
+/* Starts a commit if one is due. Member records arrive in bursts and need not be durable, so they
+ * are batched. */
+void state_commit(struct agent *agent)
+{
+    if (agent->committing ||
+        (disk_batch_count(agent->filling) == 0 && agent->filling_ring.size_bytes == 0))
+        return;
+    if (!agent->filling_urgent && !agent->closing) {
+        if (!uv_is_active((uv_handle_t *)&agent->commit_gather))
+            (void)uv_timer_start(&agent->commit_gather, on_gathered, COMMIT_GATHER_MS, 0);
+        return;
+    }
+    agent->filling_urgent = false;
+    (void)uv_timer_stop(&agent->commit_gather);
+    struct disk_batch *batch = agent->filling;
+    struct buf ring = agent->filling_ring;
+    agent->filling = agent->writing;
+    agent->filling_ring = agent->writing_ring;
+    agent->writing = batch;
+    agent->writing_ring = ring;
+    agent->writing_sequence = agent->filling_sequence;
+    agent->committing = true;
+    start_commit(agent);
+}
+
+/* Writes any remaining changes. The event loop has stopped, so no commit is in progress. */
+void state_close(struct agent *agent)
+{
+    struct error error = ERROR_INIT;
+    if (agent->disk != NULL && agent->writing != NULL) {
+        if (write_changes(agent, agent->writing, &agent->writing_ring, &error) < 0 ||
+            write_changes(agent, agent->filling, &agent->filling_ring, &error) < 0)
+            agent_log(agent, "cannot write the last changes: %s", error.message);
+    }
+    buf_fini(&agent->filling_ring);
+    buf_fini(&agent->writing_ring);
+    disk_batch_free(agent->filling);
+    disk_batch_free(agent->writing);
+    disk_close(agent->disk);
+}

@@ -1,0 +1,342 @@
+#include <malloc.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "images/loaded_images.h"
+#include "ingress_proxy/ingress_proxy.h"
+#include "network/services.h"
+#include "pipelines/mlflow.h"
+#include "pods/configs.h"
+#include "problems.h"
+#include "shoal/identity.h"
+#include "state/crash_quarantine.h"
+#include "volumes/volume_clone.h"
+
+static uint64_t clock_us(clockid_t clock)
+{
+    struct timespec now;
+    ASSERT(clock_gettime(clock, &now) == 0);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+/* The core's time minus the boot clock while that is more reliable than the system clock, or else
+ * 0. Worker threads also read it. */
+static _Atomic int64_t checked_base_ms;
+/* The system clock is used unchanged if it is this close to the core's time. */
+#define CLOCK_AGREES_MS 100
+
+static struct instant system_now(void)
+{
+    uint64_t boot_us = clock_us(CLOCK_BOOTTIME);
+    return (struct instant){.boot_ms = boot_us / 1000,
+                            .wall_ms = clock_us(CLOCK_REALTIME) / 1000,
+                            .sub_us = (uint32_t)(boot_us % 1000)};
+}
+
+struct instant agent_now(void)
+{
+    struct instant now = system_now();
+    int64_t base_ms = checked_base_ms;
+    if (base_ms != 0 && llabs((int64_t)(now.wall_ms - now.boot_ms) - base_ms) > CLOCK_AGREES_MS)
+        now.wall_ms = now.boot_ms + (uint64_t)base_ms;
+    return now;
+}
+
+void agent_log(const struct agent *agent, const char *format, ...)
+{
+    char text[1400];
+    struct timespec now;
+    struct tm utc;
+    (void)agent;
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    (void)gmtime_r(&now.tv_sec, &utc);
+    (void)fprintf(stderr, "%04d-%02d-%02dT%02d:%02d:%02d.%03ldZ %s\n", utc.tm_year + 1900,
+                  utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
+                  now.tv_nsec / 1000000, text);
+}
+
+void agent_stop(struct agent *agent)
+{
+    agent->closing = true;
+    uv_stop(agent->loop);
+}
+
+struct deferred *agent_defer(struct agent *agent, enum event_kind kind)
+{
+    MEM_GROW(agent->deferred, agent->deferred_count, agent->deferred_capacity);
+    struct deferred *deferred = &agent->deferred[agent->deferred_count++];
+    *deferred = (struct deferred){.kind = kind};
+    return deferred;
+}
+
+/* ---- effects */
+
+static void send_datagram(struct agent *agent, const struct effect *effect)
+{
+    if (net_send_datagram(agent->net, effect->node, &effect->address, effect->payload) != 0)
+        agent_defer(agent, EVENT_UNREACHABLE)->address = effect->address;
+}
+
+static void send_stream(struct agent *agent, const struct effect *effect)
+{
+    struct error error = ERROR_INIT;
+    if (net_send_stream_message_under(agent->net, effect->node, &effect->address, effect->key_id,
+                                      effect->payload, &error) == 0)
+        return;
+    struct deferred *deferred = agent_defer(agent, EVENT_STREAM_FAILED);
+    deferred->node = effect->node;
+    deferred->address = effect->address;
+}
+
+/* Closes the open streams of a peer that has been banned. */
+static void drop_banned(struct agent *agent, struct bytes key)
+{
+    char text[64];
+    if (key.size_bytes >= sizeof(text))
+        return;
+    memcpy(text, key.data, key.size_bytes);
+    text[key.size_bytes] = '\0';
+    uint64_t node = core_ban_node(text);
+    if (node != 0 && core_is_banned(agent->core, node))
+        net_forget_peer(agent->net, node);
+}
+
+static void on_object(struct agent *agent, struct bytes key)
+{
+    drop_banned(agent, key);
+    if (agent->options->safe_mode)
+        return;
+    loaded_changed(agent, key);
+    configs_changed(agent, key);
+    volume_clone_changed(agent, key);
+    ingress_proxy_object_changed(agent, key);
+}
+
+static void notify(struct agent *agent, const struct effect *effect)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
+    if (effect->table == EFFECT_TABLE_OBJECT)
+        (void)snprintf(key, sizeof(key), "%.*s", (int)effect->key.size_bytes,
+                       (const char *)effect->key.data);
+    core_enter(agent->core, key);
+    if (effect->table == EFFECT_TABLE_OBJECT)
+        on_object(agent, effect->key);
+    if (effect->table == EFFECT_TABLE_MEMBER) {
+        network_member_changed(agent);
+        services_member_changed(agent);
+    }
+    if (agent->api != NULL)
+        api_changed(agent->api, effect);
+    core_leave(agent->core);
+}
+
+static void watch(struct agent *agent, const struct effect *effect)
+{
+    struct error error = ERROR_INIT;
+    if (net_watch(agent->net, effect->node, &effect->address, &error) != 0)
+        agent_defer(agent, EVENT_WATCH_LOST)->node = effect->node;
+}
+
+static void execute_effect(struct agent *agent, const struct effect *effect)
+{
+    bool sends = effect->kind == EFFECT_DATAGRAM || effect->kind == EFFECT_STREAM ||
+                 effect->kind == EFFECT_WATCH;
+    if (sends && identity_holds_back(agent, effect))
+        return;
+    switch (effect->kind) {
+    case EFFECT_DATAGRAM:
+        send_datagram(agent, effect);
+        return;
+    case EFFECT_STREAM:
+        send_stream(agent, effect);
+        return;
+    case EFFECT_WATCH:
+        watch(agent, effect);
+        return;
+    case EFFECT_PERSIST:
+        state_persist(agent, effect);
+        return;
+    case EFFECT_POD_START:
+        pods_start(agent, effect);
+        return;
+    case EFFECT_POD_STOP:
+        pods_stop(agent, effect);
+        return;
+    case EFFECT_POD_UNTIL:
+        pods_limit(agent, effect);
+        return;
+    case EFFECT_REPLY:
+        host_reply(agent, effect);
+        return;
+    case EFFECT_KEYS:
+        keys_changed(agent, effect);
+        ingress_proxy_keys_changed(agent);
+        return;
+    case EFFECT_NOTIFY:
+        notify(agent, effect);
+        return;
+    case EFFECT_TRACK:
+        core_enter(agent->core, (const char *)effect->key.data);
+        mlflow_send(agent, (const char *)effect->key.data);
+        core_leave(agent->core);
+        return;
+    case EFFECT_SERVICES:
+        ingress_proxy_services_changed(agent);
+        services_changed(agent);
+        return;
+    case EFFECT_FATAL:
+        (void)error_set(&agent->fatal, ERROR_CONFLICT, "%s", (const char *)effect->text.data);
+        agent->displaced = core_is_displaced(agent->core);
+        agent_stop(agent);
+        return;
+    case EFFECT_TRACE:
+        if (!effect->fine)
+            agent_log(agent, "%s", (const char *)effect->text.data);
+        if (agent->api != NULL)
+            api_traced(agent->api, &(struct api_event){effect->node, effect->direction,
+                                                       effect->key.size_bytes > 0
+                                                           ? (const char *)effect->key.data
+                                                           : "",
+                                                       (const char *)effect->text.data});
+        return;
+    }
+    UNREACHABLE();
+}
+
+/* ---- stepping the core, which happens nowhere else */
+
+/* Returns free heap pages to the kernel after heavy traffic. Bulk allocations leave holes that the
+ * C library keeps: several MiB after 100,000 assignments. */
+static void trim_heap(struct agent *agent)
+{
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (agent->passed_bytes < HEAP_TRIM_BYTES ||
+        now_boot_ms < agent->heap_trimmed_boot_ms + HEAP_TRIM_MS)
+        return;
+    agent->passed_bytes = 0;
+    agent->heap_trimmed_boot_ms = now_boot_ms;
+    (void)malloc_trim(0);
+}
+
+/* The CPU time after which a loop iteration runs no more controllers, and their maximum wait. */
+#define BUSY_ITERATION_US    20000
+#define CONTROL_PAUSE_MS_MAX 2000
+
+static void on_core_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    agent_step(agent, &(struct event){.kind = EVENT_TIMER});
+    /* libuv reruns a due timer before it polls, which would starve the sockets. */
+    if (uv_is_active((uv_handle_t *)timer) && uv_timer_get_due_in(timer) == 0)
+        (void)uv_timer_start(timer, on_core_timer, 1, 0);
+    trim_heap(agent);
+}
+
+/* Postpones the controllers, for a limited time, once a loop iteration has run long. One iteration
+ * can contain many steps, and each would run them. */
+static void pace_control(struct agent *agent, boot_ms_t now_boot_ms)
+{
+    bool is_busy = iterations_current_cpu_us(&agent->iterations) > BUSY_ITERATION_US;
+    if (is_busy && agent->control_paused_boot_ms == 0)
+        agent->control_paused_boot_ms = now_boot_ms;
+    else if (!is_busy || now_boot_ms > agent->control_paused_boot_ms + CONTROL_PAUSE_MS_MAX)
+        agent->control_paused_boot_ms = 0;
+    core_pause_control(agent->core, agent->control_paused_boot_ms != 0);
+}
+
+static void arm(struct agent *agent)
+{
+    boot_ms_t deadline_boot_ms = core_deadline(agent->core);
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (agent->control_paused_boot_ms != 0)
+        deadline_boot_ms = now_boot_ms;
+    if (deadline_boot_ms == BOOT_MS_NEVER) {
+        (void)uv_timer_stop(&agent->core_timer);
+        return;
+    }
+    uv_update_time(agent->loop);
+    (void)uv_timer_start(&agent->core_timer, on_core_timer,
+                         deadline_boot_ms > now_boot_ms ? deadline_boot_ms - now_boot_ms : 0, 0);
+}
+
+void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
+                   const char *message)
+{
+    if (!core_set_problem(agent->core, reason, level, message))
+        return;
+    agent_log(agent, "%s: %s", reason,
+              message != NULL && message[0] != '\0' ? message : "resolved");
+    if (!agent->closing && !agent->stepping)
+        arm(agent);
+}
+
+void agent_failure(struct agent *agent, const char *reason, const char *what,
+                   const struct error *error)
+{
+    struct buf message = BUF_INIT;
+    if (error->code != ERROR_NONE)
+        buf_printf(&message, "%s: %s", what, error->message);
+    agent_problem(agent, reason, PROBLEM_ERROR, buf_text(&message));
+    buf_fini(&message);
+}
+
+static void step_once(struct agent *agent, const struct event *event)
+{
+    struct effects effects;
+    struct core_clocks clocks;
+    const struct instant now = system_now();
+    pace_control(agent, now.boot_ms);
+    core_step(agent->core, now, event, &agent->effects);
+    core_clocks(agent->core, &clocks);
+    checked_base_ms = clocks.is_checked ? clocks.base_ms : 0;
+    /* Executing an effect never steps the core, so the list does not change meanwhile. */
+    effects = agent->effects;
+    for (size_t i = 0; i < effects.count; i++)
+        execute_effect(agent, &effects.items[i]);
+    effects_clear(&agent->effects);
+}
+
+static void step_deferred(struct agent *agent, const struct deferred *deferred)
+{
+    struct event event = {
+        .kind = deferred->kind,
+        .node = deferred->node,
+        .address = deferred->address,
+        .pod = deferred->pod,
+    };
+    event.pod.reason = deferred->reason;
+    event.pod.message = deferred->message;
+    step_once(agent, &event);
+}
+
+void agent_step(struct agent *agent, const struct event *event)
+{
+    ASSERT(!agent->stepping);
+    if (agent->shut_down)
+        return;
+    agent->stepping = true;
+    agent->passed_bytes += event->payload.size_bytes + event->request.body.size_bytes;
+    step_once(agent, event);
+    for (size_t i = 0; i < agent->deferred_count; i++) {
+        /* Copy it, because a step may move the array. */
+        struct deferred deferred = agent->deferred[i];
+        step_deferred(agent, &deferred);
+    }
+    agent->deferred_count = 0;
+    agent->stepping = false;
+    state_commit(agent);
+    arm(agent);
+    host_deliver(agent);
+    listeners_arm(agent);
+}

@@ -1,0 +1,141 @@
+#include "nfs_servers.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "ingress_proxy/service_entries.h"
+#include "model/encoding/json_field.h"
+
+#define SERVERS_MAX 64
+/* How long successful and failed lookups are cached. */
+#define KNOWN_MS  30000
+#define FAILED_MS 5000
+
+struct server {
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    struct net_resolve *resolve;          /* The lookup in progress, or NULL. */
+    char address[ADDRESS_TEXT_BYTES_MAX]; /* "" if the lookup failed with `error`. */
+    struct error error;
+    boot_ms_t until_boot_ms;
+    struct agent *agent;
+};
+
+struct nfs_servers {
+    struct server servers[SERVERS_MAX]; /* Unused entries have an empty name. */
+};
+
+static void on_resolved(void *context, const struct address *addresses, size_t addresses_count,
+                        const struct error *error)
+{
+    struct server *server = context;
+    server->resolve = NULL;
+    server->until_boot_ms = agent_now().boot_ms + (error == NULL ? KNOWN_MS : FAILED_MS);
+    if (addresses_count > 0)
+        (void)address_format_ip(addresses[0].ip, server->address);
+    else
+        server->error = *error;
+    if (!server->agent->closing)
+        pods_try_waiting(server->agent);
+}
+
+/* Returns the entry for the name, or a free or expired one. Returns NULL if all are in use. */
+static struct server *entry_of(struct nfs_servers *servers, const char *name)
+{
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    struct server *free_one = NULL;
+    for (size_t i = 0; i < SERVERS_MAX; i++) {
+        struct server *server = &servers->servers[i];
+        bool is_old = server->resolve == NULL && server->until_boot_ms <= now_boot_ms;
+        if (strcmp(server->name, name) == 0 && !is_old)
+            return server;
+        if (is_old && free_one == NULL)
+            free_one = server;
+    }
+    if (free_one != NULL)
+        free_one->name[0] = '\0';
+    return free_one;
+}
+
+bool nfs_servers_find_service(const struct agent *agent, const char *name,
+                              char text[static ADDRESS_TEXT_BYTES_MAX])
+{
+    char service[MODEL_NAME_CHARS_MAX + 1], namespace_name[MODEL_NAME_CHARS_MAX + 1], rest[64];
+    char key_text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    struct address address;
+    struct error ignored = ERROR_INIT;
+    if (sscanf(name, "%253[^.].%253[^.].%63s", service, namespace_name, rest) != 3 ||
+        (strcmp(rest, "svc") != 0 && strcmp(rest, "svc." CLUSTER_DOMAIN) != 0) ||
+        !model_key_set(&key, MODEL_KIND_SERVICE, namespace_name, service) ||
+        !core_object(agent->core, model_key_format(&key, key_text), &object))
+        return false;
+    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    bool found = address_parse(field_text(json, "spec.clusterIP"), 0, &address, &ignored) == 0;
+    if (found)
+        (void)address_format_ip(address.ip, text);
+    json_decref(json);
+    return found;
+}
+
+static int find(struct agent *agent, const char *name, json_t *found, struct error *error)
+{
+    struct address address;
+    struct error ignored = ERROR_INIT;
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    if (json_object_get(found, name) != NULL)
+        return 0;
+    if (address_parse(name, 0, &address, &ignored) == 0)
+        return json_object_set_new(found, name, json_string(name));
+    if (nfs_servers_find_service(agent, name, text))
+        return json_object_set_new(found, name, json_string(text));
+    if (agent->nfs_servers == NULL)
+        agent->nfs_servers = MEM_NEW(struct nfs_servers);
+    struct server *server = entry_of(agent->nfs_servers, name);
+    if (server == NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "node %s is resolving too many NFS servers",
+                         agent->name);
+    if (server->name[0] == '\0') {
+        *server = (struct server){.agent = agent, .error = ERROR_INIT};
+        (void)snprintf(server->name, sizeof(server->name), "%s", name);
+        server->resolve = net_resolve(agent->loop, name, 0, on_resolved, server);
+    }
+    if (server->resolve != NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "resolving NFS server %s", name);
+    if (server->address[0] != '\0')
+        return json_object_set_new(found, name, json_string(server->address));
+    *error = server->error;
+    return error_prefix(error, "NFS server %s", name);
+}
+
+int nfs_servers_find(struct agent *agent, struct podspec *podspec, struct error *error)
+{
+    const struct model_pod *spec = &podspec->spec;
+    podspec->servers = json_object();
+    for (size_t i = 0; i < spec->volumes_count; i++) {
+        const struct model_volume *volume = &spec->volumes[i];
+        const char *name =
+            volume->kind == MODEL_VOLUME_NFS ? volume->server
+            : volume->kind == MODEL_VOLUME_CLAIM
+                ? field_text(json_object_get(podspec->claims, volume->claim), "server")
+                : "";
+        if (name[0] != '\0' && spec->user_namespace)
+            return error_set(error, ERROR_UNSUPPORTED,
+                             "volume %s is on an NFS server, which does not support user "
+                             "namespaces: hostUsers must not be false",
+                             volume->name);
+        if (name[0] != '\0' && find(agent, name, podspec->servers, error) < 0)
+            return error_prefix(error, "volume %s", volume->name);
+    }
+    return 0;
+}
+
+void nfs_servers_close(struct agent *agent)
+{
+    for (size_t i = 0; agent->nfs_servers != NULL && i < SERVERS_MAX; i++)
+        if (agent->nfs_servers->servers[i].resolve != NULL)
+            net_resolve_cancel(agent->nfs_servers->servers[i].resolve);
+    mem_free(agent->nfs_servers);
+    agent->nfs_servers = NULL;
+}

@@ -1,0 +1,258 @@
+#include "pvc.h"
+
+#include <string.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "jobs.h"
+#include "model/admission/pod_security.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/object/volume.h"
+#include "model/validation/canonical.h"
+#include "volume/manifest.h"
+#include "volume/receipt.h"
+#include "volume/volume.h"
+#include "volume_review.h"
+
+/* ---- cluster state */
+
+static json_t *read_object(const struct agent *agent, const char *key,
+                           struct core_object *ret_object)
+{
+    return core_object(agent->core, key, ret_object)
+               ? model_stored_parse(ret_object->body.data, ret_object->body.size_bytes)
+               : NULL;
+}
+
+bool pvc_find(const struct agent *agent, const char *claim_key, struct bound_pvc *ret_bound)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    if (!core_object(agent->core, claim_key, &ret_bound->claim) ||
+        !model_binding_key(claim_key, ret_bound->claim.uid, key) ||
+        !core_object(agent->core, key, &object))
+        return false;
+    ret_bound->bound_wall_ms = object.created_wall_ms;
+    ret_bound->version = object.version;
+    return model_binding_read(object.body, &ret_bound->binding);
+}
+
+bool pvc_of_binding(const struct agent *agent, const struct core_object *binding,
+                    struct bound_pvc *ret_bound)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    return model_owners_of(binding->body, owners) > 0 &&
+           pvc_find(agent, owners[0].key, ret_bound) &&
+           memcmp(ret_bound->claim.uid, owners[0].uid, sizeof(owners[0].uid)) == 0;
+}
+
+bool pvc_binding_names_this_node(const struct agent *agent, const struct model_binding *binding)
+{
+    return strncmp(binding->node_name, agent->name, sizeof(binding->node_name) - 1) == 0;
+}
+
+bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound)
+{
+    char own[MODEL_NAME_CHARS_MAX + 1];
+    const struct instant now = agent_now();
+    model_binding_volume_name(bound->binding.claim_uid, own);
+    if (bound->binding.node != agent->identity.id || strcmp(bound->binding.volume, own) != 0)
+        return false;
+    /* Both comparisons must hold, because the clock may have been set in either direction. */
+    bool is_older = bound->bound_wall_ms < agent->restored_at.wall_ms &&
+                    bound->bound_wall_ms + (now.boot_ms - agent->restored_at.boot_ms) < now.wall_ms;
+    bool was_forgotten =
+        bound->version.node == agent->identity.id && bound->version.hlc > agent->restored_hlc;
+    return bound->binding.moved_from != 0 ||
+           (is_older && (agent->volumes_unrecorded || was_forgotten));
+}
+
+/* Returns {"server", "path", "options"}, with the options formatted for mount(2). */
+static json_t *describe_nfs(const json_t *volume)
+{
+    const json_t *list = field_at(volume, "spec.mountOptions");
+    struct buf options = BUF_INIT;
+    buf_append_text(&options, field_true(volume, "spec.nfs.readOnly") ? "ro" : "rw");
+    for (size_t i = 0; i < json_array_size(list); i++)
+        buf_printf(&options, ",%s", json_text(json_array_get(list, i)));
+    json_t *json =
+        json_pack("{s:O, s:O, s:s}", "server", field_at(volume, "spec.nfs.server"), "path",
+                  field_at(volume, "spec.nfs.path"), "options", buf_text(&options));
+    buf_fini(&options);
+    return json;
+}
+
+json_t *pvc_static_volume_data(const struct agent *agent, const char *name, struct error *error)
+{
+    model_privileges_t forbidden = 0;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    json_t *volume = model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name)
+                         ? read_object(agent, model_key_format(&key, text), &object)
+                         : NULL;
+    json_t *path = field_at(volume, "spec.local.path");
+    if (path == NULL)
+        path = field_at(volume, "spec.hostPath.path");
+    json_t *data = path != NULL ? json_incref(path) : NULL;
+    if (field_at(volume, "spec.nfs") != NULL)
+        data = describe_nfs(volume);
+    else if (host_forbidden(agent->options->forbid, &forbidden, error) == 0 &&
+             (forbidden & model_privilege_find("hostPath")) != 0)
+        (void)error_set(error, ERROR_DENIED,
+                        "node %s forbids hostPath, which persistentvolume %s requires", agent->name,
+                        name);
+    json_decref(volume);
+    if (error->code == ERROR_NONE)
+        return data;
+    json_decref(data);
+    return NULL;
+}
+
+/* The UID of a StatefulSet's claim is a hash of its key, which another namespace can match on
+ * purpose. So the volume's name does not prove whose data it is. */
+int pvc_check_owner(const struct agent *agent, const char *claim_key,
+                    const uint8_t claim_uid[static 16], const char *volume, struct error *error)
+{
+    char own[MODEL_NAME_CHARS_MAX + 1];
+    struct volume_manifest manifest;
+    model_binding_volume_name(claim_uid, own);
+    if (strcmp(volume, own) != 0)
+        return 0;
+    volume_manifest_read(agent->options->data_dir, volume, &manifest);
+    if (manifest.pvc[0] == '\0' || strcmp(manifest.pvc, claim_key) == 0)
+        return 0;
+    return error_set(error, ERROR_DENIED,
+                     "volume %s holds the data of another claim; delete this claim to get a new "
+                     "volume",
+                     volume);
+}
+
+json_t *pvc_data(const struct agent *agent, const char *claim_key,
+                 const struct model_binding *binding, struct error *error)
+{
+    char own[MODEL_NAME_CHARS_MAX + 1];
+    struct buf path = BUF_INIT;
+    json_t *text = NULL;
+    model_binding_volume_name(binding->claim_uid, own);
+    if (pvc_check_owner(agent, claim_key, binding->claim_uid, binding->volume, error) < 0)
+        return NULL;
+    if (volume_find(agent->options->data_dir, binding->volume, &path)) {
+        /* The PVC's own volume, or one retained from an earlier PVC. */
+        text = json_string(buf_text(&path));
+    } else if (strcmp(binding->volume, own) != 0) {
+        text = pvc_static_volume_data(agent, binding->volume, error);
+        if (text == NULL && error->code == ERROR_NONE)
+            (void)error_set(error, ERROR_NOT_FOUND,
+                            volume_was_created(agent->options->data_dir, binding->volume)
+                                ? VOLUME_MISSING
+                                : "persistentvolume \"%s\" not found",
+                            binding->volume);
+    }
+    buf_fini(&path);
+    return text;
+}
+
+/* ---- creating a volume */
+
+struct creation {
+    struct agent *agent;
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    char *metadata;
+    size_t metadata_bytes;
+    struct error error;
+};
+
+static void create(void *context)
+{
+    struct creation *creation = context;
+    (void)volume_create(
+        creation->agent->options->data_dir, creation->name,
+        (struct bytes){(const uint8_t *)creation->metadata, creation->metadata_bytes},
+        &creation->error);
+}
+
+static void on_created(void *context)
+{
+    struct creation *creation = context;
+    struct agent *agent = creation->agent;
+    if (creation->error.code != ERROR_NONE)
+        agent_log(agent, "%s", creation->error.message);
+    memcpy(agent->volume_failed, creation->name, sizeof(creation->name));
+    (void)snprintf(agent->volume_error, sizeof(agent->volume_error), "%s", creation->error.message);
+    agent->volume_creating = false;
+    bool created = creation->error.code == ERROR_NONE;
+    mem_free(creation->metadata);
+    mem_free(creation);
+    if (created && !agent->closing) {
+        pods_try_waiting(agent);
+        volume_review_soon(agent); /* Completes the manifest. */
+    }
+}
+
+/* Creates one volume at a time, since each takes only milliseconds. */
+static int start_creation(struct agent *agent, const char *claim_key,
+                          const struct model_binding *binding, struct error *error)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    if (!agent->volume_creating) {
+        struct creation *creation = MEM_NEW(struct creation);
+        json_t *metadata = json_pack("{s:s, s:s}", "claim", claim_key, "uid",
+                                     model_uid_format(binding->claim_uid, uid));
+        *creation = (struct creation){.agent = agent, .error = ERROR_INIT};
+        (void)snprintf(creation->name, sizeof(creation->name), "%s", binding->volume);
+        creation->metadata = model_dump_generated(metadata, &creation->metadata_bytes);
+        json_decref(metadata);
+        agent->volume_creating = jobs_start(agent->jobs, create, on_created, creation);
+        if (!agent->volume_creating) {
+            mem_free(creation->metadata);
+            mem_free(creation);
+        }
+    }
+    bool failed =
+        agent->volume_error[0] != '\0' && strcmp(agent->volume_failed, binding->volume) == 0;
+    return error_set(error, ERROR_UNAVAILABLE, "%s",
+                     failed ? agent->volume_error : "the volume is being created");
+}
+
+/* ---- a pod's PVCs */
+
+static int read_claim(struct agent *agent, const struct model_pod *spec, const char *name,
+                      json_t *claims, struct error *error)
+{
+    struct model_key key;
+    char claim_key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct bound_pvc bound;
+    const struct model_binding *binding = &bound.binding;
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, spec->namespace_name, name) ||
+        !core_object(agent->core, model_key_format(&key, claim_key), &bound.claim))
+        return error_set(error, ERROR_NOT_FOUND, "persistentvolumeclaim \"%s\" not found", name);
+    if (!pvc_find(agent, claim_key, &bound) ||
+        (binding->node != agent->identity.id && !binding->anywhere))
+        return error_set(error, ERROR_CONFLICT, "the data of claim \"%s\" is not on this node",
+                         name);
+    if (binding->moving_to != 0)
+        return error_set(error, ERROR_CONFLICT, "the data of claim \"%s\" is being moved to %s",
+                         name, binding->moving_to_name);
+    if (volume_receipt_revoke(agent->options->data_dir, binding->volume, error) < 0)
+        return -1;
+    json_t *text = pvc_data(agent, claim_key, binding, error);
+    if (text == NULL && error->code == ERROR_NONE && pvc_is_inherited(agent, &bound))
+        return error_set(error, ERROR_UNAVAILABLE, VOLUME_MISSING, binding->volume);
+    if (text == NULL && error->code == ERROR_NONE)
+        (void)start_creation(agent, claim_key, binding, error);
+    return text != NULL ? json_object_set_new(claims, name, text) : -1;
+}
+
+int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error)
+{
+    const struct model_pod *spec = &podspec->spec;
+    podspec->claims = json_object();
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == MODEL_VOLUME_CLAIM &&
+            read_claim(agent, spec, spec->volumes[i].claim, podspec->claims, error) < 0)
+            return error_prefix(error, "volume %s", spec->volumes[i].name);
+    return 0;
+}

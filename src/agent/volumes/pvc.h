@@ -1,0 +1,46 @@
+/* Locates the data of the PersistentVolumeClaims that this node's pods use. The core starts a pod
+ * only where its PVCs are bound, so the agent only has to create the directory. */
+#ifndef SHOAL_AGENT_VOLUMES_PVC_H
+#define SHOAL_AGENT_VOLUMES_PVC_H
+
+#include "agent_internal.h"
+#include "model/object/volume.h"
+#include "pods/podspec.h"
+
+/* Valid until the next step. */
+struct bound_pvc {
+    struct core_object claim;
+    struct model_binding binding;
+    wall_ms_t bound_wall_ms;
+    struct wire_version version; /* Version of the binding. */
+};
+
+/* Both return false unless the PVC exists and is bound. */
+bool pvc_find(const struct agent *agent, const char *claim_key, struct bound_pvc *ret_bound);
+bool pvc_of_binding(const struct agent *agent, const struct core_object *binding,
+                    struct bound_pvc *ret_bound);
+/* Returns true if the binding's node has or had this node's name. */
+bool pvc_binding_names_this_node(const struct agent *agent, const struct model_binding *binding);
+/* Returns true if the PVC has had data on this node that the disk may have no record of: it was
+ * moved here, or the node's state was restored onto an empty disk or from an older image of the
+ * disk. Such a volume must not be created empty. */
+bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound);
+
+/* Fails with ERROR_DENIED if the volume belongs to another PVC with the same UID. */
+int pvc_check_owner(const struct agent *agent, const char *claim_key,
+                    const uint8_t claim_uid[static 16], const char *volume, struct error *error);
+
+/* Fills in `podspec->claims`. Fails with ERROR_UNAVAILABLE while a volume is being created; waiting
+ * pods are retried afterward. Other errors mean that the PVC is gone or its data is not on this
+ * node. */
+int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error);
+/* Returns a new reference to the location of a PVC bound to this node: a path, or an object with
+ * "server", "path" and "options" for NFS. Returns NULL without an error if the volume does not
+ * exist yet. Fails with ERROR_DENIED if the volume belongs to another PVC with the same UID. */
+json_t *pvc_data(const struct agent *agent, const char *claim_key,
+                 const struct model_binding *binding, struct error *error);
+/* Returns the location of a user-defined PersistentVolume, or NULL without an error if there is
+ * none. Fails with ERROR_DENIED if this node forbids host paths. */
+json_t *pvc_static_volume_data(const struct agent *agent, const char *name, struct error *error);
+
+#endif

@@ -1,0 +1,11 @@
+/* The on-disk part of `shoal volume adopt`. */
+#ifndef SHOAL_AGENT_VOLUMES_VOLUME_ADOPT_H
+#define SHOAL_AGENT_VOLUMES_VOLUME_ADOPT_H
+
+#include "api/adopt.h"
+
+/* Implements `struct api_host`. `context` is the agent. */
+void volume_adopt_begin(void *context, const struct api_volume_assignment *assignment,
+                        void (*done)(void *user, const struct error *error), void *user);
+
+#endif

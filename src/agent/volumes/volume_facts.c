@@ -1,0 +1,231 @@
+#include "volume_facts.h"
+
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/memory.h"
+#include "jobs.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/validation/canonical.h"
+#include "pvc.h"
+#include "runtime/mount_users.h"
+#include "shoal/deleted_version.h"
+#include "shoal/quarantine.h"
+#include "volume/volume.h"
+#include "volume_send.h"
+
+/* After synchronizing, a node needs this long to hear from peers that others consider dead. */
+#define GONE_AFTER_MS 3000
+/* A node that has stopped is declared dead well within this time. */
+#define UP_AFTER_MS 60000
+
+_Static_assert(VOLUME_PVC_BYTES_MAX >= MODEL_KEY_TEXT_BYTES_MAX, "any key must fit in a manifest");
+
+enum volume_presence volume_facts_presence(const struct agent *agent, uint64_t node)
+{
+    struct core_member member;
+    uint64_t synced_ms = agent_now().boot_ms - agent->volumes_synced_boot_ms;
+    bool known = core_member(agent->core, node, &member);
+    if (known && (member.last_heard_boot_ms != 0 ||
+                  (member.status == CORE_MEMBER_ALIVE && synced_ms > UP_AFTER_MS)))
+        return VOLUME_NODE_UP;
+    bool gone = !known || member.status == CORE_MEMBER_DEAD || member.status == CORE_MEMBER_LEFT;
+    return gone && synced_ms > GONE_AFTER_MS ? VOLUME_NODE_GONE : VOLUME_NODE_UNSURE;
+}
+
+/* ---- the PVC that has the volume on this node */
+
+struct holder_search {
+    const struct agent *agent;
+    const struct volume_inquiry *inquiry;
+    struct bound_pvc holder;
+    bool found;
+};
+
+/* Returns true if the PVC holds the volume. PVCs in two namespaces can share a UID (pvc.c), so a
+ * matching volume name is not enough. */
+static bool holds(const struct holder_search *search, const struct bound_pvc *bound)
+{
+    char own[MODEL_NAME_CHARS_MAX + 1];
+    const char *owner = search->inquiry->manifest.pvc;
+    model_binding_volume_name(bound->binding.claim_uid, own);
+    return bound->binding.node == search->agent->identity.id &&
+           strcmp(bound->binding.volume, search->inquiry->name) == 0 &&
+           (strcmp(own, search->inquiry->name) != 0 || owner[0] == '\0' ||
+            strcmp(owner, bound->claim.key) == 0);
+}
+
+static bool note_holder(void *context, const struct core_object *object)
+{
+    struct holder_search *search = context;
+    const char *name = search->inquiry->name;
+    search->found =
+        memmem(object->body.data, object->body.size_bytes, name, strlen(name)) != NULL &&
+        pvc_of_binding(search->agent, object, &search->holder) && holds(search, &search->holder);
+    return !search->found;
+}
+
+static void name_holder(struct volume_manifest *manifest, const struct core_object *claim)
+{
+    json_t *json = model_stored_parse(claim->body.data, claim->body.size_bytes);
+    (void)snprintf(manifest->pvc, sizeof(manifest->pvc), "%s", claim->key);
+    (void)model_uid_format(claim->uid, manifest->uid);
+    (void)snprintf(manifest->size, sizeof(manifest->size), "%s",
+                   field_text(json, "spec.resources.requests.storage"));
+    json_decref(json);
+}
+
+/* A retained volume may have been reassigned to a PVC that the manifest does not name yet. */
+static void find_holder(const struct agent *agent, struct volume_inquiry *inquiry)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct holder_search search = {.agent = agent, .inquiry = inquiry};
+    search.found =
+        pvc_find(agent, inquiry->manifest.pvc, &search.holder) && holds(&search, &search.holder);
+    if (!search.found)
+        core_each_object(agent->core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+                         note_holder, &search);
+    if (search.found)
+        name_holder(&inquiry->manifest, &search.holder.claim);
+}
+
+/* ---- facts */
+
+static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry)
+{
+    struct volume_facts *facts = &inquiry->facts;
+    const char *key = inquiry->manifest.pvc;
+    struct bound_pvc bound;
+    struct core_object claim;
+    uint8_t uid[16];
+    if (!model_uid_parse(inquiry->manifest.uid, uid))
+        return;
+    bool is_bound = pvc_find(agent, key, &bound);
+    bool names_volume = is_bound && strcmp(bound.binding.volume, inquiry->name) == 0;
+    facts->pvc.deleted = core_is_deleted(agent->core, key, uid);
+    facts->pvc.exists = names_volume || (core_object(agent->core, key, &claim) &&
+                                         memcmp(claim.uid, uid, sizeof(uid)) == 0);
+    if (!facts->pvc.exists)
+        return;
+    if (!is_bound) {
+        facts->pvc.is_copy =
+            memmem(claim.body.data, claim.body.size_bytes, "\"dataSource", 11) != NULL;
+        return;
+    }
+    facts->binding.node = bound.binding.node;
+    facts->binding.names_volume = names_volume;
+    facts->binding.names_host = pvc_binding_names_this_node(agent, &bound.binding);
+    facts->binding.presence = volume_facts_presence(agent, bound.binding.node);
+    facts->binding.moving_to = bound.binding.moving_to;
+    facts->binding.confirms_receipt = volume_send_has_moved(agent, inquiry->name);
+    facts->binding.moved_digest = bound.binding.moved_digest;
+}
+
+static void read_policy(const struct agent *agent, struct volume_inquiry *inquiry)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", inquiry->name))
+        return;
+    if (!core_object(agent->core, model_key_format(&key, text), &object)) {
+        inquiry->facts.pv.deleted_version = core_deleted_version(agent->core, text);
+        return;
+    }
+    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
+    inquiry->facts.pv.version = object.version.hlc;
+    inquiry->facts.pv.edited = object.generation > 1;
+    inquiry->facts.pv.retains =
+        strcmp(field_text(json, "spec.persistentVolumeReclaimPolicy"), "Delete") != 0;
+    json_decref(json);
+}
+
+static void on_retained(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)user, (void)code, (void)message, (void)object; /* The next review retries. */
+}
+
+/* Sets Retain on the PersistentVolume too, because a move does not transfer the manifest. */
+static void publish_retain(struct agent *agent, const char *name)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    size_t size_bytes = 0;
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name) ||
+        !core_object(agent->core, model_key_format(&key, text), &object))
+        return;
+    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
+    (void)json_object_set_new(json_object_get(json, "spec"), "persistentVolumeReclaimPolicy",
+                              json_string("Retain"));
+    char *body = model_dump_generated(json, &size_bytes);
+    host_submit(agent,
+                &(struct core_request){.verb = CORE_REPLACE,
+                                       .key = text,
+                                       .body = {(const uint8_t *)body, size_bytes},
+                                       .precondition_hlc = object.version.hlc,
+                                       .ack = CORE_ACK_LOCAL},
+                on_retained, NULL);
+    mem_free(body);
+    json_decref(json);
+}
+
+static void stop_user(void *context, const char *id, uint32_t grace_ms)
+{
+    struct agent *agent = context;
+    struct error gone = ERROR_INIT;
+    uint8_t uid[16];
+    pod_id_parse(id, uid);
+    struct agent_pod *pod = agent_pod_find(agent, uid);
+    if (pod != NULL)
+        pod->stop_requested = true; /* The pod is then replaced without backoff. */
+    (void)runtime_stop_pod(agent->runtime, id, grace_ms,
+                           "the pod's PVC is now bound to different data", &gone);
+}
+
+void volume_facts_stop_users(struct agent *agent, const char *name)
+{
+    struct buf path = BUF_INIT;
+    if (!agent->closing && volume_find(agent->options->data_dir, name, &path))
+        runtime_each_pod_using_path(agent->runtime, buf_text(&path), stop_user, agent);
+    buf_fini(&path);
+}
+
+static void collect_on_loop(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    struct volume_inquiry *inquiry = context;
+    struct buf path = BUF_INIT;
+    struct stat status;
+    uint64_t hidden_count = core_hidden_count(agent->core);
+    if (!agent->closing && volume_find(agent->options->data_dir, inquiry->name, &path) &&
+        stat(buf_text(&path), &status) == 0) {
+        inquiry->facts =
+            (struct volume_facts){.self = agent->identity.id,
+                                  .inode = status.st_ino,
+                                  .in_use = runtime_uses_path(agent->runtime, buf_text(&path))};
+        find_holder(agent, inquiry);
+        read_claim(agent, inquiry);
+        read_policy(agent, inquiry);
+        inquiry->verdict = volume_assess(&inquiry->manifest, &inquiry->facts);
+        inquiry->is_complete = core_hidden_count(agent->core) == hidden_count;
+    }
+    buf_fini(&path);
+    if (inquiry->is_complete && inquiry->verdict.is_displaced && inquiry->facts.in_use)
+        volume_facts_stop_users(agent, inquiry->name);
+    if (inquiry->is_complete && inquiry->verdict.state == VOLUME_BOUND &&
+        inquiry->manifest.retain && !inquiry->facts.pv.retains)
+        publish_retain(agent, inquiry->name);
+}
+
+bool volume_facts_assess(struct agent *agent, const char *name, struct volume_inquiry *ret_inquiry)
+{
+    *ret_inquiry = (struct volume_inquiry){.name = name};
+    volume_manifest_read(agent->options->data_dir, name, &ret_inquiry->stored);
+    ret_inquiry->manifest = ret_inquiry->stored;
+    if (!atomic_load(jobs_closing(agent->jobs)))
+        jobs_call(agent->jobs, collect_on_loop, ret_inquiry);
+    return ret_inquiry->is_complete;
+}

@@ -1,0 +1,26 @@
+/* Collects what this node knows about a volume, as input for `volume_assess` (volume/state.h). */
+#ifndef SHOAL_AGENT_VOLUMES_VOLUME_FACTS_H
+#define SHOAL_AGENT_VOLUMES_VOLUME_FACTS_H
+
+#include "agent_internal.h"
+#include "volume/state.h"
+
+struct volume_inquiry {
+    const char *name;
+    struct volume_manifest stored;   /* As stored on disk. */
+    struct volume_manifest manifest; /* Updated with the facts. */
+    struct volume_facts facts;
+    struct volume_verdict verdict;
+    bool is_complete;
+};
+
+/* Assesses the volume `name`, which must outlive the inquiry. Returns false if an object is
+ * quarantined or the agent is stopping. Call it from a job's thread. */
+bool volume_facts_assess(struct agent *agent, const char *name, struct volume_inquiry *ret_inquiry);
+/* Returns whether another node has been running at the same time as this one. Call it on the event
+ * loop. */
+enum volume_presence volume_facts_presence(const struct agent *agent, uint64_t node);
+/* Stops the local pods that mount the volume. Call it on the event loop. */
+void volume_facts_stop_users(struct agent *agent, const char *name);
+
+#endif

@@ -1,0 +1,390 @@
+#include "volume_review.h"
+
+#include <dirent.h>
+#include <string.h>
+
+#include "api/adopt.h"
+#include "base/assert.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "jobs.h"
+#include "model/encoding/json_field.h"
+#include "problems.h"
+#include "pvc.h"
+#include "volume/trash.h"
+#include "volume_facts.h"
+
+#define REVIEW_MS 30000
+/* Objects that are written together arrive within this time. */
+#define SOON_MS 200
+/* Interval while the node is not synchronized or is waiting to rebind a volume. */
+#define RETRY_MS 1000
+/* How often the age of the trash is saved. A restart loses at most this much. */
+#define TRASH_MS 300000
+/* Maximum number of bindings restored concurrently. */
+#define RECOVERIES_MAX 16
+
+struct volume_review {
+    uv_mutex_t lock;
+    json_t *results; /* Results of the last review, by volume name. */
+    bool again;      /* Something changed during this review. */
+    size_t recoveries_count;
+    bool trash_is_aging;
+    boot_ms_t trash_boot_ms; /* The trash has been aged up to this time. */
+    uint64_t trash_seconds;  /* The age that the running job adds. */
+    struct error trash_error;
+};
+
+/* One review. Only its thread accesses it, or the event loop while that thread waits. */
+struct review {
+    struct agent *agent;
+    bool first; /* First review since the agent started. */
+    bool undecided;
+    json_t *results;
+    json_t *expected; /* The volumes that should be on this node. */
+    struct {
+        char claim[MODEL_KEY_TEXT_BYTES_MAX];
+        uint64_t from;
+    } recoveries[RECOVERIES_MAX];
+    size_t recoveries_count, orphans_count, missing_count;
+    char missing[MODEL_KEY_TEXT_BYTES_MAX]; /* The first PVC with a missing volume. */
+    struct error error;
+};
+
+static void on_timer(uv_timer_t *timer);
+
+static void schedule(struct agent *agent, uint64_t delay_ms)
+{
+    uv_timer_t *timer = &agent->volumes_timer;
+    if (!agent->closing &&
+        (!uv_is_active((uv_handle_t *)timer) || uv_timer_get_due_in(timer) > delay_ms))
+        (void)uv_timer_start(timer, on_timer, delay_ms, 0);
+}
+
+void volume_review_soon(struct agent *agent)
+{
+    if (agent->volume_review != NULL)
+        schedule(agent, SOON_MS);
+}
+
+/* Returns the "NAMESPACE/NAME" part of the key. */
+static const char *short_name(const char *claim_key)
+{
+    const char *slash = strchr(claim_key, '/');
+    return slash != NULL ? slash + 1 : claim_key;
+}
+
+/* ---- existing volumes, in the job */
+
+static void plan_recovery(struct review *review, const char *claim, uint64_t from)
+{
+    review->undecided = true;
+    if (review->recoveries_count == RECOVERIES_MAX)
+        return;
+    (void)snprintf(review->recoveries[review->recoveries_count].claim, MODEL_KEY_TEXT_BYTES_MAX,
+                   "%s", claim);
+    review->recoveries[review->recoveries_count++].from = from;
+}
+
+static int act(struct review *review, struct volume_inquiry *inquiry)
+{
+    const char *data_dir = review->agent->options->data_dir, *name = inquiry->name;
+    struct volume_manifest *manifest = &inquiry->manifest;
+    const struct volume_facts *facts = &inquiry->facts;
+    enum volume_state state = inquiry->verdict.state;
+    if (state == VOLUME_DELETED || state == VOLUME_MOVED)
+        return volume_delete(data_dir,
+                             state == VOLUME_MOVED
+                                 ? volume_proof_of_move(name, manifest, facts)
+                                 : volume_proof_of_tombstone(name, manifest, facts),
+                             agent_now().wall_ms / 1000, &review->error);
+    /* Record this before binding, in case the state is lost again. */
+    if (state == VOLUME_RECOVERED) {
+        volume_manifest_add_node(manifest, facts->binding.node);
+        volume_manifest_add_node(manifest, facts->self);
+    }
+    if (!volume_manifest_equal(manifest, &inquiry->stored) &&
+        volume_manifest_write(data_dir, name, manifest, &review->error) < 0)
+        return -1;
+    if ((state == VOLUME_BOUND || state == VOLUME_RECOVERED) &&
+        !volume_was_created(data_dir, name) &&
+        volume_note_created(data_dir, name, &review->error) < 0)
+        return -1;
+    if (state == VOLUME_RECOVERED)
+        plan_recovery(review, manifest->pvc, facts->binding.node);
+    return 0;
+}
+
+static bool review_volume(void *context, const char *name, struct bytes about)
+{
+    struct review *review = context;
+    struct volume_inquiry inquiry;
+    (void)about; /* The manifest is read again under the lock. */
+    uv_mutex_lock(&review->agent->volume_review->lock);
+    if (volume_facts_assess(review->agent, name, &inquiry)) {
+        const char *policy = inquiry.manifest.retain                ? "Retain"
+                             : inquiry.manifest.policy_version != 0 ? "Delete"
+                                                                    : "";
+        (void)act(review, &inquiry);
+        review->undecided = review->undecided || inquiry.verdict.state == VOLUME_UNDECIDED;
+        review->orphans_count += inquiry.verdict.state == VOLUME_ORPHANED;
+        (void)json_object_set_new(review->results, name,
+                                  json_pack("{s:s, s:s, s:s}", "state",
+                                            volume_state_name(inquiry.verdict.state), "reason",
+                                            inquiry.verdict.reason, "reclaimPolicy", policy));
+    }
+    uv_mutex_unlock(&review->agent->volume_review->lock);
+    return !atomic_load(jobs_closing(review->agent->jobs));
+}
+
+/* ---- expected volumes */
+
+/* Collects the bindings to this node and to former nodes with its name. Runs on the event loop. */
+static bool note_expected(void *context, const struct core_object *object)
+{
+    struct review *review = context;
+    const struct agent *agent = review->agent;
+    struct bound_pvc bound;
+    struct error ignored = ERROR_INIT;
+    size_t name_bytes = strnlen(agent->name, MODEL_NAMESPACE_CHARS_MAX);
+    char id[17];
+    (void)snprintf(id, sizeof(id), "%016llx", (unsigned long long)agent->identity.id);
+    if ((memmem(object->body.data, object->body.size_bytes, id, 16) == NULL &&
+         memmem(object->body.data, object->body.size_bytes, agent->name, name_bytes) == NULL) ||
+        !pvc_of_binding(agent, object, &bound) || bound.binding.anywhere)
+        return true;
+    bool own = bound.binding.node == agent->identity.id;
+    if (!own && !pvc_binding_names_this_node(agent, &bound.binding))
+        return true;
+    enum volume_presence presence = volume_facts_presence(agent, bound.binding.node);
+    review->undecided = review->undecided || presence == VOLUME_NODE_UNSURE;
+    if (own || presence == VOLUME_NODE_GONE)
+        (void)json_array_append_new(
+            review->expected,
+            json_pack("{s:s, s:s, s:I, s:b, s:o*}", "claim", bound.claim.key, "volume",
+                      bound.binding.volume, "from", (json_int_t)(own ? 0 : bound.binding.node),
+                      "inherited", (int)pvc_is_inherited(agent, &bound), "path",
+                      own ? NULL : pvc_static_volume_data(agent, bound.binding.volume, &ignored)));
+    return true;
+}
+
+static void list_expected(void *owner, void *context)
+{
+    const struct agent *agent = owner;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!agent->closing)
+        core_each_object(agent->core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+                         note_expected, context);
+}
+
+static bool has_files(const char *path)
+{
+    DIR *dir = opendir(path);
+    const struct dirent *entry = NULL;
+    bool found = false;
+    while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
+        found = strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+                strcmp(entry->d_name, "lost+found") != 0;
+    if (dir != NULL)
+        (void)closedir(dir);
+    return found;
+}
+
+static void check_expected(struct review *review, const json_t *item)
+{
+    const char *data_dir = review->agent->options->data_dir;
+    const char *name = field_text(item, "volume"), *claim = field_text(item, "claim");
+    uint64_t from = (uint64_t)field_number(item, "from", 0);
+    struct buf path = BUF_INIT;
+    bool exists = volume_find(data_dir, name, &path);
+    buf_fini(&path);
+    if (exists)
+        return;
+    if (field_true(item, "inherited") && !volume_was_created(data_dir, name))
+        (void)volume_note_created(data_dir, name, &review->error);
+    if (from != 0 && has_files(field_text(item, "path"))) /* A local PersistentVolume. */
+        plan_recovery(review, claim, from);
+    else if ((from != 0 || volume_was_created(data_dir, name)) && review->missing_count++ == 0)
+        (void)snprintf(review->missing, sizeof(review->missing), "%s", claim);
+}
+
+static void run_review(void *context)
+{
+    struct review *review = context;
+    const char *data_dir = review->agent->options->data_dir;
+    if (review->first) {
+        volume_forget_received(data_dir);
+        (void)volume_rescue_trash(data_dir, &review->error);
+    }
+    (void)volume_each(data_dir, review_volume, review, &review->error);
+    if (!atomic_load(jobs_closing(review->agent->jobs)))
+        jobs_call(review->agent->jobs, list_expected, review);
+    for (size_t i = 0; i < json_array_size(review->expected); i++)
+        check_expected(review, json_array_get(review->expected, i));
+    if (!atomic_load(jobs_closing(review->agent->jobs)))
+        (void)volume_records_exist(data_dir, true);
+}
+
+/* ---- after the review, on the event loop */
+
+static void on_recovered(void *user, const char *claim, const struct error *error)
+{
+    struct agent *agent = user;
+    char message[ERROR_MESSAGE_BYTES_MAX] = "";
+    agent->volume_review->recoveries_count--;
+    if (error == NULL)
+        agent_log(agent, "found the volume of PVC %s on this disk and rebound it",
+                  short_name(claim));
+    else if (error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT)
+        (void)snprintf(message, sizeof(message),
+                       "this node lost its state and needs a majority of the voters to bind its "
+                       "volumes again. If its former identity was a voter and the other voters are "
+                       "up, run `shoal lease reset --voters-are-lost`");
+    else if (error->code != ERROR_CONFLICT)
+        (void)snprintf(message, sizeof(message), "cannot rebind this node's volumes: %.200s",
+                       error->message);
+    agent_problem(agent, "VolumeRecovery", PROBLEM_ERROR, message);
+}
+
+static void report(struct agent *agent, const struct review *review)
+{
+    char orphans[ERROR_MESSAGE_BYTES_MAX] = "", missing[ERROR_MESSAGE_BYTES_MAX] = "",
+         more[40] = "";
+    if (review->orphans_count > 0)
+        (void)snprintf(orphans, sizeof(orphans),
+                       "%zu orphaned volume%s kept on the disk: see `shoal volume list -A`, then "
+                       "use `shoal volume adopt` or `shoal volume delete`",
+                       review->orphans_count, review->orphans_count == 1 ? " is" : "s are");
+    if (review->missing_count > 1)
+        (void)snprintf(more, sizeof(more), " and %zu more", review->missing_count - 1);
+    if (review->missing_count > 0)
+        (void)snprintf(missing, sizeof(missing),
+                       "the data of PVC %.70s%s is missing, so its pods wait. Mount or restore the "
+                       "volumes directory, use `shoal volume adopt`, or delete the PVC to start "
+                       "empty",
+                       short_name(review->missing), more);
+    agent_problem(agent, "OrphanedVolumes", PROBLEM_WARNING, orphans);
+    agent_problem(agent, "VolumeMissing", PROBLEM_ERROR, missing);
+    if (review->recoveries_count == 0)
+        agent_problem(agent, "VolumeRecovery", PROBLEM_ERROR, NULL);
+}
+
+static void conclude(struct agent *agent, const struct review *review)
+{
+    struct volume_review *state = agent->volume_review;
+    if (review->error.code != ERROR_NONE)
+        agent_log(agent, "%s", review->error.message);
+    json_decref(state->results);
+    state->results = json_incref(review->results);
+    report(agent, review);
+    schedule(agent, state->again ? SOON_MS : review->undecided ? RETRY_MS : REVIEW_MS);
+    if (state->recoveries_count > 0)
+        return;
+    state->recoveries_count = review->recoveries_count;
+    for (size_t i = 0; i < review->recoveries_count; i++)
+        api_recover_volume(agent->api, review->recoveries[i].claim, review->recoveries[i].from,
+                           on_recovered, agent);
+}
+
+static void on_reviewed(void *context)
+{
+    struct review *review = context;
+    review->agent->volumes_reviewing = false;
+    review->agent->volumes_cleaned = true;
+    if (!review->agent->closing)
+        conclude(review->agent, review);
+    json_decref(review->results);
+    json_decref(review->expected);
+    mem_free(review);
+}
+
+/* ---- the trash has its own job, because removing a volume may take minutes */
+
+static void age_trash(void *context)
+{
+    const struct agent *agent = context;
+    struct volume_review *state = agent->volume_review;
+    state->trash_error = ERROR_INIT;
+    (void)volume_age_trash(agent->options->data_dir, state->trash_seconds, &state->trash_error);
+}
+
+static void on_trash_aged(void *context)
+{
+    struct agent *agent = context;
+    agent->volume_review->trash_is_aging = false;
+    if (agent->volume_review->trash_error.code != ERROR_NONE)
+        agent_log(agent, "%s", agent->volume_review->trash_error.message);
+}
+
+static void start_trash_job(struct agent *agent)
+{
+    struct volume_review *state = agent->volume_review;
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (state->trash_is_aging || now_boot_ms < state->trash_boot_ms + TRASH_MS)
+        return;
+    /* Time in which the node was suspended does not count. */
+    state->trash_seconds = TRASH_MS / 1000;
+    state->trash_boot_ms = now_boot_ms < state->trash_boot_ms + 2 * TRASH_MS
+                               ? state->trash_boot_ms + TRASH_MS
+                               : now_boot_ms;
+    state->trash_is_aging = jobs_start(agent->jobs, age_trash, on_trash_aged, agent);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    agent->volume_review->again = agent->volumes_reviewing;
+    if (agent->volumes_reviewing || agent->closing)
+        return;
+    if (!core_synced(agent->core) || agent->api == NULL) {
+        schedule(agent, SOON_MS);
+        return;
+    }
+    if (agent->volumes_synced_boot_ms == 0)
+        agent->volumes_synced_boot_ms = agent_now().boot_ms;
+    start_trash_job(agent);
+    struct review *review = MEM_NEW(struct review);
+    *review = (struct review){.agent = agent,
+                              .first = !agent->volumes_cleaned,
+                              .results = json_object(),
+                              .expected = json_array(),
+                              .error = ERROR_INIT};
+    agent->volumes_reviewing = jobs_start(agent->jobs, run_review, on_reviewed, review);
+    if (agent->volumes_reviewing)
+        return;
+    json_decref(review->results);
+    json_decref(review->expected);
+    mem_free(review);
+    schedule(agent, RETRY_MS);
+}
+
+void volume_review_describe(const struct agent *agent, const char *name, json_t *item)
+{
+    if (agent->volume_review != NULL)
+        (void)json_object_update(item, json_object_get(agent->volume_review->results, name));
+}
+
+uv_mutex_t *volume_review_lock(const struct agent *agent)
+{
+    return agent->volume_review != NULL && agent->volumes_synced_boot_ms != 0
+               ? &agent->volume_review->lock
+               : NULL;
+}
+
+void volume_review_open(struct agent *agent)
+{
+    agent->volume_review = MEM_NEW(struct volume_review);
+    *agent->volume_review = (struct volume_review){.trash_boot_ms = agent_now().boot_ms};
+    ASSERT(uv_mutex_init(&agent->volume_review->lock) == 0);
+    schedule(agent, 0);
+}
+
+void volume_review_close(struct agent *agent)
+{
+    if (agent->volume_review == NULL)
+        return;
+    uv_mutex_destroy(&agent->volume_review->lock);
+    json_decref(agent->volume_review->results);
+    mem_free(agent->volume_review);
+    agent->volume_review = NULL;
+}

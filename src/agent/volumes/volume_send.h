@@ -1,0 +1,18 @@
+/* Sends the data of a PVC to the node that it is moving to. */
+#ifndef SHOAL_AGENT_VOLUMES_VOLUME_SEND_H
+#define SHOAL_AGENT_VOLUMES_VOLUME_SEND_H
+
+#include "agent_internal.h"
+
+/* These implement `struct api_host`. `context` is the agent. */
+int volume_send_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
+                     void *user, void **ret_volume, struct error *error);
+int volume_send_read(void *context, void *volume, struct buf *out, size_t size_bytes_max,
+                     enum api_log_state *ret_state, struct error *error);
+void volume_send_close(void *context, void *volume);
+
+/* Returns true if the volume's receipt (volume/receipt.h) and its binding prove that another node
+ * has verified a copy of the current data. O(bindings) if there is a receipt. */
+bool volume_send_has_moved(const struct agent *agent, const char *volume);
+
+#endif

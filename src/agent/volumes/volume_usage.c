@@ -1,0 +1,120 @@
+#include "volume_usage.h"
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "volume/import.h"
+#include "volume/manifest.h"
+#include "volume/volume.h"
+#include "volume_review.h"
+#include "volume_send.h"
+
+/* Time limit for all volumes together. The node that collects the responses waits 1.5 s. */
+#define MEASURE_MS_MAX 800
+
+struct volume_usage {
+    uv_work_t work;
+    struct agent *agent;
+    boot_ms_t until_boot_ms;
+    json_t *volumes, *discarded;
+    uint64_t available_bytes;
+    void (*done)(void *user, json_t *volumes);
+    void *user;
+};
+
+/* ---- in the worker */
+
+/* Each volume gets half of the remaining time, so that a large one does not starve the others. */
+static json_t *add(const struct volume_usage *volume_usage, json_t *list, const char *name,
+                   uint64_t since_seconds, struct bytes about)
+{
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    uint32_t left_ms = now_boot_ms + 2 < volume_usage->until_boot_ms
+                           ? (uint32_t)(volume_usage->until_boot_ms - now_boot_ms) / 2
+                           : 1;
+    const struct dirtree_size size =
+        volume_measure(volume_usage->agent->options->data_dir, name, since_seconds, left_ms);
+    struct volume_manifest manifest;
+    volume_manifest_decode(about, &manifest);
+    json_t *item = json_pack("{s:s, s:s, s:s, s:I, s:b}", "name", name, "claim", manifest.pvc,
+                             "size", manifest.size, "bytes", (json_int_t)size.bytes, "incomplete",
+                             (int)size.is_incomplete);
+    (void)json_array_append_new(list, item);
+    return item;
+}
+
+static bool add_volume(void *context, const char *name, struct bytes about)
+{
+    const struct volume_usage *volume_usage = context;
+    struct buf path = BUF_INIT;
+    if (volume_find(volume_usage->agent->options->data_dir, name, &path))
+        (void)add(volume_usage, volume_usage->volumes, name, 0, about);
+    buf_fini(&path);
+    return true;
+}
+
+static void add_discarded(void *context, const char *name, uint64_t since_seconds,
+                          struct bytes about)
+{
+    const struct volume_usage *volume_usage = context;
+    char since[TIMESTAMP_TEXT_BYTES_MAX];
+    json_t *item = add(volume_usage, volume_usage->discarded, name, since_seconds, about);
+    (void)json_object_set_new(item, "since",
+                              json_string(timestamp_format(since_seconds * 1000, since)));
+}
+
+static void work(uv_work_t *request)
+{
+    struct volume_usage *volume_usage = request->data;
+    const char *data_dir = volume_usage->agent->options->data_dir;
+    struct error ignored = ERROR_INIT; /* Unreadable volumes are omitted. */
+    (void)volume_each(data_dir, add_volume, volume_usage, &ignored);
+    volume_usage->available_bytes = volume_available_bytes(data_dir);
+    (void)volume_each_discarded(data_dir, add_discarded, volume_usage, &ignored);
+}
+
+/* ---- on the event loop */
+
+/* Returns false if the volume was deleted after it was measured, which happens right after a move.
+ * Existence is checked last, because the receipt is deleted with the volume. */
+static bool add_state(const struct agent *agent, json_t *volume)
+{
+    struct buf path = BUF_INIT;
+    volume_review_describe(agent, field_text(volume, "name"), volume);
+    if (volume_send_has_moved(agent, field_text(volume, "name")))
+        (void)json_object_set_new(volume, "state", json_string("Moved"));
+    bool exists = volume_find(agent->options->data_dir, field_text(volume, "name"), &path);
+    buf_fini(&path);
+    return exists;
+}
+
+static void on_worked(uv_work_t *request, int status)
+{
+    struct volume_usage *volume_usage = request->data;
+    (void)status;
+    for (size_t i = json_array_size(volume_usage->volumes); i > 0; i--)
+        if (!add_state(volume_usage->agent, json_array_get(volume_usage->volumes, i - 1)))
+            (void)json_array_remove(volume_usage->volumes, i - 1);
+    volume_usage->done(volume_usage->user,
+                       json_pack("{s:s, s:o, s:o, s:I}", "node", volume_usage->agent->name,
+                                 "volumes", volume_usage->volumes, "discarded",
+                                 volume_usage->discarded, "availableBytes",
+                                 (json_int_t)volume_usage->available_bytes));
+    mem_free(volume_usage);
+}
+
+void volume_usage_begin(void *context, void (*done)(void *user, json_t *volumes), void *user)
+{
+    struct agent *agent = context;
+    struct volume_usage *volume_usage = MEM_NEW(struct volume_usage);
+    *volume_usage = (struct volume_usage){.agent = agent,
+                                          .until_boot_ms = agent_now().boot_ms + MEASURE_MS_MAX,
+                                          .volumes = json_array(),
+                                          .discarded = json_array(),
+                                          .done = done,
+                                          .user = user};
+    volume_usage->work.data = volume_usage;
+    ASSERT(uv_queue_work(agent->loop, &volume_usage->work, work, on_worked) == 0);
+}

@@ -1,0 +1,140 @@
+#include "write_conflicts.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "model/object/volume.h"
+#include "runtime/active_pods.h"
+#include "shoal/quarantine.h"
+
+/* A tag is one encoded assignment. */
+#define TAG_ARENA_BYTES_MAX ((size_t)1 << 20)
+
+struct search {
+    struct agent *agent;
+    const struct podspec *podspec;
+    struct wire_arena arena;
+    struct wire_assignment own;
+    model_access_modes_t modes[RUNTIME_VOLUMES_MAX]; /* By volume; 0 if it is not a PVC. */
+    struct error *error;
+    bool found;
+};
+
+/* How another pod relates to the starting pod. */
+struct relation {
+    bool is_replaced;  /* It is the same replica of the same workload, and is terminating. */
+    bool is_abandoned; /* Its workload was deleted. */
+};
+
+static bool is_same_data(const struct runtime_volume *a, const struct runtime_volume *b)
+{
+    if (a->kind != b->kind)
+        return false;
+    if (a->kind == RUNTIME_VOLUME_NFS)
+        return strcmp(a->nfs.server, b->nfs.server) == 0 && strcmp(a->nfs.path, b->nfs.path) == 0;
+    return a->kind == RUNTIME_VOLUME_HOST_PATH && strcmp(a->host_path, b->host_path) == 0;
+}
+
+static bool writes_to(const struct runtime_pod *pod, const struct runtime_volume *volume)
+{
+    for (size_t i = 0; i < pod->containers_count; i++)
+        for (size_t k = 0; k < pod->containers[i].mounts_count; k++) {
+            const struct runtime_mount *mount = &pod->containers[i].mounts[k];
+            if (!mount->read_only && strcmp(mount->volume, volume->name) == 0)
+                return true;
+        }
+    return false;
+}
+
+static bool decode_tag(struct search *search, const struct runtime_pod *pod,
+                       struct wire_assignment *ret_assignment)
+{
+    return wire_assignment_decode((struct bytes){pod->tag, pod->tag_bytes}, &search->arena,
+                                  ret_assignment) == WIRE_OK;
+}
+
+/* The pod of a deleted workload counts as terminating even before its stop request arrives. */
+static struct relation relation_of(struct search *search, const struct runtime_pod *pod)
+{
+    struct wire_assignment tag;
+    struct core_object workload;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!decode_tag(search, pod, &tag) || tag.workload_key.size_bytes == 0)
+        return (struct relation){.is_abandoned = true};
+    (void)snprintf(key, sizeof(key), "%.*s", (int)tag.workload_key.size_bytes,
+                   (const char *)tag.workload_key.data);
+    const struct wire_assignment *now = core_assignment_of_pod(search->agent->core, tag.pod_uid);
+    bool abandoned = !core_raw_object(search->agent->core, key, &workload) ||
+                     memcmp(workload.uid, tag.slot.workload_uid, sizeof(workload.uid)) != 0;
+    bool terminating = abandoned || now == NULL || now->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+    bool same_replica = tag.slot.ordinal == search->own.slot.ordinal &&
+                        search->own.workload_key.size_bytes == strlen(key) &&
+                        memcmp(search->own.workload_key.data, key, strlen(key)) == 0;
+    return (struct relation){.is_replaced = same_replica && terminating, .is_abandoned = abandoned};
+}
+
+/* Returns why the two pods may not share the volume at `index` and `theirs`, or NULL. */
+static const char *conflict_of(struct search *search, size_t index, const struct runtime_pod *other,
+                               const struct runtime_volume *theirs)
+{
+    const struct runtime_pod *own = &search->podspec->pod;
+    model_access_modes_t modes = search->modes[index];
+    if ((modes & MODEL_ACCESS_ONCE_POD) != 0)
+        return "and its claim is ReadWriteOncePod";
+    if (!writes_to(own, &own->volumes[index]) || !writes_to(other, theirs))
+        return NULL;
+    const struct relation relation = relation_of(search, other);
+    bool unshared = modes != 0 && (modes & MODEL_ACCESS_MANY) == 0;
+    return relation.is_replaced || (relation.is_abandoned && unshared) ? "which is terminating"
+                                                                       : NULL;
+}
+
+static bool check_pod(void *context, const struct runtime_pod *other)
+{
+    struct search *search = context;
+    const struct runtime_pod *own = &search->podspec->pod;
+    for (size_t i = 0; i < own->volumes_count && strcmp(own->id, other->id) != 0; i++)
+        for (size_t k = 0; k < other->volumes_count; k++) {
+            const char *why = is_same_data(&own->volumes[i], &other->volumes[k])
+                                  ? conflict_of(search, i, other, &other->volumes[k])
+                                  : NULL;
+            if (why == NULL)
+                continue;
+            (void)error_set(search->error, ERROR_CONFLICT, "volume %s is in use by pod %s, %s",
+                            own->volumes[i].name, other->name, why);
+            search->found = true;
+            return false;
+        }
+    return true;
+}
+
+static model_access_modes_t modes_of(const struct agent *agent, const char *namespace_name,
+                                     const struct model_volume *volume)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object claim;
+    if (volume->kind != MODEL_VOLUME_CLAIM ||
+        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, volume->claim) ||
+        !core_object(agent->core, model_key_format(&key, text), &claim))
+        return 0;
+    return model_claim_modes(claim.body);
+}
+
+int writers_admit(struct agent *agent, const struct podspec *podspec, struct error *error)
+{
+    const struct model_pod *spec = &podspec->spec;
+    struct search search = {.agent = agent, .podspec = podspec, .error = error};
+    bool has_data = false;
+    for (size_t i = 0; i < spec->volumes_count; i++) {
+        enum model_volume_kind kind = spec->volumes[i].kind;
+        has_data = has_data || kind == MODEL_VOLUME_CLAIM || kind == MODEL_VOLUME_HOST_PATH ||
+                   kind == MODEL_VOLUME_NFS;
+        search.modes[i] = modes_of(agent, spec->namespace_name, &spec->volumes[i]);
+    }
+    wire_arena_init(&search.arena, TAG_ARENA_BYTES_MAX);
+    if (has_data && decode_tag(&search, &podspec->pod, &search.own))
+        runtime_each_active_pod(agent->runtime, check_pod, &search);
+    wire_arena_fini(&search.arena);
+    return search.found ? -1 : 0;
+}

@@ -1,0 +1,36 @@
+/* /shoal/v1/blobs/DIGEST and /shoal/v1/blobs/manifest?of=IMAGE: serves image blobs to peers and for
+ * image archives. If a response is truncated, the peer requests the rest from another node. */
+#include <stdlib.h>
+
+#include "server/outflow.h"
+
+static uint64_t number(const struct request *request, const char *name)
+{
+    const char *text = request_query(request, name);
+    return text != NULL ? strtoull(text, NULL, 10) : 0;
+}
+
+void blobs_handle(struct api_connection *connection)
+{
+    const struct api_host *host = &connection->api->host;
+    const struct request *request = &connection->request;
+    struct error error = ERROR_INIT;
+    const char *of = request_query(request, "of"); /* Requests the manifest of this image. */
+    const struct api_blob_request wanted = {
+        .digest = of != NULL ? of : request->name,
+        .offset_bytes = number(request, "offset"),
+        .size_bytes = number(request, "size"),
+        .image = request_query(request, "image"),
+        .secrets = request_query(request, "secrets"),
+        .complete = request_flag(request, "complete"),
+    };
+    void *blob = NULL;
+    struct outflow *outflow = outflow_new(
+        connection, &(struct outflow_source){.read = host->blob_read, .close = host->blob_close});
+    if (host->blob_open(host->context, &wanted, outflow_on_more, outflow, &blob, &error) < 0) {
+        outflow_free(outflow);
+        respond_error(connection, error.code, error.message);
+        return;
+    }
+    outflow_begin(outflow, blob);
+}

@@ -1,0 +1,184 @@
+/* /shoal/v1/gossip: membership and gossip statistics, as seen by this node. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "kinds/kinds.h"
+#include "metrics/core_stats.h"
+
+static json_t *id_of(uint64_t node)
+{
+    char id[17];
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, node);
+    return json_string(id);
+}
+
+struct members {
+    struct api *api;
+    json_t *items;
+};
+
+/* Adds the elapsed time, unless `at_boot_ms` is 0, which means never. */
+static void add_ago(json_t *json, const char *name, boot_ms_t now_boot_ms, boot_ms_t at_boot_ms)
+{
+    if (at_boot_ms != 0)
+        (void)json_object_set_new(json, name, json_integer((json_int_t)(now_boot_ms - at_boot_ms)));
+}
+
+static bool add_member(void *context, const struct core_member *member)
+{
+    struct members *members = context;
+    struct address address = {.port = 1};
+    char text[ADDRESS_TEXT_BYTES_MAX] = "";
+    boot_ms_t now_boot_ms = members->api->host.now(members->api->host.context).boot_ms;
+    json_t *accusers = json_array();
+    if (member->record == NULL) {
+        json_decref(accusers);
+        return true;
+    }
+    for (size_t i = 0; i < member->accusers_count; i++)
+        (void)json_array_append_new(accusers, id_of(member->accusers[i]));
+    address.port = member->record->address.port;
+    memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
+    (void)address_format(&address, text);
+    json_t *json = json_pack(
+        "{s:o, s:o, s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:b}", "id", id_of(member->node),
+        "name", present_text(member->record->name), "address", text, "state",
+        member->banned ? "banned" : core_member_status_name(member->status), "self",
+        (int)member->self, "generation", (json_int_t)member->record->generation, "incarnation",
+        (json_int_t)member->record->incarnation, "rttUs", (json_int_t)member->rtt_us,
+        "inStateForMs", (json_int_t)(now_boot_ms - member->since_boot_ms), "accusers", accusers,
+        "software", present_text(member->record->software), "claimsComplete",
+        (int)member->assignments_complete);
+    add_ago(json, "lastHeardMsAgo", now_boot_ms, member->last_heard_boot_ms);
+    add_ago(json, "digestEqualMsAgo", now_boot_ms, member->digest_equal_boot_ms);
+    add_ago(json, "digestDiffersMsAgo", now_boot_ms, member->digest_differs_boot_ms);
+    wall_ms_t now_wall_ms = members->api->host.now(members->api->host.context).wall_ms;
+    wall_ms_t newest_wall_ms = member->records_seq >> 16; /* An HLC value, like a version. */
+    if (newest_wall_ms > 0)
+        add_ago(json, "newestRecordMsAgo",
+                now_wall_ms > newest_wall_ms ? now_wall_ms : newest_wall_ms, newest_wall_ms);
+    (void)json_object_set_new(json, "evictable", json_boolean(member->evictable));
+    if (member->distance_us != 0)
+        (void)json_object_set_new(json, "distanceUs",
+                                  json_integer((json_int_t)member->distance_us));
+    if (member->name_shared)
+        (void)json_object_set_new(json, "nameShared", json_true());
+    (void)json_array_append_new(members->items, json);
+    return true;
+}
+
+static void add_counter(void *user, const struct api_counter *counter)
+{
+    (void)json_object_set_new(user, counter->name, json_integer((json_int_t)counter->value));
+}
+
+/* Adds a counter with a name such as "datagrams_replayed" or "streams_bad_version". */
+static void add_reason(json_t *rejected, const char *what, const char *reason, uint64_t count)
+{
+    char name[96];
+    (void)snprintf(name, sizeof(name), "%s_%s", what, reason);
+    for (char *c = name; *c != '\0'; c++)
+        *c = *c == ' ' || *c == '-' ? '_' : *c;
+    (void)json_object_set_new(rejected, name, json_integer((json_int_t)count));
+}
+
+static void add_rejected(void *user, const struct api_rejections *rejected)
+{
+    add_reason(user, rejected->what, rejected->reason, rejected->count);
+}
+
+static json_t *rejected_of(const struct api_host *host, const struct core_stats *stats)
+{
+    json_t *rejected = json_object();
+    uint64_t undecoded = 0;
+    host->rejected_each(host->context, add_rejected, rejected);
+    for (int verdict = WIRE_OK + 1; verdict < WIRE_VERDICTS_COUNT; verdict++) {
+        add_reason(rejected, "messages", wire_verdict_name((enum wire_verdict)verdict),
+                   stats->rejected_by_verdict[verdict]);
+        undecoded += stats->rejected_by_verdict[verdict];
+    }
+    add_reason(rejected, "messages", "nonsense", stats->messages_rejected - undecoded);
+    add_reason(rejected, "records", "forged", stats->records_forged);
+    add_reason(rejected, "records", "implausible", stats->records_implausible);
+    add_reason(rejected, "messages", "banned", stats->banned_rejected);
+    return rejected;
+}
+
+static void add_key(void *user, uint8_t key_id, bool primary)
+{
+    (void)json_array_append_new(
+        user, json_pack("{s:I, s:b}", "id", (json_int_t)key_id, "primary", (int)primary));
+}
+
+static json_t *protocol_of(const struct core_stats *stats)
+{
+    json_t *protocol = json_object();
+    for (size_t i = 0; i < stat_infos_count(); i++)
+        (void)json_object_set_new(
+            protocol, stat_infos_at(i)->json,
+            json_integer((json_int_t)stat_info_value(stat_infos_at(i), stats)));
+    return protocol;
+}
+
+static json_t *coordinate_json(const struct wire_coordinate *coordinate)
+{
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "xUs", (json_int_t)coordinate->x_us, "yUs",
+                     (json_int_t)coordinate->y_us, "zUs", (json_int_t)coordinate->z_us, "heightUs",
+                     (json_int_t)coordinate->height_us, "adjustmentUs",
+                     (json_int_t)coordinate->adjustment_us, "errorPpm",
+                     (json_int_t)coordinate->error_ppm);
+}
+
+static json_t *clock_of(const struct core *core)
+{
+    struct core_clocks clocks;
+    core_clocks(core, &clocks);
+    json_t *json = json_pack("{s:I, s:i, s:b}", "aheadMs", (json_int_t)clocks.ahead_ms, "peers",
+                             (int)clocks.peers_count, "writesRefused", (int)clocks.rejects_writes);
+    if (clocks.last_writer != 0)
+        (void)json_object_set_new(json, "lastWriterAhead",
+                                  json_pack("{s:o, s:I}", "node", id_of(clocks.last_writer),
+                                            "aheadMs", (json_int_t)clocks.last_ahead_ms));
+    return json;
+}
+
+static json_t *limits_of(const struct api_host *host)
+{
+    struct limits limits;
+    json_t *json = json_object();
+    host->measure_limits(host->context, &limits);
+    for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
+        (void)json_object_set_new(json, limit_info(limit)->name,
+                                  json_pack("{s:I, s:I}", "used", (json_int_t)limits.of[limit].used,
+                                            "max", (json_int_t)limits.of[limit].max));
+    return json;
+}
+
+void gossip_handle(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    const struct api_host *host = &api->host;
+    struct core_stats stats;
+    struct members members = {.api = api, .items = json_array()};
+    json_t *net = json_object(), *keys = json_array();
+    char digest[17], view[17];
+    core_stats(host->core(host->context), &stats);
+    core_each_member(host->core(host->context), add_member, &members);
+    host->counter_each(host->context, add_counter, net);
+    host->key_each(host->context, add_key, keys);
+    (void)snprintf(digest, sizeof(digest), "%016" PRIx64, stats.digest_root);
+    (void)snprintf(view, sizeof(view), "%016" PRIx64, stats.members_hash);
+    struct wire_coordinate coordinate = core_coordinate(host->core(host->context));
+    respond_json(
+        connection, 200,
+        json_pack(
+            "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
+            "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
+            "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
+            "holding", (int)stats.holding, "synced", (int)core_synced(host->core(host->context)),
+            "hasState", (int)core_has_synchronized(host->core(host->context)), "members",
+            members.items, "protocol", protocol_of(&stats), "net", net, "refused",
+            rejected_of(host, &stats), "keys", keys, "coordinate", coordinate_json(&coordinate),
+            "clock", clock_of(host->core(host->context)), "limits", limits_of(host)));
+}

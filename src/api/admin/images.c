@@ -1,0 +1,231 @@
+/* Lists, loads, pulls and removes this node's images. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+
+static void add_image(void *user, const struct api_image *image)
+{
+    json_t *items = user;
+    json_t *item = json_pack(
+        "{s:s, s:s, s:s, s:I, s:i, s:o}", "id", image->id, "manifest", image->manifest_digest,
+        "references", image->references, "sizeBytes", (json_int_t)image->size_bytes, "containers",
+        (int)image->containers_count, "loadedAt", present_time(image->loaded_wall_ms));
+    (void)json_array_append_new(items, item);
+}
+
+void images_list(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    json_t *items = json_array();
+    api->host.image_each(api->host.context, add_image, items);
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:s, s:s, s:o}", "kind", "ImageList", "node", api->host.node_name,
+                           "dataDir", api->host.data_dir, "items", items));
+}
+
+struct load {
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    void *handle;                      /* NULL after an error. */
+    struct error error;
+    bool finishing;
+};
+
+static void load_cancel(void *state)
+{
+    struct load *load = state;
+    struct api *api = load->connection->api;
+    if (load->finishing) {
+        load->connection = NULL; /* `load_done` frees the load. */
+        return;
+    }
+    if (load->handle != NULL)
+        api->host.image_abort(api->host.context, load->handle);
+    mem_free(load);
+}
+
+static void load_body(void *state, struct bytes data)
+{
+    struct load *load = state;
+    struct api *api = load->connection->api;
+    if (load->handle == NULL)
+        return;
+    if (api->host.image_write(api->host.context, load->handle, data, &load->error) < 0) {
+        api->host.image_abort(api->host.context, load->handle);
+        load->handle = NULL;
+    }
+}
+
+/* Returns the lines of `text` as a JSON array. */
+static json_t *lines_of(const char *text)
+{
+    json_t *list = json_array();
+    while (*text != '\0') {
+        size_t size_bytes = strcspn(text, "\n");
+        (void)json_array_append_new(list, json_stringn(text, size_bytes));
+        text += size_bytes + (text[size_bytes] == '\n');
+    }
+    return list;
+}
+
+static void load_done(void *user, const char *references, const struct error *error)
+{
+    struct load *load = user;
+    struct api_connection *connection = load->connection;
+    mem_free(load);
+    if (connection == NULL)
+        return;
+    connection->pending = (struct pending){.state = NULL};
+    if (error != NULL) {
+        respond_error(connection, error->code, error->message);
+        return;
+    }
+    respond_json(connection, 201,
+                 json_pack("{s:s, s:s, s:o}", "kind", "ImageLoad", "node",
+                           connection->api->host.node_name, "references", lines_of(references)));
+}
+
+static void load_end(void *state)
+{
+    struct load *load = state;
+    struct api_connection *connection = load->connection;
+    struct api *api = connection->api;
+    if (load->handle == NULL) {
+        struct error error = load->error;
+        connection->pending = (struct pending){.state = NULL};
+        mem_free(load);
+        respond_error(connection, error.code, error.message);
+        return;
+    }
+    load->finishing = true;
+    connection->pending.body = NULL;
+    connection->pending.body_end = NULL;
+    api->host.image_finish(api->host.context, load->handle, load_done, load);
+}
+
+void images_load_begin(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    struct load *load = MEM_NEW(struct load);
+    load->connection = connection;
+    if (api->host.image_begin(api->host.context, &load->handle, &load->error) < 0)
+        load->handle = NULL;
+    connection->pending = (struct pending){
+        .state = load, .cancel = load_cancel, .body = load_body, .body_end = load_end};
+}
+
+/* ---- Remove */
+
+struct removal {
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+};
+
+static void removal_cancel(void *state)
+{
+    ((struct removal *)state)->connection = NULL;
+}
+
+static void on_removed(void *user, const char *names, uint64_t freed_bytes,
+                       const struct error *error)
+{
+    struct removal *removal = user;
+    struct api_connection *connection = removal->connection;
+    mem_free(removal);
+    if (connection == NULL)
+        return;
+    connection->pending = (struct pending){.state = NULL};
+    if (error != NULL)
+        respond_error(connection, error->code, error->message);
+    else
+        respond_json(connection, 200,
+                     json_pack("{s:s, s:s, s:o, s:I}", "kind", "ImageRemoval", "node",
+                               connection->api->host.node_name, "references", lines_of(names),
+                               "freedBytes", (json_int_t)freed_bytes));
+}
+
+static void remove_images(struct api_connection *connection, bool unused)
+{
+    struct api *api = connection->api;
+    const char *name = request_query(&connection->request, "image");
+    if (!unused && name == NULL) {
+        respond_failure(connection, 400, "BadRequest", NULL, "the image parameter is required");
+        return;
+    }
+    struct removal *removal = MEM_NEW(struct removal);
+    removal->connection = connection;
+    connection->pending = (struct pending){.state = removal, .cancel = removal_cancel};
+    api->host.image_remove(api->host.context, unused ? NULL : name, on_removed, removal);
+}
+
+void images_remove(struct api_connection *connection)
+{
+    remove_images(connection, false);
+}
+
+void images_remove_unused(struct api_connection *connection)
+{
+    remove_images(connection, true);
+}
+
+/* ---- Pull. The response is JSON lines, and the last line has "node" or "error". */
+
+struct pulling {
+    struct api_connection *connection;
+    void *pull;
+};
+
+static void pulling_cancel(void *state)
+{
+    struct pulling *pulling = state;
+    struct api *api = pulling->connection->api;
+    api->host.image_pull_leave(api->host.context, pulling->pull);
+    mem_free(pulling);
+}
+
+static void put_line(struct api_connection *connection, json_t *json)
+{
+    char *text = json_dumps(json, JSON_COMPACT);
+    struct buf line = BUF_INIT;
+    buf_printf(&line, "%s\n", text != NULL ? text : "{}");
+    respond_chunk(connection, (struct bytes){line.data, line.size_bytes});
+    buf_fini(&line);
+    free(text);
+    json_decref(json);
+}
+
+static void on_pulling(void *user, const struct api_pull *state)
+{
+    struct pulling *pulling = user;
+    struct api_connection *connection = pulling->connection;
+    if (!state->ended) {
+        put_line(connection, json_pack("{s:I, s:I}", "doneBytes", (json_int_t)state->done_bytes,
+                                       "totalBytes", (json_int_t)state->total_bytes));
+        return;
+    }
+    if (state->error != NULL)
+        put_line(connection, json_pack("{s:s}", "error", state->error->message));
+    else
+        put_line(connection, json_pack("{s:s}", "node", connection->api->host.node_name));
+    connection->pending = (struct pending){.state = NULL};
+    pulling_cancel(pulling);
+    respond_end(connection);
+}
+
+void images_pull(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    struct error error = ERROR_INIT;
+    const char *image = request_query(&connection->request, "image");
+    struct pulling *pulling = MEM_NEW(struct pulling);
+    pulling->connection = connection;
+    if (api->host.image_pull(api->host.context, image != NULL ? image : "", on_pulling, pulling,
+                             &pulling->pull, &error) < 0) {
+        mem_free(pulling);
+        respond_error(connection, error.code, error.message);
+        return;
+    }
+    connection->pending = (struct pending){.state = pulling, .cancel = pulling_cancel};
+    respond_begin(connection, 200, "application/json");
+}

@@ -1,0 +1,234 @@
+/* /shoal/v1/keys: shows and rotates the cluster's keyring. Key material is never returned. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+
+/* ---- Reading */
+
+struct ring_view {
+    struct api *api;
+    struct core_key keys[CORE_KEYS_MAX];
+    size_t keys_count;
+    json_t *confirmed[CORE_KEYS_MAX], *missing[CORE_KEYS_MAX], *sealing[CORE_KEYS_MAX];
+    json_t *away;
+    bool settled; /* Every live node has the same keys as this one. */
+};
+
+static bool add_key(void *context, const struct core_key *key)
+{
+    struct ring_view *view = context;
+    size_t at = view->keys_count++;
+    view->keys[at] = *key;
+    view->confirmed[at] = json_array();
+    view->missing[at] = json_array();
+    view->sealing[at] = json_array();
+    return true;
+}
+
+static bool holds(const struct wire_member *record, uint64_t fingerprint)
+{
+    for (size_t i = 0; i < record->keys_count; i++)
+        if (record->keys[i] == fingerprint)
+            return true;
+    return false;
+}
+
+static bool add_holder(void *context, const struct core_member *member)
+{
+    struct ring_view *view = context;
+    const struct wire_member *record = member->record;
+    bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
+    if (member->banned || record == NULL || member->status == CORE_MEMBER_LEFT)
+        return true;
+    if (!is_live) {
+        (void)json_array_append_new(view->away, present_text(record->name));
+        return true;
+    }
+    view->settled = view->settled && record->keys_count == view->keys_count;
+    for (size_t i = 0; i < view->keys_count; i++) {
+        uint64_t fingerprint = view->keys[i].fingerprint;
+        bool has = holds(record, fingerprint);
+        (void)json_array_append_new(has ? view->confirmed[i] : view->missing[i],
+                                    present_text(record->name));
+        if (record->keys_count > 0 && record->keys[0] == fingerprint)
+            (void)json_array_append_new(view->sealing[i], present_text(record->name));
+        view->settled = view->settled && i < record->keys_count && record->keys[i] == fingerprint;
+    }
+    return true;
+}
+
+static json_t *present_ring(struct api *api)
+{
+    struct core *core = api->host.core(api->host.context);
+    struct ring_view view = {.api = api, .away = json_array(), .settled = true};
+    json_t *keys = json_array();
+    core_each_key(core, add_key, &view);
+    core_each_member(core, add_holder, &view);
+    for (size_t i = 0; i < view.keys_count; i++)
+        (void)json_array_append_new(
+            keys,
+            json_pack("{s:I, s:s, s:o, s:o, s:o, s:o}", "id", (json_int_t)view.keys[i].id, "state",
+                      view.keys[i].seals  ? "sealing"
+                      : view.keys[i].used ? "opening"
+                                          : "installed",
+                      "created", present_time(view.keys[i].created_wall_ms), "confirmed",
+                      view.confirmed[i], "missing", view.missing[i], "sealing", view.sealing[i]));
+    return json_pack("{s:s, s:o, s:o, s:b}", "kind", "KeyRing", "keys", keys, "away", view.away,
+                     "settled", (int)view.settled);
+}
+
+void keys_list(struct api_connection *connection)
+{
+    respond_json(connection, 200, present_ring(connection->api));
+}
+
+/* ---- Rotation steps */
+
+struct step {
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    uint8_t key_id;
+    bool renewed;
+};
+
+static void step_cancel(void *state)
+{
+    ((struct step *)state)->connection = NULL;
+}
+
+static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct step *step = user;
+    (void)object;
+    if (step->connection != NULL) {
+        step->connection->pending = (struct pending){.state = NULL};
+        if (code != ERROR_NONE) {
+            respond_error(step->connection, code, message);
+        } else {
+            json_t *ring = present_ring(step->connection->api);
+            (void)json_object_set_new(ring, "id", json_integer(step->key_id));
+            (void)json_object_set_new(ring, "renewed", json_boolean(step->renewed));
+            respond_json(step->connection, 200, ring);
+        }
+    }
+    mem_free(step);
+}
+
+static bool verb_of(const char *action, enum core_verb *ret_verb)
+{
+    static const struct {
+        const char *action;
+        enum core_verb verb;
+    } table[] = {{"install", CORE_KEY_INSTALL}, {"use", CORE_KEY_USE}, {"remove", CORE_KEY_REMOVE}};
+    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+        if (strcmp(action, table[i].action) == 0) {
+            *ret_verb = table[i].verb;
+            return true;
+        }
+    return false;
+}
+
+static void submit(struct api_connection *connection, const struct core_request *request,
+                   uint8_t key_id, bool renewed)
+{
+    struct api *api = connection->api;
+    struct step *step = MEM_NEW(struct step);
+    *step = (struct step){.connection = connection, .key_id = key_id, .renewed = renewed};
+    connection->pending = (struct pending){.state = step, .cancel = step_cancel, .times_out = true};
+    api->host.submit(api->host.context, request, on_reply, step);
+}
+
+/* ---- The certificate authority */
+
+static bool note_ban(void *context, const struct core_object *object)
+{
+    wall_ms_t *last_wall_ms = context;
+    wall_ms_t banned_wall_ms = object->version.hlc >> 16;
+    *last_wall_ms = banned_wall_ms > *last_wall_ms ? banned_wall_ms : *last_wall_ms;
+    return true;
+}
+
+/* Replaces the CA only if a node was banned after it was created, because that node could
+ * impersonate the API server. Replacing the CA invalidates all kubeconfig files. */
+static void renew_authority(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    struct wire_ring_key key;
+    wall_ms_t banned_wall_ms = 0;
+    core_each_object(api->host.core(api->host.context), CORE_BAN_PREFIX, note_ban, &banned_wall_ms);
+    if (!api->host.key_secret(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key) ||
+        key.created_wall_ms > banned_wall_ms) {
+        respond_json(connection, 200, present_ring(api));
+    } else {
+        api->host.key_generate(api->host.context, &key);
+        key.purpose = WIRE_KEY_PURPOSE_AUTHORITY;
+        const struct core_request request = {
+            .verb = CORE_KEY_INSTALL, .ring_key = &key, .force = true};
+        submit(connection, &request, 0, true);
+    }
+    memset(&key, 0, sizeof(key));
+}
+
+/* ---- The data key */
+
+static void reseal(struct api_connection *connection)
+{
+    struct wire_ring_key key;
+    struct core_request request = {.ring_key = &key, .force = true};
+    enum reseal_step step = reseal_next(connection->api, &key);
+    if (step == RESEAL_INSTALL || step == RESEAL_REMOVE) {
+        request.verb = step == RESEAL_INSTALL ? CORE_KEY_INSTALL : CORE_KEY_REMOVE;
+        submit(connection, &request, 0, true);
+        memset(&key, 0, sizeof(key));
+    } else {
+        json_t *ring = present_ring(connection->api);
+        (void)json_object_set_new(ring, "renewed", json_boolean(step == RESEAL_WAIT));
+        respond_json(connection, 200, ring);
+    }
+}
+
+/* ---- Handlers */
+
+void keys_step(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    struct core_request request = {.key_id = 0};
+    struct wire_ring_key fresh;
+    const char *action = "";
+    json_int_t id = 0;
+    int force = 0;
+    json_t *json = body_json(connection, &ERROR_INIT);
+    bool good = json != NULL && json_unpack(json, "{s:s, s?:I, s?:b}", "action", &action, "id", &id,
+                                            "force", &force) == 0;
+    bool renews = good && strcmp(action, "renew") == 0;
+    bool reseals = good && strcmp(action, "reseal") == 0;
+    good =
+        renews || reseals || (good && verb_of(action, &request.verb) && id >= 0 && id <= UINT8_MAX);
+    json_decref(json);
+    if (renews) {
+        renew_authority(connection);
+        return;
+    }
+    if (reseals) {
+        reseal(connection);
+        return;
+    }
+    if (!good) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "expected {\"action\": \"install\", \"use\", \"remove\", \"renew\" or "
+                        "\"reseal\", \"id\": 1 to 255, \"force\": true or false}");
+        return;
+    }
+    if (request.verb == CORE_KEY_INSTALL) {
+        api->host.key_generate(api->host.context, &fresh);
+        request.ring_key = &fresh;
+        id = fresh.id;
+    }
+    request.key_id = (uint8_t)id;
+    request.force = force != 0;
+    submit(connection, &request, request.key_id, false);
+    memset(&fresh, 0, sizeof(fresh));
+}

@@ -1,0 +1,133 @@
+/* /shoal/v1/leave. POST makes this node leave the cluster and its agent exit. GET lists the volumes
+ * that leaving would strand. */
+#include <stdlib.h>
+
+#include "api_internal.h"
+#include "base/memory.h"
+#include "volumes/stranded.h"
+
+/* Time for the node's pods to start elsewhere, which may include pulling images. */
+#define MOVE_S_DEFAULT 120
+#define MOVE_S_MAX     3600
+
+struct leaving {
+    struct api *api;
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    uint32_t move_ms;
+    bool force, keeps_volumes;
+};
+
+static void cancel(void *state)
+{
+    ((struct leaving *)state)->connection = NULL;
+}
+
+static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct leaving *leaving = user;
+    const struct api_host *host = &leaving->api->host;
+    (void)object;
+    if (leaving->connection != NULL) {
+        leaving->connection->pending = (struct pending){.state = NULL};
+        if (code == ERROR_NONE)
+            respond_json(leaving->connection, 200,
+                         json_pack("{s:s, s:s}", "kind", "Left", "node", host->node_name));
+        else
+            respond_error(leaving->connection, code, message);
+    }
+    mem_free(leaving);
+}
+
+static void on_left(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    const struct api_host *host = &((struct leaving *)user)->api->host;
+    on_reply(user, code, message, object);
+    if (code == ERROR_NONE)
+        host->left(host->context);
+    else
+        host->resume_ingress(host->context);
+}
+
+/* Calls `reply` and returns true if leaving would strand volumes. Takes ownership of `disk`. */
+static bool rejects(struct leaving *leaving, json_t *disk,
+                    void (*reply)(void *user, enum error_code code, const char *message,
+                                  struct bytes object))
+{
+    struct buf why = BUF_INIT;
+    json_decref(stranded_find(leaving->api, disk, &why));
+    json_decref(disk);
+    bool rejected = why.size_bytes > 0 && !leaving->keeps_volumes;
+    if (rejected)
+        reply(leaving, ERROR_CONFLICT, buf_text(&why), (struct bytes){0});
+    buf_fini(&why);
+    return rejected;
+}
+
+static void on_last_request(void *user)
+{
+    struct leaving *leaving = user;
+    const struct api_host *host = &leaving->api->host;
+    const struct core_request request = {
+        .verb = CORE_LEAVE, .ack_timeout_ms = leaving->move_ms, .force = leaving->force};
+    if (!rejects(leaving, NULL, on_left)) /* A PVC may have been bound here during the drain. */
+        host->submit(host->context, &request, on_left, leaving);
+}
+
+static void on_measured(void *user, json_t *disk)
+{
+    struct leaving *leaving = user;
+    const struct api_host *host = &leaving->api->host;
+    if (leaving->connection == NULL) {
+        json_decref(disk);
+        mem_free(leaving);
+    } else if (!rejects(leaving, disk, on_reply) &&
+               !host->drain_ingress(host->context, on_last_request, leaving)) {
+        on_reply(leaving, ERROR_CONFLICT, "this node is already leaving", (struct bytes){0});
+    }
+}
+
+static void on_checked(void *user, json_t *disk)
+{
+    struct leaving *leaving = user;
+    struct buf why = BUF_INIT;
+    if (leaving->connection != NULL) {
+        json_t *volumes = stranded_find(leaving->api, disk, &why);
+        leaving->connection->pending = (struct pending){.state = NULL};
+        respond_json(leaving->connection, 200,
+                     json_pack("{s:s, s:o, s:s*}", "node", leaving->api->host.node_name, "volumes",
+                               volumes, "refusal", why.size_bytes > 0 ? buf_text(&why) : NULL));
+    }
+    buf_fini(&why);
+    json_decref(disk);
+    mem_free(leaving);
+}
+
+static void begin(struct api_connection *connection, uint32_t move_ms,
+                  void (*measured)(void *user, json_t *disk))
+{
+    struct api *api = connection->api;
+    struct leaving *leaving = MEM_NEW(struct leaving);
+    *leaving = (struct leaving){.api = api,
+                                .connection = connection,
+                                .move_ms = move_ms,
+                                .force = request_flag(&connection->request, "force"),
+                                .keeps_volumes = request_flag(&connection->request, "keepVolumes")};
+    connection->pending = (struct pending){.state = leaving, .cancel = cancel};
+    api->host.volumes_measure(api->host.context, measured, leaving);
+}
+
+void leave_check(struct api_connection *connection)
+{
+    begin(connection, 0, on_checked);
+}
+
+void leave_handle(struct api_connection *connection)
+{
+    const char *text = request_query(&connection->request, "timeoutSeconds");
+    long seconds = text != NULL ? strtol(text, NULL, 10) : MOVE_S_DEFAULT;
+    if (seconds < 0 || seconds > MOVE_S_MAX)
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "timeoutSeconds must be between 0 and %d", MOVE_S_MAX);
+    else
+        begin(connection, (uint32_t)seconds * 1000, on_measured);
+}

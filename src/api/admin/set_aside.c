@@ -1,0 +1,100 @@
+/* /shoal/v1/set-aside: the objects that this node set aside (shoal/set_aside.h). */
+#include "shoal/set_aside.h"
+
+#include "auth/authorize.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "server/route.h"
+#include "set_aside.h"
+
+static struct core *core_of(struct api *api)
+{
+    return api->host.core(api->host.context);
+}
+
+/* Controller-managed objects are recreated when their owner is restored. */
+static bool is_restorable(const struct model_key *key)
+{
+    return model_kind_info(key->kind)->writable;
+}
+
+static bool add_item(void *context, const struct core_object *object)
+{
+    struct model_key key;
+    (void)json_array_append_new(context,
+                                json_pack("{s:s, s:b, s:o}", "key", object->key, "restorable",
+                                          model_key_parse(object->key, &key) && is_restorable(&key),
+                                          "created", present_time(object->created_wall_ms)));
+    return true;
+}
+
+void set_aside_list(struct api_connection *connection)
+{
+    json_t *items = json_array();
+    core_each_set_aside(core_of(connection->api), add_item, items);
+    respond_json(connection, 200, json_pack("{s:s, s:o}", "kind", "SetAsideList", "items", items));
+}
+
+struct operation {
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+};
+
+static void cancel(void *state)
+{
+    ((struct operation *)state)->connection = NULL;
+}
+
+static void on_done(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct api_connection *connection = ((struct operation *)user)->connection;
+    (void)object;
+    mem_free(user);
+    if (connection == NULL)
+        return;
+    connection->pending = (struct pending){.state = NULL};
+    if (code == ERROR_NONE)
+        respond_json(connection, 200,
+                     json_pack("{s:s, s:s}", "kind", "Status", "status", "Success"));
+    else
+        respond_error(connection, code, message);
+}
+
+static void submit(struct api_connection *connection, enum core_verb verb, const char *key)
+{
+    struct api *api = connection->api;
+    struct operation *operation = MEM_NEW(struct operation);
+    operation->connection = connection;
+    connection->pending = (struct pending){.state = operation, .cancel = cancel, .times_out = true};
+    api->host.submit(api->host.context, &(struct core_request){.verb = verb, .key = key}, on_done,
+                     operation);
+}
+
+void set_aside_restore(struct api_connection *connection)
+{
+    const char *text = request_query(&connection->request, "key");
+    struct model_key key;
+    if (text == NULL || !model_key_parse(text, &key)) {
+        respond_error(connection, ERROR_INVALID, "specify a key from `shoal set-aside list`");
+    } else if (!is_restorable(&key)) {
+        respond_error(connection, ERROR_INVALID,
+                      "objects of this kind are managed by controllers; restore the owner and "
+                      "discard this object");
+    } else if (key.namespace_name[0] != '\0' &&
+               !namespace_exists(connection->api, key.namespace_name)) {
+        respond_failure(connection, 404, "NotFound", NULL,
+                        "namespace %s does not exist; restore or create it first",
+                        key.namespace_name);
+    } else {
+        access_log(connection, "POST", text);
+        submit(connection, CORE_SET_ASIDE_RESTORE, text);
+    }
+}
+
+void set_aside_discard(struct api_connection *connection)
+{
+    const char *key = request_query(&connection->request, "key");
+    if (key != NULL && key[0] == '\0')
+        respond_error(connection, ERROR_INVALID, "specify a key from `shoal set-aside list`");
+    else
+        submit(connection, CORE_SET_ASIDE_DISCARD, key != NULL ? key : "");
+}

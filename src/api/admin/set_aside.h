@@ -1,0 +1,12 @@
+/* Handlers for the objects that this node set aside. The `key` query parameter selects one. */
+#ifndef SHOAL_API_ADMIN_SET_ASIDE_H
+#define SHOAL_API_ADMIN_SET_ASIDE_H
+
+#include "api_internal.h"
+
+void set_aside_list(struct api_connection *connection);
+void set_aside_restore(struct api_connection *connection);
+/* Discards all objects if `key` is not given. */
+void set_aside_discard(struct api_connection *connection);
+
+#endif

@@ -1,0 +1,376 @@
+/* Authenticates requests. Credentials are replicated objects under ACCESS_PREFIX that hold token
+ * hashes, and service account tokens are signed (api/token.h), so each node verifies both locally.
+ * Root on this node is an owner, as are holders of a join token, who could add a node anyway. A
+ * tunnel from a peer carries one request, which names its user or is anonymous. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "api/token.h"
+#include "authorize.h"
+#include "base/hash.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/object/owner.h"
+#include "rbac.h"
+#include "seal/digest.h"
+
+/* ---- The credential table */
+
+static bool read_hash(const char *text, uint8_t hash[static ACCESS_HASH_BYTES])
+{
+    if (text == NULL || strlen(text) != 2 * ACCESS_HASH_BYTES)
+        return false;
+    for (size_t i = 0; i < ACCESS_HASH_BYTES; i++) {
+        const char digits[3] = {text[2 * i], text[2 * i + 1], '\0'};
+        char *end = NULL;
+        hash[i] = (uint8_t)strtoul(digits, &end, 16);
+        if (end != digits + 2)
+            return false;
+    }
+    return true;
+}
+
+/* Adds one user entry for each token of the credential. */
+static bool add_users(void *context, const struct core_object *object)
+{
+    struct credentials *credentials = context;
+    struct access_user user = {.role = ACCESS_NOBODY};
+    const char *name = object->key + strlen(ACCESS_PREFIX);
+    const char *role = "", *namespace_name = "";
+    const json_t *tokens = NULL, *token = NULL;
+    size_t index = 0;
+    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    bool good = json != NULL &&
+                json_unpack(json, "{s:s, s:s, s:o}", "role", &role, "namespace", &namespace_name,
+                            "tokens", &tokens) == 0 &&
+                access_role_find(role, &user.role) && strlen(name) <= ACCESS_NAME_CHARS_MAX &&
+                strlen(namespace_name) <= MODEL_NAMESPACE_CHARS_MAX;
+    if (good) {
+        memcpy(user.name, name, strlen(name) + 1);
+        memcpy(user.namespace_name, namespace_name, strlen(namespace_name) + 1);
+    }
+    json_array_foreach(good ? tokens : NULL, index, token)
+    {
+        json_int_t ends_wall_ms = json_integer_value(json_object_get(token, "ends"));
+        user.ends_wall_ms = ends_wall_ms > 0 ? (wall_ms_t)ends_wall_ms : 0;
+        if (user.ends_wall_ms == 0 ||
+            !read_hash(json_text(json_object_get(token, "hash")), user.hash))
+            continue;
+        MEM_GROW(credentials->users, credentials->count, credentials->capacity);
+        credentials->users[credentials->count++] = user;
+    }
+    json_decref(json);
+    return true;
+}
+
+static int compare(const void *a, const void *b)
+{
+    return memcmp(((const struct access_user *)a)->hash, ((const struct access_user *)b)->hash,
+                  ACCESS_HASH_BYTES);
+}
+
+static const struct credentials *load_credentials(struct api *api)
+{
+    struct credentials *credentials = &api->credentials;
+    if (!credentials->known) {
+        credentials->count = 0;
+        core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, add_users, credentials);
+        if (credentials->count > 0)
+            qsort(credentials->users, credentials->count, sizeof(credentials->users[0]), compare);
+        credentials->known = true;
+    }
+    return credentials;
+}
+
+/* Returns false if no unexpired token has this hash. */
+static bool find_hash(struct api *api, const uint8_t hash[static ACCESS_HASH_BYTES],
+                      struct access_user *user)
+{
+    const struct credentials *credentials = load_credentials(api);
+    struct access_user wanted = {.role = ACCESS_NOBODY};
+    memcpy(wanted.hash, hash, ACCESS_HASH_BYTES);
+    const struct access_user *found = credentials->count == 0
+                                          ? NULL
+                                          : bsearch(&wanted, credentials->users, credentials->count,
+                                                    sizeof(credentials->users[0]), compare);
+    if (found == NULL || found->ends_wall_ms <= api->host.now(api->host.context).wall_ms)
+        return false;
+    *user = *found;
+    return true;
+}
+
+void credential_table_fini(struct credentials *credentials)
+{
+    mem_free(credentials->users);
+    *credentials = (struct credentials){.count = 0};
+}
+
+void credentials_on_change(struct api *api, struct bytes key)
+{
+    static const char accounts[] = "serviceaccounts/";
+    size_t length = strlen(ACCESS_PREFIX);
+    bool is_credential = key.size_bytes > length && memcmp(key.data, ACCESS_PREFIX, length) == 0;
+    bool is_account =
+        key.size_bytes > strlen(accounts) && memcmp(key.data, accounts, strlen(accounts)) == 0;
+    if (is_credential)
+        api->credentials.known = false;
+    if (rbac_note(api, key) || is_credential || is_account)
+        api->credentials.changed = true;
+    uint64_t hash = hash64(key.data, key.size_bytes, 0);
+    for (const struct api_connection *at = api->connections; at != NULL; at = at->next)
+        if (at->busy && at->user.bound_hash == hash)
+            api->credentials.changed = true;
+}
+
+/* ---- Service accounts */
+
+/* Gets the account's UID, which is "" for the implicit "default" account. Returns false if the
+ * account does not exist. */
+static bool account_uid(struct api *api, const char *namespace_name, const char *name,
+                        char uid[static MODEL_UID_TEXT_BYTES])
+{
+    struct core_object object;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    uid[0] = '\0';
+    if (!model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name, name))
+        return false;
+    if (!core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+        return strcmp(name, "default") == 0 && namespace_exists(api, namespace_name);
+    (void)model_uid_format(object.uid, uid);
+    return true;
+}
+
+/* Returns false if the token's account has been deleted or recreated. */
+static bool is_current(struct api *api, const json_t *about)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    return account_uid(api, field_text(about, "namespace"),
+                       field_text(about, "serviceaccount.name"), uid) &&
+           (uid[0] == '\0' || strcmp(uid, field_text(about, "serviceaccount.uid")) == 0);
+}
+
+/* A token that names a pod expires with it. */
+static bool has_pod(struct api *api, const json_t *about)
+{
+    const char *name = field_text(about, "pod.name");
+    return name[0] == '\0' ||
+           pods_exists(api, field_text(about, "namespace"), name, field_text(about, "pod.uid"));
+}
+
+static uint64_t bound_hash_of(const json_t *about)
+{
+    const char *pod = field_text(about, "pod.name");
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_key_set(&key, pod[0] != '\0' ? MODEL_KIND_POD : MODEL_KIND_SECRET,
+                       field_text(about, "namespace"),
+                       pod[0] != '\0' ? pod : field_text(about, "secret.name")))
+        return 0;
+    (void)model_key_format(&key, text);
+    return hash64(text, strlen(text), 0);
+}
+
+json_t *access_token_claims(struct api *api, const char *token)
+{
+    struct wire_ring_key authority;
+    json_int_t now_wall_s = (json_int_t)(api->host.now(api->host.context).wall_ms / 1000);
+    if (!api->host.key_secret(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority))
+        return NULL;
+    json_t *claims = token_open(&authority, token);
+    explicit_bzero(&authority, sizeof(authority));
+    const json_t *about = json_object_get(claims, "kubernetes.io");
+    if (claims != NULL && field_number(claims, "exp", 0) > now_wall_s && is_current(api, about) &&
+        has_pod(api, about) && secret_holds_token(api, claims))
+        return claims;
+    json_decref(claims);
+    return NULL;
+}
+
+bool access_has_audience(const json_t *claims, const char *audience)
+{
+    const json_t *audiences = json_object_get(claims, "aud");
+    for (size_t i = 0; i < json_array_size(audiences); i++)
+        if (strcmp(json_text(json_array_get(audiences, i)), audience) == 0)
+            return true;
+    return false;
+}
+
+/* Authenticates a service account token. Clocks differ, so it may already have expired on other
+ * nodes. */
+static bool find_account(struct api *api, const char *token, struct access_user *user)
+{
+    json_t *claims = access_token_claims(api, token);
+    const char *subject = field_text(claims, "sub");
+    bool found = access_has_audience(claims, TOKEN_ISSUER) && strlen(subject) < sizeof(user->name);
+    if (found) {
+        *user = (struct access_user){
+            .role = ACCESS_NONE, .ends_wall_ms = (wall_ms_t)field_number(claims, "exp", 0) * 1000};
+        const json_t *about = json_object_get(claims, "kubernetes.io");
+        memcpy(user->name, subject, strlen(subject) + 1);
+        user->bound_hash = bound_hash_of(about);
+        if (json_is_true(json_object_get(claims, TOKEN_CONFINED)))
+            (void)snprintf(user->namespace_name, sizeof(user->namespace_name), "%s",
+                           field_text(about, "namespace"));
+    }
+    json_decref(claims);
+    return found;
+}
+
+/* ---- Authentication */
+
+static void set_owner(struct access_user *user, const char *name)
+{
+    *user = (struct access_user){.role = ACCESS_ADMIN};
+    memcpy(user->name, name, strlen(name) + 1);
+}
+
+/* Parses a user such as "view default alice". The namespace "*" means all. Returns false if
+ * invalid. */
+static bool parse_user(const char *text, struct access_user *user)
+{
+    char role[8], namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    int begin = 0;
+    *user = (struct access_user){.role = ACCESS_NOBODY};
+    if (sscanf(text, "%7s %63s %n", role, namespace_name, &begin) != 2 || begin == 0 ||
+        strlen(text + begin) >= sizeof(user->name) || !access_role_find(role, &user->role))
+        return false;
+    memcpy(user->name, text + begin, strlen(text + begin) + 1);
+    if (strcmp(namespace_name, "*") != 0)
+        memcpy(user->namespace_name, namespace_name, strlen(namespace_name) + 1);
+    return true;
+}
+
+void access_format(const struct access_user *user, struct buf *text)
+{
+    buf_printf(text, "%s %s %s", access_role_name(user->role),
+               user->namespace_name[0] != '\0' ? user->namespace_name : "*", user->name);
+}
+
+bool access_find_token(struct api *api, const char *token, struct access_user *user)
+{
+    uint8_t hash[SEAL_DIGEST_BYTES];
+    _Static_assert(SEAL_DIGEST_BYTES == ACCESS_HASH_BYTES, "token hashes must be digests");
+    if (strchr(token, '.') != NULL)
+        return find_account(api, token, user);
+    seal_digest((struct bytes){(const uint8_t *)token, strlen(token)}, hash);
+    return find_hash(api, hash, user);
+}
+
+void access_find_name(struct api *api, const char *name, struct access_user *user)
+{
+    const struct credentials *credentials = load_credentials(api);
+    *user = (struct access_user){.role = ACCESS_NONE};
+    (void)strncat(user->name, name, sizeof(user->name) - 1);
+    for (size_t i = 0; i < credentials->count; i++)
+        if (strcmp(credentials->users[i].name, name) == 0)
+            *user = credentials->users[i];
+    access_promote(api, user);
+}
+
+bool access_has_tenants(struct api *api, const char *namespace_name)
+{
+    const struct credentials *credentials = load_credentials(api);
+    for (size_t i = 0; i < credentials->count && namespace_name[0] != '\0'; i++)
+        if (strcmp(credentials->users[i].namespace_name, namespace_name) == 0)
+            return true;
+    return false;
+}
+
+void access_promote(struct api *api, struct access_user *user)
+{
+    static const struct access_attrs everything = {.verb = "*",
+                                                   .group = "*",
+                                                   .resource = "*",
+                                                   .subresource = "",
+                                                   .namespace_name = "",
+                                                   .name = ""};
+    if (!access_is_owner(user) && rbac_permits(api, user, &everything)) {
+        user->role = ACCESS_ADMIN;
+        user->namespace_name[0] = '\0';
+    }
+}
+
+static bool find_bearer(struct api *api, const char *authorization, struct access_user *user)
+{
+    static const char scheme[] = "Bearer ";
+    if (strncasecmp(authorization, scheme, strlen(scheme)) != 0)
+        return false;
+    const char *token = authorization + strlen(scheme);
+    return access_find_token(api, token + strspn(token, " "), user);
+}
+
+/* Implements `kubectl --as`. `access_allows` rejects users who may not impersonate. */
+static void impersonate(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    struct access_user *user = &connection->user;
+    const char *group = buf_text(&request->as_group);
+    connection->impersonating = access_is_owner(user) && request->as_user.size_bytes > 0 &&
+                                (group[0] == '\0' || strncmp(group, "system:", 7) == 0);
+    if (!connection->impersonating)
+        return;
+    access_find_name(connection->api, buf_text(&request->as_user), user);
+    user->ends_wall_ms = 0;
+    if (strcmp(group, "system:masters") == 0)
+        user->role = ACCESS_ADMIN;
+}
+
+/* The tunnel closes after this request, so nothing that follows can name another user. */
+static void authenticate_peer(struct api_connection *connection)
+{
+    struct request *request = &connection->request;
+    request->keep_alive = false;
+    if (request->on_behalf.size_bytes > 0)
+        (void)parse_user(buf_text(&request->on_behalf), &connection->user);
+    else
+        connection->user = (struct access_user){.name = "system:anonymous", .is_node = true};
+}
+
+void access_authenticate(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    struct access_user *user = &connection->user;
+    *user = (struct access_user){.role = ACCESS_NOBODY};
+    connection->impersonating = false;
+    if (connection->transport.needs_auth)
+        (void)find_bearer(connection->api, buf_text(&request->authorization), user);
+    else if (connection->from_peer)
+        authenticate_peer(connection);
+    else
+        set_owner(user, connection->transport.local ? "root" : "join-token");
+    access_promote(connection->api, user);
+    if (request->as_user.size_bytes > 0 || request->as_group.size_bytes > 0)
+        impersonate(connection);
+}
+
+/* ---- Credentials that are revoked or expire during a request */
+
+boot_ms_t access_due(const struct api_connection *connection)
+{
+    const struct api *api = connection->api;
+    wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;
+    struct instant now = api->host.now(api->host.context);
+    if (!connection->busy || !connection->transport.needs_auth)
+        return BOOT_MS_NEVER;
+    if (api->credentials.changed || (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms))
+        return now.boot_ms;
+    return ends_wall_ms != 0 ? now.boot_ms + (ends_wall_ms - now.wall_ms) : BOOT_MS_NEVER;
+}
+
+/* This also terminates watches. The client reconnects and is then rejected. */
+bool access_lost(struct api_connection *connection)
+{
+    wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;
+    const struct api *api = connection->api;
+    bool ended = ends_wall_ms != 0 && ends_wall_ms <= api->host.now(api->host.context).wall_ms;
+    if (!connection->busy || !connection->transport.needs_auth ||
+        (!api->credentials.changed && !ended))
+        return false;
+    access_authenticate(connection);
+    return !access_is_allowed(connection);
+}

@@ -1,0 +1,81 @@
+/* Authentication (authenticate.c) and authorization (authorize.c). */
+#ifndef SHOAL_API_AUTH_AUTHORIZE_H
+#define SHOAL_API_AUTH_AUTHORIZE_H
+
+#include "api_internal.h"
+
+/* Key prefix of credential objects, followed by the name. Their body is {"by": "root", "namespace":
+ * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
+#define ACCESS_PREFIX "accesses.shoal.dev//"
+/* Every node reloads all credentials when one changes, which takes about 1 ms at this limit. */
+#define CREDENTIALS_MAX 1000
+
+/* Authenticates the request once its headers are complete, and sets `connection->user`. */
+void access_authenticate(struct api_connection *connection);
+/* Finds the user of a bearer token. Returns false if the token is not valid. */
+bool access_find_token(struct api *api, const char *token, struct access_user *user);
+/* Returns true if any credential is confined to this namespace. */
+bool access_has_tenants(struct api *api, const char *namespace_name);
+/* Finds a user by name, without authentication. */
+void access_find_name(struct api *api, const char *name, struct access_user *user);
+/* Promotes the user to owner if a binding grants cluster-admin. */
+void access_promote(struct api *api, struct access_user *user);
+/* Returns a new reference to the claims of a service account token, or NULL if it is not valid
+ * now. */
+json_t *access_token_claims(struct api *api, const char *token);
+bool access_has_audience(const json_t *claims, const char *audience);
+/* Returns true if the user's role or an RBAC binding allows the action. */
+bool access_may(struct api *api, const struct access_user *user, const struct access_attrs *attrs);
+/* Returns the request's authorization attributes. The strings belong to the request. */
+struct access_attrs access_attrs_of(const struct request *request);
+/* Checks an additional permission. Sends an error response and returns false if it is denied. */
+bool access_requires(struct api_connection *connection, const struct access_attrs *attrs);
+/* Returns true if the user is authorized for the request. */
+bool access_is_allowed(struct api_connection *connection);
+/* Like `access_is_allowed`, but also sends the error response on denial. */
+bool access_allows(struct api_connection *connection);
+/* Writes an audit line to the agent's log. */
+void access_log(struct api_connection *connection, const char *verb, const char *what);
+/* Appends the user's identity in the form that a request forwarded to a peer carries. */
+void access_format(const struct access_user *user, struct buf *text);
+
+/* ---- escalation.c: privilege escalation checks. A failed check sends the error response. */
+/* Checks that a pod or token of the service account gives the user no rights beyond the user's
+ * scope. */
+bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
+                               const char *name);
+/* Returns true if a token that the user requests for the account is valid in its namespace only. */
+bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
+                               const char *name);
+/* Checks the privileges and the service account of the pods of a canonical object. */
+bool escalation_allows_pods(struct api_connection *connection, const struct model_key *key,
+                            struct bytes body);
+/* Checks that the user could have created the running pod that the request enters. The pod's
+ * service account is checked only if `sees_files` is set. */
+bool escalation_allows_entering(struct api_connection *connection,
+                                const struct wire_assignment *assignment, bool sees_files);
+/* Checks "escalate" for a role, "bind" for a binding, and the pinned images of a ReplicaSet. */
+bool escalation_allows_object(struct api_connection *connection, const struct model_object *object);
+
+/* ---- credentials.c, reviews.c */
+void credentials_list(struct api_connection *connection);
+void credentials_create(struct api_connection *connection);
+void credentials_add_token(struct api_connection *connection);
+void credentials_delete(struct api_connection *connection);
+void servers_handle(struct api_connection *connection);
+void access_review_handle(struct api_connection *connection);
+void rules_review_handle(struct api_connection *connection);
+void self_review_handle(struct api_connection *connection);
+void subject_review_handle(struct api_connection *connection);
+void token_review_handle(struct api_connection *connection);
+
+/* ---- authenticate.c */
+/* Signals that the object or pod with this key has changed. */
+void credentials_on_change(struct api *api, struct bytes key);
+void credential_table_fini(struct credentials *credentials);
+/* Returns when the credential of a request in progress must be checked again. */
+boot_ms_t access_due(const struct api_connection *connection);
+/* Returns true if the request's credential was revoked or has expired. */
+bool access_lost(struct api_connection *connection);
+
+#endif

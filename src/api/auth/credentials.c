@@ -1,0 +1,392 @@
+/* /shoal/v1/access: lists, creates and revokes credentials. Each token is returned only once. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "authorize.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_parser.h"
+#include "model/validation/name.h"
+#include "seal/digest.h"
+
+#define TOKEN_BYTES   32
+#define TTL_S_DEFAULT (30 * 24 * 3600)
+#define TTL_S_MAX     (366 * 24 * 3600)
+/* Limit per credential. Each file written by `shoal kubeconfig` has its own token. */
+#define TOKENS_MAX 64
+/* Creating a credential also deletes a few that expired more than this long ago. */
+#define EXPIRED_MS_MAX   (7 * UINT64_C(86400000))
+#define EXPIRED_AT_ONCE  8
+#define ACCESS_KEY_BYTES (sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX)
+/* The credential that `shoal kubeconfig` uses by default. */
+#define KUBECONFIG_NAME "admin"
+
+static wall_ms_t now_of(const struct api *api)
+{
+    return api->host.now(api->host.context).wall_ms;
+}
+
+static void set_key(const char *name, char key[static ACCESS_KEY_BYTES])
+{
+    (void)snprintf(key, ACCESS_KEY_BYTES, "%s%s", ACCESS_PREFIX, name);
+}
+
+static json_t *load(const struct core_object *object)
+{
+    return model_stored_parse(object->body.data, object->body.size_bytes);
+}
+
+/* Returns a new reference to the credential, or NULL if it does not exist. */
+static json_t *find(struct api *api, const char *name)
+{
+    char key[ACCESS_KEY_BYTES];
+    struct core_object object;
+    if (strlen(name) > ACCESS_NAME_CHARS_MAX)
+        return NULL;
+    set_key(name, key);
+    return core_object(api->host.core(api->host.context), key, &object) ? load(&object) : NULL;
+}
+
+/* Returns the latest expiration time of the credential's tokens. */
+static wall_ms_t expiry_of(const json_t *credential)
+{
+    json_int_t last = 0;
+    size_t index = 0;
+    const json_t *token = NULL;
+    json_array_foreach(json_object_get(credential, "tokens"), index, token)
+    {
+        json_int_t ends = json_integer_value(json_object_get(token, "ends"));
+        last = ends > last ? ends : last;
+    }
+    return (wall_ms_t)last;
+}
+
+/* Returns true if the user may manage credentials for this namespace. */
+static bool may_manage(const struct api_connection *connection, const char *namespace_name)
+{
+    return access_is_owner(&connection->user) ||
+           (namespace_name[0] != '\0' &&
+            strcmp(connection->user.namespace_name, namespace_name) == 0);
+}
+
+static const char *text_of(const json_t *json, const char *name)
+{
+    const char *text = json_string_value(json_object_get(json, name));
+    return text != NULL ? text : "";
+}
+
+/* ---- Reading */
+
+static json_t *present(const struct api *api, const char *name, const json_t *credential)
+{
+    return json_pack(
+        "{s:s, s:s, s:s, s:s, s:i, s:o, s:b}", "name", name, "role", text_of(credential, "role"),
+        "namespace", text_of(credential, "namespace"), "by", text_of(credential, "by"), "tokens",
+        (int)json_array_size(json_object_get(credential, "tokens")), "ends",
+        present_time(expiry_of(credential)), "ended", (int)(expiry_of(credential) <= now_of(api)));
+}
+
+struct listing {
+    const struct api_connection *connection;
+    json_t *items;
+};
+
+static bool add_item(void *context, const struct core_object *object)
+{
+    struct listing *listing = context;
+    json_t *credential = load(object);
+    if (credential != NULL && may_manage(listing->connection, text_of(credential, "namespace")))
+        (void)json_array_append_new(
+            listing->items,
+            present(listing->connection->api, object->key + strlen(ACCESS_PREFIX), credential));
+    json_decref(credential);
+    return true;
+}
+
+void credentials_list(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    struct listing listing = {.connection = connection, .items = json_array()};
+    core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, add_item, &listing);
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:o}", "kind", "AccessList", "items", listing.items));
+}
+
+/* ---- Writing */
+
+struct change {
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    json_t *response;
+};
+
+static void change_cancel(void *state)
+{
+    ((struct change *)state)->connection = NULL;
+}
+
+static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct change *change = user;
+    (void)object;
+    if (change->connection != NULL) {
+        change->connection->pending = (struct pending){.state = NULL};
+        if (code != ERROR_NONE)
+            respond_error(change->connection, code, message);
+        else
+            respond_json(change->connection, 200, json_incref(change->response));
+    }
+    json_decref(change->response);
+    mem_free(change);
+}
+
+/* Takes ownership of `response`. */
+static void submit(struct api_connection *connection, enum core_verb verb, const char *name,
+                   const json_t *credential, json_t *response)
+{
+    struct api *api = connection->api;
+    char key[ACCESS_KEY_BYTES];
+    struct change *change = MEM_NEW(struct change);
+    char *text = credential != NULL ? json_dumps(credential, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    struct core_request request = {.verb = verb, .key = key};
+    if (text != NULL)
+        request.body = (struct bytes){(const uint8_t *)text, strlen(text)};
+    set_key(name, key);
+    *change = (struct change){.connection = connection, .response = response};
+    connection->pending =
+        (struct pending){.state = change, .cancel = change_cancel, .times_out = true};
+    api->host.submit(api->host.context, &request, on_reply, change);
+    free(text);
+}
+
+static void put_hex(const uint8_t *data, size_t size_bytes, char *ret_text)
+{
+    for (size_t i = 0; i < size_bytes; i++)
+        (void)snprintf(ret_text + 2 * i, 3, "%02x", data[i]);
+}
+
+/* Adds a new token and removes the expired ones. */
+static void add_token(struct api *api, json_t *credential,
+                      char ret_token[static 2 * TOKEN_BYTES + 1])
+{
+    uint8_t secret[TOKEN_BYTES], hash[SEAL_DIGEST_BYTES];
+    char hash_text[2 * SEAL_DIGEST_BYTES + 1];
+    json_t *tokens = json_object_get(credential, "tokens");
+    wall_ms_t now_wall_ms = now_of(api);
+    json_int_t ttl_s = json_integer_value(json_object_get(credential, "ttl"));
+    for (size_t i = json_array_size(tokens); i > 0; i--) {
+        json_int_t ends =
+            json_integer_value(json_object_get(json_array_get(tokens, i - 1), "ends"));
+        if (ends <= (json_int_t)now_wall_ms)
+            (void)json_array_remove(tokens, i - 1);
+    }
+    api->host.random(api->host.context, secret, sizeof(secret));
+    put_hex(secret, sizeof(secret), ret_token);
+    seal_digest((struct bytes){(const uint8_t *)ret_token, strlen(ret_token)}, hash);
+    put_hex(hash, sizeof(hash), hash_text);
+    (void)json_array_append_new(
+        tokens,
+        json_pack("{s:I, s:s}", "ends", (json_int_t)now_wall_ms + ttl_s * 1000, "hash", hash_text));
+    memset(secret, 0, sizeof(secret));
+}
+
+/* Adds a token to the credential, stores the credential and responds with the token. */
+static void issue_token(struct api_connection *connection, enum core_verb verb, const char *name,
+                        json_t *credential)
+{
+    char token[2 * TOKEN_BYTES + 1];
+    add_token(connection->api, credential, token);
+    json_t *response = present(connection->api, name, credential);
+    (void)json_object_set_new(response, "token", json_string(token));
+    submit(connection, verb, name, credential, response);
+    memset(token, 0, sizeof(token));
+}
+
+/* ---- Removing expired credentials */
+
+struct expired {
+    struct api *api;
+    char keys[EXPIRED_AT_ONCE][ACCESS_KEY_BYTES];
+    size_t count, all_count;
+};
+
+static bool note_expired(void *context, const struct core_object *object)
+{
+    struct expired *expired = context;
+    json_t *credential = load(object);
+    expired->all_count++;
+    if (expired->count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
+        expiry_of(credential) + EXPIRED_MS_MAX < now_of(expired->api))
+        (void)snprintf(expired->keys[expired->count++], ACCESS_KEY_BYTES, "%s", object->key);
+    json_decref(credential);
+    return true;
+}
+
+static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)user;
+    (void)code;
+    (void)message;
+    (void)object;
+}
+
+/* Deletes a few long-expired credentials. Returns the total number of credentials. */
+static size_t sweep(struct api *api)
+{
+    struct expired expired = {.api = api};
+    core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, note_expired, &expired);
+    for (size_t i = 0; i < expired.count; i++) {
+        const struct core_request request = {.verb = CORE_DELETE, .key = expired.keys[i]};
+        api->host.submit(api->host.context, &request, ignore_reply, NULL);
+    }
+    return expired.all_count;
+}
+
+/* ---- Handlers */
+
+struct params {
+    const char *name, *role, *namespace_name;
+    json_int_t ttl_s;
+};
+
+/* Returns true for names that the log uses for clients without a token (older nodes use "member").
+ * Names cannot contain a colon, so "system:" needs no check. */
+static bool is_system_name(const char *name)
+{
+    return strcmp(name, "root") == 0 || strcmp(name, "member") == 0 ||
+           strcmp(name, "join-token") == 0;
+}
+
+/* Returns a validation error, or NULL if the request is valid. */
+static const char *validate(const struct params *params)
+{
+    enum access_role role = ACCESS_NOBODY;
+    size_t length = strlen(params->name);
+    if (length == 0 || length > ACCESS_NAME_CHARS_MAX ||
+        strspn(params->name, "abcdefghijklmnopqrstuvwxyz0123456789-.@_") != length)
+        return "name: must be 1 to 63 characters from a-z, 0-9, '-', '.', '@' and '_'";
+    if (strcmp(params->name, ".") == 0 || strcmp(params->name, "..") == 0 ||
+        is_system_name(params->name))
+        return "name: this name is reserved; choose another one";
+    if (!access_role_find(params->role, &role))
+        return "role: must be admin, edit, view, or none (role bindings only)";
+    if (params->namespace_name[0] != '\0' && !model_is_namespace_name(params->namespace_name))
+        return "namespace: invalid name";
+    if (params->ttl_s < 1 || params->ttl_s > TTL_S_MAX)
+        return "ttlSeconds: must be between 1 second and 366 days";
+    return NULL;
+}
+
+void credentials_create(struct api_connection *connection)
+{
+    struct params params = {"", "", "", TTL_S_DEFAULT};
+    json_t *json = body_json(connection, &ERROR_INIT);
+    bool good =
+        json != NULL &&
+        json_unpack(json, "{s:s, s:s, s?:s, s?:I}", "name", &params.name, "role", &params.role,
+                    "namespace", &params.namespace_name, "ttlSeconds", &params.ttl_s) == 0;
+    const char *problem = good ? validate(&params) : "expected {\"name\": ..., \"role\": ...}";
+    json_t *before = problem == NULL ? find(connection->api, params.name) : NULL;
+    if (problem != NULL) {
+        respond_failure(connection, 400, "BadRequest", NULL, "%s", problem);
+    } else if (!may_manage(connection, params.namespace_name)) {
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "%s is an administrator of namespace %s only", connection->user.name,
+                        connection->user.namespace_name);
+    } else if (!access_is_owner(&connection->user) && strcmp(params.name, KUBECONFIG_NAME) == 0) {
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "the name %s is reserved for cluster administrators", params.name);
+    } else if (before != NULL && expiry_of(before) > now_of(connection->api)) {
+        respond_failure(connection, 409, "AlreadyExists", NULL,
+                        "credential %s already exists: revoke it first, or create another "
+                        "kubeconfig for it with `shoal kubeconfig --access %s`",
+                        params.name, params.name);
+    } else if (sweep(connection->api) >= CREDENTIALS_MAX) {
+        respond_failure(connection, 429, "TooManyRequests", NULL,
+                        "the limit of %d credentials is reached: revoke unused ones",
+                        CREDENTIALS_MAX);
+    } else {
+        json_t *credential =
+            json_pack("{s:s, s:s, s:s, s:I, s:[]}", "by", connection->user.name, "namespace",
+                      params.namespace_name, "role", params.role, "ttl", params.ttl_s, "tokens");
+        issue_token(connection, before != NULL ? CORE_APPLY : CORE_CREATE, params.name, credential);
+        json_decref(credential);
+    }
+    json_decref(before);
+    json_decref(json);
+}
+
+/* Returns a new reference to the credential named in the path, or responds with 404 and returns
+ * NULL. */
+static json_t *find_from_path(struct api_connection *connection)
+{
+    const char *name = connection->request.name;
+    json_t *credential = find(connection->api, name);
+    if (credential != NULL && may_manage(connection, text_of(credential, "namespace")))
+        return credential;
+    json_decref(credential);
+    respond_failure(connection, 404, "NotFound", NULL,
+                    "credential %s not found: see `shoal access list`", name);
+    return NULL;
+}
+
+void credentials_add_token(struct api_connection *connection)
+{
+    json_t *credential = find_from_path(connection);
+    if (credential == NULL)
+        return;
+    if (json_array_size(json_object_get(credential, "tokens")) >= TOKENS_MAX)
+        respond_failure(
+            connection, 429, "TooManyRequests", NULL,
+            "credential %s has reached the limit of %d tokens: create another credential",
+            connection->request.name, TOKENS_MAX);
+    else
+        issue_token(connection, CORE_REPLACE, connection->request.name, credential);
+    json_decref(credential);
+}
+
+void credentials_delete(struct api_connection *connection)
+{
+    json_t *credential = find_from_path(connection);
+    if (credential != NULL)
+        submit(connection, CORE_DELETE, connection->request.name, NULL,
+               present(connection->api, connection->request.name, credential));
+    json_decref(credential);
+}
+
+/* ---- Server addresses and CA certificate for kubeconfig files */
+
+static bool add_server(void *context, const struct core_member *member)
+{
+    json_t *servers = context;
+    const struct wire_member *record = member->record;
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    if (record == NULL || member->banned || member->status == CORE_MEMBER_LEFT ||
+        record->api_port == 0)
+        return true;
+    struct address address = {.port = record->api_port};
+    memcpy(address.ip, record->address.ip, sizeof(address.ip));
+    (void)json_array_append_new(
+        servers, json_pack("{s:o, s:s, s:b}", "name", present_text(record->name), "address",
+                           address_format(&address, text), "self", (int)member->self));
+    return true;
+}
+
+void servers_handle(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    struct buf authority = BUF_INIT;
+    json_t *servers = json_array();
+    core_each_member(api->host.core(api->host.context), add_server, servers);
+    if (!api->host.authority(api->host.context, &authority)) {
+        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+                        "this node has no certificate yet: it is waiting for the cluster key");
+        json_decref(servers);
+    } else {
+        respond_json(connection, 200,
+                     json_pack("{s:s, s:s, s:s, s:o}", "kind", "ServerList",
+                               "certificateAuthorityData", buf_text(&authority), "commonName",
+                               API_COMMON_NAME, "items", servers));
+    }
+    buf_fini(&authority);
+}

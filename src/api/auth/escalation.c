@@ -1,0 +1,247 @@
+/* Prevents privilege escalation. Rejects requests that a role permits but whose effect would exceed
+ * that role: pods that are root on a node, service accounts with more permissions, and roles and
+ * bindings. See docs/adr/0053-credentials-stay-in-their-namespace.md. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/token.h"
+#include "authorize.h"
+#include "kinds/kinds.h"
+#include "model/admission/pod_security.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/revision.h"
+#include "rbac.h"
+
+/* ---- Service accounts */
+
+static void find_account(struct api *api, const char *namespace_name, const char *name,
+                         struct access_user *ret_account)
+{
+    struct buf text = BUF_INIT;
+    buf_printf(&text, TOKEN_ACCOUNT "%s:%s", namespace_name, name);
+    access_find_name(api, buf_text(&text), ret_account);
+    buf_fini(&text);
+}
+
+/* Returns true if the user may make this request in every namespace, as an operator typically
+ * can. */
+static bool is_cluster_wide(const struct api_connection *connection)
+{
+    struct access_attrs attrs = access_attrs_of(&connection->request);
+    attrs.namespace_name = "*"; /* Matches no namespace, so no RoleBinding applies. */
+    return access_may(connection->api, &connection->user, &attrs);
+}
+
+bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
+                               const char *name)
+{
+    const struct access_user *user = &connection->user;
+    struct access_user account;
+    struct buf binding = BUF_INIT;
+    if (access_is_owner(user))
+        return true;
+    find_account(connection->api, namespace_name, name, &account);
+    if (access_is_owner(&account)) {
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "service account \"%s\" is a cluster administrator, and User \"%s\" is not",
+                        name, user->name);
+        return false;
+    }
+    bool wider = !is_cluster_wide(connection) &&
+                 rbac_find_outside(connection->api, &account, namespace_name, user, &binding);
+    if (wider)
+        respond_failure(
+            connection, 403, "Forbidden", NULL,
+            "service account \"%s\" has permissions outside namespace %s (%s) that User \"%s\" "
+            "does not have: use another service account, or ask a cluster administrator",
+            name, namespace_name, buf_text(&binding), user->name);
+    buf_fini(&binding);
+    return !wider;
+}
+
+/* The account may gain bindings later, so checking its current permissions is not enough. */
+bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
+                               const char *name)
+{
+    const struct access_user *user = &connection->user;
+    struct access_user account;
+    find_account(connection->api, namespace_name, name, &account);
+    bool renews = user->namespace_name[0] == '\0' && strcmp(user->name, account.name) == 0;
+    return !access_is_owner(user) && !renews;
+}
+
+/* ---- Pods */
+
+/* Rejects pods with privileges that require an administrator. Host ports do not require one. */
+static bool allows_privileges(struct api_connection *connection, const struct model_key *key,
+                              struct bytes body)
+{
+    const struct access_user *user = &connection->user;
+    struct buf reason = BUF_INIT;
+    bool forbidden = model_needs_administrator(body, &reason);
+    if (forbidden)
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "%s \"%s\" is forbidden: %s; User \"%s\" has the role %s%s%s",
+                        model_kind_info(key->kind)->plural, key->name, buf_text(&reason),
+                        user->name, access_role_name(user->role),
+                        user->namespace_name[0] != '\0' ? " in the namespace " : "",
+                        user->namespace_name);
+    buf_fini(&reason);
+    return !forbidden;
+}
+
+bool escalation_allows_pods(struct api_connection *connection, const struct model_key *key,
+                            struct bytes body)
+{
+    if (access_is_owner(&connection->user))
+        return true;
+    if (!allows_privileges(connection, key, body))
+        return false;
+    json_t *object = model_stored_parse(body.data, body.size_bytes);
+    const json_t *template = object;
+    for (const char *const *at = model_kind_info(key->kind)->pod_keys; *at != NULL; at++)
+        template = json_object_get(template, *at);
+    const char *account = field_text(template, "spec.serviceAccountName");
+    bool allowed = escalation_allows_account(connection, key->namespace_name,
+                                             account[0] != '\0' ? account : "default");
+    json_decref(object);
+    return allowed;
+}
+
+/* Returns the running pod as Pod JSON whose containers include the ephemeral ones, or NULL if its
+ * version is no longer stored. The caller frees it with free(). */
+static char *pod_text(struct api *api, const struct wire_assignment *assignment)
+{
+    json_t *stored = pods_spec(api, assignment);
+    json_t *spec = json_deep_copy(stored);
+    json_decref(stored);
+    if (spec == NULL)
+        return NULL;
+    ephemeral_show(assignment, spec);
+    (void)json_array_extend(json_object_get(spec, "containers"),
+                            json_object_get(spec, "ephemeralContainers"));
+    json_t *pod = json_pack("{s:s, s:s, s:o}", "apiVersion", "v1", "kind", "Pod", "spec", spec);
+    char *text = json_dumps(pod, JSON_COMPACT);
+    json_decref(pod);
+    return text;
+}
+
+bool escalation_allows_entering(struct api_connection *connection,
+                                const struct wire_assignment *assignment, bool sees_files)
+{
+    const struct resource_url *url = &connection->request.url;
+    struct model_key key;
+    if (access_is_owner(&connection->user))
+        return true;
+    char *text = model_key_set(&key, MODEL_KIND_POD, url->namespace_name, url->name)
+                     ? pod_text(connection->api, assignment)
+                     : NULL;
+    if (text == NULL) {
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "pods \"%s\" is forbidden: its spec is not available on this node, so only "
+                        "a cluster administrator can access its containers",
+                        url->name);
+        return false;
+    }
+    const struct bytes body = {(const uint8_t *)text, strlen(text)};
+    bool allowed = sees_files ? escalation_allows_pods(connection, &key, body)
+                              : allows_privileges(connection, &key, body);
+    free(text);
+    return allowed;
+}
+
+static const json_t *pinned_images(const json_t *object)
+{
+    return json_object_get(field_at(object, "metadata.annotations"), MODEL_ANNOTATION_IMAGES);
+}
+
+/* Nodes trust pinned digests without asking a registry, so setting them would expose any private
+ * image. */
+static bool allows_pinned_images(struct api_connection *connection,
+                                 const struct model_object *object)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_t *after = model_stored_parse(object->canonical, object->size_bytes);
+    json_t *before = object_stored(connection->api, model_key_format(&object->key, key));
+    bool allowed = access_is_owner(&connection->user) || pinned_images(after) == NULL ||
+                   json_equal(pinned_images(before), pinned_images(after));
+    if (!allowed)
+        respond_failure(
+            connection, 403, "Forbidden", NULL,
+            "replicasets \"%s\" is forbidden: Shoal manages the annotation " MODEL_ANNOTATION_IMAGES
+            "; remove it",
+            object->key.name);
+    json_decref(before);
+    json_decref(after);
+    return allowed;
+}
+
+/* ---- Roles and bindings */
+
+static struct access_attrs rbac_attrs(const char *verb, const struct model_kind_info *kind,
+                                      const char *namespace_name, const char *name)
+{
+    return (struct access_attrs){.verb = verb,
+                                 .group = kind->group,
+                                 .resource = kind->plural,
+                                 .subresource = "",
+                                 .namespace_name = namespace_name,
+                                 .name = name};
+}
+
+/* Warns if a subject's namespace has tenants. Only cluster administrators may see this warning. */
+static void warn_of_tenants(struct api_connection *connection, const json_t *binding,
+                            const char *namespace_name)
+{
+    const json_t *subjects = json_object_get(binding, "subjects");
+    struct buf text = BUF_INIT;
+    for (size_t i = 0; i < json_array_size(subjects) && text.size_bytes == 0; i++) {
+        const json_t *subject = json_array_get(subjects, i);
+        const char *own = field_text(subject, "namespace");
+        if (strcmp(own, namespace_name) != 0 && access_has_tenants(connection->api, own))
+            buf_printf(&text,
+                       "namespace %s has its own users, who can gain these permissions through "
+                       "pods that use service account %s; see `shoal access list`",
+                       own, field_text(subject, "name"));
+    }
+    if (text.size_bytes > 0 && access_is_owner(&connection->user))
+        respond_warning(connection, buf_text(&text));
+    buf_fini(&text);
+}
+
+static bool allows_binding(struct api_connection *connection, const struct model_object *object)
+{
+    const char *namespace_name = object->key.namespace_name;
+    json_t *binding = model_stored_parse(object->canonical, object->size_bytes);
+    bool is_role = strcmp(field_text(binding, "roleRef.kind"), "Role") == 0;
+    const struct access_attrs bind =
+        rbac_attrs("bind", is_role ? &model_kind_role : &model_kind_clusterrole, namespace_name,
+                   field_text(binding, "roleRef.name"));
+    /* A RoleBinding grants at most the permissions of a namespace administrator. A user who can
+     * write any Role in the namespace can already grant those. */
+    const struct access_attrs any_role =
+        rbac_attrs("escalate", &model_kind_role, namespace_name, "");
+    bool allowed =
+        (namespace_name[0] != '\0' && access_may(connection->api, &connection->user, &any_role)) ||
+        access_requires(connection, &bind);
+    if (allowed)
+        warn_of_tenants(connection, binding, namespace_name);
+    json_decref(binding);
+    return allowed;
+}
+
+/* Kubernetes also lets users grant permissions that they hold themselves. Shoal does not. */
+bool escalation_allows_object(struct api_connection *connection, const struct model_object *object)
+{
+    const struct model_key *key = &object->key;
+    if (key->kind == MODEL_KIND_REPLICASET)
+        return allows_pinned_images(connection, object);
+    if (key->kind == MODEL_KIND_ROLEBINDING || key->kind == MODEL_KIND_CLUSTERROLEBINDING)
+        return allows_binding(connection, object);
+    if (key->kind != MODEL_KIND_ROLE && key->kind != MODEL_KIND_CLUSTERROLE)
+        return true;
+    const struct access_attrs escalate =
+        rbac_attrs("escalate", model_kind_info(key->kind), key->namespace_name, key->name);
+    return access_requires(connection, &escalate);
+}

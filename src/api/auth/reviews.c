@@ -1,0 +1,241 @@
+/* The review APIs: `kubectl auth can-i`, `kubectl auth whoami`, and the TokenReview and
+ * SubjectAccessReview that services use to check their own clients. */
+#include <string.h>
+
+#include "api/token.h"
+#include "authorize.h"
+#include "model/encoding/json_field.h"
+#include "server/route.h"
+
+/* Returns a new review object with the URL's API version and the given `spec`. */
+static json_t *begin(const struct api_connection *connection, const char *kind, json_t *spec)
+{
+    const struct request *request = &connection->request;
+    json_t *review =
+        json_pack("{s:s, s:o, s:{}}", "kind", kind, "apiVersion",
+                  json_sprintf("%s/%s", request->url.group, request->url.version), "metadata");
+    if (spec != NULL)
+        (void)json_object_set(review, "spec", spec);
+    return review;
+}
+
+static const struct model_kind_info *kind_of(const char *group, const char *plural)
+{
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (strcmp(info->group, group) == 0 && strcmp(info->plural, plural) == 0)
+            return info;
+    }
+    return NULL;
+}
+
+/* ---- Access reviews */
+
+static bool is_allowed(struct api *api, const struct access_user *user, const json_t *spec)
+{
+    const json_t *resource = json_object_get(spec, "resourceAttributes");
+    const json_t *other = json_object_get(spec, "nonResourceAttributes");
+    struct access_attrs attrs = {.verb = field_text(resource, "verb"),
+                                 .group = field_text(resource, "group"),
+                                 .resource = field_text(resource, "resource"),
+                                 .subresource = field_text(resource, "subresource"),
+                                 .namespace_name = field_text(resource, "namespace"),
+                                 .name = field_text(resource, "name")};
+    const struct model_kind_info *kind = kind_of(attrs.group, attrs.resource);
+    const struct subresource *subresource =
+        kind != NULL ? subresource_find(kind, attrs.subresource) : NULL;
+    if (subresource != NULL && subresource->rule == RULE_RESOURCE_CREATE)
+        attrs.verb = "create";
+    if (!json_is_object(resource)) {
+        attrs.verb = field_text(other, "verb");
+        attrs.path = field_text(other, "path");
+        attrs.rule = route_rule_of(attrs.verb, attrs.path);
+        /* kubectl sends its namespace even for these. */
+    } else if (kind != NULL && !kind->namespaced) {
+        attrs.namespace_name = kind->kind == MODEL_KIND_NAMESPACE ? attrs.name : "";
+    }
+    return access_may(api, user, &attrs);
+}
+
+static json_t *verdict_of(struct api *api, const struct access_user *user, const json_t *spec)
+{
+    bool allowed = is_allowed(api, user, spec);
+    return json_pack("{s:b, s:o}", "allowed", (int)allowed, "reason",
+                     json_sprintf("%s has the role %s%s%s, plus any role bindings", user->name,
+                                  access_role_name(user->role),
+                                  user->namespace_name[0] != '\0' ? " in the namespace " : "",
+                                  user->namespace_name));
+}
+
+void access_review_handle(struct api_connection *connection)
+{
+    json_t *document = body_document(connection);
+    if (document == NULL)
+        return;
+    json_t *spec = json_object_get(document, "spec");
+    json_t *review = begin(connection, "SelfSubjectAccessReview", spec);
+    (void)json_object_set_new(review, "status",
+                              verdict_of(connection->api, &connection->user, spec));
+    json_decref(document);
+    respond_json(connection, 201, review);
+}
+
+/* Serves SubjectAccessReview and LocalSubjectAccessReview. */
+void subject_review_handle(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    struct access_user user;
+    json_t *document = body_document(connection);
+    if (document == NULL)
+        return;
+    bool local = request->url.namespace_name[0] != '\0';
+    json_t *spec = json_object_get(document, "spec");
+    const char *name = field_text(spec, "user");
+    const char *requested = field_text(spec, "resourceAttributes.namespace");
+    if (name[0] == '\0') {
+        respond_failure(connection, 422, "Invalid", NULL, "spec.user: is required");
+    } else if (local && strcmp(requested, request->url.namespace_name) != 0) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "spec.resourceAttributes.namespace: must be %s, the namespace of the URL",
+                        request->url.namespace_name);
+    } else {
+        json_t *review =
+            begin(connection, local ? "LocalSubjectAccessReview" : "SubjectAccessReview", spec);
+        access_find_name(connection->api, name, &user);
+        json_t *verdict = verdict_of(connection->api, &user, spec);
+        if (local) /* The reason would reveal the user's namespace to another tenant. */
+            (void)json_object_del(verdict, "reason");
+        (void)json_object_set_new(review, "status", verdict);
+        respond_json(connection, 201, review);
+    }
+    json_decref(document);
+}
+
+/* ---- Rules reviews */
+
+static json_t *verbs_of(struct api *api, const struct access_user *user,
+                        const struct model_kind_info *kind, const char *namespace_name)
+{
+    static const char *const verbs[] = {"get",    "list",  "watch",  "create",
+                                        "update", "patch", "delete", "deletecollection"};
+    json_t *permitted = json_array();
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+        const struct access_attrs attrs = {.verb = verbs[i],
+                                           .group = kind->group,
+                                           .resource = kind->plural,
+                                           .subresource = "",
+                                           .namespace_name = kind->namespaced ? namespace_name : "",
+                                           .name = ""};
+        if ((i < 3 || kind->writable) && access_may(api, user, &attrs))
+            (void)json_array_append_new(permitted, json_string(verbs[i]));
+    }
+    return permitted;
+}
+
+void rules_review_handle(struct api_connection *connection)
+{
+    json_t *document = body_document(connection);
+    if (document == NULL)
+        return;
+    json_t *spec = json_object_get(document, "spec");
+    json_t *review = begin(connection, "SelfSubjectRulesReview", spec);
+    json_t *rules = json_array();
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+        json_t *verbs =
+            verbs_of(connection->api, &connection->user, kind, field_text(spec, "namespace"));
+        if (json_array_size(verbs) > 0)
+            (void)json_array_append_new(rules, json_pack("{s:O, s:[s], s:[s]}", "verbs", verbs,
+                                                         "apiGroups", kind->group, "resources",
+                                                         kind->plural));
+        json_decref(verbs);
+    }
+    (void)json_object_set_new(review, "status",
+                              json_pack("{s:b, s:o, s:[{s:[s], s:[s, s, s, s]}]}", "incomplete", 0,
+                                        "resourceRules", rules, "nonResourceRules", "verbs", "get",
+                                        "nonResourceURLs", "/api", "/api/*", "/apis", "/apis/*"));
+    json_decref(document);
+    respond_json(connection, 201, review);
+}
+
+/* ---- Identity reviews */
+
+/* Returns a UserInfo as a new reference. */
+static json_t *present_user(const char *name)
+{
+    json_t *groups = json_array();
+    if (strncmp(name, TOKEN_ACCOUNT, strlen(TOKEN_ACCOUNT)) == 0) {
+        const char *owner = name + strlen(TOKEN_ACCOUNT);
+        (void)json_array_append_new(groups, json_string("system:serviceaccounts"));
+        (void)json_array_append_new(
+            groups, json_sprintf("system:serviceaccounts:%.*s", (int)strcspn(owner, ":"), owner));
+    }
+    (void)json_array_append_new(groups, json_string("system:authenticated"));
+    return json_pack("{s:s, s:o}", "username", name, "groups", groups);
+}
+
+void self_review_handle(struct api_connection *connection)
+{
+    json_t *review = begin(connection, "SelfSubjectReview", NULL);
+    (void)json_object_set_new(review, "status",
+                              json_pack("{s:o}", "userInfo", present_user(connection->user.name)));
+    respond_json(connection, 201, review);
+}
+
+/* Returns the first requested audience that the token has. The default audience is the API. */
+static const char *audience_of(const json_t *claims, const json_t *wanted)
+{
+    if (json_array_size(wanted) == 0)
+        return access_has_audience(claims, TOKEN_ISSUER) ? TOKEN_ISSUER : NULL;
+    for (size_t i = 0; i < json_array_size(wanted); i++) {
+        const char *audience = json_string_value(json_array_get(wanted, i));
+        if (audience != NULL && access_has_audience(claims, audience))
+            return audience;
+    }
+    return NULL;
+}
+
+static json_t *review_token(struct api *api, const json_t *spec)
+{
+    const char *token = field_text(spec, "token");
+    const json_t *wanted = json_object_get(spec, "audiences");
+    struct access_user user;
+    json_t *claims = strchr(token, '.') != NULL ? access_token_claims(api, token) : NULL;
+    const char *audience = audience_of(claims, wanted);
+    json_t *status = NULL;
+    if (claims != NULL && audience != NULL) {
+        json_t *info = present_user(field_text(claims, "sub"));
+        const json_t *about = json_object_get(claims, "kubernetes.io");
+        const char *pod = field_text(about, "pod.name");
+        (void)json_object_set_new(info, "uid",
+                                  json_string(field_text(about, "serviceaccount.uid")));
+        if (pod[0] != '\0')
+            (void)json_object_set_new(
+                info, "extra",
+                json_pack("{s:[s], s:[s]}", "authentication.kubernetes.io/pod-name", pod,
+                          "authentication.kubernetes.io/pod-uid", field_text(about, "pod.uid")));
+        status =
+            json_pack("{s:b, s:o, s:[s]}", "authenticated", 1, "user", info, "audiences", audience);
+    } else if (claims == NULL && json_array_size(wanted) == 0 &&
+               access_find_token(api, token, &user)) {
+        status = json_pack("{s:b, s:o}", "authenticated", 1, "user", present_user(user.name));
+    } else {
+        status = json_pack(
+            "{s:b, s:s}", "authenticated", 0, "error",
+            "the token has expired, was not issued by this cluster, or has another audience");
+    }
+    json_decref(claims);
+    return status;
+}
+
+void token_review_handle(struct api_connection *connection)
+{
+    json_t *document = body_document(connection);
+    if (document == NULL)
+        return;
+    json_t *review = begin(connection, "TokenReview", NULL);
+    (void)json_object_set_new(review, "status",
+                              review_token(connection->api, json_object_get(document, "spec")));
+    json_decref(document);
+    respond_json(connection, 201, review);
+}

@@ -1,0 +1,140 @@
+#include "roles.h"
+
+#include <string.h>
+
+/* The level that an action requires: a role, or cluster administrator. */
+enum level {
+    LEVEL_NOBODY = ACCESS_NOBODY, /* No credential is required. */
+    LEVEL_NONE = ACCESS_NONE,
+    LEVEL_VIEW = ACCESS_VIEW,
+    LEVEL_EDIT = ACCESS_EDIT,
+    LEVEL_ADMIN = ACCESS_ADMIN,
+    LEVEL_OWNER,
+};
+
+static const char *const role_names[] = {[ACCESS_NONE] = "none",
+                                         [ACCESS_VIEW] = "view",
+                                         [ACCESS_EDIT] = "edit",
+                                         [ACCESS_ADMIN] = "admin"};
+
+static const struct {
+    enum level level;
+    bool cluster_wide; /* Denied to users confined to one namespace. */
+    bool nodes;        /* Allowed for anonymous peer tunnels. */
+    bool bindable;     /* False for routes that are equivalent to owner access. */
+} rules[] = {
+    [RULE_OWNER] = {LEVEL_OWNER, true, false, false},
+    [RULE_OWNER_OR_NODE] = {LEVEL_OWNER, true, true, false},
+    [RULE_ADMIN] = {LEVEL_ADMIN, false, false, false},
+    [RULE_CLUSTER_VIEWER] = {LEVEL_VIEW, true, false, true},
+    [RULE_CLUSTER_VIEWER_OR_NODE] = {LEVEL_VIEW, true, true, true},
+    [RULE_VIEWER] = {LEVEL_VIEW, false, false, true},
+    [RULE_AUTHENTICATED] = {LEVEL_NONE, false, false, true},
+    [RULE_PUBLIC] = {LEVEL_NOBODY, false, false, true},
+    [RULE_UNSERVED] = {LEVEL_OWNER, true, false, true},
+    /* These apply only if a route outside /api and /apis uses such a rule by mistake. */
+    [RULE_RESOURCE] = {LEVEL_OWNER, true, false, false},
+    [RULE_RESOURCE_CREATE] = {LEVEL_OWNER, true, false, false},
+};
+
+/* Exceptions to the default, which is that `view` reads and `edit` writes. A NULL `resource`
+ * matches the whole group. */
+static const struct {
+    const char *group, *resource;
+    enum level read, write;
+    bool anywhere; /* Concerns only the calling user, so no namespace applies. */
+} resources[] = {
+    {"", "secrets", LEVEL_EDIT, LEVEL_EDIT, false},
+    /* Namespace labels can allow privileged pods. */
+    {"", "namespaces", LEVEL_VIEW, LEVEL_OWNER, false},
+    {"", "nodes", LEVEL_VIEW, LEVEL_OWNER, false},
+    /* These objects restrict the users of a namespace. */
+    {"", "resourcequotas", LEVEL_VIEW, LEVEL_OWNER, false},
+    {"", "limitranges", LEVEL_VIEW, LEVEL_OWNER, false},
+    /* These objects can give pods access to host directories. */
+    {"", "persistentvolumes", LEVEL_VIEW, LEVEL_OWNER, false},
+    {"storage.k8s.io", "storageclasses", LEVEL_VIEW, LEVEL_OWNER, false},
+    /* Nodes connect to any address in these objects (CVE-2021-25740). */
+    {"", "endpoints", LEVEL_VIEW, LEVEL_OWNER, false},
+    {"discovery.k8s.io", "endpointslices", LEVEL_VIEW, LEVEL_OWNER, false},
+    /* Writing these objects grants permissions in the namespace. */
+    {"rbac.authorization.k8s.io", "roles", LEVEL_VIEW, LEVEL_ADMIN, false},
+    {"rbac.authorization.k8s.io", "rolebindings", LEVEL_VIEW, LEVEL_ADMIN, false},
+    {"rbac.authorization.k8s.io", NULL, LEVEL_VIEW, LEVEL_OWNER, false},
+    {"authentication.k8s.io", "selfsubjectreviews", LEVEL_NONE, LEVEL_NONE, true},
+    {"authorization.k8s.io", "selfsubjectaccessreviews", LEVEL_NONE, LEVEL_NONE, true},
+    {"authorization.k8s.io", "selfsubjectrulesreviews", LEVEL_NONE, LEVEL_NONE, true},
+    {"authorization.k8s.io", "localsubjectaccessreviews", LEVEL_ADMIN, LEVEL_ADMIN, false},
+};
+
+const char *access_role_name(enum access_role role)
+{
+    return role_names[role];
+}
+
+bool access_role_find(const char *name, enum access_role *ret_role)
+{
+    for (int role = ACCESS_NONE; role <= ACCESS_ADMIN; role++)
+        if (strcmp(role_names[role], name) == 0) {
+            *ret_role = (enum access_role)role;
+            return true;
+        }
+    return false;
+}
+
+bool access_is_owner(const struct access_user *user)
+{
+    return user->role == ACCESS_ADMIN && user->namespace_name[0] == '\0';
+}
+
+static bool has_level(const struct access_user *user, enum level level)
+{
+    return level == LEVEL_OWNER ? access_is_owner(user) : (enum level)user->role >= level;
+}
+
+static bool reads(const struct access_attrs *attrs)
+{
+    static const char *const verbs[] = {"get", "list", "watch"};
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
+        if (strcmp(attrs->verb, verbs[i]) == 0)
+            return true;
+    return false;
+}
+
+bool access_rule_is_bindable(enum access_rule rule)
+{
+    return rules[rule].bindable;
+}
+
+static bool permits_path(const struct access_user *user, enum access_rule rule)
+{
+    if (user->is_node && rules[rule].nodes)
+        return true;
+    return has_level(user, rules[rule].level) &&
+           (!rules[rule].cluster_wide || user->namespace_name[0] == '\0');
+}
+
+bool access_permits(const struct access_user *user, const struct access_attrs *attrs)
+{
+    bool reading = reads(attrs);
+    enum level needed = reading ? LEVEL_VIEW : LEVEL_EDIT;
+    if (attrs->path != NULL)
+        return permits_path(user, attrs->rule);
+    if (strcmp(attrs->verb, "*") == 0 || strcmp(attrs->resource, "*") == 0)
+        return access_is_owner(user);
+    for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
+        if (strcmp(resources[i].group, attrs->group) != 0 ||
+            (resources[i].resource != NULL && strcmp(resources[i].resource, attrs->resource) != 0))
+            continue;
+        needed = reading ? resources[i].read : resources[i].write;
+        if (resources[i].anywhere)
+            return has_level(user, needed);
+        break;
+    }
+    if (user->namespace_name[0] != '\0')
+        return strcmp(user->namespace_name, attrs->namespace_name) == 0 && has_level(user, needed);
+    /* Only owners may write cluster-scoped objects. */
+    if (!reading && attrs->namespace_name[0] == '\0')
+        needed = LEVEL_OWNER;
+    return has_level(user, needed);
+}

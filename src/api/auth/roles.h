@@ -1,0 +1,79 @@
+/* The permissions of the built-in roles, as pure functions. A user has a role (view, edit or admin)
+ * in one namespace or in the whole cluster. Each route has a rule, and a table gives the level that
+ * each resource requires. RBAC bindings can grant more (rbac.h). */
+#ifndef SHOAL_API_AUTH_ROLES_H
+#define SHOAL_API_AUTH_ROLES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/time.h"
+#include "model/kind.h"
+
+#define ACCESS_NAME_CHARS_MAX 63
+#define ACCESS_HASH_BYTES     32
+/* "system:serviceaccount:NAMESPACE:NAME" */
+#define ACCESS_USER_CHARS_MAX (22 + MODEL_NAMESPACE_CHARS_MAX + 1 + MODEL_NAME_CHARS_MAX)
+
+/* Each role includes the permissions of the preceding ones. */
+enum access_role {
+    ACCESS_NOBODY, /* Unauthenticated. */
+    ACCESS_NONE,   /* Authenticated, with permissions from bindings only. */
+    ACCESS_VIEW,
+    ACCESS_EDIT,
+    ACCESS_ADMIN,
+};
+
+struct access_user {
+    char name[ACCESS_USER_CHARS_MAX + 1];
+    enum access_role role;
+    /* "" for the whole cluster. Otherwise the credential is confined: neither its role nor a
+     * binding to its name applies outside this namespace. */
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    bool is_node; /* An anonymous peer tunnel; the role is ACCESS_NOBODY. */
+    /* Key hash of the pod or Secret that the token is bound to. A change to it triggers a new
+     * check. */
+    uint64_t bound_hash;
+    /* Hash and expiration time of the token. The time is 0 if no token was needed. For a service
+     * account, only the time is set. */
+    uint8_t hash[ACCESS_HASH_BYTES];
+    wall_ms_t ends_wall_ms;
+};
+
+/* Returns NULL for ACCESS_NOBODY. */
+const char *access_role_name(enum access_role role);
+bool access_role_find(const char *name, enum access_role *ret_role);
+
+/* Who may call a route. The zero value is the strictest. */
+enum access_rule {
+    RULE_OWNER,                  /* Cluster administrators only; cannot be granted separately. */
+    RULE_OWNER_OR_NODE,          /* Also admits anonymous peer tunnels. */
+    RULE_ADMIN,                  /* Any administrator; the handler limits it to their namespace. */
+    RULE_CLUSTER_VIEWER,         /* For responses that cover all namespaces. */
+    RULE_CLUSTER_VIEWER_OR_NODE, /* Also admits anonymous peer tunnels. */
+    RULE_VIEWER,                 /* A viewer of any namespace. */
+    RULE_AUTHENTICATED,
+    RULE_PUBLIC,
+    RULE_UNSERVED,        /* No such route. Bindings apply, since reviews may ask about any path. */
+    RULE_RESOURCE,        /* Decided by verb, group, resource, namespace and name. */
+    RULE_RESOURCE_CREATE, /* Like RULE_RESOURCE, but the verb is always "create", as for exec. */
+};
+
+/* The authorization attributes of a request, as in Kubernetes. Only `path` may be NULL. */
+struct access_attrs {
+    const char
+        *verb; /* get, list, watch, create, update, patch, delete, deletecollection or "*". */
+    const char *path;      /* A non-resource path such as "/metrics", or NULL for a resource. */
+    enum access_rule rule; /* The rule for `path`. */
+    const char *group, *resource, *subresource;
+    const char *namespace_name; /* "" for all namespaces or a cluster-scoped resource. */
+    const char *name;           /* "" for the collection. */
+};
+
+bool access_permits(const struct access_user *user, const struct access_attrs *attrs);
+/* Returns true if `nonResourceURLs` of a ClusterRole can grant a path with this rule. */
+bool access_rule_is_bindable(enum access_rule rule);
+/* Returns true for a cluster administrator, who has full access, including to the nodes. */
+bool access_is_owner(const struct access_user *user);
+
+#endif

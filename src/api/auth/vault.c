@@ -1,0 +1,185 @@
+#include "api/vault.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/base64.h"
+#include "model/encoding/json_parser.h"
+#include "seal/at_rest.h"
+
+#define SEALED_MARK       '!' /* Neither base64 nor JSON can start with it. */
+#define FINGERPRINT_BYTES 8
+#define LAST_APPLIED      "kubectl.kubernetes.io/last-applied-configuration"
+
+/* The location that a value is bound to, such as "secrets/default/db data password". */
+struct location {
+    const struct api_host *host;
+    const char *key; /* The object's key. */
+    const char *map, *name;
+    bool encoded; /* The plaintext is base64-encoded in the object. */
+};
+
+static void format_location(const struct location *location, struct buf *text)
+{
+    buf_printf(text, "%s %s %s", location->key, location->map, location->name);
+}
+
+/* Erases and frees a plaintext buffer. */
+static void wipe(struct buf *buf)
+{
+    if (buf->data != NULL)
+        explicit_bzero(buf->data, buf->size_bytes);
+    buf_fini(buf);
+}
+
+/* ---- Single values */
+
+static int seal_value(const struct location *location, const char *text, struct buf *out,
+                      struct error *error)
+{
+    struct wire_ring_key key;
+    struct buf plain = BUF_INIT, sealed = BUF_INIT, name = BUF_INIT;
+    if (!location->host->key_secret(location->host->context, WIRE_KEY_PURPOSE_DATA, 0, &key))
+        return error_set(
+            error, ERROR_UNAVAILABLE,
+            "the cluster has no encryption key for Secrets yet; try again in a few seconds");
+    if (location->encoded)
+        base64_decode(text, &plain);
+    else
+        buf_append_text(&plain, text);
+    for (int i = FINGERPRINT_BYTES - 1; i >= 0; i--)
+        buf_append_byte(&sealed, (uint8_t)(key.fingerprint >> 8 * i));
+    format_location(location, &name);
+    seal_text(key.secret, buf_text(&name), (struct bytes){plain.data, plain.size_bytes}, &sealed);
+    buf_append_byte(out, SEALED_MARK);
+    base64_encode((struct bytes){sealed.data, sealed.size_bytes}, out);
+    explicit_bzero(&key, sizeof(key));
+    wipe(&plain);
+    buf_fini(&sealed);
+    buf_fini(&name);
+    return 0;
+}
+
+/* `sealed` starts with the key fingerprint. */
+static int open_bytes(const struct location *location, struct bytes sealed, struct buf *plain,
+                      struct error *error)
+{
+    struct wire_ring_key key;
+    struct buf name = BUF_INIT;
+    uint64_t fingerprint = 0;
+    if (sealed.size_bytes < FINGERPRINT_BYTES)
+        return error_set(error, ERROR_CORRUPT, "%s is corrupt", location->name);
+    for (size_t i = 0; i < FINGERPRINT_BYTES; i++)
+        fingerprint = fingerprint << 8 | sealed.data[i];
+    if (!location->host->key_secret(location->host->context, WIRE_KEY_PURPOSE_DATA, fingerprint,
+                                    &key))
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "%s is sealed with key %016" PRIx64 ", which this cluster does not have",
+                         location->name, fingerprint);
+    sealed.data += FINGERPRINT_BYTES;
+    sealed.size_bytes -= FINGERPRINT_BYTES;
+    format_location(location, &name);
+    bool opened = seal_text_open(key.secret, buf_text(&name), sealed, plain);
+    explicit_bzero(&key, sizeof(key));
+    buf_fini(&name);
+    return opened ? 0 : error_set(error, ERROR_CORRUPT, "%s is corrupt", location->name);
+}
+
+static int open_value(const struct location *location, const char *text, struct buf *out,
+                      struct error *error)
+{
+    struct buf plain = BUF_INIT, sealed = BUF_INIT;
+    base64_decode(text + 1, &sealed);
+    int result =
+        open_bytes(location, (struct bytes){sealed.data, sealed.size_bytes}, &plain, error);
+    if (result == 0 && location->encoded)
+        base64_encode((struct bytes){plain.data, plain.size_bytes}, out);
+    else if (result == 0)
+        buf_append(out, plain.data, plain.size_bytes);
+    wipe(&plain);
+    buf_fini(&sealed);
+    return result;
+}
+
+/* ---- Whole objects */
+
+/* Either `seal_value` or `open_value`. */
+typedef int (*convert_value)(const struct location *location, const char *text, struct buf *out,
+                             struct error *error);
+
+/* Converts the value unless it is already in the target form. Keeps the first error. */
+static void convert_one(const struct location *location, json_t *map, convert_value convert,
+                        struct error *error)
+{
+    const char *text = json_string_value(json_object_get(map, location->name));
+    struct buf out = BUF_INIT;
+    struct error own = ERROR_INIT;
+    if (text == NULL || (text[0] == SEALED_MARK) == (convert == seal_value))
+        return;
+    if (convert(location, text, &out, &own) == 0)
+        (void)json_object_set_new(map, location->name, json_string(buf_text(&out)));
+    else if (error->code == ERROR_NONE)
+        *error = own;
+    wipe(&out);
+}
+
+static int convert_all(const struct api_host *host, const char *key, json_t *object,
+                       convert_value convert, struct error *error)
+{
+    json_t *data = json_object_get(object, "data");
+    json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
+    struct location location = {.host = host, .key = key, .map = "data", .encoded = true};
+    json_t *value = NULL;
+    *error = ERROR_INIT;
+    json_object_foreach(data, location.name, value)
+    {
+        convert_one(&location, data, convert, error);
+    }
+    location =
+        (struct location){.host = host, .key = key, .map = "annotations", .name = LAST_APPLIED};
+    convert_one(&location, annotations, convert, error);
+    return error->code == ERROR_NONE ? 0 : -1;
+}
+
+int vault_seal(const struct api_host *host, const char *key, struct bytes canonical,
+               struct buf *sealed, struct error *error)
+{
+    json_t *object = model_stored_parse(canonical.data, canonical.size_bytes);
+    int result = convert_all(host, key, object, seal_value, error);
+    char *text = result == 0 ? json_dumps(object, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    if (text != NULL)
+        buf_append_text(sealed, text);
+    free(text);
+    json_decref(object);
+    return result;
+}
+
+int vault_open(const struct api_host *host, const char *key, json_t *object, struct error *error)
+{
+    return convert_all(host, key, object, open_value, error);
+}
+
+/* Base64 digits that depend only on the fingerprint. The next digit also encodes ciphertext. */
+#define WHOLE_DIGITS (FINGERPRINT_BYTES * 8 / 6)
+
+bool vault_is_sealed_with(struct bytes stored, uint64_t fingerprint)
+{
+    static const char before[] = {'"', SEALED_MARK};
+    struct buf digits = BUF_INIT;
+    uint8_t bytes[FINGERPRINT_BYTES];
+    bool same = true;
+    for (size_t i = 0; i < FINGERPRINT_BYTES; i++)
+        bytes[i] = (uint8_t)(fingerprint >> 8 * (FINGERPRINT_BYTES - 1 - i));
+    base64_encode((struct bytes){bytes, sizeof(bytes)}, &digits);
+    const uint8_t *end = stored.data + stored.size_bytes;
+    for (const uint8_t *at = stored.data; same && at < end;) {
+        at = memmem(at, (size_t)(end - at), before, sizeof(before));
+        if (at == NULL)
+            break;
+        at += sizeof(before);
+        same = end - at >= WHOLE_DIGITS && memcmp(at, digits.data, WHOLE_DIGITS) == 0;
+    }
+    buf_fini(&digits);
+    return same;
+}

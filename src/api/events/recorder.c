@@ -1,0 +1,433 @@
+#include "recorder.h"
+#include "kinds/kinds.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "api/ingress.h"
+#include "base/memory.h"
+#include "base/tree.h"
+#include "model/decode/ingress.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
+#include "pod_facts.h"
+#include "service/ingress.h"
+
+/* A member's death is reported only by its next few successors in ID order. There are several, so
+ * that one is likely to survive. */
+#define WITNESSES_COUNT 3
+#define SWEEP_COUNT_MIN 64
+
+/* A workload written through this node is checked with exponential backoff until all its pods are
+ * scheduled, which normally takes about 100 ms. */
+#define PENDING_MS_MIN 3000
+#define PENDING_MS_MAX 300000
+#define FOLLOWED_MAX   100
+
+struct followed {
+    char *key;
+    uint64_t pause_ms;
+    boot_ms_t due_boot_ms;
+};
+
+struct observed {
+    RB_ENTRY(observed) by_uid;
+    uint8_t uid[16];
+    struct facts facts;
+};
+RB_HEAD(observed_pods, observed);
+
+struct recorder {
+    struct observed_pods pods; /* Local pods, including some deleted ones. */
+    size_t count, sweep_at;
+    uint64_t *dead; /* Members whose death this node reported. */
+    size_t dead_count, dead_capacity;
+    struct followed followed[FOLLOWED_MAX]; /* Oldest first. */
+    size_t followed_count;
+};
+
+static int compare(const struct observed *a, const struct observed *b)
+{
+    return memcmp(a->uid, b->uid, sizeof(a->uid));
+}
+
+TREE_GENERATE(observed_pods, observed, by_uid, compare)
+
+struct recorder *recorder_new(void)
+{
+    struct recorder *recorder = MEM_NEW(struct recorder);
+    RB_INIT(&recorder->pods);
+    recorder->sweep_at = SWEEP_COUNT_MIN;
+    return recorder;
+}
+
+static void forget(struct recorder *recorder, struct observed *pod)
+{
+    RB_REMOVE(observed_pods, &recorder->pods, pod);
+    recorder->count--;
+    mem_free(pod);
+}
+
+static void drop_followed(struct recorder *recorder, size_t index)
+{
+    mem_free(recorder->followed[index].key);
+    memmove(&recorder->followed[index], &recorder->followed[index + 1],
+            (--recorder->followed_count - index) * sizeof(recorder->followed[0]));
+}
+
+void recorder_free(struct recorder *recorder)
+{
+    struct observed *pod = NULL;
+    if (recorder == NULL)
+        return;
+    while ((pod = RB_ROOT(&recorder->pods)) != NULL)
+        forget(recorder, pod);
+    while (recorder->followed_count > 0)
+        drop_followed(recorder, recorder->followed_count - 1);
+    mem_free(recorder->dead);
+    mem_free(recorder);
+}
+
+/* ---- Pods */
+
+static const struct wire_assignment *own_assignment(struct api *api, const uint8_t uid[static 16])
+{
+    const struct wire_assignment *assignment =
+        core_assignment_of_pod(api->host.core(api->host.context), uid);
+    return assignment != NULL && assignment->node == relay_self(api) ? assignment : NULL;
+}
+
+/* There is no notification for deleted pods, so this removes them whenever the count has
+ * doubled. */
+static void sweep(struct api *api)
+{
+    struct recorder *recorder = api->recorder;
+    struct observed *pod = NULL, *next = NULL;
+    if (recorder->count < recorder->sweep_at)
+        return;
+    RB_FOREACH_SAFE (pod, observed_pods, &recorder->pods, next) {
+        if (own_assignment(api, pod->uid) == NULL)
+            forget(recorder, pod);
+    }
+    recorder->sweep_at = 2 * recorder->count + SWEEP_COUNT_MIN;
+}
+
+static struct observed *observe(struct recorder *recorder, const uint8_t uid[static 16])
+{
+    struct observed key;
+    memcpy(key.uid, uid, sizeof(key.uid));
+    struct observed *pod = RB_FIND(observed_pods, &recorder->pods, &key);
+    if (pod != NULL)
+        return pod;
+    pod = MEM_NEW(struct observed);
+    memcpy(pod->uid, uid, sizeof(pod->uid));
+    RB_INSERT(observed_pods, &recorder->pods, pod);
+    recorder->count++;
+    return pod;
+}
+
+static void on_progress(void *context, const struct api_object_event *event)
+{
+    api_object_event(context, event);
+}
+
+/* Discards the Events of an adopted pod, which the previous run of the agent already reported. */
+static void discard_event(void *context, const struct api_object_event *event)
+{
+    (void)context;
+    (void)event;
+}
+
+void record_assignment(struct api *api, struct bytes pod_uid)
+{
+    const struct wire_assignment *assignment =
+        pod_uid.size_bytes == 16 ? own_assignment(api, pod_uid.data) : NULL;
+    if (assignment == NULL)
+        return;
+    sweep(api);
+    struct observed *pod = observe(api->recorder, pod_uid.data);
+    json_t *spec = pods_spec(api, assignment);
+    bool known = pod->facts.count > 0 || !assignment->adopted;
+    facts_of_assignment(&pod->facts, assignment, api->host.node_name, spec,
+                        known ? on_progress : discard_event, api);
+    json_decref(spec);
+}
+
+/* ---- Members */
+
+struct succession {
+    uint64_t subject, self;
+    /* Live members between the subject's ID and this node's, wrapping around. */
+    size_t between_count;
+};
+
+static bool count_between(void *context, const struct core_member *member)
+{
+    struct succession *succession = context;
+    if (member->status == CORE_MEMBER_ALIVE &&
+        member->node - succession->subject < succession->self - succession->subject)
+        succession->between_count++;
+    return true;
+}
+
+static bool is_witness(struct api *api, uint64_t node)
+{
+    struct succession succession = {.subject = node, .self = relay_self(api)};
+    core_each_member(api->host.core(api->host.context), count_between, &succession);
+    return succession.between_count < WITNESSES_COUNT;
+}
+
+static void emit_member(struct api *api, const struct core_member *member, bool warning,
+                        const char *reason, const char *message)
+{
+    char name[256], id[17], text[400];
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+    (void)snprintf(text, sizeof(text), "Node %s %s", nodes_name(api, member->node, name), message);
+    api_object_event(api, &(struct api_object_event){.kind = &model_kind_node,
+                                                     .namespace_name = "",
+                                                     .name = name,
+                                                     .uid = id,
+                                                     .container = "",
+                                                     .warning = warning,
+                                                     .shared = true,
+                                                     .reason = reason,
+                                                     .message = text});
+}
+
+/* Returns true if this node reported the member's death, and clears that record. */
+static bool was_dead(struct recorder *recorder, uint64_t node)
+{
+    for (size_t i = 0; i < recorder->dead_count; i++)
+        if (recorder->dead[i] == node) {
+            recorder->dead[i] = recorder->dead[--recorder->dead_count];
+            return true;
+        }
+    return false;
+}
+
+void record_member(struct api *api, uint64_t node)
+{
+    struct recorder *recorder = api->recorder;
+    struct core_member member;
+    if (!core_member(api->host.core(api->host.context), node, &member) || member.self)
+        return;
+    bool dead = was_dead(recorder, node);
+    if (member.status == CORE_MEMBER_ALIVE && dead) {
+        emit_member(api, &member, false, "NodeReady", "is responding again");
+    } else if (member.status == CORE_MEMBER_LEFT && !dead && is_witness(api, node)) {
+        emit_member(api, &member, false, "RemovingNode", "has left the cluster");
+    } else if (member.status == CORE_MEMBER_DEAD && (dead || is_witness(api, node))) {
+        if (!dead)
+            emit_member(api, &member, true, "NodeNotReady",
+                        "is not responding and is considered dead");
+        MEM_GROW(recorder->dead, recorder->dead_count, recorder->dead_capacity);
+        recorder->dead[recorder->dead_count++] = node;
+    }
+}
+
+/* ---- Workloads */
+
+int64_t recorder_replicas(const struct model_kind_info *kind, struct bytes body)
+{
+    if (!kind->scalable)
+        return -1;
+    json_t *json = model_stored_parse(body.data, body.size_bytes);
+    int64_t replicas = field_number(json, "spec.replicas", -1);
+    json_decref(json);
+    return replicas;
+}
+
+static void emit_workload(struct api *api, const struct core_object *object, bool warning,
+                          const char *reason, const char *message)
+{
+    struct model_key key;
+    char uid[MODEL_UID_TEXT_BYTES];
+    if (!model_key_parse(object->key, &key))
+        return;
+    (void)model_uid_format(object->uid, uid);
+    api_object_event(api, &(struct api_object_event){.kind = model_kind_info(key.kind),
+                                                     .namespace_name = key.namespace_name,
+                                                     .name = key.name,
+                                                     .uid = uid,
+                                                     .container = "",
+                                                     .warning = warning,
+                                                     .reason = reason,
+                                                     .message = message});
+}
+
+static void emit_scaled(struct api *api, const struct core_object *object, int64_t before,
+                        int64_t after)
+{
+    char text[100];
+    if (before < 0)
+        (void)snprintf(text, sizeof(text), "Scaled up to %" PRId64 " replicas", after);
+    else
+        (void)snprintf(text, sizeof(text), "Scaled %s from %" PRId64 " to %" PRId64 " replicas",
+                       after > before ? "up" : "down", before, after);
+    emit_workload(api, object, false, "ScalingReplicaSet", text);
+}
+
+void record_created(struct api *api, const struct core_object *owner,
+                    const struct core_object *object)
+{
+    struct model_key key;
+    char text[MODEL_NAME_CHARS_MAX + 80];
+    const struct model_kind_info *kind = model_key_kind(owner->key);
+    if (kind == NULL || (!kind->has_indirect_pods && kind->jobs == NULL) ||
+        object->version.node != relay_self(api) || !model_key_parse(object->key, &key) ||
+        !model_kind_is_workload(model_kind_info(key.kind)))
+        return;
+    (void)snprintf(text, sizeof(text), "Created %s %s", model_kind_info(key.kind)->singular,
+                   key.name);
+    emit_workload(api, owner, false, "SuccessfulCreate", text);
+}
+
+/* Starts checking the workload's scheduling. If the table is full, drops the oldest entry. */
+static void follow(struct api *api, const char *key)
+{
+    struct recorder *recorder = api->recorder;
+    for (size_t i = 0; i < recorder->followed_count; i++)
+        if (strcmp(recorder->followed[i].key, key) == 0)
+            drop_followed(recorder, i);
+    if (recorder->followed_count == FOLLOWED_MAX)
+        drop_followed(recorder, 0);
+    recorder->followed[recorder->followed_count++] = (struct followed){
+        .key = mem_strdup(key),
+        .pause_ms = PENDING_MS_MIN,
+        .due_boot_ms = api->host.now(api->host.context).boot_ms + PENDING_MS_MIN,
+    };
+}
+
+/* Records an Event if the object needs a port on the nodes that another object holds. */
+static void emit_port_taken(struct api *api, const struct model_kind_info *kind,
+                            const struct core_object *object)
+{
+    const struct services *services = core_services(api->host.core(api->host.context));
+    const struct service *service = NULL;
+    struct model_key key;
+    struct buf text = BUF_INIT;
+    if (kind == &model_kind_ingress)
+        services_ingress_ports_taken(services, &text);
+    else if (model_key_parse(object->key, &key))
+        service = services_find(services, key.namespace_name, key.name);
+    if (service != NULL)
+        service_ports_taken(services, service, &text);
+    if (text.size_bytes > 0)
+        emit_workload(api, object, true, "PortTaken", buf_text(&text));
+    buf_fini(&text);
+}
+
+struct ingress_problems {
+    struct api *api;
+    struct core_object object;
+    const char *last_reason;
+};
+
+/* Records one Event per reason, because an Ingress can lose hundreds of hosts. */
+static void record_ingress_problem(void *context, const char *reason, const char *message)
+{
+    struct ingress_problems *problems = context;
+    if (strcmp(reason, problems->last_reason) != 0)
+        emit_workload(problems->api, &problems->object, true, reason, message);
+    problems->last_reason = reason;
+}
+
+void ingress_record_problems(struct api *api, const char *key)
+{
+    struct core *core = api->host.core(api->host.context);
+    struct ingress_problems problems = {.api = api, .last_reason = ""};
+    if (core_object(core, key, &problems.object) && problems.object.version.node == relay_self(api))
+        services_each_ingress_problem(core_services(core), key, record_ingress_problem, &problems);
+}
+
+void record_stopped(struct api *api, const char *key)
+{
+    struct core_object ingress;
+    char reason[512];
+    if (model_key_kind(key) == &model_kind_ingress &&
+        core_object(api->host.core(api->host.context), key, &ingress) &&
+        ingress.version.node == relay_self(api) &&
+        slice_text(slice_annotation(ingress.body, MODEL_ANNOTATION_CANARY_STOPPED), reason,
+                   sizeof(reason)))
+        emit_workload(api, &ingress, true, "CanaryStopped", reason);
+}
+
+void record_user_write(struct api *api, const struct model_kind_info *kind,
+                       const struct core_object *object, int64_t before)
+{
+    if (kind == &model_kind_ingress || kind == &model_kind_service)
+        emit_port_taken(api, kind, object);
+    int64_t after = recorder_replicas(kind, object->body);
+    if (after >= 0 && after != before)
+        emit_scaled(api, object, before, after);
+    if (model_kind_is_workload(kind))
+        follow(api, object->key);
+}
+
+static bool note_assignment(void *context, const struct wire_assignment *assignment)
+{
+    (void)assignment;
+    *(bool *)context = true;
+    return false;
+}
+
+/* Explains why a pod of the workload is unscheduled, or sets "" if none is. A standalone Pod has no
+ * workload status, so its assignment is checked instead. */
+static void why_unscheduled(struct core *core, const uint8_t uid[static 16], char text[static 512])
+{
+    json_t *status = core_workload_status(core, uid);
+    bool placed = json_object_size(status) > 0;
+    text[0] = '\0';
+    if (!placed)
+        core_each_assignment_of(core, uid, note_assignment, &placed);
+    if (!placed)
+        (void)core_why_pending(core, uid, 0, text, 512);
+    (void)unscheduled_reason(status, text);
+    json_decref(status);
+}
+
+/* Records FailedScheduling. Returns false if all pods are scheduled or the workload is gone. */
+static bool emit_pending(struct api *api, const char *key)
+{
+    struct core *core = api->host.core(api->host.context);
+    struct core_object object;
+    char reason[512] = "";
+    if (core_object(core, key, &object))
+        why_unscheduled(core, object.uid, reason);
+    if (reason[0] != '\0')
+        emit_workload(api, &object, true, "FailedScheduling", reason);
+    return reason[0] != '\0';
+}
+
+void recorder_tick(struct api *api)
+{
+    struct recorder *recorder = api->recorder;
+    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    for (size_t i = 0; i < recorder->followed_count; i++) {
+        struct followed *followed = &recorder->followed[i];
+        if (followed->due_boot_ms > now_boot_ms)
+            continue;
+        if (!work_has_budget(api))
+            break;
+        if (!emit_pending(api, followed->key)) {
+            drop_followed(recorder, i--);
+            continue;
+        }
+        followed->pause_ms *= 2;
+        if (followed->pause_ms > PENDING_MS_MAX)
+            followed->pause_ms = PENDING_MS_MAX;
+        followed->due_boot_ms = now_boot_ms + followed->pause_ms;
+    }
+}
+
+boot_ms_t recorder_deadline(const struct api *api)
+{
+    boot_ms_t due_boot_ms = BOOT_MS_NEVER;
+    for (size_t i = 0; i < api->recorder->followed_count; i++)
+        if (api->recorder->followed[i].due_boot_ms < due_boot_ms)
+            due_boot_ms = api->recorder->followed[i].due_boot_ms;
+    return due_boot_ms;
+}

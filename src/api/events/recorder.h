@@ -1,0 +1,32 @@
+/* Records Events about local pods, neighboring nodes and objects written through this node. */
+#ifndef SHOAL_API_EVENTS_RECORDER_H
+#define SHOAL_API_EVENTS_RECORDER_H
+
+#include "api_internal.h"
+
+struct recorder;
+
+struct recorder *recorder_new(void);
+void recorder_free(struct recorder *recorder);
+
+void recorder_tick(struct api *api);
+boot_ms_t recorder_deadline(const struct api *api);
+
+/* Record Events for a changed pod assignment or member status. */
+void record_assignment(struct api *api, struct bytes pod_uid);
+void record_member(struct api *api, uint64_t node);
+/* Returns spec.replicas of a stored workload, or -1 if it has none. */
+int64_t recorder_replicas(const struct model_kind_info *kind, struct bytes body);
+/* Records Events for a user's write, and starts checking that the workload's pods get scheduled.
+ * `before` is the previous replica count, or -1 for a new workload. */
+void record_user_write(struct api *api, const struct model_kind_info *kind,
+                       const struct core_object *object, int64_t before);
+
+/* Records an Event on `owner` for its new dependent `object`, such as a CronJob's Job. */
+void record_created(struct api *api, const struct core_object *owner,
+                    const struct core_object *object);
+
+/* Records an Event if this node wrote the changed object and it is a stopped canary. */
+void record_stopped(struct api *api, const char *key);
+
+#endif

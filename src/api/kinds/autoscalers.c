@@ -1,0 +1,90 @@
+/* Presents autoscaler decisions in the target's replica count and in the autoscaler's status. */
+#include "api_internal.h"
+#include "kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/object/scale_decision.h"
+
+static bool find_decision(struct api *api, const char *target, struct core_object *ret_decision)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_decision_key(target, key) &&
+           core_object(api->host.core(api->host.context), key, ret_decision);
+}
+
+void scaled_enrich(struct api *api, const struct core_object *object, json_t *json)
+{
+    struct core_object decision;
+    json_t *spec = json_object_get(json, "spec");
+    if (!find_decision(api, object->key, &decision))
+        return;
+    uint32_t replicas = (uint32_t)field_number(spec, "replicas", 1);
+    (void)json_object_set_new(
+        spec, "replicas",
+        json_integer((json_int_t)model_decided_replicas(decision.body, replicas)));
+}
+
+static void add_condition(json_t *status, const char *type, bool is_true, const char *reason,
+                          const char *message)
+{
+    (void)json_array_append_new(json_object_get(status, "conditions"),
+                                json_pack("{s:s, s:s, s:s, s:s}", "type", type, "status",
+                                          is_true ? "True" : "False", "reason", reason, "message",
+                                          message));
+}
+
+/* Fills in the autoscaler's status from `target`, the scaled object as clients see it. */
+static void fill_status(struct api *api, const json_t *target, const char *key, json_t *status)
+{
+    struct core_object decision;
+    int64_t wanted = field_number(target, "spec.replicas", 1);
+    (void)json_object_set_new(status, "currentReplicas",
+                              json_integer(field_number(target, "status.replicas", 0)));
+    (void)json_object_set_new(status, "desiredReplicas", json_integer(wanted));
+    add_condition(status, "AbleToScale", true, "SucceededGetScale", "the scale target exists");
+    if (wanted == 0) {
+        add_condition(status, "ScalingActive", false, "ScalingDisabled",
+                      "the target is scaled to 0; scale it up to resume autoscaling");
+        return;
+    }
+    if (!find_decision(api, key, &decision)) {
+        add_condition(status, "ScalingActive", false, "FailedGetResourceMetric",
+                      "no metrics are available for the target's pods yet");
+        return;
+    }
+    json_t *json = present_body(api, &decision);
+    json_t *metrics = field_at(json, "spec.currentMetrics");
+    bool known = field_at(json_array_get(metrics, 0), "resource.current.averageValue") != NULL;
+    (void)json_object_set(status, "currentMetrics", metrics);
+    add_condition(status, "ScalingActive", known,
+                  known ? "ValidMetricFound" : "FailedGetResourceMetric",
+                  field_text(json, "spec.reason"));
+    json_decref(json);
+}
+
+json_t *autoscaler_status(struct api *api, const struct core_object *object)
+{
+    json_t *json = present_body(api, object);
+    const json_t *reference = field_at(json, "spec.scaleTargetRef");
+    const char *version = field_text(reference, "apiVersion");
+    const struct model_kind_info *info = model_kind_find_api(
+        version[0] != '\0' ? version : "apps/v1", field_text(reference, "kind"));
+    struct model_key own, key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    json_t *status =
+        json_pack("{s:i, s:i, s:[]}", "currentReplicas", 0, "desiredReplicas", 0, "conditions");
+    json_t *target = NULL;
+    if (info != NULL && model_key_parse(object->key, &own) &&
+        model_key_set(&key, info->kind, own.namespace_name, field_text(reference, "name"))) {
+        const struct resource_path path = {
+            .kind = info, .namespace_name = key.namespace_name, .name = key.name};
+        target = object_find(api, &path);
+    }
+    if (target != NULL)
+        fill_status(api, target, model_key_format(&key, text), status);
+    else
+        add_condition(status, "AbleToScale", false, "FailedGetScale",
+                      "the object named in scaleTargetRef does not exist");
+    json_decref(target);
+    json_decref(json);
+    return status;
+}

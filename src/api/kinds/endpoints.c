@@ -1,0 +1,231 @@
+/* Generates read-only Endpoints and EndpointSlices from the pods of a Service with a selector. Pods
+ * that resolve the Service's ports to different numbers, as during a rolling update, get a separate
+ * subset or slice. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/address.h"
+#include "base/hash.h"
+#include "endpoints.h"
+#include "kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+
+/* ---- Single endpoints */
+
+static json_t *address_of(const struct service_endpoint *endpoint)
+{
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    const struct address address = {.ip = {[10] = 0xff,
+                                           0xff,
+                                           (uint8_t)(endpoint->ip >> 24),
+                                           (uint8_t)(endpoint->ip >> 16),
+                                           (uint8_t)(endpoint->ip >> 8),
+                                           (uint8_t)endpoint->ip}};
+    return json_string(address_format_ip(address.ip, text));
+}
+
+static json_t *reference_of(const struct service *service, const struct service_endpoint *endpoint)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    (void)model_uid_format(endpoint->pod_uid, uid);
+    return json_pack("{s:s, s:s, s:s, s:s}", "kind", "Pod", "namespace", service->namespace_name,
+                     "name", endpoint->pod_name, "uid", uid);
+}
+
+static json_t *ports_of(const struct service *service, const struct service_endpoint *endpoint)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < service->spec->ports_count; i++) {
+        const struct model_service_port *port = &service->spec->ports[i];
+        if (endpoint->ports[i] == 0)
+            continue;
+        json_t *item =
+            json_pack("{s:s, s:i, s:s}", "name", port->name, "port", (int)endpoint->ports[i],
+                      "protocol", model_protocol_names[port->protocol]);
+        if (port->app_protocol[0] != '\0')
+            (void)json_object_set_new(item, "appProtocol", json_string(port->app_protocol));
+        (void)json_array_append_new(list, item);
+    }
+    return list;
+}
+
+/* Returns false for a user-written address of a Service with a selector. Those addresses appear
+ * only in the objects that the user wrote. */
+static bool is_visible(const struct service *service, size_t index)
+{
+    return service->spec->selector.count == 0 || service->endpoints[index].pod_name[0] != '\0';
+}
+
+/* Returns true if both endpoints are visible and have the same ports. */
+static bool has_same_ports(const struct service *service, size_t index, size_t first)
+{
+    return is_visible(service, index) && is_visible(service, first) &&
+           memcmp(service->endpoints[index].ports, service->endpoints[first].ports,
+                  service->spec->ports_count * sizeof(uint16_t)) == 0;
+}
+
+/* Returns true if this is the first visible endpoint with its set of ports. */
+static bool is_first(const struct service *service, size_t index)
+{
+    for (size_t i = 0; i < index; i++)
+        if (has_same_ports(service, i, index))
+            return false;
+    return is_visible(service, index);
+}
+
+/* As in Kubernetes, a terminating endpoint is not ready, although it may still be serving. */
+static bool is_ready(const struct service *service, const struct service_endpoint *endpoint)
+{
+    return endpoint->ready && (!endpoint->terminating || service->spec->publish_not_ready);
+}
+
+/* ---- Metadata */
+
+/* `name` is the slice's name, or NULL for the Endpoints object. */
+static json_t *metadata_of(struct api *api, const struct service *service, const char *name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
+    uint8_t own_uid[16];
+    struct model_key key;
+    struct core_object object = {.created_wall_ms = 0};
+    if (model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name))
+        (void)core_object(api->host.core(api->host.context), model_key_format(&key, text), &object);
+    json_t *body = model_stored_parse(object.body.data, object.body.size_bytes);
+    json_t *labels = json_deep_copy(field_at(body, "metadata.labels"));
+    json_decref(body);
+    for (uint64_t i = 0; i < 2; i++) {
+        uint64_t hash =
+            hash64(service->uid, sizeof(service->uid),
+                   i + hash64(name != NULL ? name : "", name != NULL ? strlen(name) : 0, 0));
+        memcpy(own_uid + 8 * i, &hash, sizeof(hash));
+    }
+    (void)model_uid_format(own_uid, uid);
+    json_t *metadata = json_pack(
+        "{s:s, s:s, s:s, s:o, s:o}", "name", name != NULL ? name : service->name, "namespace",
+        service->namespace_name, "uid", uid, "resourceVersion", revision_of_object(api, &object),
+        "creationTimestamp", present_time(object.created_wall_ms));
+    (void)json_object_set_new(metadata, "labels", labels != NULL ? labels : json_object());
+    return metadata;
+}
+
+/* ---- Endpoints */
+
+static json_t *subset_of(const struct service *service, size_t first)
+{
+    json_t *ready = json_array(), *others = json_array();
+    for (size_t i = first; i < service->endpoints_count; i++) {
+        const struct service_endpoint *endpoint = &service->endpoints[i];
+        if (!has_same_ports(service, i, first) ||
+            (endpoint->terminating && !is_ready(service, endpoint)))
+            continue;
+        json_t *address = json_pack("{s:o, s:o}", "ip", address_of(endpoint), "targetRef",
+                                    reference_of(service, endpoint));
+        if (endpoint->hostname[0] != '\0')
+            (void)json_object_set_new(address, "hostname", json_string(endpoint->hostname));
+        (void)json_array_append_new(is_ready(service, endpoint) ? ready : others, address);
+    }
+    json_t *subset = json_pack("{s:o}", "ports", ports_of(service, &service->endpoints[first]));
+    if (json_array_size(ready) > 0)
+        (void)json_object_set(subset, "addresses", ready);
+    if (json_array_size(others) > 0)
+        (void)json_object_set(subset, "notReadyAddresses", others);
+    if (json_array_size(ready) + json_array_size(others) == 0) {
+        json_decref(subset);
+        subset = NULL;
+    }
+    json_decref(ready);
+    json_decref(others);
+    return subset;
+}
+
+json_t *endpoints_present(struct api *api, const struct service *service, size_t index)
+{
+    (void)index;
+    json_t *subsets = json_array();
+    for (size_t i = 0; i < service->endpoints_count; i++) {
+        json_t *subset = is_first(service, i) ? subset_of(service, i) : NULL;
+        if (subset != NULL)
+            (void)json_array_append_new(subsets, subset);
+    }
+    json_t *json = json_pack("{s:s, s:s, s:o}", "apiVersion", "v1", "kind", "Endpoints", "metadata",
+                             metadata_of(api, service, NULL));
+    if (json_array_size(subsets) > 0)
+        (void)json_object_set(json, "subsets", subsets);
+    json_decref(subsets);
+    return json;
+}
+
+/* ---- EndpointSlices */
+
+/* Returns the first endpoint of slice `index`, or `endpoints_count` if the slice is empty. */
+static size_t first_of(const struct service *service, size_t index)
+{
+    size_t i = 0;
+    for (; i < service->endpoints_count; i++)
+        if (is_first(service, i) && index-- == 0)
+            break;
+    return i;
+}
+
+static json_t *endpoint_in_slice(struct api *api, const struct service *service,
+                                 const struct service_endpoint *endpoint)
+{
+    char node[256];
+    json_t *json = json_pack("{s:[o], s:{s:b, s:b, s:b}}", "addresses", address_of(endpoint),
+                             "conditions", "ready", (int)is_ready(service, endpoint), "serving",
+                             (int)endpoint->serving, "terminating", (int)endpoint->terminating);
+    const char *node_name =
+        endpoint->node != 0 ? nodes_name(api, endpoint->node, node) : endpoint->node_name;
+    if (node_name[0] != '\0')
+        (void)json_object_set_new(json, "nodeName", json_string(node_name));
+    if (endpoint->pod_name[0] != '\0')
+        (void)json_object_set_new(json, "targetRef", reference_of(service, endpoint));
+    if (endpoint->hostname[0] != '\0')
+        (void)json_object_set_new(json, "hostname", json_string(endpoint->hostname));
+    return json;
+}
+
+static json_t *slice_metadata(struct api *api, const struct service *service, size_t index)
+{
+    char owner[MODEL_UID_TEXT_BYTES];
+    struct buf name = BUF_INIT;
+    buf_printf(&name, "%s-%zu", service->name, index);
+    json_t *metadata = metadata_of(api, service, buf_text(&name));
+    json_t *labels = json_object_get(metadata, "labels");
+    (void)json_object_set_new(labels, "kubernetes.io/service-name", json_string(service->name));
+    (void)json_object_set_new(labels, "endpointslice.kubernetes.io/managed-by",
+                              json_string("shoal"));
+    (void)model_uid_format(service->uid, owner);
+    (void)json_object_set_new(metadata, "ownerReferences",
+                              json_pack("[{s:s, s:s, s:s, s:s, s:b}]", "apiVersion", "v1", "kind",
+                                        "Service", "name", service->name, "uid", owner,
+                                        "controller", 1));
+    buf_fini(&name);
+    return metadata;
+}
+
+json_t *endpoints_present_slice(struct api *api, const struct service *service, size_t index)
+{
+    json_t *endpoints = json_array();
+    size_t first = first_of(service, index);
+    json_t *ports = first < service->endpoints_count ? ports_of(service, &service->endpoints[first])
+                                                     : json_array();
+    for (size_t i = first; i < service->endpoints_count; i++)
+        if (has_same_ports(service, i, first))
+            (void)json_array_append_new(endpoints,
+                                        endpoint_in_slice(api, service, &service->endpoints[i]));
+    return json_pack("{s:s, s:s, s:o, s:s, s:o, s:o}", "apiVersion", "discovery.k8s.io/v1", "kind",
+                     "EndpointSlice", "metadata", slice_metadata(api, service, index),
+                     "addressType", "IPv4", "endpoints", endpoints, "ports", ports);
+}
+
+size_t endpoints_slices_count(const struct service *service)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < service->endpoints_count; i++)
+        count += is_first(service, i);
+    return count == 0 ? 1 : count < ENDPOINTS_SLICES_MAX ? count : ENDPOINTS_SLICES_MAX;
+}

@@ -1,0 +1,326 @@
+/* Computes the status of an Ingress: the nodes that serve it, and the problems that affect it. */
+#include "api/ingress.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api/vault.h"
+#include "api_internal.h"
+#include "base/address.h"
+#include "base/base64.h"
+#include "base/json_text.h"
+#include "kinds.h"
+#include "model/decode/ingress.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "service/ingress.h"
+
+/* A typical chain has three certificates of about 2 KiB. The proxy needs about 1 ms to parse
+ * each. */
+#define PEM_BYTES_MAX    ((size_t)32 << 10)
+#define CHAIN_LENGTH_MAX 10
+/* The Secrets of one Ingress are decrypted and parsed in a single event loop iteration. */
+#define SECRETS_BYTES_MAX ((size_t)4 << 20)
+/* A status lists this many problems, and verifies the keys of this many Secrets. */
+#define PROBLEMS_MAX 32
+#define VERIFIED_MAX 16
+
+bool ingress_is_served(const struct core *core, const char *class_name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    if (class_name[0] == '\0' || !model_key_set(&key, MODEL_KIND_INGRESSCLASS, "", class_name) ||
+        !core_object(core, model_key_format(&key, text), &object))
+        return true;
+    return model_ingress_class_served(object.body);
+}
+
+size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[static 16],
+                                 struct model_ingress *ingress)
+{
+    struct model_ingress_canary *canary = &ingress->canary;
+    const struct model_key key = model_canary_progress_key(ingress->namespace_name, uid);
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object progress;
+    if (canary->steps.count == 0 || canary->stopped[0] != '\0' ||
+        !core_object(core, model_key_format(&key, text), &progress))
+        return 0;
+    size_t index =
+        model_canary_step_at(&canary->steps, model_canary_progress_weight(progress.body));
+    canary->weight = canary->steps.items[index].weight;
+    return index + 1;
+}
+
+static bool add_node(void *context, const struct core_member *member)
+{
+    json_t *list = context;
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    if (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT)
+        return true;
+    (void)address_format_ip(member->record->address.ip, text);
+    (void)json_array_append_new(list, json_pack("{s:s}", "ip", text));
+    return true;
+}
+
+/* ---- Problems */
+
+static void add_problem(json_t *problems, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+static void add_problem(json_t *problems, const char *format, ...)
+{
+    struct buf text = BUF_INIT;
+    va_list arguments;
+    if (json_array_size(problems) >= PROBLEMS_MAX)
+        return;
+    va_start(arguments, format);
+    buf_vprintf(&text, format, arguments);
+    va_end(arguments);
+    for (size_t i = 0; i < json_array_size(problems); i++)
+        if (strcmp(json_text(json_array_get(problems, i)), buf_text(&text)) == 0)
+            text.size_bytes = 0;
+    if (text.size_bytes > 0)
+        (void)json_array_append_new(problems, json_string(buf_text(&text)));
+    buf_fini(&text);
+}
+
+static void add_table_problem(void *problems, const char *reason, const char *message)
+{
+    (void)reason;
+    add_problem(problems, "%s", message);
+}
+
+static void check_ports(const struct services *services, json_t *problems)
+{
+    struct buf text = BUF_INIT;
+    services_ingress_ports_taken(services, &text);
+    if (text.size_bytes > 0)
+        add_problem(problems, "%s", buf_text(&text));
+    buf_fini(&text);
+}
+
+static bool is_port(const struct model_service_port *port, const char *text)
+{
+    char number[8];
+    (void)snprintf(number, sizeof(number), "%u", port->port);
+    return port->protocol == MODEL_PROTOCOL_TCP &&
+           (strcmp(port->name, text) == 0 || strcmp(number, text) == 0);
+}
+
+static void check_backend(const struct services *services, const char *namespace_name,
+                          const struct model_ingress_route *route, json_t *problems)
+{
+    const struct service *service = services_find(services, namespace_name, route->service);
+    size_t port = 0, ready_count = 0;
+    if (service == NULL || service->spec == NULL) {
+        add_problem(problems, "Service %s does not exist", route->service);
+        return;
+    }
+    if (service->spec->type == MODEL_SERVICE_EXTERNAL_NAME) {
+        add_problem(problems,
+                    "Service %s has type ExternalName, which an Ingress cannot route to: use a "
+                    "Service without a selector and an EndpointSlice",
+                    route->service);
+        return;
+    }
+    while (port < service->spec->ports_count && !is_port(&service->spec->ports[port], route->port))
+        port++;
+    if (port == service->spec->ports_count) {
+        add_problem(problems, "Service %s has no TCP port %s", route->service, route->port);
+        return;
+    }
+    for (size_t i = 0; i < service->endpoints_count; i++)
+        ready_count += service->endpoints[i].ready && service->endpoints[i].ports[port] != 0;
+    if (ready_count == 0)
+        add_problem(problems, "Service %s has no ready pods", route->service);
+}
+
+/* Appends the decoded value of a Secret key. */
+static void take_value(const json_t *secret, const char *name, struct buf *text)
+{
+    const json_t *data = json_object_get(secret, "data");
+    const char *encoded = json_string_value(json_object_get(data, name));
+    if (encoded != NULL)
+        base64_decode(encoded, text);
+}
+
+static void clear_pem(struct ingress_certificate *certificate)
+{
+    if (certificate->key.data != NULL)
+        explicit_bzero(certificate->key.data, certificate->key.size_bytes);
+    buf_clear(&certificate->chain);
+    buf_clear(&certificate->key);
+}
+
+void ingress_certificate_fini(struct ingress_certificate *certificate)
+{
+    clear_pem(certificate);
+    buf_fini(&certificate->chain);
+    buf_fini(&certificate->key);
+}
+
+static int check_pem(const struct ingress_certificate *certificate, struct error *error)
+{
+    const struct buf *chain = &certificate->chain, *key = &certificate->key;
+    size_t length = 0;
+    if (strlen(buf_text(chain)) != chain->size_bytes || strlen(buf_text(key)) != key->size_bytes)
+        return error_set(error, ERROR_INVALID, "tls.crt and tls.key must be PEM");
+    for (const char *at = buf_text(chain); (at = strstr(at, "-----BEGIN")) != NULL; at++)
+        length++;
+    if (chain->size_bytes + key->size_bytes > PEM_BYTES_MAX || length > CHAIN_LENGTH_MAX)
+        return error_set(error, ERROR_LIMIT,
+                         "tls.crt and tls.key are limited to %zu KiB and %d certificates",
+                         PEM_BYTES_MAX >> 10, CHAIN_LENGTH_MAX);
+    return 0;
+}
+
+int ingress_certificate_read(const struct api_host *host, const char *namespace_name,
+                             const char *name, struct ingress_certificate *certificate,
+                             struct error *error)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    clear_pem(certificate);
+    if (!model_key_set(&key, MODEL_KIND_SECRET, namespace_name, name) ||
+        !core_object(host->core(host->context), model_key_format(&key, text), &object))
+        return error_set(error, ERROR_NOT_FOUND, "Secret %s does not exist", name);
+    if (certificate->read_bytes + object.body.size_bytes > SECRETS_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT,
+                         "the Secrets of one Ingress are limited to %zu MiB in total",
+                         SECRETS_BYTES_MAX >> 20);
+    certificate->read_bytes += object.body.size_bytes;
+    json_t *secret = model_stored_parse(object.body.data, object.body.size_bytes);
+    int result = vault_open(host, text, secret, error);
+    if (result == 0) {
+        take_value(secret, "tls.crt", &certificate->chain);
+        take_value(secret, "tls.key", &certificate->key);
+        result = check_pem(certificate, error);
+    }
+    json_decref(secret);
+    if (result < 0)
+        clear_pem(certificate);
+    return result;
+}
+
+static void check_secrets(struct api *api, const struct model_ingress *ingress, json_t *problems)
+{
+    struct ingress_certificate certificate = {0};
+    for (size_t i = 0; i < ingress->certificates_count; i++) {
+        const char *name = ingress->certificates[i].secret;
+        struct error error = ERROR_INIT;
+        if (name[0] == '\0')
+            continue;
+        if (ingress_certificate_read(&api->host, ingress->namespace_name, name, &certificate,
+                                     &error) == 0 &&
+            i < VERIFIED_MAX)
+            (void)api->host.check_certificate(api->host.context, buf_text(&certificate.chain),
+                                              buf_text(&certificate.key), &error);
+        if (error.code == ERROR_NOT_FOUND)
+            add_problem(problems, "%s: its hosts have no certificate", error.message);
+        else if (error.code != 0)
+            add_problem(problems, "cannot serve the certificate in Secret %s: %s", name,
+                        error.message);
+    }
+    ingress_certificate_fini(&certificate);
+}
+
+/* A certificate is never served for a host of another namespace. */
+static void check_tls_hosts(const struct services *services, const struct model_ingress *ingress,
+                            json_t *problems)
+{
+    for (size_t i = 0; i < ingress->certificates_count; i++)
+        for (size_t j = 0; j < ingress->certificates[i].hosts_count; j++) {
+            const char *host = ingress->certificates[i].hosts[j];
+            const char *owner = host[0] != '*' ? services_host_owner(services, host) : NULL;
+            if (owner != NULL && strcmp(owner, ingress->namespace_name) != 0)
+                add_problem(problems,
+                            "the certificate is not served for %s, which belongs to namespace %s",
+                            host, owner);
+        }
+}
+
+/* ---- Requests received by this node */
+
+struct count {
+    char ingress[MODEL_KEY_TEXT_BYTES_MAX];
+    uint64_t by_code[6], duration_ms;
+};
+
+static void add_requests(void *user, const struct api_requests *requests)
+{
+    struct count *count = user;
+    if (strcmp(requests->ingress, count->ingress) != 0)
+        return;
+    for (size_t i = 0; i < sizeof(count->by_code) / sizeof(count->by_code[0]); i++)
+        count->by_code[i] += requests->by_code[i];
+    count->duration_ms += requests->duration_ms;
+}
+
+static json_t *count_requests(struct api *api, const char *key)
+{
+    struct count count = {.duration_ms = 0};
+    uint64_t total = 0;
+    struct model_key parsed;
+    if (model_key_parse(key, &parsed))
+        (void)snprintf(count.ingress, sizeof(count.ingress), "%s/%s", parsed.namespace_name,
+                       parsed.name);
+    api->host.requests_each(api->host.context, add_requests, &count);
+    for (size_t i = 0; i < sizeof(count.by_code) / sizeof(count.by_code[0]); i++)
+        total += count.by_code[i];
+    return json_pack("{s:I, s:I, s:I}", "total", (json_int_t)total, "serverErrors",
+                     (json_int_t)count.by_code[5], "meanMilliseconds",
+                     (json_int_t)(total > 0 ? count.duration_ms / total : 0));
+}
+
+/* ---- Status */
+
+/* Returns NULL if the Ingress is not a canary. */
+static json_t *canary_status(const struct core *core, const struct core_object *object,
+                             struct model_ingress *ingress, json_t *problems)
+{
+    const struct model_ingress_canary *canary = &ingress->canary;
+    if (canary->weight_total == 0)
+        return NULL;
+    size_t step = ingress_apply_canary_step(core, object->uid, ingress);
+    if (canary->stopped[0] != '\0')
+        add_problem(
+            problems,
+            "this canary is stopped: %s. Remove its annotation " MODEL_ANNOTATION_CANARY_STOPPED
+            " to resume it",
+            canary->stopped);
+    else if (canary->steps.count > 0 && step == 0)
+        add_problem(problems, "the first step starts when the canary's Services select pods and "
+                              "all of them are Ready");
+    return json_pack("{s:I, s:I}", "weight", (json_int_t)canary->weight, "step", (json_int_t)step);
+}
+
+json_t *ingress_status(struct api *api, const struct core_object *object)
+{
+    struct core *core = api->host.core(api->host.context);
+    struct model_ingress ingress;
+    struct error error = ERROR_INIT;
+    json_t *nodes = json_array(), *problems = json_array(), *canary = NULL;
+    if (model_ingress_decode(object->body, &ingress, &error) < 0) {
+        add_problem(problems, "%s", error.message);
+    } else if (!ingress_is_served(core, ingress.class_name)) {
+        add_problem(problems, "IngressClass %s belongs to another controller", ingress.class_name);
+    } else {
+        const struct services *services = core_services(core);
+        core_each_member(core, add_node, nodes);
+        check_ports(services, problems);
+        canary = canary_status(core, object, &ingress, problems);
+        services_each_ingress_problem(services, object->key, add_table_problem, problems);
+        if (services_ingress_is_admitted(services, object->key)) {
+            check_tls_hosts(services, &ingress, problems);
+            for (size_t i = 0; i < ingress.routes_count; i++)
+                check_backend(services, ingress.namespace_name, &ingress.routes[i], problems);
+            check_secrets(api, &ingress, problems);
+        }
+    }
+    if (error.code == 0)
+        model_ingress_fini(&ingress);
+    return json_pack("{s:{s:o}, s:{s:o, s:o*, s:o}}", "loadBalancer", "ingress", nodes, "shoal",
+                     "problems", problems, "canary", canary, "requestsHere",
+                     count_requests(api, object->key));
+}

@@ -1,0 +1,93 @@
+/* The table of per-kind API hooks. A kind without an entry is a plain stored object. */
+#include <stdio.h>
+
+#include "auth/rbac.h"
+#include "kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/object/revision.h"
+
+/* Adds the revision annotation. Clients roll back by replacing all annotations, so the map must
+ * exist. */
+static void complete_deployment(json_t *item)
+{
+    json_t *metadata = json_object_get(item, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    const json_t *revision = json_object_get(json_object_get(item, "status"), "revision");
+    char text[24];
+    if (revision == NULL)
+        return;
+    if (annotations == NULL) {
+        annotations = json_object();
+        (void)json_object_set_new(metadata, "annotations", annotations);
+    }
+    (void)snprintf(text, sizeof(text), "%" JSON_INTEGER_FORMAT, json_integer_value(revision));
+    (void)json_object_set_new(annotations, MODEL_ANNOTATION_REVISION, json_string(text));
+}
+
+/* For a Deployment's ReplicaSet, the desired replica count is the number of pods running that
+ * version. */
+static void complete_replicaset(json_t *item)
+{
+    if (field_at(item, "spec.replicas") != NULL)
+        return;
+    json_t *replicas = json_object_get(json_object_get(item, "status"), "replicas");
+    (void)json_object_set(json_object_get(item, "spec"), "replicas", replicas);
+}
+
+static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_POD] = {.each = pods_each, .find = pods_find, .warn = unscheduled_warn},
+    [MODEL_KIND_NODE] = {.each = nodes_each, .find = nodes_find, .write = nodes_write},
+    [MODEL_KIND_DEPLOYMENT] = {.status = workload_status,
+                               .enrich = scaled_enrich,
+                               .complete = complete_deployment},
+    [MODEL_KIND_STATEFULSET] = {.status = workload_status, .enrich = scaled_enrich},
+    [MODEL_KIND_DAEMONSET] = {.status = workload_status},
+    [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.status = autoscaler_status},
+    [MODEL_KIND_REPLICASET] = {.status = workload_status,
+                               .enrich = scaled_enrich,
+                               .complete = complete_replicaset},
+    [MODEL_KIND_REPLICATIONCONTROLLER] = {.status = workload_status, .enrich = scaled_enrich},
+    [MODEL_KIND_CONTROLLERREVISION] = {.status = workload_status},
+    [MODEL_KIND_EVENT] = {.read = events_read},
+    [MODEL_KIND_INGRESS] = {.status = ingress_status},
+    [MODEL_KIND_JOB] = {.status = workload_status},
+    [MODEL_KIND_CRONJOB] = {.status = cronjob_status},
+    [MODEL_KIND_PIPELINE] = {.status = cronjob_status, .choose = pipeline_choose},
+    [MODEL_KIND_PIPELINERUN] = {.status = pipelinerun_status, .choose = pipelinerun_choose},
+    [MODEL_KIND_NAMESPACE] = {.each = namespaces_each,
+                              .find = namespaces_find,
+                              .status = namespace_status,
+                              .restricts_namespace = true,
+                              .implicit = true},
+    [MODEL_KIND_SERVICEACCOUNT] = {.each = serviceaccounts_each,
+                                   .find = serviceaccounts_find,
+                                   .implicit = true},
+    [MODEL_KIND_CLUSTERROLE] = {.each = clusterroles_each,
+                                .find = clusterroles_find,
+                                .is_builtin = clusterroles_is_builtin},
+    [MODEL_KIND_PRIORITYCLASS] = {.each = priorityclasses_each,
+                                  .find = priorityclasses_find,
+                                  .is_builtin = priorityclasses_is_builtin},
+    [MODEL_KIND_PODDISRUPTIONBUDGET] = {.status = budget_status},
+    [MODEL_KIND_RESOURCEQUOTA] = {.status = quota_status, .restricts_namespace = true},
+    [MODEL_KIND_LIMITRANGE] = {.restricts_namespace = true},
+    [MODEL_KIND_SECRET] = {.choose = secret_choose},
+    [MODEL_KIND_SERVICE] = {.status = service_status,
+                            .enrich = service_enrich,
+                            .choose = service_choose},
+    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.status = pvc_status,
+                                          .enrich = pvc_enrich,
+                                          .choose = pvc_choose},
+    [MODEL_KIND_PERSISTENTVOLUME] = {.status = volume_status},
+    [MODEL_KIND_ENDPOINTS] = {.each = endpoints_each,
+                              .find = endpoints_find,
+                              .choose = endpoints_choose},
+    [MODEL_KIND_ENDPOINTSLICE] = {.each = endpointslices_each,
+                                  .find = endpointslices_find,
+                                  .choose = endpointslices_choose},
+};
+
+const struct api_kind *api_kind(const struct model_kind_info *info)
+{
+    return &kinds[info->kind];
+}

@@ -1,0 +1,153 @@
+/* Per-kind hooks for reading, writing and presenting API objects. */
+#ifndef SHOAL_API_KINDS_H
+#define SHOAL_API_KINDS_H
+
+#include "api_internal.h"
+
+/* ---- read/present.c, pod_status.c, pods.c, nodes.c. JSON results are new references. */
+/* `spec` is the spec of the version that the pod runs. */
+json_t *pod_status(struct api *api, const struct wire_assignment *assignment, const json_t *spec);
+/* Returns the canonical object with its sealed values decrypted. Values that cannot be decrypted
+ * are left as they are, which is invalid base64. */
+json_t *present_body(struct api *api, const struct core_object *object);
+json_t *present_object(struct api *api, const struct core_object *object,
+                       const struct model_kind_info *kind);
+/* Returns the status that the object's controller recorded in a helper object of kind `kind`. */
+json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind);
+json_t *cronjob_status(struct api *api, const struct core_object *object);
+json_t *workload_status(struct api *api, const struct core_object *object);
+json_t *present_time(wall_ms_t wall_ms);
+/* Returns a JSON string, never NULL. Invalid UTF-8, as in a termination message, becomes '?'. */
+json_t *present_text(struct bytes text);
+bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+               list_item add, void *context);
+/* Finds the pod with this name in a slot. */
+bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *name,
+                  struct wire_assignment *ret_assignment);
+/* Parses the assignment's workload key, such as "deployments.apps/default/web". */
+bool pods_workload_key(const struct wire_assignment *assignment, struct model_key *key);
+/* Returns NULL if the assignment's workload kind is unknown. */
+json_t *pods_present(struct api *api, const struct wire_assignment *assignment);
+/* Returns the pod's UID. A standalone Pod uses the UID of its object, so that the UID is the same
+ * before scheduling and on any node. */
+const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,
+                     char text[static MODEL_UID_TEXT_BYTES]);
+json_t *pods_find(struct api *api, const char *namespace_name, const char *name);
+/* Returns the spec of the version that the pod runs, or NULL if that version is no longer
+ * stored. */
+json_t *pods_spec(struct api *api, const struct wire_assignment *assignment);
+bool pods_assignment(struct api *api, const char *namespace_name, const char *name,
+                     struct wire_assignment *ret_assignment);
+/* Returns true if a pod has this name and UID. An empty `uid` matches any. */
+bool pods_exists(struct api *api, const char *namespace_name, const char *name, const char *uid);
+bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                list_item add, void *context);
+json_t *nodes_find(struct api *api, const char *namespace_name, const char *name);
+void nodes_write(struct api_connection *connection, const struct resource_path *path);
+void nodes_lease_handle(struct api_connection *connection);
+/* Each built-in namespace is a separate part at the start of the list. */
+#define NAMESPACES_BUILTIN_COUNT 4
+bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                     list_item add, void *context);
+json_t *namespaces_find(struct api *api, const char *namespace_name, const char *name);
+json_t *namespace_status(struct api *api, const struct core_object *object);
+json_t *ingress_status(struct api *api, const struct core_object *object);
+bool namespace_exists(struct api *api, const char *name);
+/* Returns true for a built-in namespace, which always exists and cannot be deleted. */
+bool namespace_is_builtin(const char *name);
+bool serviceaccounts_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                          list_item add, void *context);
+json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name);
+void serviceaccounts_token_handle(struct api_connection *connection,
+                                  const struct resource_path *path);
+
+/* ---- kinds.c */
+struct api_kind {
+    /* List the objects in a namespace ("" for all), or find one by name, as new references. If
+     * these hooks are NULL, objects come from the store. */
+    bool (*each)(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                 list_item add, void *context);
+    json_t *(*find)(struct api *api, const char *namespace_name, const char *name);
+    /* Optional. Adds warnings about what a Table response omits. */
+    void (*warn)(struct api_connection *connection, const char *namespace_name);
+    /* Handles every GET, for kinds that must query other nodes. */
+    void (*read)(struct api_connection *connection, const struct resource_path *path);
+    /* Handles all other methods, for kinds that are not in the store. */
+    void (*write)(struct api_connection *connection, const struct resource_path *path);
+    /* Returns the status as a new reference. NULL if the kind has no status. */
+    json_t *(*status)(struct api *api, const struct core_object *object);
+    /* Optional. Sets the fields that are derived from the status. */
+    void (*complete)(json_t *item);
+    /* `find` can return implicit objects, such as the "default" namespace. The first write stores
+     * them. */
+    bool implicit;
+    /* Admission depends on the kind, and fails closed while it is quarantined. */
+    bool restricts_namespace;
+    bool (*is_builtin)(const char *name); /* Optional. Built-in objects are read-only. */
+    /* Optional. Adds values that the cluster computed to `json`, the stored object. */
+    void (*enrich)(struct api *api, const struct core_object *object, json_t *json);
+    /* Optional. Fills in values that this node chooses, before the document is validated. Sends an
+     * error response and returns false on failure. */
+    bool (*choose)(struct api_connection *connection, const struct resource_path *path,
+                   json_t *json);
+};
+const struct api_kind *api_kind(const struct model_kind_info *info);
+
+/* ---- unscheduled.c */
+#define UNSCHEDULED_REASON_BYTES 512
+/* Explains why a pod of the workload with this status is unscheduled. Returns false if none is. */
+bool unscheduled_reason(const json_t *status, char ret_reason[static UNSCHEDULED_REASON_BYTES]);
+/* Adds Warning headers for workloads with unscheduled pods in the namespace ("" for all). */
+void unscheduled_warn(struct api_connection *connection, const char *namespace_name);
+
+/* ---- priority_classes.c */
+bool priorityclasses_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                          list_item add, void *context);
+json_t *priorityclasses_find(struct api *api, const char *namespace_name, const char *name);
+bool priorityclasses_is_builtin(const char *name);
+/* Adds a warning if `name` is not empty and no PriorityClass has that name. */
+void priorityclasses_check(struct api_connection *connection, const char *name);
+const char *nodes_name(struct api *api, uint64_t node, char text[static 256]);
+
+/* ---- services.c: hooks for `struct api_kind` */
+json_t *service_status(struct api *api, const struct core_object *object);
+void service_enrich(struct api *api, const struct core_object *object, json_t *json);
+bool service_choose(struct api_connection *connection, const struct resource_path *path,
+                    json_t *json);
+
+/* ---- autoscalers.c: hooks for `struct api_kind` */
+void scaled_enrich(struct api *api, const struct core_object *object, json_t *json);
+json_t *autoscaler_status(struct api *api, const struct core_object *object);
+
+/* ---- secrets.c: hooks for `struct api_kind` */
+bool secret_choose(struct api_connection *connection, const struct resource_path *path,
+                   json_t *json);
+/* Returns false if the token is bound to a Secret that no longer exists. */
+bool secret_holds_token(struct api *api, const json_t *claims);
+
+/* ---- pipelines.c: hooks for `struct api_kind` */
+bool pipeline_choose(struct api_connection *connection, const struct resource_path *path,
+                     json_t *json);
+bool pipelinerun_choose(struct api_connection *connection, const struct resource_path *path,
+                        json_t *json);
+json_t *pipelinerun_status(struct api *api, const struct core_object *object);
+
+/* ---- volumes/volumes.c: hooks for `struct api_kind` */
+void pvc_enrich(struct api *api, const struct core_object *object, json_t *json);
+bool pvc_choose(struct api_connection *connection, const struct resource_path *path, json_t *json);
+json_t *pvc_status(struct api *api, const struct core_object *object);
+json_t *volume_status(struct api *api, const struct core_object *object);
+
+/* ---- endpoints_kinds.c: hooks for `struct api_kind` */
+bool endpoints_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                    list_item add, void *context);
+json_t *endpoints_find(struct api *api, const char *namespace_name, const char *name);
+bool endpointslices_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                         list_item add, void *context);
+json_t *endpointslices_find(struct api *api, const char *namespace_name, const char *name);
+bool endpoints_choose(struct api_connection *connection, const struct resource_path *path,
+                      json_t *json);
+bool endpointslices_choose(struct api_connection *connection, const struct resource_path *path,
+                           json_t *json);
+
+#endif

@@ -1,0 +1,261 @@
+/* Builds Node objects from membership records. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/json_text.h"
+#include "kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/units/quantity.h"
+#include "write/quarantine.h"
+
+static json_t *resources(const struct wire_resources *amounts)
+{
+    char cpu[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    char memory[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    char disk[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    char pods[16];
+    (void)snprintf(pods, sizeof(pods), "%" PRIu32, amounts->pods);
+    json_t *json = json_pack(
+        "{s:s, s:s, s:s, s:s}", "cpu", model_quantity_format_milli(amounts->cpu_milli, cpu),
+        "memory", model_quantity_format_whole(amounts->memory_bytes, memory), "ephemeral-storage",
+        model_quantity_format_whole(amounts->ephemeral_bytes, disk), "pods", pods);
+    for (size_t i = 0; i < amounts->devices_count; i++) {
+        char count[16];
+        json_t *name = present_text(amounts->devices[i].name);
+        (void)snprintf(count, sizeof(count), "%" PRIu32, amounts->devices[i].count);
+        (void)json_object_set_new(json, json_text(name), json_string(count));
+        json_decref(name);
+    }
+    return json;
+}
+
+static json_t *pairs(const struct wire_label *items, size_t count)
+{
+    json_t *json = json_object();
+    for (size_t i = 0; i < count; i++) {
+        json_t *name = present_text(items[i].name);
+        (void)json_object_set_new(json, json_text(name), present_text(items[i].value));
+        json_decref(name);
+    }
+    return json;
+}
+
+static json_t *taints(const struct wire_member *record)
+{
+    json_t *json = json_array();
+    for (size_t i = 0; i < record->taints_count; i++)
+        (void)json_array_append_new(json, json_pack("{s:o, s:o, s:o}", "key",
+                                                    present_text(record->taints[i].name), "value",
+                                                    present_text(record->taints[i].value), "effect",
+                                                    present_text(record->taints[i].effect)));
+    return json;
+}
+
+static const char *ready_status(const struct core_member *member)
+{
+    switch (member->status) {
+    case CORE_MEMBER_ALIVE:
+        return "True";
+    case CORE_MEMBER_DEAD:
+    case CORE_MEMBER_LEFT:
+        return "False";
+    case CORE_MEMBER_SUSPECT:
+    case CORE_MEMBER_UNKNOWN:
+        return "Unknown";
+    }
+    return "Unknown";
+}
+
+/* Returns a condition that is "True" if `reason` is not empty, with `reason` as its message. */
+static json_t *condition(const char *type, struct bytes reason, const char *bad_reason,
+                         const char *good_reason, const json_t *ready)
+{
+    bool holds = reason.size_bytes > 0;
+    return json_pack("{s:s, s:s, s:s, s:o, s:O, s:O}", "type", type, "status",
+                     holds ? "True" : "False", "reason", holds ? bad_reason : good_reason,
+                     "message", present_text(reason), "lastHeartbeatTime",
+                     json_object_get(ready, "lastHeartbeatTime"), "lastTransitionTime",
+                     json_object_get(ready, "lastTransitionTime"));
+}
+
+/* Converts a boot clock time to a timestamp. 0 means now, which is used for this node itself. */
+static json_t *time_of(struct instant now, boot_ms_t boot_ms)
+{
+    return present_time(boot_ms == 0 ? now.wall_ms : now.wall_ms - (now.boot_ms - boot_ms));
+}
+
+static json_t *conditions(const struct core_member *member, struct instant now)
+{
+    json_t *ready =
+        json_pack("{s:s, s:s, s:s, s:o, s:o}", "type", "Ready", "status", ready_status(member),
+                  "reason", core_member_status_name(member->status), "lastHeartbeatTime",
+                  time_of(now, member->self ? 0 : member->last_heard_boot_ms), "lastTransitionTime",
+                  time_of(now, member->since_boot_ms));
+    bool is_safe =
+        member->pressure.size_bytes == strlen(CORE_SAFE_MODE_PRESSURE) &&
+        memcmp(member->pressure.data, CORE_SAFE_MODE_PRESSURE, member->pressure.size_bytes) == 0;
+    json_t *disk = is_safe ? condition("SafeMode", member->pressure, "AgentInSafeMode", "", ready)
+                           : condition("DiskPressure", member->pressure, "NodeHasDiskPressure",
+                                       "NodeHasNoDiskPressure", ready);
+    json_t *network = condition("NetworkUnavailable", member->network_problem, "PodsAreCutOff",
+                                "PodsReachOtherMachines", ready);
+    json_t *overlap =
+        condition("RouteOverlap", member->overlap, "RouteOverlapsSubnet", "NoRouteOverlaps", ready);
+    json_t *list = json_pack("[o, o, o, o]", ready, disk, network, overlap);
+    for (size_t i = 0; i < member->problems_count; i++) {
+        const struct wire_problem *problem = &member->problems[i];
+        json_t *type = present_text(problem->reason);
+        (void)json_array_append_new(list, condition(json_text(type), problem->message,
+                                                    problem->warning ? "Warning" : "Error",
+                                                    "Resolved", ready));
+        json_decref(type);
+    }
+    return list;
+}
+
+/* The revision changes with the node's own records and with its membership state. */
+static json_t *revision_of(struct api *api, const struct core_member *member)
+{
+    struct instant now = api->host.now(api->host.context);
+    uint64_t since = (now.wall_ms - (now.boot_ms - member->since_boot_ms)) << 16;
+    return revision_json(member->records_seq > since ? member->records_seq : since);
+}
+
+/* The architecture comes from a label, which users may have removed. */
+static json_t *node_info(const struct wire_member *record, const json_t *labels, const char *id)
+{
+    const char *architecture = json_string_value(json_object_get(labels, "kubernetes.io/arch"));
+    return json_pack("{s:o, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "kubeletVersion",
+                     present_text(record->software), "architecture",
+                     architecture != NULL ? architecture : "", "operatingSystem", "linux", "bootID",
+                     "", "machineID", id, "systemUUID", id, "kernelVersion", "", "osImage", "",
+                     "containerRuntimeVersion", "shoal", "kubeProxyVersion", "");
+}
+
+static json_t *present(struct api *api, const struct core_member *member)
+{
+    const struct wire_member *record = member->record;
+    char address_text[ADDRESS_TEXT_BYTES_MAX];
+    char id[17];
+    struct instant now = api->host.now(api->host.context);
+    uint64_t for_ms = now.boot_ms - member->since_boot_ms;
+    (void)address_format_ip(record->address.ip, address_text);
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+    json_t *labels = pairs(record->labels, record->labels_count);
+    json_t *spec = json_pack("{s:o}", "taints", taints(record));
+    if (record->unschedulable)
+        (void)json_object_set_new(spec, "unschedulable", json_true());
+    json_t *status =
+        json_pack("{s:o, s:o, s:o, s:[{s:s, s:s}, {s:s, s:o}], s:o}", "capacity",
+                  resources(&record->capacity), "allocatable", resources(&record->capacity),
+                  "conditions", conditions(member, now), "addresses", "type", "InternalIP",
+                  "address", address_text, "type", "Hostname", "address",
+                  present_text(record->name), "nodeInfo", node_info(record, labels, id));
+    json_t *own = json_pack("{s:s, s:s, s:b, s:I}", "id", id, "state",
+                            core_member_status_name(member->status), "self", (int)member->self,
+                            "forMs", (json_int_t)for_ms);
+    if (member->allocated != NULL)
+        (void)json_object_set_new(own, "allocated", resources(member->allocated));
+    (void)json_object_set_new(status, "shoal", own);
+    return json_pack("{s:s, s:s, s:{s:o, s:s, s:o, s:o, s:o}, s:o, s:o}", "apiVersion", "v1",
+                     "kind", "Node", "metadata", "name", present_text(record->name), "uid", id,
+                     "resourceVersion", revision_of(api, member), "labels", labels,
+                     "creationTimestamp", present_time(record->generation * 1000), "spec", spec,
+                     "status", status);
+}
+
+struct node_listing {
+    struct api *api;
+    const char *name; /* If NULL, passes all nodes after `after` to `add`. */
+    uint64_t after;
+    struct list_cursor *cursor;
+    list_item add;
+    void *context;
+    bool stopped;
+    json_t *found;
+};
+
+static bool add_node(struct node_listing *listing, const struct core_member *member)
+{
+    if (listing->add(listing->context, present(listing->api, member)))
+        (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%" PRIu64,
+                       member->node);
+    else
+        listing->stopped = true;
+    return !listing->stopped;
+}
+
+static bool visit(void *context, const struct core_member *member)
+{
+    struct node_listing *listing = context;
+    if (member->record == NULL)
+        return true;
+    if (listing->name == NULL)
+        return member->node <= listing->after || add_node(listing, member);
+    struct bytes name = member->record->name;
+    if (name.size_bytes != strlen(listing->name) ||
+        memcmp(name.data, listing->name, name.size_bytes) != 0)
+        return true;
+    json_decref(listing->found);
+    listing->found = present(listing->api, member);
+    return member->status == CORE_MEMBER_DEAD ||
+           member->status == CORE_MEMBER_LEFT; /* Keep looking for a live node. */
+}
+
+bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                list_item add, void *context)
+{
+    struct node_listing listing = {.api = api,
+                                   .after = strtoull(cursor->after, NULL, 10),
+                                   .cursor = cursor,
+                                   .add = add,
+                                   .context = context};
+    (void)namespace_name;
+    core_each_member(api->host.core(api->host.context), visit, &listing);
+    return !listing.stopped;
+}
+
+json_t *nodes_find(struct api *api, const char *namespace_name, const char *name)
+{
+    struct node_listing listing = {.api = api, .name = name};
+    (void)namespace_name;
+    core_each_member(api->host.core(api->host.context), visit, &listing);
+    return listing.found;
+}
+
+const char *nodes_name(struct api *api, uint64_t node, char text[static 256])
+{
+    struct core_member member;
+    if (core_member(api->host.core(api->host.context), node, &member) && member.record != NULL)
+        (void)snprintf(text, 256, "%.*s", (int)member.record->name.size_bytes,
+                       (const char *)member.record->name.data);
+    else
+        (void)snprintf(text, 256, "%016" PRIx64, node);
+    return text;
+}
+
+/* Serves GET /apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}, which kubectl
+ * reads to show a node's last heartbeat. */
+void nodes_lease_handle(struct api_connection *connection)
+{
+    const char *name = connection->request.name;
+    json_t *node = nodes_find(connection->api, "", name);
+    const char *heard = field_text(field_find(field_at(node, "status.conditions"), "type", "Ready"),
+                                   "lastHeartbeatTime");
+    struct buf time = BUF_INIT;
+    buf_printf(&time, "%.*s.000000Z", (int)strcspn(heard, "Z"), heard); /* MicroTime format. */
+    if (node != NULL)
+        respond_json(connection, 200,
+                     json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:i, s:s}}", "apiVersion",
+                               "coordination.k8s.io/v1", "kind", "Lease", "metadata", "name", name,
+                               "namespace", "kube-node-lease", "spec", "holderIdentity", name,
+                               "leaseDurationSeconds", 40, "renewTime", buf_text(&time)));
+    else
+        respond_failure(connection, 404, "NotFound", NULL,
+                        "leases.coordination.k8s.io \"%.100s\" not found", name);
+    buf_fini(&time);
+    json_decref(node);
+}

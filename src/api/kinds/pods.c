@@ -1,0 +1,486 @@
+/* Builds Pod objects from assignments and the workload version that each one runs. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/memory.h"
+#include "kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/finalizers.h"
+#include "model/object/owner.h"
+#include "model/object/revision.h"
+
+static bool is_text(struct bytes bytes, const char *text)
+{
+    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
+}
+
+/* ---- Building a pod */
+
+struct pod_listing {
+    struct api *api;
+    const char *namespace_name; /* "" for all namespaces. */
+    struct list_cursor *cursor;
+    list_item add;
+    void *context;
+    bool stopped;
+    /* Cache of the current workload's versions by template hash. Assignments arrive grouped by
+     * workload. */
+    json_t *versions;
+    uint8_t workload_uid[16];
+};
+
+bool pods_workload_key(const struct wire_assignment *assignment, struct model_key *key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (assignment->workload_key.size_bytes >= sizeof(text))
+        return false;
+    memcpy(text, assignment->workload_key.data, assignment->workload_key.size_bytes);
+    text[assignment->workload_key.size_bytes] = '\0';
+    return model_key_parse(text, key);
+}
+
+/* Builds a minimal spec from the assignment, for a pod whose version is no longer stored. */
+static json_t *spec_of_assignment(const struct wire_assignment *assignment)
+{
+    json_t *containers = json_array();
+    json_t *init_containers = json_array();
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct wire_container_status *status = &assignment->containers[i];
+        if (status->ephemeral.size_bytes > 0)
+            continue;
+        (void)json_array_append_new(status->init ? init_containers : containers,
+                                    json_pack("{s:o, s:o}", "name", present_text(status->name),
+                                              "image", present_text(status->image_id)));
+    }
+    json_t *spec = json_pack("{s:o}", "containers", containers);
+    if (json_array_size(init_containers) > 0)
+        (void)json_object_set(spec, "initContainers", init_containers);
+    json_decref(init_containers);
+    return spec;
+}
+
+/* Returns the workload version that the pod runs, or JSON null if it is no longer stored. */
+static const json_t *version_of(struct pod_listing *listing,
+                                const struct wire_assignment *assignment)
+{
+    const struct api_host *host = &listing->api->host;
+    char hash[17];
+    if (memcmp(listing->workload_uid, assignment->slot.workload_uid,
+               sizeof(listing->workload_uid)) != 0)
+        (void)json_object_clear(listing->versions);
+    memcpy(listing->workload_uid, assignment->slot.workload_uid, sizeof(listing->workload_uid));
+    (void)snprintf(hash, sizeof(hash), "%016" PRIx64, assignment->template_hash);
+    if (json_object_get(listing->versions, hash) == NULL) {
+        struct bytes body = core_assignment_body(host->core(host->context), assignment);
+        json_t *json = body.size_bytes > 0 ? model_stored_parse(body.data, body.size_bytes) : NULL;
+        (void)json_object_set_new(listing->versions, hash, json != NULL ? json : json_null());
+    }
+    return json_object_get(listing->versions, hash);
+}
+
+static const json_t *template_of(const json_t *version)
+{
+    const json_t *template = json_object_get(json_object_get(version, "spec"), "template");
+    return template != NULL || json_is_null(version) ? template : version;
+}
+
+json_t *pods_spec(struct api *api, const struct wire_assignment *assignment)
+{
+    struct pod_listing listing = {.api = api, .versions = json_object()};
+    json_t *spec =
+        json_incref(json_object_get(template_of(version_of(&listing, assignment)), "spec"));
+    json_decref(listing.versions);
+    return spec;
+}
+
+/* Adds the fields that differ between pods of the same template. */
+static void individualize(const json_t *version, const struct wire_assignment *assignment,
+                          const struct model_kind_info *kind, json_t *pod)
+{
+    struct buf name = BUF_INIT;
+    json_t *metadata = json_object_get(pod, "metadata");
+    if (kind->individualize == NULL || !json_is_object(version))
+        return;
+    json_t *labels = json_copy(json_object_get(metadata, "labels"));
+    json_t *spec = json_deep_copy(json_object_get(pod, "spec"));
+    (void)json_object_set_new(metadata, "labels", labels != NULL ? labels : json_object());
+    (void)json_object_set_new(pod, "spec", spec);
+    buf_append(&name, assignment->pod_name.data, assignment->pod_name.size_bytes);
+    kind->individualize(
+        version,
+        &(struct model_pod_identity){.name = buf_text(&name), .ordinal = assignment->slot.ordinal},
+        metadata, spec);
+    buf_fini(&name);
+}
+
+/* A standalone Pod also changes when its object does. */
+static json_t *revision_of(struct api *api, const struct wire_assignment *assignment,
+                           const struct model_key *key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    if (key->kind == MODEL_KIND_POD &&
+        core_object(api->host.core(api->host.context), model_key_format(key, text), &object))
+        return revision_of_object(api, &object);
+    return revision_json(assignment->seq);
+}
+
+/* Returns the pod's labels, plus the revision label that a ReplicaSet selects on, as a new
+ * reference. Returns NULL if there are none. */
+static json_t *labels_of(const struct wire_assignment *assignment,
+                         const struct model_kind_info *kind, const json_t *template_metadata)
+{
+    json_t *labels = json_object_get(template_metadata, "labels");
+    char hash[MODEL_REVISION_HASH_BYTES];
+    if (kind->revisions == NULL)
+        return json_incref(labels);
+    labels = labels != NULL ? json_copy(labels) : json_object();
+    (void)json_object_set_new(
+        labels, model_revision_label(kind),
+        json_string(model_revision_hash(kind, assignment->template_hash, hash)));
+    return labels;
+}
+
+const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,
+                     char text[static MODEL_UID_TEXT_BYTES])
+{
+    return model_uid_format(
+        kind == MODEL_KIND_POD ? assignment->slot.workload_uid : assignment->pod_uid, text);
+}
+
+static json_t *metadata_of(struct api *api, const struct wire_assignment *assignment,
+                           const struct model_key *key, const json_t *template)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    json_t *template_metadata = json_object_get(template, "metadata");
+    json_t *annotations = json_copy(json_object_get(template_metadata, "annotations"));
+    json_t *metadata =
+        json_pack("{s:o, s:s, s:s, s:o, s:o}", "name", present_text(assignment->pod_name),
+                  "namespace", key->namespace_name, "uid", pods_uid(assignment, key->kind, uid),
+                  "resourceVersion", revision_of(api, assignment, key), "creationTimestamp",
+                  present_time(assignment->created_wall_ms));
+    if (annotations == NULL)
+        annotations = json_object();
+    char slot[16];
+    (void)snprintf(slot, sizeof(slot), "%" PRIu32, assignment->slot.ordinal);
+    (void)json_object_set_new(annotations, "shoal.dev/slot", json_string(slot));
+    if (assignment->adopted)
+        (void)json_object_set_new(annotations, "shoal.dev/adopted", json_string("true"));
+    (void)json_object_set_new(metadata, "annotations", annotations);
+    json_t *labels = labels_of(assignment, model_kind_info(key->kind), template_metadata);
+    if (labels != NULL)
+        (void)json_object_set_new(metadata, "labels", labels);
+    if (model_kind_info(key->kind)->pod_keys[0] != NULL)
+        (void)json_object_set_new(
+            metadata, "ownerReferences",
+            json_pack("[o]", model_owner_reference(key, assignment->slot.workload_uid)));
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED)
+        (void)json_object_set_new(metadata, "deletionTimestamp",
+                                  present_time(assignment->created_wall_ms));
+    return metadata;
+}
+
+/* Adds status that the assignment lacks: what the pod is waiting for while its node is unreachable,
+ * and the failure of a run-once Pod. */
+static void complete_status(struct api *api, const struct wire_assignment *assignment,
+                            enum model_kind kind, json_t *status)
+{
+    struct core *core = api->host.core(api->host.context);
+    const struct wire_slot slot = assignment->slot;
+    char why[512];
+    bool is_lost = is_text(assignment->reason, "NodeLost");
+    const json_t *containers = json_object_get(status, "containerStatuses");
+    for (size_t i = 0; i < json_array_size(containers) && is_lost; i++)
+        (void)json_object_set_new(json_array_get(containers, i), "ready", json_false());
+    if (is_lost &&
+        core_why_pending(core, slot.workload_uid, slot.ordinal, why, sizeof(why))[0] != '\0')
+        (void)json_object_set_new(status, "message", json_string(why));
+    json_t *recorded =
+        kind == MODEL_KIND_POD ? core_workload_status(core, slot.workload_uid) : NULL;
+    if (strcmp(field_text(recorded, "phase"), "Failed") == 0 &&
+        strcmp(field_text(status, "phase"), "Failed") != 0) {
+        (void)json_object_del(recorded, "nodeName");
+        (void)json_object_update(status, recorded);
+    }
+    json_decref(recorded);
+}
+
+static json_t *present(struct pod_listing *listing, const struct wire_assignment *assignment,
+                       const struct model_key *key)
+{
+    char node[256];
+    const json_t *version = version_of(listing, assignment);
+    const json_t *template = template_of(version);
+    /* A shallow copy; all pods share the contents. */
+    json_t *spec = json_copy(json_object_get(template, "spec"));
+    if (spec == NULL)
+        spec = spec_of_assignment(assignment);
+    (void)json_object_set_new(spec, "nodeName",
+                              json_string(nodes_name(listing->api, assignment->node, node)));
+    if (json_object_get(spec, "securityContext") == NULL) /* kubectl debug requires this field. */
+        (void)json_object_set_new(spec, "securityContext", json_object());
+    ephemeral_show(assignment, spec);
+    json_t *status = pod_status(listing->api, assignment, spec);
+    json_t *pod = json_pack("{s:s, s:s, s:o, s:o, s:o}", "apiVersion", "v1", "kind", "Pod",
+                            "metadata", metadata_of(listing->api, assignment, key, template),
+                            "spec", spec, "status", status);
+    individualize(version, assignment, model_kind_info(key->kind), pod);
+    complete_status(listing->api, assignment, key->kind, status);
+    return pod;
+}
+
+json_t *pods_present(struct api *api, const struct wire_assignment *assignment)
+{
+    struct pod_listing listing = {.api = api};
+    struct model_key key;
+    if (!pods_workload_key(assignment, &key))
+        return NULL;
+    listing.versions = json_object();
+    json_t *json = present(&listing, assignment, &key);
+    json_decref(listing.versions);
+    return json;
+}
+
+/* ---- Lists: assigned pods first, then unscheduled Pod objects */
+
+/* Encodes the assignment's position in hex, for the continue token. */
+static void encode_cursor(const struct wire_assignment *assignment, struct list_cursor *cursor)
+{
+    struct core_assignment_cursor at = {.ordinal = assignment->slot.ordinal,
+                                        .node = assignment->node};
+    char uids[2][33];
+    for (int i = 0; i < 16; i++) {
+        (void)snprintf(uids[0] + 2 * i, 3, "%02x", assignment->slot.workload_uid[i]);
+        (void)snprintf(uids[1] + 2 * i, 3, "%02x", assignment->pod_uid[i]);
+    }
+    (void)snprintf(cursor->after, sizeof(cursor->after), "%s%08" PRIx32 "%016" PRIx64 "%s", uids[0],
+                   at.ordinal, at.node, uids[1]);
+}
+
+/* Parses `digits_count` hex digits, at most 16. */
+static uint64_t parse_hex(const char **at, int digits_count)
+{
+    char digits[17];
+    (void)snprintf(digits, sizeof(digits), "%.*s", digits_count, *at);
+    *at += strlen(digits);
+    return strtoull(digits, NULL, 16);
+}
+
+/* Decodes a cursor. A malformed one is harmless, because it yields an arbitrary position. */
+static struct core_assignment_cursor decode_cursor(const struct list_cursor *cursor)
+{
+    struct core_assignment_cursor at = {.node = 0};
+    const char *text = cursor->after;
+    for (int i = 0; i < 16; i++)
+        at.workload_uid[i] = (uint8_t)parse_hex(&text, 2);
+    at.ordinal = (uint32_t)parse_hex(&text, 8);
+    at.node = parse_hex(&text, 16);
+    for (int i = 0; i < 16; i++)
+        at.pod_uid[i] = (uint8_t)parse_hex(&text, 2);
+    return at;
+}
+
+static bool add_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct pod_listing *listing = context;
+    struct model_key key;
+    bool in_namespace = pods_workload_key(assignment, &key) &&
+                        (listing->namespace_name[0] == '\0' ||
+                         strcmp(key.namespace_name, listing->namespace_name) == 0);
+    struct wire_assignment copy =
+        *assignment; /* Its data is valid until the next access to the store. */
+    if (listing->add(listing->context, in_namespace ? present(listing, &copy, &key) : NULL))
+        encode_cursor(&copy, listing->cursor);
+    else
+        listing->stopped = true;
+    return !listing->stopped;
+}
+
+static bool note_assignment(void *context, const struct wire_assignment *assignment)
+{
+    (void)assignment;
+    *(bool *)context = true;
+    return false;
+}
+
+/* Returns the recorded state of a run-once Pod whose node is gone, or NULL for other Pods. */
+static json_t *present_recorded(struct api *api, const struct core_object *object)
+{
+    json_t *status = core_workload_status(api->host.core(api->host.context), object->uid);
+    if (json_object_size(status) == 0) {
+        json_decref(status);
+        return NULL;
+    }
+    json_t *json = present_object(api, object, &model_kind_pod);
+    json_t *spec = json_copy(json_object_get(json, "spec"));
+    (void)json_object_set(spec, "nodeName", json_object_get(status, "nodeName"));
+    (void)json_object_del(status, "nodeName");
+    (void)json_object_set_new(json, "spec", spec);
+    (void)json_object_set_new(json, "status", status);
+    return json;
+}
+
+/* Presents a Pod that has no assignment, with the reason why it is pending. */
+static json_t *present_pending(struct api *api, const struct core_object *object)
+{
+    char why[512];
+    json_t *recorded = present_recorded(api, object);
+    if (recorded != NULL)
+        return recorded;
+    if (model_deletion_of(object->body).marked) {
+        json_t *ended = present_object(api, object, &model_kind_pod);
+        (void)json_object_set_new(ended, "status",
+                                  json_pack("{s:s, s:s}", "phase", "Unknown", "message",
+                                            "the containers have terminated; the pod remains until "
+                                            "its finalizers are removed"));
+        return ended;
+    }
+    (void)core_why_pending(api->host.core(api->host.context), object->uid, 0, why, sizeof(why));
+    json_t *json = present_object(api, object, &model_kind_pod);
+    (void)json_object_set_new(json, "status",
+                              json_pack("{s:s, s:s, s:[{s:s, s:s, s:s, s:s}]}", "phase", "Pending",
+                                        "message", why, "conditions", "type", "PodScheduled",
+                                        "status", "False", "reason", "Unschedulable", "message",
+                                        why));
+    return json;
+}
+
+static bool add_pending(void *context, const struct core_object *object)
+{
+    struct pod_listing *listing = context;
+    struct core_object pod = *object;
+    bool assigned = false;
+    core_each_assignment_of(listing->api->host.core(listing->api->host.context), pod.uid,
+                            note_assignment, &assigned);
+    if (listing->add(listing->context, assigned ? NULL : present_pending(listing->api, &pod)))
+        (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", pod.key);
+    else
+        listing->stopped = true;
+    return !listing->stopped;
+}
+
+bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+               list_item add, void *context)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct core *core = api->host.core(api->host.context);
+    struct pod_listing listing = {.api = api,
+                                  .namespace_name = namespace_name,
+                                  .cursor = cursor,
+                                  .add = add,
+                                  .context = context,
+                                  .versions = json_object()};
+    if (cursor->part == 0) {
+        struct core_assignment_cursor at = decode_cursor(cursor);
+        core_each_assignment_after(core, &at, add_pod, &listing);
+        if (!listing.stopped)
+            *cursor = (struct list_cursor){.part = 1};
+    }
+    if (!listing.stopped) {
+        memcpy(after, cursor->after, sizeof(after));
+        (void)model_key_prefix(&model_kind_pod, namespace_name[0] != '\0' ? namespace_name : NULL,
+                               prefix);
+        core_each_object_after(core, prefix, after, add_pending, &listing);
+    }
+    json_decref(listing.versions);
+    return !listing.stopped;
+}
+
+/* ---- Lookup by name */
+
+struct assignment_search {
+    const char *name;
+    bool found;
+    struct wire_assignment *assignment;
+};
+
+static bool match_assignment(void *context, const struct wire_assignment *assignment)
+{
+    struct assignment_search *search = context;
+    if (!is_text(assignment->pod_name, search->name))
+        return true;
+    if (!search->found || assignment->ready)
+        *search->assignment = *assignment;
+    search->found = true;
+    return !assignment->ready;
+}
+
+bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *name,
+                  struct wire_assignment *ret_assignment)
+{
+    struct assignment_search search = {.name = name, .assignment = ret_assignment};
+    core_each_assignment_of_slot(api->host.core(api->host.context), slot, match_assignment,
+                                 &search);
+    return search.found;
+}
+
+bool pods_assignment(struct api *api, const char *namespace_name, const char *name,
+                     struct wire_assignment *ret_assignment)
+{
+    struct assignment_search search = {.name = name, .assignment = ret_assignment};
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_key_set(&key, MODEL_KIND_POD, namespace_name, name))
+        return false;
+    const struct journal_entry *entry = journal_find(api->journal, model_key_format(&key, text));
+    struct wire_slot slot = {.ordinal = entry != NULL ? entry->ordinal : 0};
+    if (entry != NULL)
+        memcpy(slot.workload_uid, entry->workload_uid, sizeof(slot.workload_uid));
+    if (entry != NULL && pods_in_slot(api, &slot, name, ret_assignment))
+        return true;
+    core_each_assignment_by_name(api->host.core(api->host.context), namespace_name, name,
+                                 match_assignment, &search);
+    return search.found;
+}
+
+struct uid_search {
+    const char *name, *uid;
+    bool found;
+};
+
+static bool match_uid(void *context, const struct wire_assignment *assignment)
+{
+    struct uid_search *search = context;
+    char uid[MODEL_UID_TEXT_BYTES];
+    search->found = is_text(assignment->pod_name, search->name) &&
+                    (search->uid[0] == '\0' ||
+                     strcmp(model_uid_format(assignment->pod_uid, uid), search->uid) == 0);
+    return !search->found;
+}
+
+bool pods_exists(struct api *api, const char *namespace_name, const char *name, const char *uid)
+{
+    const struct core *core = api->host.core(api->host.context);
+    struct uid_search search = {.name = name, .uid = uid};
+    struct wire_assignment assignment;
+    struct model_key key;
+    struct core_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    /* Two pods share a name while one replaces the other. */
+    if (pods_assignment(api, namespace_name, name, &assignment) && match_uid(&search, &assignment))
+        core_each_assignment_by_name(core, namespace_name, name, match_uid, &search);
+    /* Clients know a standalone Pod by the UID of its object. */
+    return search.found ||
+           (model_key_set(&key, MODEL_KIND_POD, namespace_name, name) &&
+            core_object(core, model_key_format(&key, text), &object) &&
+            (uid[0] == '\0' || strcmp(model_uid_format(object.uid, text), uid) == 0));
+}
+
+json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
+{
+    struct wire_assignment assignment;
+    struct model_key key;
+    struct core_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (pods_assignment(api, namespace_name, name, &assignment))
+        return pods_present(api, &assignment);
+    if (model_key_set(&key, MODEL_KIND_POD, namespace_name, name) &&
+        core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+        return present_pending(api, &object);
+    return NULL;
+}

@@ -1,0 +1,182 @@
+/* Serves ServiceAccounts, including the implicit "default" account of each namespace, and issues
+ * their tokens (`kubectl create token`). */
+#include <string.h>
+
+#include "api/token.h"
+#include "auth/authorize.h"
+#include "kinds.h"
+#include "model/encoding/json_field.h"
+
+#define DEFAULT_NAME "default"
+#define TTL_S_MAX    (366 * 24 * 3600)
+
+/* ---- Accounts */
+
+static bool is_stored(struct api *api, const char *namespace_name, const char *name,
+                      struct core_object *ret_object)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name, name) &&
+           core_object(api->host.core(api->host.context), model_key_format(&key, text), ret_object);
+}
+
+static json_t *present_default(const char *namespace_name)
+{
+    return json_pack("{s:s, s:s, s:{s:s, s:s, s:s}}", "apiVersion", "v1", "kind", "ServiceAccount",
+                     "metadata", "name", DEFAULT_NAME, "namespace", namespace_name,
+                     "resourceVersion", "1");
+}
+
+json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name)
+{
+    struct core_object object;
+    if (is_stored(api, namespace_name, name, &object))
+        return present_object(api, &object, &model_kind_serviceaccount);
+    return strcmp(name, DEFAULT_NAME) == 0 && namespace_exists(api, namespace_name)
+               ? present_default(namespace_name)
+               : NULL;
+}
+
+struct listing {
+    struct api *api;
+    list_item add;
+    void *context;
+};
+
+static bool add_default(void *context, json_t *namespace)
+{
+    const struct listing *listing = context;
+    const char *name = field_text(namespace, "metadata.name");
+    struct core_object object;
+    bool implicit = namespace != NULL && !is_stored(listing->api, name, DEFAULT_NAME, &object);
+    bool more = listing->add(listing->context, implicit ? present_default(name) : NULL);
+    json_decref(namespace);
+    return more;
+}
+
+/* The implicit accounts come first, and use the same list parts as the namespaces. */
+#define PART_STORED (NAMESPACES_BUILTIN_COUNT + 1)
+
+bool serviceaccounts_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                          list_item add, void *context)
+{
+    struct listing listing = {.api = api, .add = add, .context = context};
+    bool whole = namespace_name[0] == '\0';
+    if (cursor->part < PART_STORED &&
+        !(whole ? namespaces_each(api, "", cursor, add_default, &listing)
+                : add_default(&listing, namespaces_find(api, "", namespace_name))))
+        return false;
+    if (cursor->part < PART_STORED)
+        *cursor = (struct list_cursor){.part = PART_STORED};
+    return objects_each(api, &model_kind_serviceaccount, namespace_name, cursor, add, context);
+}
+
+/* ---- TokenRequest */
+
+/* Returns the name of the pod to bind the token to, NULL if there is none, or "" if it is
+ * invalid. */
+static const char *pod_of(const json_t *spec)
+{
+    const json_t *reference = json_object_get(spec, "boundObjectRef");
+    if (!json_is_object(reference))
+        return NULL;
+    return strcmp(field_text(reference, "kind"), "Pod") == 0 ? field_text(reference, "name") : "";
+}
+
+/* Validates the TokenRequest. Sends an error response and returns false if it is invalid. */
+static bool is_valid_request(struct api_connection *connection, const json_t *spec, int64_t ttl_s)
+{
+    const json_t *audiences = json_object_get(spec, "audiences");
+    const char *pod = pod_of(spec), *problem = NULL;
+    for (size_t i = 0; i < json_array_size(audiences); i++)
+        if (!json_is_string(json_array_get(audiences, i)))
+            problem = "spec.audiences: must be a list of strings";
+    if (ttl_s < TOKEN_MIN_S || ttl_s > TTL_S_MAX)
+        problem = "spec.expirationSeconds: must be between 600 seconds and 366 days";
+    else if (pod != NULL && pod[0] == '\0')
+        problem = "spec.boundObjectRef: must name a Pod";
+    if (problem != NULL)
+        respond_failure(connection, 422, "Invalid", NULL, "%s", problem);
+    return problem == NULL;
+}
+
+/* Fills in the UID of the bound pod, if any. Sends an error response and returns false on
+ * failure. */
+static bool bind_pod(struct api_connection *connection, const struct resource_path *path,
+                     json_t *spec)
+{
+    const char *name = pod_of(spec), *uid = field_text(spec, "boundObjectRef.uid");
+    if (name == NULL)
+        return true;
+    json_t *pod = pods_find(connection->api, path->namespace_name, name);
+    const char *own = field_text(pod, "metadata.uid");
+    bool same = pod != NULL && (uid[0] == '\0' || strcmp(uid, own) == 0);
+    if (same)
+        (void)json_object_set_new(json_object_get(spec, "boundObjectRef"), "uid", json_string(own));
+    else if (pod == NULL)
+        respond_not_found(connection, &model_kind_pod, name);
+    else
+        respond_failure(connection, 409, "Conflict", NULL,
+                        "spec.boundObjectRef.uid: pod \"%s\" has UID %s", name, own);
+    json_decref(pod);
+    return same;
+}
+
+static void issue_token(struct api_connection *connection, const struct resource_path *path,
+                        json_t *account, json_t *document)
+{
+    const struct api_host *host = &connection->api->host;
+    struct wire_ring_key authority;
+    struct buf token = BUF_INIT;
+    json_t *spec = json_object_get(document, "spec");
+    json_t *audiences = json_object_get(spec, "audiences");
+    int64_t ttl_s = field_number(spec, "expirationSeconds", 3600);
+    wall_ms_t now_wall_ms = host->now(host->context).wall_ms;
+    if (!is_valid_request(connection, spec, ttl_s) ||
+        !escalation_allows_account(connection, path->namespace_name, path->name) ||
+        !bind_pod(connection, path, spec))
+        return;
+    if (!host->key_secret(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
+        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+                        "the cluster has no token signing key yet; try again in a few seconds");
+        return;
+    }
+    const struct token_claims claims = {
+        .namespace_name = path->namespace_name,
+        .account = path->name,
+        .account_uid = field_text(account, "metadata.uid"),
+        .pod_name = pod_of(spec),
+        .pod_uid = field_text(spec, "boundObjectRef.uid"),
+        .audiences = json_array_size(audiences) > 0 ? audiences : NULL,
+        .confined = escalation_confines_token(connection, path->namespace_name, path->name),
+        .issued_wall_s = now_wall_ms / 1000,
+        .expires_wall_s = now_wall_ms / 1000 + (uint64_t)ttl_s,
+    };
+    token_format(&authority, &claims, &token);
+    explicit_bzero(&authority, sizeof(authority));
+    access_log(connection, "token", path->name);
+    respond_json(connection, 201,
+                 json_pack("{s:s, s:s, s:{s:s, s:s}, s:o, s:{s:s, s:o}}", "kind", "TokenRequest",
+                           "apiVersion", "authentication.k8s.io/v1", "metadata", "name", path->name,
+                           "namespace", path->namespace_name, "spec",
+                           spec != NULL ? json_incref(spec) : json_object(), "status", "token",
+                           buf_text(&token), "expirationTimestamp",
+                           present_time(now_wall_ms + (wall_ms_t)ttl_s * 1000)));
+    buf_fini(&token);
+}
+
+void serviceaccounts_token_handle(struct api_connection *connection,
+                                  const struct resource_path *path)
+{
+    json_t *account = serviceaccounts_find(connection->api, path->namespace_name, path->name);
+    if (account == NULL) {
+        respond_not_found(connection, path->kind, path->name);
+        return;
+    }
+    json_t *document = body_document(connection);
+    if (document != NULL)
+        issue_token(connection, path, account, document);
+    json_decref(document);
+    json_decref(account);
+}

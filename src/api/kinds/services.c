@@ -1,0 +1,457 @@
+/* API hooks for Services. The node that receives a write allocates the cluster IP and node ports.
+ * After a partition, the effective values can differ from the stored ones (see the service module).
+ * Clients see the effective values, and a write that sends them back keeps the stored ones. */
+#include <stdio.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/address.h"
+#include "base/json_text.h"
+#include "kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "service/limits.h"
+#include "service/service.h"
+
+static const struct services *table_of(struct api *api)
+{
+    return core_services(api->host.core(api->host.context));
+}
+
+static json_t *address_text(uint32_t ip)
+{
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    const struct address address = {.ip = {[10] = 0xff,
+                                           0xff,
+                                           (uint8_t)(ip >> 24),
+                                           (uint8_t)(ip >> 16),
+                                           (uint8_t)(ip >> 8),
+                                           (uint8_t)ip}};
+    return json_string(address_format_ip(address.ip, text));
+}
+
+/* ---- Reading */
+
+void service_enrich(struct api *api, const struct core_object *object, json_t *json)
+{
+    json_t *spec = json_object_get(json, "spec");
+    json_t *metadata = json_object_get(json, "metadata");
+    const struct service *service = services_find(table_of(api), field_text(metadata, "namespace"),
+                                                  field_text(metadata, "name"));
+    if (service == NULL || memcmp(service->uid, object->uid, sizeof(service->uid)) != 0)
+        return; /* This happens in a dry run. */
+    if (service->cluster_ip != 0)
+        (void)json_object_set_new(spec, "clusterIP", address_text(service->cluster_ip));
+    if (service->spec->type != MODEL_SERVICE_EXTERNAL_NAME) {
+        (void)json_object_set_new(spec, "clusterIPs",
+                                  json_pack("[O]", json_object_get(spec, "clusterIP")));
+        (void)json_object_set_new(spec, "ipFamilies", json_pack("[s]", "IPv4"));
+    }
+    json_t *ports = json_object_get(spec, "ports");
+    for (size_t i = 0; i < json_array_size(ports) && i < service->spec->ports_count; i++)
+        if (service->node_ports[i] != 0)
+            (void)json_object_set_new(json_array_get(ports, i), "nodePort",
+                                      json_integer(service->node_ports[i]));
+}
+
+struct balancer_nodes {
+    const struct service *service;
+    json_t *ingress;
+};
+
+static bool has_endpoint(const struct service *service, const struct core_member *member)
+{
+    const struct bytes name = member->record->name;
+    for (size_t i = 0; i < service->endpoints_count; i++) {
+        const struct service_endpoint *endpoint = &service->endpoints[i];
+        bool named = strlen(endpoint->node_name) == name.size_bytes &&
+                     memcmp(endpoint->node_name, name.data, name.size_bytes) == 0;
+        if (endpoint->ready && (endpoint->node == member->node || named))
+            return true;
+    }
+    return false;
+}
+
+static bool add_node(void *context, const struct core_member *member)
+{
+    const struct balancer_nodes *balancer_nodes = context;
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    if (member->status != CORE_MEMBER_ALIVE || member->banned ||
+        (balancer_nodes->service->spec->external_local &&
+         !has_endpoint(balancer_nodes->service, member)))
+        return true;
+    (void)address_format_ip(member->record->address.ip, text);
+    (void)json_array_append_new(balancer_nodes->ingress,
+                                json_pack("{s:s, s:s}", "ip", text, "ipMode", "VIP"));
+    return true;
+}
+
+static void add_condition(json_t *status, const char *type, const char *reason, const char *message)
+{
+    json_t *conditions = json_object_get(status, "conditions");
+    if (conditions == NULL) {
+        conditions = json_array();
+        (void)json_object_set_new(status, "conditions", conditions);
+    }
+    (void)json_array_append_new(conditions,
+                                json_pack("{s:s, s:s, s:s, s:s}", "type", type, "status", "False",
+                                          "reason", reason, "message", message));
+}
+
+/* Adds a condition for each problem of the Service. */
+static void add_conditions(const struct services *services, const struct service *service,
+                           json_t *status)
+{
+    struct buf why = BUF_INIT;
+    if (service_why(services, service, &why))
+        add_condition(status, "Available", service->over_budget ? "OverBudget" : "NoEndpoints",
+                      buf_text(&why));
+    buf_clear(&why);
+    service_ports_taken(services, service, &why);
+    if (why.size_bytes > 0)
+        add_condition(status, "LoadBalancerPortsError", "PortTaken", buf_text(&why));
+    buf_fini(&why);
+}
+
+/* The nodes act as the load balancer, so the status lists all live nodes unless a port is taken. */
+json_t *service_status(struct api *api, const struct core_object *object)
+{
+    struct model_key key;
+    const struct services *services = table_of(api);
+    struct balancer_nodes balancer_nodes = {.ingress = json_array()};
+    json_t *balancer = json_object(), *status = json_pack("{s:o}", "loadBalancer", balancer);
+    if (model_key_parse(object->key, &key))
+        balancer_nodes.service = services_find(services, key.namespace_name, key.name);
+    if (balancer_nodes.service != NULL &&
+        balancer_nodes.service->spec->type == MODEL_SERVICE_LOAD_BALANCER &&
+        !balancer_nodes.service->port_taken && !balancer_nodes.service->over_budget)
+        core_each_member(api->host.core(api->host.context), add_node, &balancer_nodes);
+    if (json_array_size(balancer_nodes.ingress) > 0)
+        (void)json_object_set(balancer, "ingress", balancer_nodes.ingress);
+    json_decref(balancer_nodes.ingress);
+    if (balancer_nodes.service != NULL)
+        add_conditions(services, balancer_nodes.service, status);
+    /* Transition times are not tracked, but clients need a stable value. */
+    json_t *conditions = json_object_get(status, "conditions");
+    for (size_t i = 0; i < json_array_size(conditions); i++)
+        (void)json_object_set_new(json_array_get(conditions, i), "lastTransitionTime",
+                                  present_time(object->version.hlc >> 16));
+    return status;
+}
+
+/* ---- Writing */
+
+struct writing {
+    const struct services *services;
+    const struct service *current; /* NULL if not in the table, as in safe mode. */
+    const char *namespace_name, *name;
+    json_t *spec;         /* The spec to be written. */
+    const json_t *stored; /* The stored spec; NULL for a new Service. */
+};
+
+static enum model_protocol protocol_of(const json_t *port)
+{
+    const char *text = field_text(port, "protocol");
+    for (int i = 0; model_protocol_names[i] != NULL; i++)
+        if (strcmp(text, model_protocol_names[i]) == 0)
+            return (enum model_protocol)i;
+    return MODEL_PROTOCOL_TCP;
+}
+
+/* Returns the index of the same port in the stored Service, or -1. */
+static int find_port(const struct writing *writing, const json_t *port)
+{
+    const json_t *ports = field_at(writing->stored, "ports");
+    for (size_t i = 0; i < json_array_size(ports); i++) {
+        const json_t *other = json_array_get(ports, i);
+        if (json_equal(json_object_get(other, "port"), json_object_get(port, "port")) &&
+            protocol_of(other) == protocol_of(port))
+            return (int)i;
+    }
+    return -1;
+}
+
+/* Returns true if another port in this document uses the node port. */
+static bool is_used_here(const struct writing *writing, const json_t *port, uint16_t number)
+{
+    const json_t *ports = json_object_get(writing->spec, "ports");
+    for (size_t i = 0; i < json_array_size(ports); i++) {
+        const json_t *other = json_array_get(ports, i);
+        if (other != port && protocol_of(other) == protocol_of(port) &&
+            field_number(other, "nodePort", 0) == number)
+            return true;
+    }
+    return false;
+}
+
+/* Allocates a node port that no other port in this document uses. */
+static void choose_node_port(const struct writing *writing, json_t *port, size_t index)
+{
+    const json_t *ports = json_object_get(writing->spec, "ports");
+    uint16_t used[MODEL_SERVICE_PORTS_MAX];
+    size_t used_count = 0;
+    for (size_t i = 0; i < json_array_size(ports) && i < MODEL_SERVICE_PORTS_MAX; i++) {
+        const json_t *other = json_array_get(ports, i);
+        if (other != port && protocol_of(other) == protocol_of(port))
+            used[used_count++] = (uint16_t)field_number(other, "nodePort", 0);
+    }
+    uint16_t number =
+        services_choose_port(writing->services, protocol_of(port), writing->namespace_name,
+                             writing->name, index, used, used_count);
+    if (number != 0)
+        (void)json_object_set_new(port, "nodePort", json_integer(number));
+}
+
+/* Keeps the stored node port if the client omitted it or sent back the effective one. Removes it if
+ * the Service's type no longer uses node ports. */
+static void complete_port(const struct writing *writing, json_t *port, size_t index, bool on_nodes)
+{
+    int stored_index = find_port(writing, port);
+    json_t *stored = stored_index < 0
+                         ? NULL
+                         : json_object_get(json_array_get(field_at(writing->stored, "ports"),
+                                                          (size_t)stored_index),
+                                           "nodePort");
+    int64_t given = field_number(port, "nodePort", 0);
+    bool shown = stored_index >= 0 && writing->current != NULL &&
+                 (size_t)stored_index < writing->current->spec->ports_count &&
+                 given == writing->current->node_ports[stored_index];
+    if (given != 0 && !shown)
+        return;
+    (void)json_object_del(port, "nodePort");
+    if (on_nodes && stored != NULL &&
+        !is_used_here(writing, port, (uint16_t)json_integer_value(stored)))
+        (void)json_object_set(port, "nodePort", stored);
+    else if (on_nodes)
+        choose_node_port(writing, port, index);
+}
+
+/* Returns the address requested in clusterIP or clusterIPs, or "" if there is none. */
+static const char *wanted_address(const json_t *spec)
+{
+    const char *single = field_text(spec, "clusterIP");
+    const char *first = json_string_value(json_array_get(json_object_get(spec, "clusterIPs"), 0));
+    return single[0] == '\0' && first != NULL ? first : single;
+}
+
+static void complete_address(const struct writing *writing, bool external)
+{
+    const char *given = wanted_address(writing->spec);
+    json_t *stored = field_at(writing->stored, "clusterIP");
+    json_t *shown = NULL;
+    if (writing->current != NULL && writing->current->cluster_ip != 0)
+        shown = address_text(writing->current->cluster_ip);
+    bool same = given[0] == '\0' || (shown != NULL && strcmp(given, json_text(shown)) == 0);
+    json_decref(shown);
+    if (!same)
+        return;
+    (void)json_object_del(writing->spec, "clusterIP");
+    (void)json_object_del(writing->spec, "clusterIPs");
+    uint32_t ip = 0;
+    if (!external && stored == NULL)
+        ip = services_choose_address(writing->services, writing->namespace_name, writing->name);
+    if (!external && stored != NULL)
+        (void)json_object_set(writing->spec, "clusterIP", stored);
+    else if (ip != 0)
+        (void)json_object_set_new(writing->spec, "clusterIP", address_text(ip));
+}
+
+/* Removes type-specific fields that a client sent back unchanged when it changed the type. */
+static void drop_leftovers(const struct writing *writing, bool external, bool on_nodes)
+{
+    static const char traffic[] = "externalTrafficPolicy", name[] = "externalName";
+    if (!on_nodes && json_equal(json_object_get(writing->spec, traffic),
+                                json_object_get(writing->stored, traffic)))
+        (void)json_object_del(writing->spec, traffic);
+    if (!external &&
+        json_equal(json_object_get(writing->spec, name), json_object_get(writing->stored, name)))
+        (void)json_object_del(writing->spec, name);
+}
+
+/* ---- Conflicts with other Services */
+
+static bool is_another(const struct writing *writing, const struct service *other)
+{
+    return other != NULL && other != writing->current;
+}
+
+static bool reject(struct api_connection *connection, const char *field, const char *value,
+                   const char *owner_namespace, const char *owner_name)
+{
+    json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
+                               "already used by another Service", "field", field);
+    respond_failure(connection, 422, "Invalid", causes,
+                    "%s: %s is used by Service %s/%s; omit it to allocate a free one", field, value,
+                    owner_namespace, owner_name);
+    return false;
+}
+
+static bool check_address(struct api_connection *connection, const struct writing *writing)
+{
+    const char *text = wanted_address(writing->spec);
+    struct address address;
+    struct error ignored = ERROR_INIT;
+    if (address_parse(text, 0, &address, &ignored) < 0 || !address_is_ipv4(&address))
+        return true; /* Missing or invalid; validation handles it. */
+    /* A Service that has lost its stored address to another one can still be changed. */
+    if (strcmp(text, field_text(writing->stored, "clusterIP")) == 0)
+        return true;
+    const uint8_t *bytes = address.ip + 12;
+    uint32_t ip =
+        (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
+    if (ip == MODEL_API_SERVICE_IP)
+        return reject(connection, "spec.clusterIP", text, MODEL_API_SERVICE_NAMESPACE,
+                      MODEL_API_SERVICE_NAME);
+    const struct service *other = services_at(writing->services, ip);
+    return !is_another(writing, other) ||
+           reject(connection, "spec.clusterIP", text, other->namespace_name, other->name);
+}
+
+static bool check_name(struct api_connection *connection, const struct writing *writing)
+{
+    if (!model_service_is_api(writing->namespace_name, writing->name))
+        return true;
+    json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
+                               "already used by a built-in Service", "field", "metadata.name");
+    respond_failure(connection, 422, "Invalid", causes,
+                    "metadata.name: Service %s/%s is built in and points to the API; remove it or "
+                    "choose another name",
+                    writing->namespace_name, writing->name);
+    return false;
+}
+
+/* A Service that has lost its stored node port to another one can still be changed. */
+static bool keeps_node_port(const struct writing *writing, const json_t *port)
+{
+    int stored_index = find_port(writing, port);
+    const json_t *ports = field_at(writing->stored, "ports");
+    return stored_index >= 0 && field_number(json_array_get(ports, (size_t)stored_index),
+                                             "nodePort", 0) == field_number(port, "nodePort", 0);
+}
+
+static bool check_ports(struct api_connection *connection, const struct writing *writing)
+{
+    const json_t *ports = json_object_get(writing->spec, "ports");
+    bool balancer = strcmp(field_text(writing->spec, "type"), "LoadBalancer") == 0;
+    for (size_t i = 0; i < json_array_size(ports); i++) {
+        const json_t *port = json_array_get(ports, i);
+        int64_t numbers[] = {keeps_node_port(writing, port) ? 0 : field_number(port, "nodePort", 0),
+                             balancer ? field_number(port, "port", 0) : 0};
+        char field[64], value[24];
+        for (size_t j = 0; j < 2; j++) {
+            if (numbers[j] <= 0 || numbers[j] > UINT16_MAX)
+                continue;
+            const struct service *other =
+                services_at_port(writing->services, protocol_of(port), (uint16_t)numbers[j]);
+            (void)snprintf(field, sizeof(field), "spec.ports[%zu].nodePort", i);
+            (void)snprintf(value, sizeof(value), "%lld", (long long)numbers[j]);
+            if (is_another(writing, other) && j == 0)
+                return reject(connection, field, value, other->namespace_name, other->name);
+            if (!is_another(writing, other))
+                continue;
+            struct buf warning = BUF_INIT;
+            buf_printf(&warning,
+                       "port %s on the nodes is already used by Service %s/%s; use this Service's "
+                       "node port instead",
+                       value, other->namespace_name, other->name);
+            respond_warning(connection, buf_text(&warning));
+            buf_fini(&warning);
+        }
+    }
+    return true;
+}
+
+/* ---- Node port budget */
+
+struct tally {
+    const struct writing *writing;
+    /* The last two exclude the Service being written. */
+    int64_t current_count, own_count, all_count;
+};
+
+static bool tally_service(void *context, const struct service *service)
+{
+    struct tally *tally = context;
+    int64_t count = (int64_t)services_node_ports_of(service->spec);
+    if (service == tally->writing->current) {
+        tally->current_count = count;
+        return true;
+    }
+    tally->all_count += count;
+    if (count > 0 && strcmp(service->namespace_name, tally->writing->namespace_name) == 0)
+        tally->own_count += count;
+    return true;
+}
+
+static bool check_budget(struct api_connection *connection, const struct writing *writing)
+{
+    const json_t *ports = json_object_get(writing->spec, "ports");
+    bool balancer = strcmp(field_text(writing->spec, "type"), "LoadBalancer") == 0;
+    struct tally tally = {.writing = writing};
+    int64_t count = 0;
+    for (size_t i = 0; i < json_array_size(ports); i++)
+        count += (int64_t)services_node_ports_taken(
+            balancer, field_number(json_array_get(ports, i), "port", 0));
+    services_each(writing->services, NULL, tally_service, &tally);
+    if (count <= tally.current_count ||
+        tally.own_count + count <=
+            LIMIT_SHARE_FACTOR * (SERVICES_NODE_PORTS_COUNT - tally.all_count - count))
+        return true;
+    respond_failure(connection, 403, "Forbidden", NULL,
+                    "namespace %s has used its share of the cluster's node ports; delete some of "
+                    "its NodePort or LoadBalancer Services, or use an Ingress",
+                    writing->namespace_name);
+    return false;
+}
+
+/* ---- The write hook */
+
+static json_t *stored_spec(struct api *api, const struct resource_path *path, const char *name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    if (!model_key_set(&key, MODEL_KIND_SERVICE, path->namespace_name, name) ||
+        !core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+        return NULL;
+    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
+    json_t *spec = json_incref(json_object_get(json, "spec"));
+    json_decref(json);
+    return spec;
+}
+
+bool service_choose(struct api_connection *connection, const struct resource_path *path,
+                    json_t *json)
+{
+    const char *name = field_text(json, "metadata.name");
+    struct writing writing = {.services = table_of(connection->api),
+                              .namespace_name = path->namespace_name,
+                              .name = name,
+                              .spec = json_object_get(json, "spec")};
+    if (!json_is_object(writing.spec) || name[0] == '\0')
+        return true; /* Validation rejects it. */
+    if (!check_name(connection, &writing))
+        return false;
+    json_t *stored = stored_spec(connection->api, path, name);
+    writing.stored = stored;
+    writing.current =
+        stored != NULL ? services_find(writing.services, path->namespace_name, name) : NULL;
+    const char *type = field_text(writing.spec, "type");
+    bool external = strcmp(type, "ExternalName") == 0;
+    bool on_nodes = strcmp(type, "NodePort") == 0 || strcmp(type, "LoadBalancer") == 0;
+    json_t *ports = json_object_get(writing.spec, "ports");
+    if (json_array_size(ports) > MODEL_SERVICE_PORTS_MAX) { /* Validation rejects it. */
+        json_decref(stored);
+        return true;
+    }
+    if (stored != NULL)
+        drop_leftovers(&writing, external, on_nodes);
+    complete_address(&writing, external);
+    for (size_t i = 0; i < json_array_size(ports); i++)
+        if (json_is_object(json_array_get(ports, i)))
+            complete_port(&writing, json_array_get(ports, i), i, on_nodes);
+    bool free = check_address(connection, &writing) && check_ports(connection, &writing) &&
+                (!on_nodes || check_budget(connection, &writing));
+    json_decref(stored);
+    return free;
+}

@@ -1,0 +1,73 @@
+/* Adds warnings about unscheduled pods to pod listings. Kubernetes shows these pods as Pending, but
+ * Shoal lists a workload's pod only once it is assigned to a node. */
+#include <string.h>
+
+#include "kinds.h"
+#include "model/encoding/json_field.h"
+
+#define WARNINGS_MAX 5
+/* Grace period for scheduling after a write. */
+#define PLACING_MS 3000
+
+struct search {
+    struct api_connection *connection;
+    const struct model_kind_info *kind;
+    size_t warnings_count;
+};
+
+static void warn(struct search *search, const char *key, const char *reason)
+{
+    struct buf text = BUF_INIT;
+    buf_printf(&text, "%s %s has unscheduled pods: %s", search->kind->singular,
+               strchr(key, '/') + 1, reason);
+    respond_warning(search->connection, buf_text(&text));
+    buf_fini(&text);
+    search->warnings_count++;
+}
+
+static bool visit(void *context, const struct core_object *object)
+{
+    struct search *search = context;
+    struct api *api = search->connection->api;
+    char reason[UNSCHEDULED_REASON_BYTES];
+    /* The list has priority, so in a large namespace only the first workloads are checked. */
+    if (search->warnings_count == WARNINGS_MAX || !work_has_budget(api))
+        return false;
+    /* The age of a version far in the future is unknown, so it gets no grace period. */
+    wall_ms_t now_wall_ms = api->host.now(api->host.context).wall_ms;
+    wall_ms_t written_wall_ms = object->version.hlc >> 16;
+    if (now_wall_ms < written_wall_ms + PLACING_MS && written_wall_ms < now_wall_ms + PLACING_MS)
+        return true;
+    json_t *status = workload_status(api, object);
+    if (unscheduled_reason(status, reason))
+        warn(search, object->key, reason);
+    json_decref(status);
+    return true;
+}
+
+bool unscheduled_reason(const json_t *status, char ret_reason[static UNSCHEDULED_REASON_BYTES])
+{
+    const json_t *slots = json_object_get(status, "pendingSlots");
+    for (size_t i = 0; i < json_array_size(slots); i++) {
+        const json_t *slot = json_array_get(slots, i);
+        if (!field_true(slot, "placed")) {
+            (void)snprintf(ret_reason, UNSCHEDULED_REASON_BYTES, "%s", field_text(slot, "reason"));
+            return true;
+        }
+    }
+    return false;
+}
+
+void unscheduled_warn(struct api_connection *connection, const char *namespace_name)
+{
+    const struct api_host *host = &connection->api->host;
+    struct search search = {.connection = connection};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        search.kind = model_kind_info((enum model_kind)kind);
+        (void)model_key_prefix(search.kind, namespace_name[0] != '\0' ? namespace_name : NULL,
+                               prefix);
+        if (model_kind_is_workload(search.kind))
+            core_each_object(host->core(host->context), prefix, visit, &search);
+    }
+}

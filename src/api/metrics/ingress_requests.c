@@ -1,0 +1,55 @@
+/* /shoal/v1/requests: Ingress request statistics of each node since its agent started.
+ * /shoal/v1/requests/here returns those of one node. */
+#include "api_internal.h"
+#include "server/gather.h"
+
+/* ---- This node */
+
+static void add_route(void *user, const struct api_requests *requests)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < 6; i++)
+        count += requests->by_code[i];
+    (void)json_array_append_new(
+        user, json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I}", "ingress", requests->ingress, "host",
+                        requests->host, "path", requests->path, "service", requests->service,
+                        "count", (json_int_t)count, "failed",
+                        (json_int_t)(requests->by_code[0] + requests->by_code[5]), "durationMs",
+                        (json_int_t)requests->duration_ms));
+}
+
+static json_t *local_requests(const struct api_host *host)
+{
+    json_t *routes = json_array();
+    host->requests_each(host->context, add_route, routes);
+    return json_pack("{s:s, s:o}", "node", host->node_name, "routes", routes);
+}
+
+void requests_local(struct api_connection *connection)
+{
+    respond_json(connection, 200, local_requests(&connection->api->host));
+}
+
+/* ---- All nodes */
+
+static void take(void *state, const json_t *response)
+{
+    (void)json_array_append_new(state, json_deep_copy(response));
+}
+
+static void finish(void *state, struct api_connection *connection)
+{
+    respond_json(connection, 200, json_pack("{s:s, s:O}", "kind", "RequestsList", "items", state));
+}
+
+static void release(void *state)
+{
+    json_decref(state);
+}
+
+void requests_list(struct api_connection *connection)
+{
+    static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
+    gather(connection, PEER_TARGET("/shoal/v1/requests/here"),
+           local_requests(&connection->api->host), &handler, json_array());
+}

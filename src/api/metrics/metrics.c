@@ -1,0 +1,177 @@
+/* /metrics: agent statistics in Prometheus text format 0.0.4. There are no per-peer series, because
+ * their total number would grow quadratically with the cluster size. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core_stats.h"
+#include "metrics.h"
+
+/* Writes the HELP and TYPE lines that precede a metric's samples. Counter names end in _total. */
+static void heading(struct buf *out, const char *name, bool gauge, const char *help)
+{
+    const char *suffix = gauge ? "" : "_total";
+    buf_printf(out, "# HELP shoal_%s%s %s\n# TYPE shoal_%s%s %s\n", name, suffix, help, name,
+               suffix, gauge ? "gauge" : "counter");
+}
+
+static void single(struct buf *out, const char *name, bool gauge, const char *help, uint64_t value)
+{
+    heading(out, name, gauge, help);
+    buf_printf(out, "shoal_%s%s %" PRIu64 "\n", name, gauge ? "" : "_total", value);
+}
+
+/* Escapes backslashes, quotes and line feeds. */
+void metrics_quote(struct buf *out, const char *text)
+{
+    buf_append_byte(out, '"');
+    for (; *text != '\0'; text++) {
+        if (*text == '\n')
+            buf_append_text(out, "\\n");
+        else if (*text == '\\' || *text == '"')
+            buf_printf(out, "\\%c", *text);
+        else
+            buf_append_byte(out, (uint8_t)*text);
+    }
+    buf_append_byte(out, '"');
+}
+
+static void put_build(struct buf *out, const struct api_host *host)
+{
+    heading(out, "build_info", true, "The agent's version, cluster and node name.");
+    buf_append_text(out, "shoal_build_info{version=");
+    metrics_quote(out, host->version);
+    buf_append_text(out, ",cluster=");
+    metrics_quote(out, host->cluster_id);
+    buf_append_text(out, ",node=");
+    metrics_quote(out, host->node_name);
+    buf_append_text(out, "} 1\n");
+}
+
+static void put_members(struct buf *out, const struct core_stats *stats)
+{
+    const uint32_t counts[] = {
+        [CORE_MEMBER_UNKNOWN] = stats->members_unknown, [CORE_MEMBER_ALIVE] = stats->members_alive,
+        [CORE_MEMBER_SUSPECT] = stats->members_suspect, [CORE_MEMBER_DEAD] = stats->members_dead,
+        [CORE_MEMBER_LEFT] = stats->members_left,
+    };
+    heading(out, "members", true, "Members by state as seen by this node, including itself.");
+    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+        buf_printf(out, "shoal_members{state=\"%s\"} %u\n",
+                   core_member_status_name((enum core_member_status)i), counts[i]);
+    single(out, "local_health", true, "This node's Lifeguard health score, from 0 (healthy) to 8.",
+           stats->local_health);
+    single(out, "healing_held", true,
+           "1 while rescheduling is paused because many nodes failed at once.", stats->holding);
+}
+
+static void put_stats(struct buf *out, const struct core_stats *stats)
+{
+    for (size_t i = 0; i < stat_infos_count(); i++) {
+        const struct stat_info *info = stat_infos_at(i);
+        single(out, info->field, info->gauge, info->help, stat_info_value(info, stats));
+    }
+}
+
+static void put_counter(void *user, const struct api_counter *counter)
+{
+    char name[96];
+    (void)snprintf(name, sizeof(name), "net_%s", counter->name);
+    single(user, name, counter->gauge, counter->help, counter->value);
+}
+
+static void put_rejected(void *user, const struct api_rejections *rejected)
+{
+    struct buf *out = user;
+    buf_printf(out, "shoal_net_refused_total{what=\"%s\",reason=\"%s\"} %" PRIu64 "\n",
+               rejected->what, rejected->reason, rejected->count);
+}
+
+static void put_verdicts(struct buf *out, const struct core_stats *stats)
+{
+    heading(out, "messages_undecoded", false, "Messages that could not be decoded, by reason.");
+    for (int verdict = WIRE_OK + 1; verdict < WIRE_VERDICTS_COUNT; verdict++)
+        buf_printf(out, "shoal_messages_undecoded_total{reason=\"%s\"} %" PRIu64 "\n",
+                   wire_verdict_name((enum wire_verdict)verdict),
+                   stats->rejected_by_verdict[verdict]);
+}
+
+static void put_limits(struct buf *out, const struct api_host *host)
+{
+    struct limits limits;
+    host->measure_limits(host->context, &limits);
+    heading(out, "limit_used", true, "Current usage of each limit in limits.md.");
+    for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
+        buf_printf(out, "shoal_limit_used{limit=\"%s\"} %" PRIu64 "\n", limit_info(limit)->name,
+                   limits.of[limit].used);
+    heading(out, "limit_max", true, "Maximum value of each limit in limits.md.");
+    for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
+        buf_printf(out, "shoal_limit_max{limit=\"%s\"} %" PRIu64 "\n", limit_info(limit)->name,
+                   limits.of[limit].max);
+}
+
+static bool put_own_problems(void *context, const struct core_member *member)
+{
+    struct buf *out = context;
+    for (size_t i = 0; member->self && i < member->problems_count; i++) {
+        const struct wire_problem *problem = &member->problems[i];
+        buf_printf(out, "shoal_problem{reason=\"%.*s\",level=\"%s\"} 1\n",
+                   (int)problem->reason.size_bytes, (const char *)problem->reason.data,
+                   problem->warning ? "warning" : "error");
+    }
+    return !member->self;
+}
+
+/* Writes the standard process metrics of Prometheus client libraries. */
+static void put_process(struct buf *out, const struct api_host *host)
+{
+    struct api_process process = {.cpu_us = 0};
+    struct instant now = host->now(host->context);
+    host->process(host->context, &process);
+    uint64_t started_ms = now.wall_ms - (now.boot_ms - process.started_boot_ms);
+    buf_printf(out,
+               "# HELP process_cpu_seconds_total Total user and system CPU time.\n"
+               "# TYPE process_cpu_seconds_total counter\n"
+               "process_cpu_seconds_total %" PRIu64 ".%06" PRIu64 "\n"
+               "# HELP process_start_time_seconds Start time of the agent since the Unix epoch.\n"
+               "# TYPE process_start_time_seconds gauge\n"
+               "process_start_time_seconds %" PRIu64 ".%03" PRIu64 "\n",
+               process.cpu_us / 1000000, process.cpu_us % 1000000, started_ms / 1000,
+               started_ms % 1000);
+    const struct {
+        const char *name, *help;
+        uint64_t value;
+    } gauges[] = {
+        {"process_resident_memory_bytes", "Resident memory size.", process.resident_bytes},
+        {"process_virtual_memory_bytes", "Virtual memory size.", process.virtual_bytes},
+        {"process_open_fds", "Number of open file descriptors.", process.files_count},
+        {"process_max_fds", "Maximum number of open file descriptors.", process.files_max},
+    };
+    for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++)
+        buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n%s %" PRIu64 "\n", gauges[i].name,
+                   gauges[i].help, gauges[i].name, gauges[i].name, gauges[i].value);
+}
+
+void metrics_handle(struct api_connection *connection)
+{
+    const struct api_host *host = &connection->api->host;
+    struct core_stats stats;
+    struct buf out = BUF_INIT;
+    core_stats(host->core(host->context), &stats);
+    put_build(&out, host);
+    put_members(&out, &stats);
+    put_stats(&out, &stats);
+    put_limits(&out, host);
+    heading(&out, "problem", true, "1 for each current problem of this node.");
+    core_each_member(host->core(host->context), put_own_problems, &out);
+    put_verdicts(&out, &stats);
+    host->counter_each(host->context, put_counter, &out);
+    heading(&out, "net_refused", false, "Inbound datagrams and streams rejected, by reason.");
+    host->rejected_each(host->context, put_rejected, &out);
+    metrics_put_requests(host, &out);
+    put_process(&out, host);
+    metrics_put_pods(host, &out);
+    respond(connection, 200, "text/plain; version=0.0.4; charset=utf-8",
+            (struct bytes){out.data, out.size_bytes});
+    buf_fini(&out);
+}

@@ -1,0 +1,236 @@
+/* Translates the core's change notifications into journal entries for API objects. A changed
+ * assignment changes both a pod and its workload's status. Also computes resource versions. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "auth/authorize.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "events/recorder.h"
+#include "kinds/kinds.h"
+#include "model/object/owner.h"
+#include "model/object/scale_decision.h"
+#include "volumes/review.h"
+
+/* Maximum number of dead members whose generation is tracked. Beyond it, every member that returns
+ * is treated as having been partitioned. */
+#define ABSENT_MAX 1024
+
+static struct instant now_of(const struct api *api)
+{
+    return api->host.now(api->host.context);
+}
+
+static uint64_t node_of(struct bytes key)
+{
+    uint64_t node = 0;
+    for (size_t i = 0; i < key.size_bytes && i < sizeof(node); i++)
+        node = node << 8 | key.data[i];
+    return node;
+}
+
+struct journal_entry *change_note(struct api *api, const char *key, enum effect_change change,
+                                  struct bytes last)
+{
+    api->changed = true;
+    return journal_note(api->journal, now_of(api), key, change, last);
+}
+
+static void note_node(struct api *api, uint64_t node)
+{
+    struct core_member member;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX], name[256];
+    if (core_member(api->host.core(api->host.context), node, &member) && member.record != NULL &&
+        model_key_set(&key, MODEL_KIND_NODE, "", nodes_name(api, node, name)))
+        (void)change_note(api, model_key_format(&key, text), EFFECT_CHANGED,
+                          (struct bytes){.data = NULL});
+}
+
+/* ---- Members that return from a partition bring changes that are old but new to this node */
+
+static void watch_absence(struct api *api, uint64_t node)
+{
+    struct core_member member;
+    if (!core_member(api->host.core(api->host.context), node, &member) || member.record == NULL)
+        return;
+    size_t at = 0;
+    while (at < api->absent_count && api->absent[at].node != node)
+        at++;
+    bool known = at < api->absent_count;
+    if (member.status == CORE_MEMBER_DEAD && !known && api->absent_count < ABSENT_MAX) {
+        MEM_GROW(api->absent, api->absent_count, api->absent_capacity);
+        api->absent[api->absent_count++] =
+            (struct absent){.node = node, .generation = member.record->generation};
+    } else if (member.status == CORE_MEMBER_ALIVE && (known || api->absent_count == ABSENT_MAX)) {
+        /* A member that restarted has no clients that could resume a watch here. */
+        if (!known || api->absent[at].generation == member.record->generation)
+            journal_rejoined(api->journal, now_of(api));
+        if (known)
+            api->absent[at] = api->absent[--api->absent_count];
+    }
+}
+
+/* ---- Assignments */
+
+static void note_assignment(struct api *api, enum effect_change change, struct bytes encoded)
+{
+    struct wire_assignment assignment;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
+    wire_arena_reset(&api->arena);
+    if (wire_assignment_decode(encoded, &api->arena, &assignment) != WIRE_OK ||
+        !pods_workload_key(&assignment, &key) || assignment.pod_name.size_bytes >= sizeof(name))
+        return;
+    memcpy(name, assignment.pod_name.data, assignment.pod_name.size_bytes);
+    name[assignment.pod_name.size_bytes] = '\0';
+    struct model_key pod;
+    struct core_object workload;
+    bool exists =
+        core_object(api->host.core(api->host.context), model_key_format(&key, text), &workload);
+    if (key.kind != MODEL_KIND_POD && exists)
+        (void)change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
+    if (!model_key_set(&pod, MODEL_KIND_POD, key.namespace_name, name))
+        return;
+    (void)model_key_format(&pod, text);
+    credentials_on_change(api, (struct bytes){(const uint8_t *)text, strlen(text)});
+    /* A Pod object exists even without an assignment, and a pod with this name may now run
+     * elsewhere. */
+    struct wire_assignment other;
+    if ((key.kind == MODEL_KIND_POD && exists) ||
+        (change == EFFECT_VANISHED && pods_in_slot(api, &assignment.slot, name, &other)))
+        change = EFFECT_CHANGED;
+    struct journal_entry *entry = change_note(
+        api, text, change, change == EFFECT_VANISHED ? encoded : (struct bytes){.data = NULL});
+    memcpy(entry->workload_uid, assignment.slot.workload_uid, sizeof(entry->workload_uid));
+    entry->ordinal = assignment.slot.ordinal;
+}
+
+/* Returns true for a deleted Pod that is still visible because its containers have not stopped. */
+static bool is_still_shown(struct api *api, const char *text, const struct effect *effect)
+{
+    struct wire_assignment assignment;
+    struct wire_object object;
+    struct model_key key;
+    wire_arena_reset(&api->arena);
+    if (effect->change != EFFECT_VANISHED || effect->payload.size_bytes == 0 ||
+        !model_key_parse(text, &key) || key.kind != MODEL_KIND_POD ||
+        wire_object_decode(effect->payload, &api->arena, &object) != WIRE_OK)
+        return false;
+    struct wire_slot slot = {.ordinal = 0};
+    memcpy(slot.workload_uid, object.uid, sizeof(slot.workload_uid));
+    return pods_in_slot(api, &slot, key.name, &assignment);
+}
+
+/* Marks the object's owners as changed, because their status includes data from owned objects. */
+static void note_owners(struct api *api, const char *key, bool is_new)
+{
+    const struct core *core = api->host.core(api->host.context);
+    struct core_object object, owner;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = core_object(core, key, &object) ? model_owners_of(object.body, owners) : 0;
+    for (size_t i = 0; i < count; i++)
+        if (owners[i].key[0] != '\0' && core_object(core, owners[i].key, &owner) &&
+            memcmp(owner.uid, owners[i].uid, sizeof(owner.uid)) == 0) {
+            (void)change_note(api, owners[i].key, EFFECT_CHANGED, (struct bytes){.data = NULL});
+            if (is_new)
+                record_created(api, &owner, &object);
+        }
+}
+
+void api_changed(struct api *api, const struct effect *effect)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX], target[MODEL_KEY_TEXT_BYTES_MAX];
+    if (effect->table == EFFECT_TABLE_MEMBER) {
+        record_member(api, node_of(effect->key));
+        watch_absence(api, node_of(effect->key));
+        note_node(api, node_of(effect->key));
+    } else if (effect->table == EFFECT_TABLE_ASSIGNMENT && effect->payload.size_bytes > 0) {
+        record_assignment(api, effect->key);
+        note_assignment(api, effect->change, effect->payload);
+    } else if (effect->table == EFFECT_TABLE_ASSIGNMENT) {
+        note_node(api, node_of(effect->key));
+    } else if (effect->key.size_bytes < sizeof(key)) {
+        credentials_on_change(api, effect->key);
+        volumes_review_changed(api->volumes_review, effect->key);
+        memcpy(key, effect->key.data, effect->key.size_bytes);
+        key[effect->key.size_bytes] = '\0';
+        (void)change_note(api, key,
+                          is_still_shown(api, key, effect) ? EFFECT_CHANGED : effect->change,
+                          effect->payload);
+        if (model_decision_target(key, target))
+            (void)change_note(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
+        record_stopped(api, key);
+        note_owners(api, key, effect->change == EFFECT_APPEARED);
+    }
+}
+
+/* ---- Deleted objects */
+
+static json_t *last_object(struct api *api, const struct resource_path *path, struct bytes encoded)
+{
+    struct wire_object object;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (encoded.size_bytes == 0 || wire_object_decode(encoded, &api->arena, &object) != WIRE_OK ||
+        !model_key_set(&key, path->kind->kind, path->namespace_name, path->name))
+        return NULL;
+    struct core_object view = {.key = model_key_format(&key, text),
+                               .version = object.version,
+                               .generation = object.generation,
+                               .created_wall_ms = object.created_wall_ms,
+                               .body = object.body};
+    memcpy(view.uid, object.uid, sizeof(view.uid));
+    return present_object(api, &view, path->kind);
+}
+
+json_t *change_last_state(struct api *api, const struct resource_path *path,
+                          const struct journal_entry *entry)
+{
+    struct wire_assignment assignment;
+    struct bytes encoded = {entry->last.data, entry->last.size_bytes};
+    json_t *json = NULL;
+    wire_arena_reset(&api->arena);
+    if (path->kind->kind == MODEL_KIND_POD && encoded.size_bytes > 0 &&
+        wire_assignment_decode(encoded, &api->arena, &assignment) == WIRE_OK)
+        json = pods_present(api, &assignment);
+    if (json == NULL)
+        json = last_object(api, path, encoded);
+    if (json == NULL)
+        json = json_pack("{s:s, s:s, s:{s:s, s:o}}", "apiVersion", path->kind->api_version, "kind",
+                         path->kind->name, "metadata", "name", path->name, "resourceVersion",
+                         revision_json(entry->changed));
+    json_t *metadata = json_object_get(json, "metadata");
+    if (path->namespace_name[0] != '\0')
+        (void)json_object_set_new(metadata, "namespace", json_string(path->namespace_name));
+    return json;
+}
+
+/* ---- Revisions */
+
+uint64_t revision_peer(struct api *api)
+{
+    struct core_member self;
+    const struct core *core = api->host.core(api->host.context);
+    if (api->peer == 0 && core_member(core, relay_self(api), &self) && self.record != NULL)
+        api->peer = self.node ^ self.record->generation << 32;
+    return api->peer;
+}
+
+uint64_t revision_now(struct api *api)
+{
+    return journal_revision(api->journal, now_of(api), revision_peer(api));
+}
+
+json_t *revision_json(uint64_t revision)
+{
+    char text[24];
+    (void)snprintf(text, sizeof(text), "%" PRIu64, revision);
+    return json_string(text);
+}
+
+json_t *revision_of_object(struct api *api, const struct core_object *object)
+{
+    return revision_json(core_revision(api->host.core(api->host.context), object));
+}

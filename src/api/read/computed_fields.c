@@ -1,0 +1,94 @@
+/* Adds and removes the server-computed fields that distinguish a presented object from the stored
+ * one. */
+#include "api_internal.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+
+/* Maps to which the server adds its own keys. */
+static const char *const maps[] = {"spec", "metadata.annotations"};
+static const char *const identity[] = {"uid", "resourceVersion", "creationTimestamp"};
+
+struct versions {
+    json_t *shown, *stored; /* NULL if the object does not exist. */
+};
+
+/* Returns the presented and stored object, or two NULLs if they never differ for this kind. */
+static struct versions read_versions(struct api *api, const struct resource_path *path)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (api_kind(path->kind)->find == NULL || path->name == NULL ||
+        !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                       path->name))
+        return (struct versions){.shown = NULL};
+    return (struct versions){object_find(api, path),
+                             object_stored(api, model_key_format(&key, text))};
+}
+
+static void release(const struct versions *versions)
+{
+    json_decref(versions->shown);
+    json_decref(versions->stored);
+}
+
+/* If `json` has the field's presented value, replaces it with the stored value or removes it. */
+static void translate(json_t *json, const json_t *shown, const json_t *stored, const char *name)
+{
+    const json_t *given = json_object_get(json, name);
+    json_t *ours = json_object_get(stored, name);
+    if (given == NULL || !json_equal(given, json_object_get(shown, name)))
+        return;
+    if (ours != NULL)
+        (void)json_object_set(json, name, ours);
+    else
+        (void)json_object_del(json, name);
+}
+
+void computed_fields_remove(struct api *api, const struct resource_path *path, json_t *json)
+{
+    const struct versions versions = read_versions(api, path);
+    for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]); i++) {
+        json_t *map = field_at(json, maps[i]), *value = NULL;
+        const char *name = NULL;
+        void *next = NULL;
+        json_object_foreach_safe(map, next, name, value)
+        {
+            translate(map, field_at(versions.shown, maps[i]), field_at(versions.stored, maps[i]),
+                      name);
+        }
+    }
+    for (size_t i = 0; i < 2; i++)
+        translate(json_object_get(json, "metadata"), json_object_get(versions.shown, "metadata"),
+                  json_object_get(versions.stored, "metadata"), identity[i]);
+    release(&versions);
+}
+
+void computed_fields_add(struct api *api, const struct resource_path *path, json_t *json)
+{
+    const struct versions versions = read_versions(api, path);
+    json_t *metadata = json_object_get(json, "metadata");
+    for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]) && versions.stored != NULL; i++) {
+        json_t *map = field_at(json, maps[i]), *value = NULL;
+        const json_t *stored = field_at(versions.stored, maps[i]);
+        const char *name = NULL;
+        if (map == NULL && i > 0 && json_object_size(field_at(versions.shown, maps[i])) > 0) {
+            map = json_object();
+            (void)json_object_set_new(metadata, "annotations", map);
+        }
+        json_object_foreach(field_at(versions.shown, maps[i]), name, value)
+        {
+            if (json_object_get(stored, name) == NULL && json_object_get(map, name) == NULL)
+                (void)json_object_set(map, name, value);
+        }
+    }
+    for (size_t i = 0; i < sizeof(identity) / sizeof(identity[0]) && versions.stored != NULL; i++) {
+        json_t *value = json_object_get(json_object_get(versions.shown, "metadata"), identity[i]);
+        if (value != NULL)
+            (void)json_object_set(metadata, identity[i], value);
+    }
+    if (versions.stored != NULL && field_at(versions.shown, "metadata.generation") == NULL)
+        (void)json_object_del(metadata, "generation");
+    if (versions.stored != NULL && json_object_get(versions.shown, "status") != NULL)
+        (void)json_object_set(json, "status", json_object_get(versions.shown, "status"));
+    release(&versions);
+}

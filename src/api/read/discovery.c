@@ -1,0 +1,237 @@
+/* Serves /version, the health checks, and legacy API discovery, which all Kubernetes clients
+ * support. */
+#include <string.h>
+
+#include "base/architecture.h"
+#include "kinds/kinds.h"
+#include "model/schema/unsupported_kinds.h"
+#include "server/route.h"
+
+void health_handle(struct api_connection *connection)
+{
+    respond(connection, 200, "text/plain", (struct bytes){(const uint8_t *)"ok", 2});
+}
+
+/* The Python client requires every field that Kubernetes returns. */
+void version_handle(struct api_connection *connection)
+{
+    const struct api *api = connection->api;
+    struct buf git = BUF_INIT;
+    buf_printf(&git, "v1.31.0+shoal%s", api->host.version);
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "major", "1",
+                           "minor", "31", "gitVersion", buf_text(&git), "gitCommit", "",
+                           "gitTreeState", "clean", "buildDate", "", "goVersion", "", "compiler",
+                           "gcc", "platform", "linux/" ARCHITECTURE, "shoalVersion",
+                           api->host.version));
+    buf_fini(&git);
+}
+
+/* ---- Resources of an API group version */
+
+static json_t *resource(const struct model_kind_info *info)
+{
+    json_t *verbs = info->writable
+                        ? json_pack("[s,s,s,s,s,s,s,s]", "create", "delete", "deletecollection",
+                                    "get", "list", "patch", "update", "watch")
+                        : json_pack("[s,s,s]", "get", "list", "watch");
+    if (api_kind(info)->write != NULL) {
+        (void)json_array_append_new(verbs, json_string("patch"));
+        (void)json_array_append_new(verbs, json_string("update"));
+    }
+    json_t *json =
+        json_pack("{s:s, s:s, s:b, s:s, s:o}", "name", info->plural, "singularName", info->singular,
+                  "namespaced", (int)info->namespaced, "kind", info->name, "verbs", verbs);
+    if (info->short_name != NULL)
+        (void)json_object_set_new(json, "shortNames", json_pack("[s]", info->short_name));
+    if (info->category != NULL)
+        (void)json_object_set_new(json, "categories", json_pack("[s]", info->category));
+    return json;
+}
+
+/* Lists an unsupported resource, so that clients send the request and get a clear error. It has no
+ * verbs, which hides it from user-facing listings. */
+static json_t *absent_resource(const struct model_unsupported *absent)
+{
+    json_t *json =
+        json_pack("{s:s, s:s, s:b, s:s, s:[]}", "name", absent->plural, "singularName", "",
+                  "namespaced", !absent->cluster_wide, "kind", absent->name, "verbs");
+    if (absent->short_name != NULL)
+        (void)json_object_set_new(json, "shortNames", json_pack("[s]", absent->short_name));
+    return json;
+}
+
+static void add_absent(json_t *list, const char *group, const char *version)
+{
+    const struct model_unsupported *absent = NULL;
+    for (size_t index = 0; (absent = model_unsupported_next(&index)) != NULL;)
+        if (strcmp(absent->group, group) == 0 && strcmp(absent->version, version) == 0)
+            (void)json_array_append_new(list, absent_resource(absent));
+}
+
+static const char *verb_of(enum http1_method method)
+{
+    return method == HTTP1_GET     ? "get"
+           : method == HTTP1_PUT   ? "update"
+           : method == HTTP1_PATCH ? "patch"
+                                   : "create";
+}
+
+static void add_subresources(json_t *list, const struct model_kind_info *info)
+{
+    const struct subresource *part = NULL;
+    for (size_t i = 0; (part = subresource_at(i)) != NULL; i++) {
+        if (part->kind == NULL || !part->supported(info))
+            continue;
+        struct buf path = BUF_INIT;
+        json_t *verbs = json_array();
+        for (size_t method = 0; method < part->methods_count; method++)
+            (void)json_array_append_new(verbs, json_string(verb_of(part->methods[method])));
+        buf_printf(&path, "%s/%s", info->plural, part->name);
+        json_t *json =
+            json_pack("{s:s, s:s, s:b, s:s, s:o}", "name", buf_text(&path), "singularName", "",
+                      "namespaced", (int)info->namespaced, "kind", part->kind, "verbs", verbs);
+        if (part->group[0] != '\0') {
+            (void)json_object_set_new(json, "group", json_string(part->group));
+            (void)json_object_set_new(json, "version", json_string(part->version));
+        }
+        (void)json_array_append_new(list, json);
+        buf_fini(&path);
+    }
+}
+
+/* Leases are registers rather than stored objects (kinds/leases.c). */
+#define LEASE_GROUP   "coordination.k8s.io"
+#define LEASE_VERSION "v1"
+
+static json_t *lease_resource(void)
+{
+    return json_pack("{s:s, s:s, s:b, s:s, s:[s,s,s,s,s]}", "name", "leases", "singularName",
+                     "lease", "namespaced", 1, "kind", "Lease", "verbs", "create", "delete", "get",
+                     "list", "update");
+}
+
+/* Resource metrics (metrics/usage.c). */
+#define METRICS_GROUP   "metrics.k8s.io"
+#define METRICS_VERSION "v1beta1"
+
+static void add_metered(json_t *list, const char *plural, const char *kind, bool namespaced)
+{
+    (void)json_array_append_new(list, json_pack("{s:s, s:s, s:b, s:s, s:[s,s]}", "name", plural,
+                                                "singularName", "", "namespaced", (int)namespaced,
+                                                "kind", kind, "verbs", "get", "list"));
+}
+
+/* Serves /api/v1 and /apis/GROUP/VERSION. */
+void resources_handle(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    bool core = request->parts_count == 2;
+    const char *group = core ? "" : request->parts[1];
+    const char *version = request->parts[request->parts_count - 1];
+    json_t *list = json_array();
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (strcmp(info->group, group) != 0 || !model_kind_has_version(info, version))
+            continue;
+        (void)json_array_append_new(list, resource(info));
+        add_subresources(list, info);
+    }
+    if (strcmp(group, LEASE_GROUP) == 0 && strcmp(version, LEASE_VERSION) == 0)
+        (void)json_array_append_new(list, lease_resource());
+    if (strcmp(group, METRICS_GROUP) == 0 && strcmp(version, METRICS_VERSION) == 0) {
+        add_metered(list, "nodes", "NodeMetrics", false);
+        add_metered(list, "pods", "PodMetrics", true);
+    }
+    add_absent(list, group, version);
+    if (json_array_size(list) == 0) {
+        json_decref(list);
+        respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
+        return;
+    }
+    struct buf group_version = BUF_INIT;
+    buf_printf(&group_version, "%s%s%s", group, core ? "" : "/", version);
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:s, s:s, s:o}", "kind", "APIResourceList", "apiVersion", "v1",
+                           "groupVersion", buf_text(&group_version), "resources", list));
+    buf_fini(&group_version);
+}
+
+/* ---- API groups */
+
+void core_versions_handle(struct api_connection *connection)
+{
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:[s]}", "kind", "APIVersions", "versions", "v1"));
+}
+
+/* Adds the version to its group in `groups`, a map from name to APIGroup. The first version added
+ * to a group is the preferred one. */
+static void add_version(json_t *groups, const char *name, const char *version)
+{
+    struct buf group_version = BUF_INIT;
+    buf_printf(&group_version, "%s/%s", name, version);
+    json_t *item =
+        json_pack("{s:s, s:s}", "groupVersion", buf_text(&group_version), "version", version);
+    json_t *group = json_object_get(groups, name);
+    if (group == NULL) {
+        group = json_pack("{s:s, s:[], s:O}", "name", name, "versions", "preferredVersion", item);
+        (void)json_object_set_new(groups, name, group);
+    }
+    json_t *versions = json_object_get(group, "versions");
+    bool known = false;
+    for (size_t i = 0; i < json_array_size(versions); i++)
+        known = known || json_equal(json_array_get(versions, i), item);
+    if (!known)
+        (void)json_array_append(versions, item);
+    json_decref(item);
+    buf_fini(&group_version);
+}
+
+static json_t *groups_by_name(void)
+{
+    json_t *groups = json_object();
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (info->group[0] != '\0')
+            add_version(groups, info->group, info->version);
+        if (info->legacy_version != NULL)
+            add_version(groups, info->group, info->legacy_version->version);
+    }
+    add_version(groups, LEASE_GROUP, LEASE_VERSION);
+    add_version(groups, METRICS_GROUP, METRICS_VERSION);
+    const struct model_unsupported *absent = NULL;
+    for (size_t index = 0; (absent = model_unsupported_next(&index)) != NULL;)
+        if (absent->group[0] != '\0')
+            add_version(groups, absent->group, absent->version);
+    return groups;
+}
+
+void groups_handle(struct api_connection *connection)
+{
+    json_t *groups = groups_by_name(), *list = json_array(), *group = NULL;
+    const char *name = NULL;
+    json_object_foreach(groups, name, group)
+    {
+        (void)json_array_append(list, group);
+    }
+    json_decref(groups);
+    respond_json(
+        connection, 200,
+        json_pack("{s:s, s:s, s:o}", "kind", "APIGroupList", "apiVersion", "v1", "groups", list));
+}
+
+void group_handle(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    json_t *groups = groups_by_name();
+    json_t *group = json_incref(json_object_get(groups, request->name));
+    json_decref(groups);
+    if (group == NULL) {
+        respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
+        return;
+    }
+    (void)json_object_set_new(group, "kind", json_string("APIGroup"));
+    (void)json_object_set_new(group, "apiVersion", json_string("v1"));
+    respond_json(connection, 200, group);
+}

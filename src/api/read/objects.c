@@ -1,0 +1,76 @@
+/* Gets single objects, and dispatches resource requests to their handlers. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "kinds/kinds.h"
+#include "write/delete.h"
+#include "write/quarantine.h"
+
+json_t *object_find(struct api *api, const struct resource_path *path)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    const struct api_kind *kind = api_kind(path->kind);
+    bool is_stored =
+        model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name) &&
+        core_raw_object(api->host.core(api->host.context), model_key_format(&key, text), &object);
+    if (is_stored && (kind->find == NULL || quarantine_shows_raw(api, &object)))
+        return present_object(api, &object, path->kind);
+    return kind->find != NULL ? kind->find(api, path->namespace_name, path->name) : NULL;
+}
+
+json_t *object_stored(struct api *api, const char *key)
+{
+    struct core_object object;
+    char version[24];
+    if (!core_raw_object(api->host.core(api->host.context), key, &object))
+        return NULL;
+    json_t *json = present_body(api, &object);
+    (void)snprintf(version, sizeof(version), "%" PRIu64, object.version.hlc);
+    (void)json_object_set_new(json_object_get(json, "metadata"), "resourceVersion",
+                              json_string(version));
+    return json;
+}
+
+static void get_object(struct api_connection *connection, const struct resource_path *path)
+{
+    struct view view;
+    if (!view_parse(connection, path->kind, &view))
+        return;
+    json_t *json = object_find(connection->api, path);
+    quarantine_warn(connection, json);
+    if (json != NULL)
+        respond_json(connection, 200, view_standalone(&view, connection->api, json, true));
+    else
+        respond_not_found(connection, path->kind, path->name);
+    view_fini(&view);
+}
+
+void objects_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    enum http1_method method = connection->request.method;
+    if (method == HTTP1_GET && api_kind(path->kind)->read != NULL)
+        api_kind(path->kind)->read(connection, path);
+    else if ((method == HTTP1_GET || method == HTTP1_HEAD) && path->name == NULL)
+        list_handle(connection, path);
+    else if (method == HTTP1_GET || method == HTTP1_HEAD)
+        get_object(connection, path);
+    else if (api_kind(path->kind)->write != NULL)
+        api_kind(path->kind)->write(connection, path);
+    else if (method == HTTP1_POST && path->name == NULL)
+        write_object(connection, path, CORE_CREATE);
+    else if (method == HTTP1_PUT && path->name != NULL)
+        write_object(connection, path, CORE_REPLACE);
+    else if (method == HTTP1_PATCH && path->name != NULL)
+        patch_object(connection, path);
+    else if (method == HTTP1_DELETE && path->name != NULL)
+        delete_object(connection, path);
+    else if (method == HTTP1_DELETE)
+        delete_collection(connection, path);
+    else
+        respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
+                        http1_method_str(method));
+}

@@ -1,0 +1,148 @@
+/* Presents stored objects to clients: the canonical body, server-set metadata and status. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "api/vault.h"
+#include "api_internal.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "write/quarantine.h"
+
+json_t *present_time(wall_ms_t wall_ms)
+{
+    char text[64];
+    time_t seconds = (time_t)(wall_ms / 1000);
+    struct tm utc;
+    if (gmtime_r(&seconds, &utc) == NULL)
+        return json_null();
+    (void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &utc);
+    return json_string(text);
+}
+
+json_t *present_text(struct bytes text)
+{
+    if (text.size_bytes == 0)
+        return json_string("");
+    json_t *json = json_stringn((const char *)text.data, text.size_bytes);
+    if (json != NULL)
+        return json;
+    struct buf plain = BUF_INIT;
+    for (size_t i = 0; i < text.size_bytes; i++)
+        buf_append_byte(&plain, text.data[i] < 0x80 ? text.data[i] : (uint8_t)'?');
+    json = json_stringn(buf_text(&plain), plain.size_bytes);
+    buf_fini(&plain);
+    return json;
+}
+
+json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object progress;
+    if (!model_key_parse(object->key, &key))
+        return json_object();
+    model_progress_key(&key, kind, object->uid);
+    if (!core_object(api->host.core(api->host.context), model_key_format(&key, text), &progress))
+        return json_object();
+    json_t *json = present_body(api, &progress);
+    json_t *status = json_incref(json_object_get(json, "status"));
+    json_decref(json);
+    return status != NULL ? status : json_object();
+}
+
+json_t *cronjob_status(struct api *api, const struct core_object *object)
+{
+    return progress_status(api, object, MODEL_KIND_CRONJOBPROGRESS);
+}
+
+json_t *workload_status(struct api *api, const struct core_object *object)
+{
+    return core_workload_status(api->host.core(api->host.context), object->uid);
+}
+
+/* ---- Generic objects */
+
+struct conflicts {
+    struct api *api;
+    json_t *items;
+};
+
+static bool add_conflict(void *context, const struct core_object *object, bool lost)
+{
+    struct conflicts *conflicts = context;
+    char name[256];
+    char version[24];
+    if (!lost)
+        return true;
+    (void)snprintf(version, sizeof(version), "%" PRIu64, object->version.hlc);
+    (void)json_array_append_new(
+        conflicts->items, json_pack("{s:s, s:o, s:s}", "resourceVersion", version, "writtenAt",
+                                    present_time(object->version.hlc >> 16), "writer",
+                                    nodes_name(conflicts->api, object->version.node, name)));
+    return true;
+}
+
+/* Lists the writes that lost to a concurrent write, so that their authors can find out. */
+static void add_conflicts(struct api *api, const char *key, json_t *json)
+{
+    struct conflicts conflicts = {.api = api, .items = json_array()};
+    core_each_version(api->host.core(api->host.context), key, add_conflict, &conflicts);
+    if (json_array_size(conflicts.items) > 0)
+        (void)json_object_set_new(json, "shoal",
+                                  json_pack("{s:O}", "conflictsLost", conflicts.items));
+    json_decref(conflicts.items);
+}
+
+json_t *present_body(struct api *api, const struct core_object *object)
+{
+    struct error error = ERROR_INIT;
+    const struct model_kind_info *kind = model_key_kind(object->key);
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (!json_is_object(json)) {
+        json_decref(json);
+        return json_object();
+    }
+    if (kind != NULL && kind->sealed)
+        (void)vault_open(&api->host, object->key, json, &error);
+    return json;
+}
+
+static void add_computed(struct api *api, const struct core_object *object,
+                         const struct api_kind *kind, json_t *json)
+{
+    core_enter(api->host.core(api->host.context), object->key);
+    add_conflicts(api, object->key, json);
+    if (kind->enrich != NULL)
+        kind->enrich(api, object, json);
+    if (kind->status != NULL)
+        (void)json_object_set_new(json, "status", kind->status(api, object));
+    if (kind->complete != NULL)
+        kind->complete(json);
+    core_leave(api->host.core(api->host.context));
+}
+
+json_t *present_object(struct api *api, const struct core_object *object,
+                       const struct model_kind_info *kind)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    json_t *json = present_body(api, object);
+    json_t *metadata = json_object_get(json, "metadata");
+    if (metadata == NULL) {
+        metadata = json_object();
+        (void)json_object_set_new(json, "metadata", metadata);
+    }
+    (void)json_object_set_new(json, "apiVersion", json_string(kind->api_version));
+    (void)json_object_set_new(json, "kind", json_string(kind->name));
+    (void)json_object_set_new(metadata, "uid", json_string(model_uid_format(object->uid, uid)));
+    (void)json_object_set_new(metadata, "resourceVersion", revision_of_object(api, object));
+    (void)json_object_set_new(metadata, "generation", json_integer((json_int_t)object->generation));
+    (void)json_object_set_new(metadata, "creationTimestamp", present_time(object->created_wall_ms));
+    if (quarantine_shows_raw(api, object))
+        quarantine_mark(api, object, json);
+    else
+        add_computed(api, object, api_kind(kind), json);
+    return json;
+}

@@ -1,0 +1,31 @@
+/* The why subresource, a Shoal extension: explains the placement of a pod or of a workload's
+ * pods. */
+#include "api_internal.h"
+#include "kinds/kinds.h"
+
+static void respond_placement(struct api_connection *connection,
+                              const uint8_t workload_uid[static 16],
+                              const struct wire_assignment *pod)
+{
+    const struct api_host *host = &connection->api->host;
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:o}", "kind", "Placement", "slots",
+                           core_explain(host->core(host->context), workload_uid, pod)));
+}
+
+void why_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    struct api *api = connection->api;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    struct wire_assignment assignment;
+    if (path->kind->kind == MODEL_KIND_POD &&
+        pods_assignment(api, path->namespace_name, path->name, &assignment))
+        respond_placement(connection, assignment.slot.workload_uid, &assignment);
+    else if (model_key_set(&key, path->kind->kind, path->namespace_name, path->name) &&
+             core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+        respond_placement(connection, object.uid, NULL);
+    else
+        respond_not_found(connection, path->kind, path->name);
+}

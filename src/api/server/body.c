@@ -1,0 +1,282 @@
+/* Parses a request body into one object, fills in fields from the URL and validates the result. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/protobuf.h"
+#include "model/encoding/yaml_reader.h"
+#include "model/schema/limits.h"
+
+/* ---- Errors and warnings */
+
+static json_t *causes_of(const struct model_issues *issues)
+{
+    json_t *causes = json_array();
+    for (size_t i = 0; i < issues->count; i++)
+        if (!issues->items[i].warning)
+            (void)json_array_append_new(
+                causes,
+                json_pack("{s:s, s:s, s:s}", "reason", model_reason_name(issues->items[i].reason),
+                          "message", issues->items[i].message, "field", issues->items[i].path));
+    return causes;
+}
+
+/* Formats an issue. Clients match on the wording `unknown field "spec.replicass"`. */
+static void put_issue(const struct model_issue *issue, struct buf *text)
+{
+    static const char words[] = "unknown field";
+    if (issue->reason == MODEL_REASON_UNKNOWN_FIELD)
+        buf_printf(text, "%s \"%s\"%s", words, issue->path, issue->message + strlen(words));
+    else
+        model_issue_format(issue, NULL, text);
+}
+
+void respond_issues(struct api_connection *connection, int status, const char *reason,
+                    const struct model_issues *issues)
+{
+    struct buf message = BUF_INIT;
+    bool document = false, unknown = false;
+    for (size_t i = 0; i < issues->count; i++) {
+        if (issues->items[i].warning)
+            continue;
+        document = document || issues->items[i].reason == MODEL_REASON_DOCUMENT;
+        unknown = unknown || issues->items[i].reason == MODEL_REASON_UNKNOWN_FIELD;
+        if (message.size_bytes > 0)
+            buf_append_text(&message, "; ");
+        put_issue(&issues->items[i], &message);
+    }
+    bool bad = document || unknown;
+    respond_failure(connection, bad ? 400 : status, bad ? "BadRequest" : reason, causes_of(issues),
+                    "%s%s", unknown ? "strict decoding error: " : "", buf_text(&message));
+    buf_fini(&message);
+}
+
+/* Adds a Warning header: code, agent and quoted text (RFC 7234 5.5). */
+void respond_warning(struct api_connection *connection, const char *text)
+{
+    struct buf warning = BUF_INIT;
+    buf_append_text(&warning, "299 - \"");
+    for (; *text != '\0'; text++) {
+        if (*text == '"' || *text == '\\')
+            buf_append_byte(&warning, '\\');
+        buf_append_byte(&warning, (uint8_t)*text);
+    }
+    buf_append_byte(&warning, '"');
+    respond_header(connection, "Warning", buf_text(&warning));
+    buf_fini(&warning);
+}
+
+void respond_warnings(struct api_connection *connection, const struct model_issues *issues)
+{
+    for (size_t i = 0; i < issues->count; i++) {
+        struct buf text = BUF_INIT;
+        if (!issues->items[i].warning)
+            continue;
+        put_issue(&issues->items[i], &text);
+        respond_warning(connection, buf_text(&text));
+        buf_fini(&text);
+    }
+}
+
+/* ---- Parsing */
+
+json_t *body_json(const struct api_connection *connection, struct error *error)
+{
+    const struct bytes body = {connection->request.body.data, connection->request.body.size_bytes};
+    json_t *json = NULL;
+    if (!model_is_protobuf(body))
+        return model_parse_bounded(body, MODEL_REQUEST_VALUES_MAX, error);
+    return model_protobuf_read(body, &json, error) == 0 ? json : NULL;
+}
+
+json_t *body_document(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    struct model_documents documents;
+    struct model_limits limits = MODEL_LIMITS_DEFAULT;
+    struct error error = ERROR_INIT;
+    json_t *json = NULL;
+    const struct bytes body = {request->body.data, request->body.size_bytes};
+    if (model_is_protobuf(body)) {
+        if (model_protobuf_read(body, &json, &error) < 0)
+            respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
+        return json;
+    }
+    limits.nodes_max = MODEL_REQUEST_VALUES_MAX;
+    if (model_documents_parse(buf_text(&request->body), request->body.size_bytes, &limits,
+                              &documents, &error) < 0) {
+        respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
+        return NULL;
+    }
+    if (documents.count == 1 && json_is_object(documents.items[0].json))
+        json = json_incref(documents.items[0].json);
+    else
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "expected one object in the body, found %zu documents", documents.count);
+    model_documents_fini(&documents);
+    return json;
+}
+
+/* Kubernetes' alphabet for generated names. It has no vowels, to avoid forming words. */
+#define NAME_SUFFIX_CHARS 5
+static const char name_letters[] = "bcdfghjklmnpqrstvwxz2456789";
+
+/* Sets the name to metadata.generateName plus five characters hashed from the clock, a counter and
+ * the node ID. */
+static void generate_name(struct api *api, json_t *metadata)
+{
+    const char *prefix = field_text(metadata, "generateName");
+    struct buf name = BUF_INIT;
+    const uint64_t seed[] = {core_hlc(api->host.core(api->host.context)),
+                             ++api->generated_names_count, relay_self(api)};
+    uint64_t number = hash64(seed, sizeof(seed), 0);
+    buf_append_text(&name, prefix);
+    for (size_t i = 0; i < NAME_SUFFIX_CHARS; i++, number /= sizeof(name_letters) - 1)
+        buf_append_byte(&name, (uint8_t)name_letters[number % (sizeof(name_letters) - 1)]);
+    (void)json_object_set_new(metadata, "name", json_string(buf_text(&name)));
+    buf_fini(&name);
+}
+
+void body_complete(struct api *api, const struct resource_path *path, json_t *json)
+{
+    json_t *metadata = json_object_get(json, "metadata");
+    /* Added by `present_object`; clients send it back in a replace. */
+    (void)json_object_del(json, "shoal");
+    if (json_object_get(json, "kind") == NULL && json_object_get(json, "apiVersion") == NULL) {
+        (void)json_object_set_new(json, "kind", json_string(path->kind->name));
+        (void)json_object_set_new(json, "apiVersion", json_string(path->kind->api_version));
+    }
+    if (metadata == NULL) {
+        metadata = json_object();
+        (void)json_object_set_new(json, "metadata", metadata);
+    }
+    if (!json_is_object(metadata) || field_text(metadata, "name")[0] != '\0')
+        return;
+    if (path->name != NULL)
+        (void)json_object_set_new(metadata, "name", json_string(path->name));
+    else if (field_text(metadata, "generateName")[0] != '\0')
+        generate_name(api, metadata);
+}
+
+static bool matches_url(const struct resource_path *path, const struct model_key *key)
+{
+    return key->kind == path->kind->kind &&
+           (!path->kind->namespaced || path->namespace_name[0] == '\0' ||
+            strcmp(key->namespace_name, path->namespace_name) == 0) &&
+           (path->name == NULL || strcmp(key->name, path->name) == 0);
+}
+
+/* Parses the fieldValidation parameter. The default is Strict, because an unknown field is usually
+ * a mistake and older clients do not send the parameter. */
+static bool parse_validation(struct api_connection *connection, enum model_unknown *ret_unknown)
+{
+    static const char *const names[] = {
+        [MODEL_UNKNOWN_REJECTED] = "Strict",
+        [MODEL_UNKNOWN_WARNED] = "Warn",
+        [MODEL_UNKNOWN_DROPPED] = "Ignore",
+    };
+    const char *given = request_query(&connection->request, "fieldValidation");
+    *ret_unknown = MODEL_UNKNOWN_REJECTED;
+    for (size_t i = 0; given != NULL && given[0] != '\0'; i++) {
+        if (i == sizeof(names) / sizeof(names[0])) {
+            respond_failure(connection, 422, "Invalid", NULL,
+                            "fieldValidation must be Strict, Warn or Ignore, not \"%.40s\"", given);
+            return false;
+        }
+        *ret_unknown = (enum model_unknown)i;
+        if (strcmp(given, names[i]) == 0)
+            break;
+    }
+    return true;
+}
+
+static void note_name(struct request *request, const json_t *json)
+{
+    mem_free(request->subject_name);
+    request->subject_name = mem_strdup(field_text(json, "metadata.name"));
+}
+
+bool body_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
+                struct model_object *ret_object)
+{
+    struct model_issues issues;
+    struct model_object object;
+    const char *namespace_name = path->namespace_name[0] != '\0' ? path->namespace_name : NULL;
+    enum model_unknown unknown = MODEL_UNKNOWN_REJECTED;
+    bool taken = false;
+    body_complete(connection->api, path, json);
+    note_name(&connection->request, json);
+    if (!parse_validation(connection, &unknown))
+        return false;
+    if (api_kind(path->kind)->choose != NULL &&
+        !api_kind(path->kind)->choose(connection, path, json))
+        return false;
+    limitranges_complete(connection->api, path, json);
+    if (model_load_json_as(json, namespace_name, unknown, &object, &issues) < 0) {
+        respond_issues(connection, 422, "Invalid", &issues);
+    } else if (!matches_url(path, &object.key)) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "the body contains %s %s/%s, which does not match the URL",
+                        model_kind_info(object.key.kind)->name, object.key.namespace_name,
+                        object.key.name);
+        model_object_fini(&object);
+    } else if (path->kind->namespaced &&
+               !namespace_exists(connection->api, object.key.namespace_name)) {
+        respond_failure(connection, 404, "NotFound", NULL,
+                        "namespaces \"%s\" not found: create the namespace first",
+                        object.key.namespace_name);
+        model_object_fini(&object);
+    } else {
+        respond_warnings(connection, &issues);
+        *ret_object = object;
+        taken = true;
+    }
+    model_issues_fini(&issues);
+    return taken;
+}
+
+/* ---- Preconditions */
+
+/* Parses a UID of 8-4-4-4-12 hex digits. */
+static bool parse_uid(const char *text, uint8_t ret_uid[static 16])
+{
+    size_t digits = 0;
+    memset(ret_uid, 0, 16);
+    for (; *text != '\0'; text++) {
+        char c = (char)(*text | 0x20);
+        int value = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+        if (*text == '-')
+            continue;
+        if (value < 0 || digits == 32)
+            return false;
+        ret_uid[digits / 2] = (uint8_t)(ret_uid[digits / 2] << 4 | value);
+        digits++;
+    }
+    return digits == 32;
+}
+
+bool body_preconditions(struct api_connection *connection, const json_t *json,
+                        struct preconditions *ret_preconditions)
+{
+    const char *version = field_text(json, "resourceVersion");
+    const char *uid = field_text(json, "uid");
+    *ret_preconditions = (struct preconditions){.has_uid = uid[0] != '\0'};
+    if (version[strspn(version, "0123456789")] != '\0' || strlen(version) > 20) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "invalid resourceVersion \"%.40s\": use a value returned by the server",
+                        version);
+        return false;
+    }
+    for (const char *c = version; *c != '\0'; c++)
+        ret_preconditions->hlc = ret_preconditions->hlc * 10 + (uint64_t)(*c - '0');
+    if (ret_preconditions->has_uid && !parse_uid(uid, ret_preconditions->uid)) {
+        respond_failure(connection, 409, "Conflict", NULL,
+                        "precondition failed: the object's UID is not \"%.40s\"", uid);
+        return false;
+    }
+    return true;
+}

@@ -1,0 +1,13 @@
+/* Restricts the requests that a node serves before its first synchronization (proto/state.md
+ * 10). */
+#ifndef SHOAL_API_SERVER_BOOTSTRAP_H
+#define SHOAL_API_SERVER_BOOTSTRAP_H
+
+#include "api_internal.h"
+
+/* Returns true if the resolved request has to wait for the node's first synchronization. */
+bool bootstrap_excludes(struct api_connection *connection);
+/* Responds with 503 and Retry-After. */
+void bootstrap_reject(struct api_connection *connection);
+
+#endif

@@ -1,0 +1,185 @@
+/* Timeouts and memory limits for remote clients. They do not apply to root on this node
+ * (`transport.local`), which also has reserved connections and so is served regardless of load. */
+#include <string.h>
+
+#include "api/token.h"
+#include "api_internal.h"
+#include "auth/authorize.h"
+#include "base/assert.h"
+
+/* Time to receive all request headers, measured from the first byte. */
+#define HEAD_MS_MAX 10000
+/* A body must advance by BODY_BYTES_MIN in this time. An image upload may come from a slow pipe. */
+#define BODY_MS_MAX    120000
+#define BODY_BYTES_MIN ((uint64_t)16 << 10)
+/* Time that a client may go without reading. A user may pause this long in a log pager. */
+#define UNREAD_MS_MAX 900000
+/* Idle time between requests. */
+#define IDLE_MS_MAX 300000
+/* Total size of pending requests and unread responses, across all clients. */
+#define HELD_BYTES_MAX ((size_t)64 << 20)
+
+/* Limits for open requests, such as watches, per tenant and for all tenants. The rest of
+ * API_CONNECTIONS_REMOTE_MAX is reserved for cluster administrators and peers. */
+#define TENANT_REQUESTS_MAX  384
+#define TENANTS_REQUESTS_MAX (API_CONNECTIONS_REMOTE_MAX - 128)
+
+static boot_ms_t now_of(const struct api_connection *connection)
+{
+    return connection->api->host.now(connection->api->host.context).boot_ms;
+}
+
+static size_t queued_bytes(const struct api_connection *connection)
+{
+    return connection->transport.queued_bytes(connection->transport.context);
+}
+
+/* Returns the bytes transferred in both directions, which grow while the client makes progress. */
+static uint64_t moved_bytes(const struct api_connection *connection)
+{
+    size_t queued = queued_bytes(connection);
+    uint64_t written = connection->written_bytes;
+    return connection->received_bytes + (written > queued ? written - queued : 0);
+}
+
+static void record_progress(struct api_connection *connection)
+{
+    connection->checked_boot_ms = now_of(connection);
+    connection->checked_bytes = moved_bytes(connection);
+}
+
+void limits_enter(struct api_connection *connection, enum turn turn)
+{
+    connection->turn = turn;
+    record_progress(connection);
+}
+
+void connection_send(struct api_connection *connection, struct bytes data)
+{
+    if (queued_bytes(connection) == 0)
+        record_progress(connection);
+    connection->written_bytes += data.size_bytes;
+    connection->transport.write(connection->transport.context, data);
+}
+
+/* Returns the current timeout, or 0 if there is none. */
+static uint64_t limit_ms(const struct api_connection *connection)
+{
+    if (connection->transport.local)
+        return 0;
+    if (queued_bytes(connection) > 0)
+        return UNREAD_MS_MAX;
+    if (connection->closing)
+        return HEAD_MS_MAX; /* Time for the client to disconnect. */
+    switch (connection->turn) {
+    case TURN_IDLE:
+        return IDLE_MS_MAX;
+    case TURN_HEAD:
+        return HEAD_MS_MAX;
+    case TURN_BODY:
+        return BODY_MS_MAX;
+    case TURN_RESPONSE:
+        return 0;
+    }
+    UNREACHABLE();
+}
+
+boot_ms_t limits_due(const struct api_connection *connection)
+{
+    uint64_t ms = limit_ms(connection);
+    return ms == 0 ? BOOT_MS_NEVER : connection->checked_boot_ms + ms;
+}
+
+bool limits_expired(struct api_connection *connection)
+{
+    uint64_t advance_bytes = moved_bytes(connection) - connection->checked_bytes;
+    uint64_t wanted_bytes = queued_bytes(connection) > 0    ? 1
+                            : connection->turn == TURN_BODY ? BODY_BYTES_MIN
+                                                            : UINT64_MAX;
+    if (now_of(connection) < limits_due(connection))
+        return false;
+    if (advance_bytes < wanted_bytes)
+        return true;
+    record_progress(connection);
+    return false;
+}
+
+/* ---- Open requests */
+
+static bool is_tenant(const struct api_connection *connection)
+{
+    return !connection->transport.local && connection->user.role != ACCESS_NOBODY &&
+           !access_is_owner(&connection->user);
+}
+
+/* Returns the namespace of the user's credential, or the name of a user without one. A tenant can
+ * create any number of credentials in its namespace. */
+static struct bytes tenant_of(const struct access_user *user)
+{
+    const char *name = user->namespace_name[0] != '\0' ? user->namespace_name : user->name;
+    if (strncmp(name, TOKEN_ACCOUNT, strlen(TOKEN_ACCOUNT)) != 0)
+        return (struct bytes){(const uint8_t *)name, strlen(name)};
+    name += strlen(TOKEN_ACCOUNT);
+    return (struct bytes){(const uint8_t *)name, strcspn(name, ":")};
+}
+
+bool limits_admit(const struct api_connection *connection)
+{
+    if (!is_tenant(connection))
+        return true;
+    struct bytes tenant = tenant_of(&connection->user);
+    size_t own_count = 0, all_count = 0;
+    for (const struct api_connection *other = connection->api->connections; other != NULL;
+         other = other->next) {
+        if (!is_tenant(other))
+            continue;
+        struct bytes name = tenant_of(&other->user);
+        own_count += name.size_bytes == tenant.size_bytes &&
+                     memcmp(name.data, tenant.data, name.size_bytes) == 0;
+        all_count++;
+    }
+    return own_count <= TENANT_REQUESTS_MAX && all_count <= TENANTS_REQUESTS_MAX;
+}
+
+/* ---- Memory */
+
+static size_t held_bytes(const struct api_connection *connection)
+{
+    if (connection->transport.local)
+        return 0;
+    return connection->waiting.size_bytes + connection->request.body.size_bytes +
+           queued_bytes(connection);
+}
+
+struct api_connection *limits_largest_connection(struct api *api)
+{
+    struct api_connection *largest = NULL;
+    size_t sum_bytes = 0;
+    for (struct api_connection *connection = api->connections; connection != NULL;
+         connection = connection->next) {
+        size_t bytes = held_bytes(connection);
+        sum_bytes += bytes;
+        if (bytes > 0 && (largest == NULL || bytes > held_bytes(largest)))
+            largest = connection;
+    }
+    return sum_bytes > HELD_BYTES_MAX ? largest : NULL;
+}
+
+/* ---- Gauges */
+
+static bool count_object(void *context, const struct core_object *object)
+{
+    (void)object;
+    ++*(uint64_t *)context;
+    return true;
+}
+
+void api_measure_limits(const struct api *api, struct limits *limits)
+{
+    uint64_t credentials_count = 0;
+    core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, count_object,
+                     &credentials_count);
+    limits->of[LIMIT_CREDENTIALS] = (struct limit_usage){credentials_count, CREDENTIALS_MAX};
+    limits->of[LIMIT_API_CONNECTIONS] =
+        (struct limit_usage){api->connections_count, API_CONNECTIONS_REMOTE_MAX};
+}

@@ -1,0 +1,24 @@
+/* Streams a long response from the agent to the client, with backpressure. */
+#ifndef SHOAL_API_SERVER_OUTFLOW_H
+#define SHOAL_API_SERVER_OUTFLOW_H
+
+#include "api_internal.h"
+
+/* Callbacks from `struct api_host`, such as `blob_read` and `blob_close`. */
+struct outflow_source {
+    int (*read)(void *context, void *handle, struct buf *out, size_t size_bytes_max,
+                enum api_log_state *ret_state, struct error *error);
+    void (*close)(void *context, void *handle);
+};
+
+struct outflow;
+
+/* Creates a stream. Pass it and `outflow_on_more` to the agent's open function. */
+struct outflow *outflow_new(struct api_connection *connection, const struct outflow_source *source);
+void outflow_on_more(void *outflow);
+/* Starts streaming from the opened `handle`. After a read error, the final chunk is omitted. */
+void outflow_begin(struct outflow *outflow, void *handle);
+/* Frees a stream whose source could not be opened. */
+void outflow_free(struct outflow *outflow);
+
+#endif

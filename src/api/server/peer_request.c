@@ -1,0 +1,85 @@
+#include "peer_request.h"
+
+#include "auth/authorize.h"
+#include "streams/upgrade.h"
+
+struct head {
+    struct buf text;
+    bool invalid;
+};
+
+static void add_header(struct head *head, const char *name, const char *value)
+{
+    for (const char *at = value; *at != '\0'; at++)
+        if (((uint8_t)*at < ' ' && *at != '\t') || *at == 0x7f)
+            head->invalid = true;
+    buf_printf(&head->text, "%s: %s\r\n", name, value);
+}
+
+bool peer_request_upgrades(const struct request *request)
+{
+    return upgrade_kind(request) != UPGRADE_NONE && request->body.size_bytes == 0;
+}
+
+static void add_upgrade(struct head *head, const struct request *request)
+{
+    const char *subprotocols = buf_text(&request->subprotocols);
+    /* "close" makes older nodes also close the tunnel if they do not switch protocols. */
+    add_header(head, "Connection", "Upgrade, close");
+    if (upgrade_kind(request) == UPGRADE_SPDY) {
+        add_header(head, "Upgrade", "SPDY/3.1");
+        add_header(head, "X-Stream-Protocol-Version", subprotocols);
+        return;
+    }
+    add_header(head, "Upgrade", "websocket");
+    add_header(head, "Sec-WebSocket-Version", "13");
+    add_header(head, "Sec-WebSocket-Key", buf_text(&request->websocket_key));
+    add_header(head, "Sec-WebSocket-Protocol", subprotocols);
+}
+
+static void add_client(struct head *head, const struct api_connection *client)
+{
+    const struct request *request = &client->request;
+    struct buf user = BUF_INIT;
+    access_format(&client->user, &user);
+    add_header(head, "Shoal-User", buf_text(&user));
+    buf_fini(&user);
+    if (peer_request_upgrades(request)) {
+        add_upgrade(head, request);
+        return;
+    }
+    add_header(head, "Connection", "close");
+    add_header(head, "Content-Type", buf_text(&request->content_type));
+    buf_printf(&head->text, "Content-Length: %zu\r\n", request->body.size_bytes);
+}
+
+int peer_request_send(struct api *api, uint64_t node, const struct peer_request *request,
+                      const struct api_peer_callbacks *callbacks, void **ret_peer,
+                      struct error *error)
+{
+    const struct api_host *host = &api->host;
+    const struct api_connection *client = request->client;
+    const char *target = peer_target_text(request->target);
+    struct head head = {.text = BUF_INIT, .invalid = target == NULL};
+    buf_printf(&head.text, "%s %s HTTP/1.1\r\nHost: shoal\r\n",
+               client != NULL ? http1_method_str(client->request.method) : "GET",
+               target != NULL ? target : "");
+    if (client != NULL)
+        add_client(&head, client);
+    else
+        add_header(&head, "Connection", "close");
+    buf_append_text(&head.text, "\r\n");
+    if (client != NULL)
+        buf_append(&head.text, client->request.body.data, client->request.body.size_bytes);
+    int result = head.invalid || head.text.overflowed
+                     ? error_set(error, ERROR_INVALID,
+                                 "cannot forward the request: its path or a header contains "
+                                 "characters that HTTP does not allow")
+                     : host->peer_open(host->context, node, callbacks, ret_peer, error);
+    /* Write errors are reported through `on_closed`. */
+    if (result == 0)
+        (void)host->peer_write(host->context, *ret_peer,
+                               (struct bytes){head.text.data, head.text.size_bytes}, error);
+    buf_fini(&head.text);
+    return result;
+}

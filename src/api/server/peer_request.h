@@ -1,0 +1,27 @@
+/* The only way for this module to send a request to another node (enforced by scripts/check). A
+ * tunnel carries one request, and therefore one identity. See
+ * docs/adr/0052-one-identity-per-tunnel.md. */
+#ifndef SHOAL_API_SERVER_PEER_REQUEST_H
+#define SHOAL_API_SERVER_PEER_REQUEST_H
+
+#include "api/peer_target.h"
+#include "api_internal.h"
+
+struct peer_request {
+    const struct peer_target *target;
+    /* The client whose method, body, upgrade headers and identity are forwarded. If NULL, the
+     * request is an anonymous GET, which can only reach routes that admit nodes. */
+    const struct api_connection *client;
+};
+
+/* Returns true if the request is forwarded with its Upgrade headers. */
+bool peer_request_upgrades(const struct request *request);
+
+/* Opens a tunnel and sends the request. The caller owns `*ret_peer`, as with `api_host.peer_open`.
+ * Fails with ERROR_INVALID if the request cannot be represented in HTTP, or with an error from
+ * `peer_open`. */
+int peer_request_send(struct api *api, uint64_t node, const struct peer_request *request,
+                      const struct api_peer_callbacks *callbacks, void **ret_peer,
+                      struct error *error);
+
+#endif

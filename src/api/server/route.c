@@ -1,0 +1,448 @@
+/* Routes requests to their handlers. */
+#include <string.h>
+
+#include "admin/set_aside.h"
+#include "auth/authorize.h"
+#include "bootstrap.h"
+#include "kinds/kinds.h"
+#include "model/schema/unsupported_kinds.h"
+#include "model/validation/name.h"
+#include "route.h"
+#include "volumes/adopt.h"
+#include "volumes/move.h"
+#include "write/delete.h"
+#include "write/quarantine.h"
+
+static const struct route routes[] = {
+    {HTTP1_GET, "/healthz", health_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/livez", health_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/readyz", health_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/version", version_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/metrics", metrics_handle, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_GET, "/api", core_versions_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/api/v1", resources_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis", groups_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis/{name}", group_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis/{group}/{version}", resources_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/openapi/v2", openapi_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis/metrics.k8s.io/v1beta1/...", usage_all_handle, NULL, RULE_RESOURCE},
+    {HTTP1_GET, "/openapi/v3", openapi_v3_list, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/openapi/v3/api/{version}", openapi_v3_document, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/openapi/v3/apis/{group}/{version}", openapi_v3_document, NULL,
+     RULE_AUTHENTICATED},
+    {HTTP1_GET, "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}",
+     nodes_lease_handle, NULL, RULE_RESOURCE},
+    {HTTP1_GET, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_HEAD, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_POST, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_PUT, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_PATCH, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_DELETE, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP1_POST, "/apis/authentication.k8s.io/{version}/selfsubjectreviews", self_review_handle,
+     NULL, RULE_RESOURCE},
+    {HTTP1_POST, "/apis/authentication.k8s.io/v1/tokenreviews", token_review_handle, NULL,
+     RULE_RESOURCE},
+    {HTTP1_POST, "/apis/authorization.k8s.io/v1/subjectaccessreviews", subject_review_handle, NULL,
+     RULE_RESOURCE},
+    {HTTP1_POST, "/apis/authorization.k8s.io/v1/namespaces/{name}/localsubjectaccessreviews",
+     subject_review_handle, NULL, RULE_RESOURCE},
+    {HTTP1_POST, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", access_review_handle,
+     NULL, RULE_RESOURCE},
+    {HTTP1_POST, "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", rules_review_handle, NULL,
+     RULE_RESOURCE},
+    {HTTP1_GET, "/shoal/v1/access", credentials_list, NULL, RULE_ADMIN},
+    {HTTP1_POST, "/shoal/v1/access", credentials_create, NULL, RULE_ADMIN},
+    {HTTP1_DELETE, "/shoal/v1/access/{name}", credentials_delete, NULL, RULE_ADMIN},
+    {HTTP1_POST, "/shoal/v1/access/{name}/token", credentials_add_token, NULL, RULE_ADMIN},
+    {HTTP1_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/bans", bans_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_GET, "/shoal/v1/blobs/{name}", blobs_handle, NULL, RULE_OWNER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/events/{name}", events_local, NULL, RULE_OWNER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/gossip", gossip_handle, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_GET, "/shoal/v1/gossip/trace", trace_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/images", images_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_POST, "/shoal/v1/images", NULL, images_load_begin, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/images", images_remove, NULL, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/images/unused", images_remove_unused, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/images/pull", images_pull, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/keys", keys_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_POST, "/shoal/v1/keys", keys_step, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/leave", leave_check, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/leave", leave_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL, RULE_OWNER},
+    {HTTP1_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/nodes/{name}/ban", bans_delete, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/quarantines", quarantines_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_DELETE, "/shoal/v1/quarantines/{name}", quarantines_release, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/requests", requests_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_GET, "/shoal/v1/requests/here", requests_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},
+    {HTTP1_GET, "/shoal/v1/set-aside", set_aside_list, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/set-aside", set_aside_restore, NULL, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/set-aside", set_aside_discard, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/usage", usage_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/volumes", volumes_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_POST, "/shoal/v1/volumes/adopt", volumes_adopt, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/volumes/here", volumes_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/volumes/move", volumes_move_check, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/volumes/move", volumes_move, NULL, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/volumes/move", volumes_move_cancel, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/volumes/renew", volumes_move_renew, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/volumes/copy", volumes_copy, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/volumes/data", volumes_data, NULL, RULE_OWNER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/ended", logs_terminated_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+};
+#define ROUTES_COUNT (sizeof(routes) / sizeof(routes[0]))
+
+const struct route *route_at(size_t index)
+{
+    return index < ROUTES_COUNT ? &routes[index] : NULL;
+}
+
+/* ---- Subresources */
+
+static bool is_pod(const struct model_kind_info *kind)
+{
+    return kind->kind == MODEL_KIND_POD;
+}
+
+static bool is_scalable(const struct model_kind_info *kind)
+{
+    return kind->scalable;
+}
+
+static bool is_writable(const struct model_kind_info *kind)
+{
+    return kind->writable;
+}
+
+static bool is_account(const struct model_kind_info *kind)
+{
+    return kind->kind == MODEL_KIND_SERVICEACCOUNT;
+}
+
+/* Returns the whole object, as Kubernetes does. Status is computed, so it is read-only. */
+static void status_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    struct resource_path whole = *path;
+    whole.subresource = NULL;
+    objects_handle(connection, &whole);
+}
+
+/* A rule for the status of all resources must not reveal Secrets. */
+static bool has_status(const struct model_kind_info *kind)
+{
+    return (kind->writable && !kind->sealed) || is_pod(kind) || kind->kind == MODEL_KIND_NODE;
+}
+
+static const struct subresource subresources[] = {
+    {"log", is_pod, logs_handle, {HTTP1_GET}, 1, "", "", "Pod", RULE_RESOURCE},
+    {"exec",
+     is_pod,
+     exec_handle,
+     {HTTP1_POST, HTTP1_GET},
+     2,
+     "",
+     "",
+     "PodExecOptions",
+     RULE_RESOURCE_CREATE},
+    {"ephemeralcontainers",
+     is_pod,
+     ephemeral_handle,
+     {HTTP1_GET, HTTP1_PATCH, HTTP1_PUT},
+     3,
+     "",
+     "",
+     "Pod",
+     RULE_RESOURCE},
+    {"attach",
+     is_pod,
+     attach_handle,
+     {HTTP1_POST, HTTP1_GET},
+     2,
+     "",
+     "",
+     "PodAttachOptions",
+     RULE_RESOURCE_CREATE},
+    {"portforward",
+     is_pod,
+     portforward_handle,
+     {HTTP1_POST, HTTP1_GET},
+     2,
+     "",
+     "",
+     "PodPortForwardOptions",
+     RULE_RESOURCE_CREATE},
+    {"scale",
+     is_scalable,
+     scale_handle,
+     {HTTP1_GET, HTTP1_PATCH, HTTP1_PUT},
+     3,
+     "autoscaling",
+     "v1",
+     "Scale",
+     RULE_RESOURCE},
+    {"token",
+     is_account,
+     serviceaccounts_token_handle,
+     {HTTP1_POST},
+     1,
+     "authentication.k8s.io",
+     "v1",
+     "TokenRequest",
+     RULE_RESOURCE},
+    {"eviction", is_pod, evict_handle, {HTTP1_POST}, 1, "policy", "v1", "Eviction", RULE_RESOURCE},
+    {"status", has_status, status_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"plan", model_kind_is_workload, plan_handle, {HTTP1_POST}, 1, "", "", NULL, RULE_RESOURCE},
+    {"why", model_kind_is_workload, why_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"history", is_writable, history_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
+};
+#define SUBRESOURCES_COUNT (sizeof(subresources) / sizeof(subresources[0]))
+
+const struct subresource *subresource_at(size_t index)
+{
+    return index < SUBRESOURCES_COUNT ? &subresources[index] : NULL;
+}
+
+const struct subresource *subresource_find(const struct model_kind_info *kind, const char *name)
+{
+    for (size_t i = 0; i < SUBRESOURCES_COUNT; i++)
+        if (strcmp(subresources[i].name, name) == 0 && subresources[i].supported(kind))
+            return &subresources[i];
+    return NULL;
+}
+
+static void serve_subresource(struct api_connection *connection, const struct resource_path *path)
+{
+    const struct subresource *found = subresource_find(path->kind, path->subresource);
+    if (found == NULL) {
+        respond_failure(connection, 404, "NotFound", NULL, "%s/%s is not served",
+                        path->kind->plural, path->subresource);
+        return;
+    }
+    for (size_t i = 0; i < found->methods_count; i++)
+        if (found->methods[i] == connection->request.method) {
+            found->handle(connection, path);
+            return;
+        }
+    if (found->handle == status_handle)
+        respond_failure(connection, 405, "MethodNotAllowed", NULL,
+                        "the status of %s is computed and cannot be written", path->kind->plural);
+    else
+        respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
+                        http1_method_str(connection->request.method));
+}
+
+/* ---- Resources: /api/v1/... and /apis/GROUP/VERSION/... */
+
+static bool is(const struct request *request, size_t index, const char *text)
+{
+    return index < request->parts_count && strcmp(request->parts[index], text) == 0;
+}
+
+static const char *part_at(const struct request *request, size_t index)
+{
+    return index < request->parts_count ? request->parts[index] : "";
+}
+
+/* Parses [namespaces/{namespace}/]{resource}[/{name}[/{subresource}]] below the version. */
+static void parse_url(struct request *request)
+{
+    bool core = is(request, 0, "api");
+    size_t at = core ? 2 : 3;
+    if ((!core && !is(request, 0, "apis")) || request->parts_count <= at)
+        return;
+    struct resource_url url = {.group = core ? "" : request->parts[1],
+                               .version = request->parts[at - 1],
+                               .namespace_name = ""};
+    /* A Namespace has subresources too. Their names never collide with resource names. */
+    if (is(request, at, "namespaces") && request->parts_count >= at + 3 &&
+        subresource_find(&model_kind_namespace, request->parts[at + 2]) == NULL) {
+        url.namespace_name = request->parts[at + 1];
+        at += 2;
+    }
+    url.resource = request->parts[at];
+    url.name = part_at(request, at + 1);
+    url.subresource = part_at(request, at + 2);
+    request->url = url;
+    if (request->parts_count > at + 3)
+        request->malformed = "has extra segments after the subresource";
+    else if (url.namespace_name[0] != '\0' && !model_is_namespace_name(url.namespace_name))
+        request->malformed = "has an invalid namespace name";
+}
+
+/* Returns NULL if the URL does not name a served kind. */
+static const struct model_kind_info *kind_of(const struct resource_url *url)
+{
+    const struct model_kind_info *kind =
+        url->resource != NULL ? model_kind_find_resource(url->group, url->version, url->resource)
+                              : NULL;
+    /* Namespace permissions must not reach cluster-scoped objects. */
+    return kind != NULL && (kind->namespaced || url->namespace_name[0] == '\0') ? kind : NULL;
+}
+
+static void serve_resource(struct api_connection *connection, const struct model_kind_info *kind)
+{
+    const struct resource_url *url = &connection->request.url;
+    const struct resource_path path = {
+        .kind = kind,
+        .namespace_name = url->namespace_name,
+        .name = url->name[0] != '\0' ? url->name : NULL,
+        .subresource = url->subresource[0] != '\0' ? url->subresource : NULL,
+    };
+    connection->request.subject = path;
+    if (path.subresource == NULL)
+        quarantine_guard(connection, &path, objects_handle);
+    else if (model_may_be_name(kind, path.name))
+        quarantine_guard(connection, &path, serve_subresource);
+    else
+        respond_not_found(connection, kind, path.name);
+}
+
+/* Responds with 404, and explains if the path is a Kubernetes resource that Shoal does not
+ * support. */
+static void reject_path(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    const struct resource_url *url = &request->url;
+    const struct model_unsupported *absent =
+        url->resource != NULL
+            ? model_unsupported_find_resource(url->group, url->version, url->resource)
+            : NULL;
+    const char *instead = absent != NULL ? model_unsupported_advice(absent->name) : NULL;
+    if (instead != NULL)
+        respond_failure(connection, 404, "NotFound", NULL, "Shoal does not support %s: %s",
+                        absent->plural, instead);
+    else if (absent != NULL)
+        respond_failure(connection, 404, "NotFound", NULL, "Shoal does not support %s yet",
+                        absent->plural);
+    else
+        respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
+}
+
+/* ---- Fixed paths */
+
+/* Matches a route pattern, and stores the "{name}" segment in `request->name`. */
+static bool matches(struct request *request, const char *path)
+{
+    const char *name = NULL;
+    size_t index = 0;
+    for (; *path == '/'; index++) {
+        const char *part = path + 1;
+        size_t length = strcspn(part, "/");
+        path = part + length;
+        if (index >= request->parts_count)
+            return false;
+        if (strcmp(part, "...") == 0)
+            return true;
+        if (strncmp(part, "{name}", length) == 0)
+            name = request->parts[index];
+        else if (part[0] != '{' && (strlen(request->parts[index]) != length ||
+                                    memcmp(request->parts[index], part, length) != 0))
+            return false;
+    }
+    request->name = name;
+    return index == request->parts_count;
+}
+
+static void find_route(struct request *request)
+{
+    for (size_t i = 0; i < ROUTES_COUNT && request->route == NULL; i++) {
+        if (!matches(request, routes[i].path))
+            continue;
+        if (routes[i].method == request->method)
+            request->route = &routes[i];
+        else
+            request->other_method = true;
+    }
+}
+
+static enum access_rule rule_of(const struct request *request)
+{
+    const struct model_kind_info *kind = kind_of(&request->url);
+    const struct subresource *subresource =
+        kind != NULL ? subresource_find(kind, request->url.subresource) : NULL;
+    if (request->route != NULL)
+        return request->route->rule;
+    if (request->url.resource != NULL)
+        return subresource != NULL ? subresource->rule : RULE_RESOURCE;
+    /* Clients probe for API versions, and expect a 404 for those that do not exist. */
+    bool discovers = request->method == HTTP1_GET &&
+                     (is(request, 0, "api") || is(request, 0, "apis") || is(request, 0, "openapi"));
+    return discovers ? RULE_AUTHENTICATED : RULE_UNSERVED;
+}
+
+/* Sets the request's `url`, `route` and `rule`. A malformed URL has no route and results in a
+ * 400. */
+static void resolve(struct request *request)
+{
+    if (request->resolved)
+        return;
+    request->resolved = true;
+    if (request->malformed == NULL)
+        parse_url(request);
+    if (request->malformed == NULL)
+        find_route(request);
+    request->rule = request->malformed == NULL ? rule_of(request) : RULE_AUTHENTICATED;
+}
+
+enum access_rule route_rule_of(const char *verb, const char *path)
+{
+    static const struct {
+        const char *verb;
+        enum http1_method method;
+    } verbs[] = {{"get", HTTP1_GET}, {"post", HTTP1_POST},  {"create", HTTP1_POST},
+                 {"put", HTTP1_PUT}, {"update", HTTP1_PUT}, {"delete", HTTP1_DELETE}};
+    struct request request = {.method = HTTP1_PATCH}; /* No non-resource path uses this method. */
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
+        if (strcmp(verbs[i].verb, verb) == 0)
+            request.method = verbs[i].method;
+    request_parse_path(&request, path, strlen(path));
+    resolve(&request);
+    bool is_path = request.malformed == NULL && request.url.resource == NULL;
+    enum access_rule rule = is_path ? request.rule : RULE_UNSERVED;
+    request_clear(&request);
+    return rule;
+}
+
+void route_headers(struct api_connection *connection)
+{
+    resolve(&connection->request);
+    const struct route *found = connection->request.route;
+    if (found != NULL && found->begin != NULL && access_is_allowed(connection) &&
+        !safe_mode_excludes(connection) && !bootstrap_excludes(connection))
+        found->begin(connection);
+}
+
+void route(struct api_connection *connection)
+{
+    struct request *request = &connection->request;
+    resolve(request);
+    const struct model_kind_info *kind = kind_of(&request->url);
+    /* Checked first, because authorization needs stored objects. */
+    if (bootstrap_excludes(connection)) {
+        bootstrap_reject(connection);
+        return;
+    }
+    if (!access_allows(connection))
+        return;
+    if (request->too_large)
+        respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
+                        "the request body exceeds the limit of %zu bytes", API_BODY_BYTES_MAX);
+    else if (request->malformed != NULL)
+        respond_failure(connection, 400, "BadRequest", NULL, "the URL %s", request->malformed);
+    else if (safe_mode_excludes(connection))
+        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+                        "node %s is in safe mode and serves only objects; use another node",
+                        connection->api->host.node_name);
+    else if (request->route != NULL && request->route->handle != NULL)
+        request->route->handle(connection);
+    else if (request->other_method)
+        respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
+                        http1_method_str(request->method));
+    else if (kind != NULL)
+        serve_resource(connection, kind);
+    else
+        reject_path(connection);
+}

@@ -1,0 +1,46 @@
+/* The routing tables: one for fixed paths and one for subresources such as "pods/log".
+ * read/objects.c serves the resources themselves. Routing, discovery and authorization all read
+ * these tables, so a new path is one row in route.c. The rule is the last field, so a row without
+ * one does not compile
+ * (-Wmissing-field-initializers), and tests/api/test_matrix.c fails until it covers the new row. */
+#ifndef SHOAL_API_SERVER_ROUTE_H
+#define SHOAL_API_SERVER_ROUTE_H
+
+#include "api_internal.h"
+
+struct route {
+    enum http1_method method;
+    /* A pattern such as "/shoal/v1/nodes/{name}/ban". "{name}" matches one segment, which is stored
+     * in `request.name`. A trailing "..." matches one or more segments. The first match wins. */
+    const char *path;
+    void (*handle)(struct api_connection *connection);
+    /* Called after the headers, to stream the body. If set, `handle` is NULL. */
+    void (*begin)(struct api_connection *connection);
+    enum access_rule rule;
+};
+
+/* Returns the row at `index`, or NULL past the end. */
+const struct route *route_at(size_t index);
+/* Returns the rule for a non-resource path and verb from an access review. */
+enum access_rule route_rule_of(const char *verb, const char *path);
+
+#define ROUTE_METHODS_MAX 4
+
+struct subresource {
+    const char *name; /* "scale" */
+    bool (*supported)(const struct model_kind_info *kind);
+    void (*handle)(struct api_connection *connection, const struct resource_path *path);
+    enum http1_method methods[ROUTE_METHODS_MAX];
+    size_t methods_count;
+    /* The request and response type, for discovery. `kind` is NULL for subresources that discovery
+     * omits, such as Shoal's extensions. */
+    const char *group, *version, *kind; /* An empty group means that of the resource. */
+    enum access_rule rule;              /* RULE_RESOURCE or RULE_RESOURCE_CREATE. */
+};
+
+/* Returns NULL if `kind` has no such subresource. */
+const struct subresource *subresource_find(const struct model_kind_info *kind, const char *name);
+/* Returns the row at `index`, or NULL past the end. */
+const struct subresource *subresource_at(size_t index);
+
+#endif

@@ -1,0 +1,183 @@
+/* The pods/ephemeralcontainers subresource, used by `kubectl debug`. The pod's node stores the
+ * added container with the pod and publishes it in the pod's assignment. It is not stored anywhere
+ * else. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "upgrade.h"
+
+struct addition {
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    json_t *pod;                       /* The pod to return, with the new container. */
+};
+
+static void cancel(void *state)
+{
+    ((struct addition *)state)->connection = NULL;
+}
+
+static void on_added(void *user, const struct error *error)
+{
+    struct addition *addition = user;
+    struct api_connection *connection = addition->connection;
+    if (connection != NULL) {
+        connection->pending = (struct pending){.state = NULL};
+        if (error != NULL)
+            respond_error(connection, error->code, error->message);
+        else
+            respond_json(connection, 200, json_incref(addition->pod));
+    }
+    json_decref(addition->pod);
+    mem_free(addition);
+}
+
+/* Returns the one container that is in the body but not in the pod. Otherwise, responds and returns
+ * NULL. */
+static json_t *find_new(struct api_connection *connection, const json_t *pod, const json_t *wanted)
+{
+    const json_t *there = field_at(pod, "spec.ephemeralContainers");
+    const json_t *list = field_at(wanted, "spec.ephemeralContainers");
+    json_t *found = NULL;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *container = json_array_get(list, i);
+        const char *name = field_text(container, "name");
+        if (field_find(there, "name", name) != NULL)
+            continue;
+        if (found != NULL || name[0] == '\0') {
+            respond_failure(connection, 422, "Invalid", NULL, "spec.ephemeralContainers: %s",
+                            found != NULL ? "add one container at a time"
+                                          : "each container requires a name");
+            return NULL;
+        }
+        found = container;
+    }
+    if (found == NULL)
+        respond_json(connection, 200, json_incref((json_t *)(uintptr_t)pod));
+    return found;
+}
+
+/* Rejects the fields that Kubernetes forbids in ephemeral containers. Returns false after
+ * responding. */
+static bool has_allowed_fields(struct api_connection *connection, const json_t *container)
+{
+    static const char *const unwanted[] = {"ports",        "livenessProbe", "readinessProbe",
+                                           "startupProbe", "lifecycle",     "restartPolicy"};
+    const char *field = NULL;
+    for (size_t i = 0; i < sizeof(unwanted) / sizeof(unwanted[0]); i++)
+        if (json_object_get(container, unwanted[i]) != NULL)
+            field = unwanted[i];
+    if (json_object_size(json_object_get(container, "resources")) > 0)
+        field = "resources";
+    if (field != NULL)
+        respond_failure(connection, 422, "Invalid", NULL,
+                        "spec.ephemeralContainers[].%s: cannot be set for Ephemeral Containers",
+                        field);
+    return field == NULL;
+}
+
+/* Builds a copy of the pod with only this container, so that the normal pod code can validate and
+ * start it. */
+static json_t *wrap_in_pod(const json_t *pod, const json_t *container)
+{
+    static const char *const others[] = {"containers", "initContainers", "ephemeralContainers",
+                                         "nodeName"};
+    json_t *spec = json_copy(json_object_get(pod, "spec"));
+    json_t *only = json_copy((json_t *)(uintptr_t)container);
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+        (void)json_object_del(spec, others[i]);
+    (void)json_object_del(only, "targetContainerName");
+    (void)json_object_set_new(spec, "containers", json_pack("[o]", only));
+    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "v1", "kind", "Pod", "metadata",
+                     "name", field_text(pod, "metadata.name"), "namespace",
+                     field_text(pod, "metadata.namespace"), "spec", spec);
+}
+
+/* Appends the container to the pod's spec.ephemeralContainers. */
+static void append_container(json_t *pod, json_t *container)
+{
+    json_t *spec = json_object_get(pod, "spec");
+    json_t *list = json_object_get(spec, "ephemeralContainers");
+    list = list != NULL ? json_copy(list) : json_array();
+    (void)json_array_append(list, container);
+    (void)json_object_set_new(spec, "ephemeralContainers", list);
+}
+
+static void add(struct api_connection *connection, const struct wire_assignment *assignment,
+                json_t *pod, json_t *container)
+{
+    const struct api_host *host = &connection->api->host;
+    struct model_object object;
+    struct model_issues issues;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_t *around = wrap_in_pod(pod, container);
+    char *text = json_dumps(container, JSON_COMPACT);
+    int result = model_load_json_as(around, NULL, MODEL_UNKNOWN_REJECTED, &object, &issues);
+    if (result < 0)
+        respond_issues(connection, 422, "Invalid", &issues);
+    else if (strlen(text) > WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX)
+        respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
+                        "an ephemeral container's spec must be at most %d bytes",
+                        WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX);
+    else if (admission_allows(connection, model_key_format(&object.key, key), &object)) {
+        struct addition *addition = MEM_NEW(struct addition);
+        addition->connection = connection;
+        addition->pod = json_incref(pod);
+        append_container(pod, container);
+        connection->pending = (struct pending){.state = addition, .cancel = cancel};
+        (void)snprintf(key, sizeof(key), "%s/%s", object.key.namespace_name, object.key.name);
+        host->ephemeral_add(host->context, assignment->pod_uid, key,
+                            (struct bytes){(const uint8_t *)object.canonical, object.size_bytes},
+                            field_text(container, "targetContainerName"), text, on_added, addition);
+    }
+    if (result == 0)
+        model_object_fini(&object);
+    model_issues_fini(&issues);
+    free(text);
+    json_decref(around);
+}
+
+static void serve(struct api_connection *connection, const struct wire_assignment *assignment)
+{
+    json_t *body = body_json(connection, &ERROR_INIT);
+    json_t *pod = pods_present(connection->api, assignment);
+    if (!json_is_object(body) || pod == NULL)
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "the body must be a Pod or a merge patch for a Pod, in JSON");
+    else {
+        json_t *container = find_new(connection, pod, body);
+        if (container != NULL && has_allowed_fields(connection, container))
+            add(connection, assignment, pod, container);
+    }
+    json_decref(body);
+    json_decref(pod);
+}
+
+void ephemeral_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    if (connection->request.method == HTTP1_GET)
+        objects_handle(connection, &(struct resource_path){.kind = path->kind,
+                                                           .namespace_name = path->namespace_name,
+                                                           .name = path->name});
+    else
+        upgrade_route(connection, path, "debug", "no container can be added to it", serve);
+}
+
+void ephemeral_show(const struct wire_assignment *assignment, json_t *spec)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        struct bytes text = assignment->containers[i].ephemeral;
+        json_t *container =
+            text.size_bytes > 0 ? model_stored_parse(text.data, text.size_bytes) : NULL;
+        if (container != NULL)
+            (void)json_array_append_new(list, container);
+    }
+    if (json_array_size(list) > 0)
+        (void)json_object_set(spec, "ephemeralContainers", list);
+    json_decref(list);
+}

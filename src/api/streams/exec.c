@@ -1,0 +1,233 @@
+#include "exec.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "auth/authorize.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "upgrade.h"
+
+#define SIZE_BYTES_MAX 128
+
+static const struct api_host *host_of(const struct exec_session *session)
+{
+    return &session->connection->api->host;
+}
+
+/* ---- Output to the client */
+
+static void on_output(void *user, bool is_error, struct bytes data)
+{
+    struct exec_session *session = user;
+    const struct api_transport *transport = &session->connection->transport;
+    session->wire->send(session->wire_state, is_error ? EXEC_ERROR : EXEC_OUTPUT, data);
+    if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES)
+        host_of(session)->exec_pause(host_of(session)->context, session->exec, true);
+}
+
+static void session_writable(void *state)
+{
+    struct exec_session *session = state;
+    if (session->exec != NULL)
+        host_of(session)->exec_pause(host_of(session)->context, session->exec, false);
+}
+
+static json_t *status_of(int exit_code, const struct error *error)
+{
+    char code[16];
+    (void)snprintf(code, sizeof(code), "%d", exit_code);
+    if (error != NULL)
+        return json_pack(
+            "{s:{}, s:s, s:o, s:s, s:i}", "metadata", "status", "Failure", "message",
+            present_text((struct bytes){(const uint8_t *)error->message, strlen(error->message)}),
+            "reason", "InternalError", "code", 500);
+    if (exit_code == 0)
+        return json_pack("{s:{}, s:s}", "metadata", "status", "Success");
+    return json_pack("{s:{}, s:s, s:s+, s:s, s:{s:[{s:s, s:s}]}}", "metadata", "status", "Failure",
+                     "message", "command terminated with non-zero exit code: ", code, "reason",
+                     "NonZeroExitCode", "details", "causes", "reason", "ExitCode", "message", code);
+}
+
+static void free_session(struct exec_session *session)
+{
+    if (session->wire != NULL)
+        session->wire->free(session->wire_state);
+    buf_fini(&session->size);
+    mem_free(session);
+}
+
+static void on_ended(void *user, int exit_code, const struct error *error)
+{
+    struct exec_session *session = user;
+    struct api_connection *connection = session->connection;
+    json_t *status = status_of(exit_code, error);
+    char *text = json_dumps(status, JSON_COMPACT);
+    session->wire->send(session->wire_state, EXEC_STATUS,
+                        (struct bytes){(const uint8_t *)text, strlen(text)});
+    session->wire->end(session->wire_state);
+    free(text);
+    json_decref(status);
+    free_session(session);
+    respond_raw_end(connection);
+}
+
+static void session_cancel(void *state)
+{
+    struct exec_session *session = state;
+    if (session->exec != NULL)
+        host_of(session)->exec_close(host_of(session)->context, session->exec);
+    free_session(session);
+}
+
+void exec_abort(struct exec_session *session)
+{
+    struct api_connection *connection = session->connection;
+    session->wire->end(session->wire_state);
+    connection->pending = (struct pending){.state = NULL};
+    session_cancel(session);
+    respond_raw_end(connection);
+}
+
+/* ---- Input from the client */
+
+static void pause_client(struct exec_session *session, bool paused)
+{
+    const struct api_transport *transport = &session->connection->transport;
+    if (session->paused != paused)
+        transport->pause(transport->context, paused);
+    session->paused = paused;
+}
+
+static void on_input_sent(void *user)
+{
+    pause_client(user, false);
+}
+
+static void resize(struct exec_session *session)
+{
+    const struct api_host *host = host_of(session);
+    json_t *size = json_loadb(buf_text(&session->size), session->size.size_bytes, 0, NULL);
+    json_int_t columns = json_integer_value(json_object_get(size, "Width"));
+    json_int_t rows = json_integer_value(json_object_get(size, "Height"));
+    if (rows > 0 && rows <= UINT16_MAX && columns > 0 && columns <= UINT16_MAX)
+        host->exec_resize(host->context, session->exec, (uint16_t)rows, (uint16_t)columns);
+    json_decref(size);
+    buf_clear(&session->size);
+}
+
+void exec_receive(struct exec_session *session, enum exec_channel channel, struct bytes data,
+                  bool last)
+{
+    const struct api_host *host = host_of(session);
+    if (channel == EXEC_INPUT) {
+        host->exec_write(host->context, session->exec, data);
+        if (last)
+            host->exec_end_input(host->context, session->exec);
+        if (host->exec_queued_bytes(host->context, session->exec) >= WRITE_AHEAD_BYTES)
+            pause_client(session, true);
+    } else if (channel == EXEC_SIZE) {
+        buf_append(&session->size, data.data, data.size_bytes);
+        if (last)
+            resize(session);
+    }
+}
+
+/* ---- Starting a session */
+
+bool exec_begin(struct exec_session *session)
+{
+    const struct api_host *host = host_of(session);
+    const struct request *request = &session->connection->request;
+    struct error error = ERROR_INIT;
+    const char **argv = MEM_NEW_ARRAY(const char *, request->queries_count + 1);
+    const struct api_exec_callbacks callbacks = {
+        .user = session,
+        .on_output = on_output,
+        .on_input_sent = on_input_sent,
+        .on_ended = on_ended,
+    };
+    struct api_exec_options options = {
+        .kind = session->kind,
+        .input = request_flag(request, "stdin"),
+        .container = request_query(request, "container"),
+        .argv = argv,
+        .terminal = request_flag(request, "tty"),
+    };
+    const char *words = session->kind == API_EXEC_RUN ? "command" : "path";
+    for (size_t i = 0; i < request->queries_count && session->kind != API_EXEC_ATTACH; i++)
+        if (strcmp(request->queries[i].name, words) == 0)
+            argv[options.argv_count++] = request->queries[i].value;
+    bool begun = host->exec_open(host->context, session->pod_uid, &options, &callbacks,
+                                 &session->exec, &error) == 0;
+    mem_free(argv);
+    if (!begun) {
+        session->connection->pending = (struct pending){.state = NULL};
+        on_ended(session, -1, &error);
+    } else if (!request_flag(request, "stdin")) {
+        host->exec_end_input(host->context, session->exec);
+    }
+    return begun;
+}
+
+static void serve(struct api_connection *connection, const struct wire_assignment *assignment,
+                  enum api_exec_kind kind)
+{
+    static const char *const protocols[] = {"v5.channel.k8s.io", "v4.channel.k8s.io"};
+    const struct request *request = &connection->request;
+    const char *protocol = upgrade_choose(request, protocols, 2);
+    if (protocol == NULL) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "this request requires WebSocket or SPDY/3.1 with v4 or v5.channel.k8s.io, "
+                        "as used by shoal and kubectl");
+        return;
+    }
+    if (kind != API_EXEC_ATTACH &&
+        request_query(request, kind == API_EXEC_RUN ? "command" : "path") == NULL) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        kind == API_EXEC_RUN ? "a command is required"
+                                             : "a path to copy is required");
+        return;
+    }
+    struct exec_session *session = MEM_NEW(struct exec_session);
+    session->connection = connection;
+    session->kind = kind;
+    memcpy(session->pod_uid, assignment->pod_uid, sizeof(session->pod_uid));
+    buf_init(&session->size, SIZE_BYTES_MAX);
+    connection->pending =
+        (struct pending){.state = session, .cancel = session_cancel, .writable = session_writable};
+    upgrade_accept(connection, protocol);
+    if (upgrade_kind(request) == UPGRADE_SPDY)
+        exec_spdy(session);
+    else
+        exec_websocket(session);
+}
+
+/* Also serves `shoal cp` ("copy=out&path=/etc/hosts"), which needs the same permission as exec. */
+static void serve_exec(struct api_connection *connection, const struct wire_assignment *assignment)
+{
+    const char *copy = request_query(&connection->request, "copy");
+    if (copy == NULL)
+        serve(connection, assignment, API_EXEC_RUN);
+    else if (strcmp(copy, "out") == 0 || strcmp(copy, "in") == 0)
+        serve(connection, assignment, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
+    else
+        respond_failure(connection, 400, "BadRequest", NULL, "copy must be \"in\" or \"out\"");
+}
+
+void exec_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    upgrade_route(connection, path, "exec", "no command can run in it", serve_exec);
+}
+
+static void serve_attach(struct api_connection *connection,
+                         const struct wire_assignment *assignment)
+{
+    serve(connection, assignment, API_EXEC_ATTACH);
+}
+
+void attach_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    upgrade_route(connection, path, "attach", "there is nothing to attach to", serve_attach);
+}

@@ -1,0 +1,48 @@
+/* An exec session between a client and a process in a container, independent of the framing
+ * protocol. */
+#ifndef SHOAL_API_STREAMS_EXEC_H
+#define SHOAL_API_STREAMS_EXEC_H
+
+#include "api_internal.h"
+
+/* Channel numbers of the WebSocket subprotocols v4 and v5.channel.k8s.io (KEP 4006). */
+enum exec_channel {
+    EXEC_INPUT,
+    EXEC_OUTPUT,
+    EXEC_ERROR,
+    EXEC_STATUS, /* The final message: a Status with the exit code. */
+    EXEC_SIZE,   /* {"Width": 80, "Height": 24} */
+};
+
+/* The framing protocol of a session (exec_websocket.c, exec_spdy.c). */
+struct exec_framing {
+    void (*send)(void *state, enum exec_channel channel, struct bytes data);
+    void (*end)(void *state); /* Signals the end of output. */
+    void (*free)(void *state);
+};
+
+struct exec_session {
+    struct api_connection *connection;
+    const struct exec_framing *wire;
+    void *wire_state;
+    uint8_t pod_uid[16];
+    enum api_exec_kind kind;
+    void *exec;      /* The agent's handle; NULL until the process starts. */
+    struct buf size; /* A partial EXEC_SIZE message. */
+    bool paused;     /* Client input is paused until the process reads. */
+};
+
+/* Starts the requested operation. On failure, reports the error to the client, frees the session
+ * and returns false. */
+bool exec_begin(struct exec_session *session);
+/* Handles data from the client. `last` marks the end of a message, or EOF on EXEC_INPUT. */
+void exec_receive(struct exec_session *session, enum exec_channel channel, struct bytes data,
+                  bool last);
+/* Terminates the process and closes the connection after a disconnect or protocol error. */
+void exec_abort(struct exec_session *session);
+
+/* Both functions run the session over the upgraded connection, which then owns the session. */
+void exec_websocket(struct exec_session *session);
+void exec_spdy(struct exec_session *session);
+
+#endif

@@ -1,0 +1,256 @@
+/* Serves pod logs, either locally or by forwarding the request to the pod's node. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/units/timestamp.h"
+
+#define READ_BYTES ((size_t)32 << 10)
+
+/* ---- Local logs */
+
+struct local_log {
+    struct api_connection *connection;
+    void *log;
+    struct buf why_none; /* The error to return if the log is empty, if any. */
+};
+
+static void local_cancel(void *state)
+{
+    struct local_log *local = state;
+    struct api *api = local->connection->api;
+    api->host.log_close(api->host.context, local->log);
+    buf_fini(&local->why_none);
+    mem_free(local);
+}
+
+static void put(struct api_connection *connection, const struct buf *text)
+{
+    if (!connection->chunked)
+        respond_begin(connection, 200, "text/plain");
+    respond_chunk(connection, (struct bytes){text->data, text->size_bytes});
+}
+
+static void end(struct local_log *local)
+{
+    struct api_connection *connection = local->connection;
+    struct buf why_none = local->why_none;
+    local->why_none = BUF_INIT;
+    connection->pending = (struct pending){.state = NULL};
+    local_cancel(local);
+    if (connection->chunked)
+        respond_end(connection);
+    else if (why_none.size_bytes > 0)
+        respond_failure(connection, 400, "BadRequest", NULL, "%s", buf_text(&why_none));
+    else
+        respond(connection, 200, "text/plain", (struct bytes){.data = NULL});
+    buf_fini(&why_none);
+}
+
+static void pump(struct local_log *local)
+{
+    struct api_connection *connection = local->connection;
+    struct api *api = connection->api;
+    enum api_log_state state = API_LOG_MORE;
+    struct error error = ERROR_INIT;
+    struct buf text = BUF_INIT;
+    while (state == API_LOG_MORE &&
+           connection->transport.queued_bytes(connection->transport.context) < WRITE_AHEAD_BYTES) {
+        buf_clear(&text);
+        if (api->host.log_read(api->host.context, local->log, &text, READ_BYTES, &state, &error) <
+            0) {
+            buf_printf(&text, "shoal: cannot read the rest of the log: %s\n", error.message);
+            state = API_LOG_END;
+        }
+        if (text.size_bytes > 0 || state == API_LOG_WAIT)
+            put(connection, &text);
+    }
+    buf_fini(&text);
+    if (state == API_LOG_END)
+        end(local);
+}
+
+static void local_more(void *user)
+{
+    pump(user);
+}
+
+static void local_writable(void *state)
+{
+    pump(state);
+}
+
+static int64_t number(const struct request *request, const char *name, int64_t otherwise)
+{
+    const char *text = request_query(request, name);
+    return text != NULL ? strtoll(text, NULL, 10) : otherwise;
+}
+
+/* ---- Explaining an empty log */
+
+static void append_reason(struct buf *why, struct bytes reason, struct bytes message)
+{
+    const struct bytes parts[] = {reason, message};
+    for (size_t i = 0; i < 2; i++)
+        if (parts[i].size_bytes > 0) {
+            buf_append_text(why, ": ");
+            buf_append(why, parts[i].data, parts[i].size_bytes);
+        }
+}
+
+static bool is_text(struct bytes bytes, const char *text)
+{
+    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
+}
+
+/* Returns the status of the requested container, or NULL if it has none yet. */
+static const struct wire_container_status *find_container(const struct wire_assignment *assignment,
+                                                          const char *name)
+{
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (name != NULL ? is_text(assignment->containers[i].name, name)
+                         : !assignment->containers[i].init)
+            return &assignment->containers[i];
+    return NULL;
+}
+
+/* Explains why a container that never ran has no logs. Leaves `why` empty if it did run. */
+static void explain_none(const struct wire_assignment *assignment, const char *container,
+                         struct buf *why)
+{
+    const struct wire_container_status *status = find_container(assignment, container);
+    struct bytes pod = assignment->pod_name;
+    if (assignment->containers_count == 0) {
+        buf_printf(why, "pod %.*s has not started, so it has no logs yet", (int)pod.size_bytes,
+                   (const char *)pod.data);
+        append_reason(why, assignment->reason, assignment->message);
+        return;
+    }
+    if (status == NULL)
+        return;
+    bool failed =
+        is_text(status->reason, "StartError") || is_text(status->last_reason, "StartError");
+    bool waits =
+        status->state == WIRE_CONTAINER_STATE_WAITING && status->last_reason.size_bytes == 0;
+    if (!failed && !waits)
+        return;
+    buf_printf(why, "container %.*s of pod %.*s %s", (int)status->name.size_bytes,
+               (const char *)status->name.data, (int)pod.size_bytes, (const char *)pod.data,
+               failed ? "could not start, so it has no logs"
+                      : "has not started, so it has no logs yet");
+    append_reason(why, status->reason, status->message);
+}
+
+/* ---- Log options */
+
+/* Sends an error response and returns false if the options are invalid. */
+static bool read_options(struct api_connection *connection, struct api_log_options *ret_options)
+{
+    struct api *api = connection->api;
+    const struct request *request = &connection->request;
+    const char *since = request_query(request, "sinceTime");
+    wall_ms_t since_wall_ms = 0;
+    if (since != NULL && !timestamp_parse(since, &since_wall_ms)) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "sinceTime must be a time such as 2026-01-31T12:00:00Z, not %s", since);
+        return false;
+    }
+    int64_t since_s = number(request, "sinceSeconds", 0);
+    int64_t limit_bytes = number(request, "limitBytes", 0);
+    *ret_options = (struct api_log_options){
+        .container = request_query(request, "container"),
+        .follow = request_flag(request, "follow"),
+        .previous = request_flag(request, "previous"),
+        .timestamps = request_flag(request, "timestamps"),
+        .tail_lines = number(request, "tailLines", -1),
+        .since_wall_ms = since_s > 0
+                             ? api->host.now(api->host.context).wall_ms - (uint64_t)since_s * 1000
+                             : since_wall_ms,
+        .limit_bytes = limit_bytes > 0 ? (uint64_t)limit_bytes : 0,
+    };
+    return true;
+}
+
+static void begin(struct local_log *local)
+{
+    local->connection->pending =
+        (struct pending){.state = local, .cancel = local_cancel, .writable = local_writable};
+    pump(local);
+}
+
+static void serve_local(struct api_connection *connection, const struct wire_assignment *assignment)
+{
+    struct api *api = connection->api;
+    struct error error = ERROR_INIT;
+    struct api_log_options options;
+    if (!read_options(connection, &options))
+        return;
+    struct local_log *local = MEM_NEW(struct local_log);
+    local->connection = connection;
+    if (!options.previous)
+        explain_none(assignment, options.container, &local->why_none);
+    if (api->host.log_open(api->host.context, assignment->pod_uid, &options, local_more, local,
+                           &local->log, &error) < 0) {
+        if (local->why_none.size_bytes > 0 && error.code != ERROR_INVALID)
+            respond_failure(connection, 400, "BadRequest", NULL, "%s", buf_text(&local->why_none));
+        else
+            respond_error(connection, error.code, error.message);
+        buf_fini(&local->why_none);
+        mem_free(local);
+        return;
+    }
+    begin(local);
+}
+
+void logs_serve_terminated(struct api_connection *connection, const struct resource_path *path)
+{
+    struct api *api = connection->api;
+    struct error error = ERROR_INIT;
+    struct api_log_options options;
+    void *log = NULL;
+    if (!read_options(connection, &options))
+        return;
+    if (api->host.log_open_terminated(api->host.context, path->namespace_name, path->name, &options,
+                                      &log, &error) < 0) {
+        respond_error(connection, error.code, error.message);
+        return;
+    }
+    struct local_log *local = MEM_NEW(struct local_log);
+    local->connection = connection;
+    local->log = log;
+    begin(local);
+}
+
+/* ---- Finding the pod's node */
+
+/* Distinguishes a missing pod from a Pod object that has not been scheduled. */
+void pods_reject_unscheduled(struct api_connection *connection, const struct resource_path *path,
+                             const char *consequence)
+{
+    json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
+    const char *why = json_string_value(json_object_get(json_object_get(pod, "status"), "message"));
+    if (pod == NULL)
+        respond_failure(connection, 404, "NotFound", NULL, "pods \"%s\" not found in namespace %s",
+                        path->name, path->namespace_name);
+    else
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "pod %s is not scheduled yet, so %s%s%s", path->name, consequence,
+                        why != NULL && why[0] != '\0' ? ": " : "", why != NULL ? why : "");
+    json_decref(pod);
+}
+
+void logs_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    struct wire_assignment assignment;
+    if (!pods_assignment(connection->api, path->namespace_name, path->name, &assignment))
+        logs_find_terminated(connection, path);
+    else if (assignment.node == relay_self(connection->api))
+        serve_local(connection, &assignment);
+    else if (connection->from_peer)
+        respond_failure(connection, 404, "NotFound", NULL, "pod %s is no longer on this node",
+                        path->name);
+    else
+        relay(connection, assignment.node, "the pod's node");
+}

@@ -1,0 +1,239 @@
+/* Port forwarding over SPDY. For each connection, the client opens two streams with the same
+ * "requestid": "data", and "error", which carries an error message. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "port_forward.h"
+#include "spdy_link.h"
+
+#define CONNECTIONS_MAX 256
+#define ID_CHARS_MAX    16
+
+struct forwarding;
+LIST_HEAD(forwarded_list, forwarded);
+
+struct forwarded {
+    LIST_ENTRY(forwarded) link;
+    struct forwarding *forwarding;
+    char id[ID_CHARS_MAX + 1];
+    uint32_t error_stream, data_stream; /* 0 if not open. */
+    void *dial;                         /* The agent's handle; NULL unless connected. */
+};
+
+struct forwarding {
+    struct api_connection *connection;
+    struct spdy_link spdy;
+    uint8_t pod_uid[16];
+    struct forwarded_list all;
+    size_t count;
+    bool paused; /* Client input is paused until a pod reads. */
+};
+
+static const struct api_host *host_of(const struct forwarding *forwarding)
+{
+    return &forwarding->connection->api->host;
+}
+
+static void free_forwarded(struct forwarded *one)
+{
+    const struct api_host *host = host_of(one->forwarding);
+    if (one->dial != NULL)
+        host->dial_close(host->context, one->dial);
+    one->forwarding->count--;
+    LIST_REMOVE(one, link);
+    mem_free(one);
+}
+
+static void cancel(void *state)
+{
+    struct forwarding *forwarding = state;
+    while (!LIST_EMPTY(&forwarding->all))
+        free_forwarded(LIST_FIRST(&forwarding->all));
+    spdy_link_fini(&forwarding->spdy);
+    mem_free(forwarding);
+}
+
+/* ---- Data from the pod */
+
+static void pause_pods(struct forwarding *forwarding, bool paused)
+{
+    const struct api_host *host = host_of(forwarding);
+    struct forwarded *one = NULL;
+    LIST_FOREACH (one, &forwarding->all, link)
+        if (one->dial != NULL)
+            host->dial_pause(host->context, one->dial, paused);
+}
+
+static void on_data(void *user, struct bytes data)
+{
+    const struct forwarded *one = user;
+    struct forwarding *forwarding = one->forwarding;
+    const struct api_transport *transport = &forwarding->connection->transport;
+    spdy_link_send(&forwarding->spdy, one->data_stream, data, false);
+    if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES)
+        pause_pods(forwarding, true);
+}
+
+static void writable(void *state)
+{
+    pause_pods(state, false);
+}
+
+static void pause_client(struct forwarding *forwarding, bool paused)
+{
+    const struct api_transport *transport = &forwarding->connection->transport;
+    if (forwarding->paused != paused)
+        transport->pause(transport->context, paused);
+    forwarding->paused = paused;
+}
+
+static void on_sent(void *user)
+{
+    pause_client(((struct forwarded *)user)->forwarding, false);
+}
+
+static void on_ended(void *user, const struct error *error)
+{
+    struct forwarded *one = user;
+    struct spdy_link *spdy = &one->forwarding->spdy;
+    const char *text = error != NULL ? error->message : "";
+    one->dial = NULL;
+    pause_client(one->forwarding, false);
+    spdy_link_send(spdy, one->error_stream, (struct bytes){(const uint8_t *)text, strlen(text)},
+                   true);
+    spdy_link_send(spdy, one->data_stream, (struct bytes){.data = NULL}, true);
+    free_forwarded(one);
+}
+
+/* ---- Data from the client */
+
+static struct forwarded *find(struct forwarding *forwarding, const char *id)
+{
+    struct forwarded *one = NULL;
+    LIST_FOREACH (one, &forwarding->all, link)
+        if (strcmp(one->id, id) == 0)
+            return one;
+    if (forwarding->count == CONNECTIONS_MAX || strlen(id) > ID_CHARS_MAX)
+        return NULL;
+    one = MEM_NEW(struct forwarded);
+    one->forwarding = forwarding;
+    memcpy(one->id, id, strlen(id));
+    LIST_INSERT_HEAD(&forwarding->all, one, link);
+    forwarding->count++;
+    return one;
+}
+
+static void connect_to(struct forwarded *one, const char *port)
+{
+    const struct api_host *host = host_of(one->forwarding);
+    const struct api_dial_callbacks callbacks = {
+        .user = one, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
+    struct error error = ERROR_INIT;
+    long number = strtol(port, NULL, 10);
+    if (number < 1 || number > UINT16_MAX)
+        (void)error_set(&error, ERROR_INVALID, "invalid port %.20s", port);
+    else if (host->dial_open(host->context, one->forwarding->pod_uid, (uint16_t)number, &callbacks,
+                             &one->dial, &error) == 0)
+        return;
+    on_ended(one, &error);
+}
+
+static void open_stream(struct forwarding *forwarding, const struct spdy_event *event)
+{
+    const char *type = spdy_header(event, "streamtype"), *port = spdy_header(event, "port");
+    const char *id = spdy_header(event, "requestid");
+    struct forwarded *one =
+        type != NULL && port != NULL ? find(forwarding, id != NULL ? id : port) : NULL;
+    /* Another stream would open a second connection, whose callbacks would outlive `one`. */
+    if (one == NULL || one->dial != NULL) {
+        spdy_link_reset(&forwarding->spdy, event->stream);
+        return;
+    }
+    spdy_link_accept(&forwarding->spdy, event->stream);
+    if (strcmp(type, "error") == 0)
+        one->error_stream = event->stream;
+    else
+        one->data_stream = event->stream;
+    if (one->error_stream != 0 && one->data_stream != 0)
+        connect_to(one, port);
+}
+
+static struct forwarded *find_open(struct forwarding *forwarding, uint32_t data_stream)
+{
+    struct forwarded *one = NULL;
+    LIST_FOREACH (one, &forwarding->all, link)
+        if (one->data_stream == data_stream && one->dial != NULL)
+            return one;
+    return NULL;
+}
+
+static void on_stream_data(struct forwarding *forwarding, const struct spdy_event *event)
+{
+    const struct api_host *host = host_of(forwarding);
+    struct forwarded *one = find_open(forwarding, event->stream);
+    if (one == NULL)
+        return;
+    if (event->kind == SPDY_RESET) {
+        free_forwarded(one);
+        return;
+    }
+    host->dial_write(host->context, one->dial, event->data);
+    if (event->last)
+        host->dial_shutdown(host->context, one->dial);
+    if (host->dial_queued_bytes(host->context, one->dial) >= WRITE_AHEAD_BYTES)
+        pause_client(forwarding, true);
+}
+
+static bool on_event(void *context, const struct spdy_event *event)
+{
+    if (event->kind == SPDY_OPEN)
+        open_stream(context, event);
+    else
+        on_stream_data(context, event);
+    return true;
+}
+
+static void on_input(void *state, struct bytes data)
+{
+    struct forwarding *forwarding = state;
+    struct api_connection *connection = forwarding->connection;
+    if (spdy_link_receive(&forwarding->spdy, data, on_event, forwarding))
+        return;
+    connection->pending = (struct pending){.state = NULL};
+    cancel(forwarding);
+    respond_raw_end(connection);
+}
+
+/* ---- Starting a session */
+
+static void serve_local(struct api_connection *connection, const struct wire_assignment *assignment)
+{
+    static const char *const protocols[] = {"SPDY/3.1+portforward.k8s.io", "portforward.k8s.io",
+                                            "v4.channel.k8s.io"};
+    const char *protocol = upgrade_choose(&connection->request, protocols, 3);
+    if (protocol == NULL) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "this request requires SPDY/3.1 with portforward.k8s.io, as used by "
+                        "`kubectl port-forward`");
+        return;
+    }
+    if (protocol == protocols[2]) {
+        portforward_ports(connection, assignment, protocol);
+        return;
+    }
+    struct forwarding *forwarding = MEM_NEW(struct forwarding);
+    forwarding->connection = connection;
+    memcpy(forwarding->pod_uid, assignment->pod_uid, sizeof(forwarding->pod_uid));
+    LIST_INIT(&forwarding->all);
+    spdy_link_init(&forwarding->spdy, connection,
+                   upgrade_kind(&connection->request) == UPGRADE_WEBSOCKET);
+    connection->pending = (struct pending){
+        .state = forwarding, .cancel = cancel, .writable = writable, .input = on_input};
+    upgrade_accept(connection, protocol);
+}
+
+void portforward_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    upgrade_route(connection, path, "portforward", "its ports cannot be forwarded", serve_local);
+}

@@ -1,0 +1,231 @@
+/* Port forwarding over WebSocket, as used by `shoal port-forward` and the Kubernetes Python client.
+ * It opens one connection to each port in the URL. For the port at index i, channel 2i carries data
+ * and channel 2i+1 carries errors. The first message on each channel is the port number,
+ * little-endian. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "port_forward.h"
+#include "websocket/websocket.h"
+
+#define PORTS_MAX 64
+/* Closes the client's side of the channel whose number follows. */
+#define CHANNEL_CLOSE 255
+
+static const uint8_t close_normal[2] = {1000 >> 8, 1000 & 0xff};
+
+struct ports;
+
+struct port {
+    struct ports *ports;
+    uint16_t number;
+    void *dial; /* The agent's handle; NULL once closed. */
+};
+
+struct ports {
+    struct api_connection *connection;
+    struct websocket_reader reader;
+    uint8_t channel; /* Channel of the message being received. */
+    bool paused;     /* Client input is paused until a pod reads. */
+    struct port items[PORTS_MAX];
+    size_t count, open_count;
+};
+
+static const struct api_host *host_of(const struct ports *ports)
+{
+    return &ports->connection->api->host;
+}
+
+static void send_frame(const struct ports *ports, enum websocket_opcode opcode, struct bytes head,
+                       struct bytes body)
+{
+    struct buf frame = BUF_INIT;
+    websocket_write(&frame, opcode, head, body, NULL);
+    connection_send(ports->connection, (struct bytes){frame.data, frame.size_bytes});
+    buf_fini(&frame);
+}
+
+static void send_channel(const struct port *port, bool is_error, struct bytes data)
+{
+    const uint8_t channel = (uint8_t)(2 * (port - port->ports->items) + (is_error ? 1 : 0));
+    send_frame(port->ports, WEBSOCKET_BINARY, (struct bytes){&channel, 1}, data);
+}
+
+/* ---- Closing */
+
+static void cancel(void *state)
+{
+    struct ports *ports = state;
+    const struct api_host *host = host_of(ports);
+    for (size_t i = 0; i < ports->count; i++)
+        if (ports->items[i].dial != NULL)
+            host->dial_close(host->context, ports->items[i].dial);
+    mem_free(ports);
+}
+
+static void finish(struct ports *ports)
+{
+    struct api_connection *connection = ports->connection;
+    send_frame(ports, WEBSOCKET_CLOSE, (struct bytes){close_normal, sizeof(close_normal)},
+               (struct bytes){.data = NULL});
+    connection->pending = (struct pending){.state = NULL};
+    cancel(ports);
+    respond_raw_end(connection);
+}
+
+/* ---- Data from the pod */
+
+static void pause_pods(struct ports *ports, bool paused)
+{
+    const struct api_host *host = host_of(ports);
+    for (size_t i = 0; i < ports->count; i++)
+        if (ports->items[i].dial != NULL)
+            host->dial_pause(host->context, ports->items[i].dial, paused);
+}
+
+static void on_data(void *user, struct bytes data)
+{
+    struct port *port = user;
+    const struct api_transport *transport = &port->ports->connection->transport;
+    send_channel(port, false, data);
+    if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES)
+        pause_pods(port->ports, true);
+}
+
+static void writable(void *state)
+{
+    pause_pods(state, false);
+}
+
+static void pause_client(struct ports *ports, bool paused)
+{
+    const struct api_transport *transport = &ports->connection->transport;
+    if (ports->paused != paused)
+        transport->pause(transport->context, paused);
+    ports->paused = paused;
+}
+
+static void on_sent(void *user)
+{
+    pause_client(((struct port *)user)->ports, false);
+}
+
+static void on_ended(void *user, const struct error *error)
+{
+    struct port *port = user;
+    port->dial = NULL;
+    pause_client(port->ports, false);
+    if (error != NULL)
+        send_channel(port, true,
+                     (struct bytes){(const uint8_t *)error->message, strlen(error->message)});
+    if (--port->ports->open_count == 0)
+        finish(port->ports);
+}
+
+/* ---- Data from the client */
+
+static void on_message(struct ports *ports, const struct websocket_part *part)
+{
+    const struct api_host *host = host_of(ports);
+    struct bytes data = part->data;
+    if (part->first && data.size_bytes > 0) {
+        ports->channel = *data.data++;
+        data.size_bytes--;
+    }
+    bool closes = ports->channel == CHANNEL_CLOSE;
+    size_t index = (size_t)(closes && data.size_bytes > 0 ? data.data[0] : ports->channel) / 2;
+    void *dial = index < ports->count ? ports->items[index].dial : NULL;
+    if (dial == NULL)
+        return;
+    if (closes) {
+        host->dial_shutdown(host->context, dial);
+        return;
+    }
+    host->dial_write(host->context, dial, data);
+    if (host->dial_queued_bytes(host->context, dial) >= WRITE_AHEAD_BYTES)
+        pause_client(ports, true);
+}
+
+static void on_input(void *state, struct bytes data)
+{
+    struct ports *ports = state;
+    struct websocket_part part;
+    int result = 0;
+    while ((result = websocket_read(&ports->reader, &data, &part)) > 0) {
+        if (part.opcode == WEBSOCKET_CLOSE)
+            break;
+        if (part.opcode == WEBSOCKET_PING)
+            send_frame(ports, WEBSOCKET_PONG, part.data, (struct bytes){.data = NULL});
+        else if (part.opcode == WEBSOCKET_BINARY)
+            on_message(ports, &part);
+    }
+    if (result != 0)
+        finish(ports);
+}
+
+/* ---- Starting a session */
+
+/* Parses "ports=80,443" or repeated parameters. Returns -1 for an invalid port, or too few or too
+ * many. */
+static int parse(const struct request *request, struct ports *ports)
+{
+    for (size_t i = 0; i < request->queries_count; i++) {
+        char *end = request->queries[i].value;
+        bool named = strcmp(request->queries[i].name, "ports") == 0;
+        for (const char *at = end; named && (at == end || *end == ','); at = end + 1) {
+            long number = strtol(at, &end, 10);
+            if (number < 1 || number > UINT16_MAX || (*end != ',' && *end != '\0') ||
+                ports->count == PORTS_MAX)
+                return -1;
+            ports->items[ports->count++] =
+                (struct port){.ports = ports, .number = (uint16_t)number};
+            if (*end == '\0')
+                break;
+        }
+    }
+    return ports->count > 0 ? 0 : -1;
+}
+
+static void begin(struct ports *ports, const uint8_t pod_uid[static 16])
+{
+    const struct api_host *host = host_of(ports);
+    ports->open_count = ports->count;
+    for (size_t i = 0; i < ports->count; i++) {
+        struct port *port = &ports->items[i];
+        const uint8_t number[2] = {(uint8_t)port->number, (uint8_t)(port->number >> 8)};
+        send_channel(port, false, (struct bytes){number, 2});
+        send_channel(port, true, (struct bytes){number, 2});
+    }
+    for (size_t i = 0, count = ports->count; i < count; i++) {
+        struct port *port = &ports->items[i];
+        const struct api_dial_callbacks callbacks = {
+            .user = port, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
+        struct error error = ERROR_INIT;
+        bool last = ports->open_count == 1;
+        if (host->dial_open(host->context, pod_uid, port->number, &callbacks, &port->dial, &error) <
+            0) {
+            on_ended(port, &error);
+            if (last)
+                return; /* `ports` has been freed. */
+        }
+    }
+}
+
+void portforward_ports(struct api_connection *connection, const struct wire_assignment *assignment,
+                       const char *protocol)
+{
+    struct ports *ports = MEM_NEW(struct ports);
+    ports->connection = connection;
+    ports->reader.from_client = true;
+    if (parse(&connection->request, ports) < 0) {
+        mem_free(ports);
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "specify ports from 1 to 65535, for example ?ports=80,443");
+        return;
+    }
+    connection->pending =
+        (struct pending){.state = ports, .cancel = cancel, .writable = writable, .input = on_input};
+    upgrade_accept(connection, protocol);
+    begin(ports, assignment->pod_uid);
+}

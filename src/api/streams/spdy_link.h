@@ -1,0 +1,29 @@
+/* SPDY over a client connection, either directly or tunneled in WebSocket messages, as kubectl 1.31
+ * and later does for port-forward (KEP 4006). */
+#ifndef SHOAL_API_STREAMS_SPDY_LINK_H
+#define SHOAL_API_STREAMS_SPDY_LINK_H
+
+#include "api_internal.h"
+#include "spdy/spdy.h"
+#include "websocket/websocket.h"
+
+struct spdy_link {
+    struct api_connection *connection;
+    struct spdy *spdy;
+    struct websocket_reader *websocket; /* NULL for plain SPDY. */
+};
+
+void spdy_link_init(struct spdy_link *link, struct api_connection *connection, bool in_websocket);
+void spdy_link_fini(struct spdy_link *link);
+
+void spdy_link_accept(struct spdy_link *link, uint32_t stream);
+void spdy_link_reset(struct spdy_link *link, uint32_t stream);
+void spdy_link_send(struct spdy_link *link, uint32_t stream, struct bytes data, bool last);
+
+/* Returns false if the link has been freed. */
+typedef bool (*spdy_link_event)(void *context, const struct spdy_event *event);
+/* Handles input and responds to pings. Returns false after a disconnect or protocol error. */
+bool spdy_link_receive(struct spdy_link *link, struct bytes data, spdy_link_event take,
+                       void *context);
+
+#endif

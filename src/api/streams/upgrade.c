@@ -1,0 +1,81 @@
+#include "upgrade.h"
+#include "kinds/kinds.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "auth/authorize.h"
+#include "websocket/websocket.h"
+
+enum upgrade_kind upgrade_kind(const struct request *request)
+{
+    const char *upgrade = buf_text(&request->upgrade);
+    if (strcasecmp(upgrade, "websocket") == 0 && request->method == HTTP1_GET &&
+        request->websocket_key.size_bytes > 0)
+        return UPGRADE_WEBSOCKET;
+    return strcasecmp(upgrade, "SPDY/3.1") == 0 ? UPGRADE_SPDY : UPGRADE_NONE;
+}
+
+static bool is_listed(const char *list, const char *protocol)
+{
+    size_t length = strlen(protocol);
+    for (const char *at = list; *at != '\0';) {
+        at += strspn(at, ", \t");
+        size_t chars = strcspn(at, ", \t");
+        if (chars == length && memcmp(at, protocol, length) == 0)
+            return true;
+        at += chars;
+    }
+    return false;
+}
+
+const char *upgrade_choose(const struct request *request, const char *const *protocols,
+                           size_t count)
+{
+    for (size_t i = 0; i < count && upgrade_kind(request) != UPGRADE_NONE; i++)
+        if (is_listed(buf_text(&request->subprotocols), protocols[i]))
+            return protocols[i];
+    return NULL;
+}
+
+void upgrade_accept(struct api_connection *connection, const char *protocol)
+{
+    char accept[WEBSOCKET_ACCEPT_CHARS + 1];
+    struct buf head = BUF_INIT;
+    buf_append_text(&head, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n");
+    if (upgrade_kind(&connection->request) == UPGRADE_SPDY) {
+        buf_printf(&head, "Upgrade: SPDY/3.1\r\nX-Stream-Protocol-Version: %s\r\n\r\n", protocol);
+    } else {
+        websocket_accept(buf_text(&connection->request.websocket_key), accept);
+        buf_printf(&head,
+                   "Upgrade: websocket\r\nSec-WebSocket-Accept: %s\r\n"
+                   "Sec-WebSocket-Protocol: %s\r\n\r\n",
+                   accept, protocol);
+    }
+    connection_send(connection, (struct bytes){head.data, head.size_bytes});
+    buf_fini(&head);
+}
+
+void upgrade_route(struct api_connection *connection, const struct resource_path *path,
+                   const char *verb, const char *consequence,
+                   void (*serve)(struct api_connection *connection,
+                                 const struct wire_assignment *assignment))
+{
+    struct wire_assignment assignment;
+    if (!pods_assignment(connection->api, path->namespace_name, path->name, &assignment)) {
+        pods_reject_unscheduled(connection, path, consequence);
+        return;
+    }
+    if (!escalation_allows_entering(connection, &assignment,
+                                    strcmp(path->subresource, "portforward") != 0))
+        return;
+    if (!connection->from_peer)
+        access_log(connection, verb, connection->request.path);
+    if (assignment.node == relay_self(connection->api))
+        serve(connection, &assignment);
+    else if (connection->from_peer)
+        respond_failure(connection, 404, "NotFound", NULL, "pod %s is no longer on this node",
+                        path->name);
+    else
+        relay(connection, assignment.node, "the pod's node");
+}

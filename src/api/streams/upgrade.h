@@ -1,0 +1,23 @@
+/* Upgrades a connection to WebSocket (RFC 6455 4.2) or SPDY/3.1. */
+#ifndef SHOAL_API_STREAMS_UPGRADE_H
+#define SHOAL_API_STREAMS_UPGRADE_H
+
+#include "api_internal.h"
+
+enum upgrade_kind { UPGRADE_NONE, UPGRADE_WEBSOCKET, UPGRADE_SPDY };
+
+enum upgrade_kind upgrade_kind(const struct request *request);
+/* Returns the first subprotocol in `protocols` that the client offers, or NULL. */
+const char *upgrade_choose(const struct request *request, const char *const *protocols,
+                           size_t count);
+/* Sends the 101 response. All further input goes to `connection->pending.input`. */
+void upgrade_accept(struct api_connection *connection, const char *protocol);
+
+/* Calls `serve` if the pod is local, and otherwise forwards the request to the pod's node. `verb`
+ * is for the audit log. `consequence` completes the error message for an unscheduled pod. */
+void upgrade_route(struct api_connection *connection, const struct resource_path *path,
+                   const char *verb, const char *consequence,
+                   void (*serve)(struct api_connection *connection,
+                                 const struct wire_assignment *assignment));
+
+#endif

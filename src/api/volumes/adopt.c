@@ -1,0 +1,263 @@
+/* Binds a PVC to a volume that already exists on this node's disk (docs/adr/0061). The volume is
+ * renamed to the PVC's volume name, and the binding is pointed at this node. Only the later of
+ * these two steps changes the data that the PVC sees. */
+#include "adopt.h"
+
+#include <string.h>
+
+#include "api/adopt.h"
+#include "base/memory.h"
+#include "bindings.h"
+#include "model/object/owner.h"
+
+struct adoption {
+    struct binding_change change;      /* Must be first, because callbacks cast it. */
+    struct api_connection *connection; /* NULL if there is no client or it disconnected. */
+    struct api_volume_assignment assignment;
+    bool is_bound; /* The PVC was bound before the adoption. */
+    /* Arguments of `api_recover_volume`. */
+    uint64_t from;
+    void (*done)(void *user, const char *pvc_key, const struct error *error);
+    void *user;
+};
+
+static void set_local_node(struct binding_change *change)
+{
+    struct model_binding *binding = &change->binding;
+    binding->node = relay_self(change->api);
+    (void)snprintf(binding->node_name, sizeof(binding->node_name), "%.*s",
+                   (int)sizeof(binding->node_name) - 1, change->api->host.node_name);
+    binding->moving_to = 0;
+    binding->moving_to_name[0] = '\0';
+}
+
+static void finish(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct adoption *adoption = (struct adoption *)change;
+    struct api_connection *connection = adoption->connection;
+    struct error error = ERROR_INIT;
+    if (code != ERROR_NONE)
+        (void)error_set(&error, code, "%s", message);
+    if (adoption->done != NULL)
+        adoption->done(adoption->user, change->pvc, code != ERROR_NONE ? &error : NULL);
+    if (connection != NULL)
+        connection->pending = (struct pending){.state = NULL};
+    if (connection != NULL && code != ERROR_NONE)
+        respond_error(connection, code, error.message);
+    else if (connection != NULL)
+        respond_json(connection, 200, json_pack("{s:s}", "volume", adoption->assignment.name));
+    mem_free(adoption);
+}
+
+/* ---- Recovery after a node has lost its state */
+
+static void on_outdated(struct binding_change *change, enum error_code code, const char *message)
+{
+    if (code == ERROR_NONE && change->binding.node != relay_self(change->api))
+        finish(change, ERROR_CONFLICT, "the PVC is now bound to another node");
+    else
+        finish(change, code, message);
+}
+
+static void on_recovery_read(struct binding_change *change, enum error_code code,
+                             const char *message)
+{
+    if (code != ERROR_NONE) {
+        finish(change, code, message);
+    } else if (change->binding.node != ((struct adoption *)change)->from) {
+        binding_publish(change, on_outdated);
+    } else {
+        set_local_node(change);
+        binding_write(change, finish);
+    }
+}
+
+void api_recover_volume(struct api *api, const char *pvc_key, uint64_t from,
+                        void (*done)(void *user, const char *pvc_key, const struct error *error),
+                        void *user)
+{
+    struct core_object pvc;
+    struct adoption *adoption = MEM_NEW(struct adoption);
+    *adoption = (struct adoption){.from = from, .done = done, .user = user};
+    if (core_object(api->host.core(api->host.context), pvc_key, &pvc) &&
+        binding_find(api, &pvc, &adoption->change))
+        binding_read(&adoption->change, on_recovery_read);
+    else
+        finish(&adoption->change, ERROR_CONFLICT, "the PVC was deleted during the operation");
+}
+
+/* ---- Adoption requested by an administrator */
+
+static void on_bound(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct error error = ERROR_INIT;
+    if (code != ERROR_NONE)
+        (void)error_set(
+            &error, code,
+            "%s. The volume was kept and is now named %s; see `shoal volume list -A` and try again",
+            code == ERROR_CONFLICT ? "the PVC's binding has changed" : message,
+            ((struct adoption *)change)->assignment.name);
+    finish(change, code, error.message);
+}
+
+static void on_assigned(void *user, const struct error *error)
+{
+    struct adoption *adoption = user;
+    struct binding_change *change = &adoption->change;
+    if (error != NULL) {
+        finish(change, error->code, error->message);
+    } else if (adoption->assignment.is_bound_here) {
+        binding_publish(change, on_bound);
+    } else {
+        set_local_node(change);
+        /* This is not a move, so the previous node must keep its data. */
+        change->binding.moved_from = change->binding.moved_digest = 0;
+        if (adoption->is_bound)
+            binding_write(change, on_bound);
+        else
+            binding_create(change, on_bound);
+    }
+}
+
+static void assign(struct adoption *adoption)
+{
+    const struct api_host *host = &adoption->change.api->host;
+    memcpy(adoption->assignment.name, adoption->change.binding.volume,
+           sizeof(adoption->assignment.name));
+    host->volume_assign(host->context, &adoption->assignment, on_assigned, adoption);
+}
+
+/* Returns true if Shoal provisioned the volume, rather than a user. */
+static bool is_provisioned(const char *volume)
+{
+    uint8_t uid[16];
+    return strncmp(volume, "pvc-", 4) == 0 && model_uid_parse(volume + 4, uid);
+}
+
+#define NOT_PROVISIONED                                                                            \
+    "the PVC gets its data from a PersistentVolume or another PVC; use a new PVC instead"
+
+static void on_read(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct adoption *adoption = (struct adoption *)change;
+    const struct model_binding *binding = &change->binding;
+    struct error error = ERROR_INIT;
+    adoption->assignment.is_bound_here = binding->node == relay_self(change->api);
+    if (code != ERROR_NONE)
+        (void)error_set(&error, code, "%s", message);
+    else if (binding->anywhere || !is_provisioned(binding->volume))
+        (void)error_set(&error, ERROR_INVALID, NOT_PROVISIONED);
+    else if (binding->moving_to != 0)
+        (void)error_set(&error, ERROR_CONFLICT,
+                        "the PVC is being moved to %s; wait for the move, or use a new PVC",
+                        binding->moving_to_name);
+    else if (!adoption->assignment.is_bound_here && !adoption->assignment.replace)
+        (void)error_set(&error, ERROR_EXISTS, API_ADOPT_HAS_DATA, binding->node_name);
+    if (error.code != ERROR_NONE)
+        finish(change, error.code, error.message);
+    else
+        assign(adoption);
+}
+
+static void on_read_unbound(struct binding_change *change, enum error_code code,
+                            const char *message)
+{
+    if (code != ERROR_NONE)
+        finish(change, code, message);
+    else
+        assign((struct adoption *)change);
+}
+
+static void adopt_unbound(struct adoption *adoption, const struct core_object *object)
+{
+    struct binding_change *change = &adoption->change;
+    struct model_claim pvc = {.size_bytes = 0};
+    bool is_plain =
+        model_claim_decode(object->body, &pvc) && pvc.volume[0] == '\0' && pvc.source[0] == '\0';
+    model_claim_fini(&pvc);
+    change->binding =
+        (struct model_binding){.claim_created_wall_ms = object->created_wall_ms, .revision = 1};
+    memcpy(change->binding.claim_uid, object->uid, sizeof(object->uid));
+    model_binding_volume_name(object->uid, change->binding.volume);
+    set_local_node(change);
+    if (!is_plain)
+        finish(change, ERROR_INVALID, NOT_PROVISIONED);
+    else if (!model_binding_key(object->key, object->uid, change->key))
+        finish(change, ERROR_INVALID, "the PVC's name is too long for a volume");
+    else
+        binding_read_unbound(change, on_read_unbound);
+}
+
+static void cancel(void *state)
+{
+    ((struct adoption *)state)->connection = NULL;
+}
+
+static const char *query(const struct api_connection *connection, const char *name)
+{
+    const char *value = request_query(&connection->request, name);
+    return value != NULL ? value : "";
+}
+
+static void adopt_local(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    struct api_volume_assignment wanted = {
+        .replace = strcmp(query(connection, "replace"), "true") == 0,
+        .discard = strcmp(query(connection, "discard"), "true") == 0};
+    struct model_key key;
+    struct core_object pvc;
+    (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(connection, "volume"));
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(connection, "namespace"),
+                       query(connection, "claim")) ||
+        !core_object(api->host.core(api->host.context), model_key_format(&key, wanted.pvc), &pvc)) {
+        respond_not_found(connection, &model_kind_persistentvolumeclaim,
+                          query(connection, "claim"));
+        return;
+    }
+    memcpy(wanted.pvc_uid, pvc.uid, sizeof(pvc.uid));
+    struct adoption *adoption = MEM_NEW(struct adoption);
+    *adoption = (struct adoption){.connection = connection, .assignment = wanted};
+    connection->pending = (struct pending){.state = adoption, .cancel = cancel, .times_out = true};
+    adoption->is_bound = binding_find(api, &pvc, &adoption->change);
+    if (adoption->is_bound)
+        binding_read(&adoption->change, on_read);
+    else
+        adopt_unbound(adoption, &pvc);
+}
+
+struct node_search {
+    const char *name;
+    uint64_t node;
+    size_t count;
+};
+
+static bool note_node(void *context, const struct core_member *member)
+{
+    struct node_search *search = context;
+    const struct bytes name = member->record->name;
+    if (member->status == CORE_MEMBER_ALIVE && name.size_bytes == strlen(search->name) &&
+        memcmp(name.data, search->name, name.size_bytes) == 0) {
+        search->node = member->node;
+        search->count++;
+    }
+    return true;
+}
+
+void volumes_adopt(struct api_connection *connection)
+{
+    const struct api_host *host = &connection->api->host;
+    struct node_search search = {.name = query(connection, "node")};
+    core_each_member(host->core(host->context), note_node, &search);
+    if (search.count == 0)
+        respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
+                        search.name);
+    else if (search.count > 1)
+        respond_error(connection, ERROR_CONFLICT, "several nodes have that name; rename one first");
+    else if (search.node == relay_self(connection->api))
+        adopt_local(connection);
+    else if (connection->from_peer)
+        respond_error(connection, ERROR_UNAVAILABLE, "the membership is changing; try again");
+    else
+        relay(connection, search.node, "the volume's node");
+}

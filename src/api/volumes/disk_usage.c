@@ -1,0 +1,71 @@
+/* /shoal/v1/volumes: the disk usage of PVC volumes on each node, including discarded volumes.
+ * /shoal/v1/volumes/here returns that of one node. */
+#include "api_internal.h"
+#include "base/memory.h"
+#include "server/gather.h"
+
+struct listing {
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    bool only_here;
+};
+
+static void cancel(void *state)
+{
+    ((struct listing *)state)->connection = NULL;
+}
+
+/* ---- All nodes */
+
+static void take(void *state, const json_t *response)
+{
+    (void)json_array_append_new(state, json_deep_copy(response));
+}
+
+static void finish(void *state, struct api_connection *connection)
+{
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:O}", "kind", "VolumeUsageList", "items", state));
+}
+
+static void release(void *state)
+{
+    json_decref(state);
+}
+
+static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
+
+/* ---- This node */
+
+static void on_measured(void *user, json_t *volumes)
+{
+    struct listing *listing = user;
+    struct api_connection *connection = listing->connection;
+    if (connection != NULL)
+        connection->pending = (struct pending){.state = NULL};
+    if (connection == NULL)
+        json_decref(volumes);
+    else if (listing->only_here)
+        respond_json(connection, 200, volumes);
+    else
+        gather(connection, PEER_TARGET("/shoal/v1/volumes/here"), volumes, &handler, json_array());
+    mem_free(listing);
+}
+
+static void begin(struct api_connection *connection, bool only_here)
+{
+    const struct api_host *host = &connection->api->host;
+    struct listing *listing = MEM_NEW(struct listing);
+    *listing = (struct listing){.connection = connection, .only_here = only_here};
+    connection->pending = (struct pending){.state = listing, .cancel = cancel, .times_out = true};
+    host->volumes_measure(host->context, on_measured, listing);
+}
+
+void volumes_list(struct api_connection *connection)
+{
+    begin(connection, false);
+}
+
+void volumes_local(struct api_connection *connection)
+{
+    begin(connection, true);
+}

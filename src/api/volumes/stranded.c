@@ -1,0 +1,88 @@
+#include "stranded.h"
+
+#include <string.h>
+
+#include "base/json_text.h"
+#include "bindings.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+
+/* Leaves space for the advice in the error message. */
+#define NAMES_BYTES_MAX 400
+
+struct search {
+    struct api *api;
+    uint64_t self;
+    json_t *found; /* Maps a volume name to its description. */
+    size_t bound_count;
+};
+
+static bool note_pvc(void *context, const struct core_object *pvc)
+{
+    struct search *search = context;
+    struct binding_change known;
+    struct model_key key;
+    if (!binding_find(search->api, pvc, &known) || known.binding.anywhere ||
+        (known.binding.node != search->self && known.binding.moving_to != search->self) ||
+        !model_key_parse(pvc->key, &key))
+        return true;
+    (void)json_object_set_new(
+        search->found, known.binding.volume,
+        json_sprintf("persistentvolumeclaim %s/%s", key.namespace_name, key.name));
+    search->bound_count++;
+    return true;
+}
+
+/* Counts every volume that the node would not delete automatically, including unknown ones. */
+static void note_volume(struct search *search, const json_t *volume)
+{
+    const char *name = field_text(volume, "name"), *state = field_text(volume, "state");
+    struct model_key key;
+    if (json_object_get(search->found, name) != NULL || strcmp(state, "Moved") == 0 ||
+        strcmp(state, "Deleted") == 0)
+        return;
+    (void)json_object_set_new(search->found, name,
+                              model_key_parse(field_text(volume, "claim"), &key)
+                                  ? json_sprintf("unbound volume %s (formerly of %s/%s)", name,
+                                                 key.namespace_name, key.name)
+                                  : json_sprintf("unbound volume %s", name));
+}
+
+static void explain(const struct search *search, const json_t *volumes, struct buf *why)
+{
+    size_t count = json_array_size(volumes), i = 0;
+    buf_printf(why, "node %s cannot leave, because it has the only copy of ",
+               search->api->host.node_name);
+    for (; i < count && why->size_bytes < NAMES_BYTES_MAX; i++)
+        buf_printf(why, "%s%.320s", i > 0 ? ", " : "", json_text(json_array_get(volumes, i)));
+    if (i < count)
+        buf_printf(why, " and %zu more (see `shoal volume list -A`)", count - i);
+    buf_append_text(why, ".");
+    if (search->bound_count > 0)
+        buf_append_text(why, " `shoal leave --move-volumes` moves PVCs to other nodes first.");
+    if (search->bound_count < count)
+        buf_append_text(why, " To move an unbound volume, bind it with `shoal volume adopt`.");
+    buf_append_text(why, " `shoal leave --keep-volumes` leaves the data on the node's disk.");
+}
+
+json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct search search = {.api = api, .self = relay_self(api), .found = json_object()};
+    const json_t *present = field_at(disk, "volumes");
+    json_t *volumes = json_array(), *description = NULL;
+    const char *name = NULL;
+    core_each_object(api->host.core(api->host.context),
+                     model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix), note_pvc,
+                     &search);
+    for (size_t i = 0; i < json_array_size(present); i++)
+        note_volume(&search, json_array_get(present, i));
+    json_object_foreach(search.found, name, description)
+    {
+        (void)json_array_append(volumes, description);
+    }
+    if (json_array_size(volumes) > 0)
+        explain(&search, volumes, why);
+    json_decref(search.found);
+    return volumes;
+}

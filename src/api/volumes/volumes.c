@@ -1,0 +1,128 @@
+/* Presents PersistentVolumeClaims and PersistentVolumes together with their bindings
+ * (model/object/volume.h). */
+#include <string.h>
+
+#include "api_internal.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/object/owner.h"
+#include "model/object/volume.h"
+
+static struct core *core_of(struct api *api)
+{
+    return api->host.core(api->host.context);
+}
+
+static bool find_binding(struct api *api, const struct core_object *pvc,
+                         struct model_binding *ret_binding)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    return model_binding_key(pvc->key, pvc->uid, key) && core_object(core_of(api), key, &object) &&
+           model_binding_read(object.body, ret_binding);
+}
+
+void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
+{
+    struct model_binding binding;
+    if (find_binding(api, object, &binding))
+        (void)json_object_set_new(json_object_get(json, "spec"), "volumeName",
+                                  json_string(binding.volume));
+}
+
+/* Ignores a volumeName that the client merely sends back after `pvc_enrich` added it. */
+bool pvc_choose(struct api_connection *connection, const struct resource_path *path, json_t *json)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object pvc;
+    struct model_binding binding;
+    if (path->name == NULL ||
+        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, path->namespace_name, path->name) ||
+        !core_object(core_of(connection->api), model_key_format(&key, text), &pvc) ||
+        !find_binding(connection->api, &pvc, &binding) ||
+        strcmp(field_text(json, "spec.volumeName"), binding.volume) != 0)
+        return true;
+    json_t *stored = present_body(connection->api, &pvc);
+    json_t *written = field_at(stored, "spec.volumeName");
+    if (written != NULL)
+        (void)json_object_set(json_object_get(json, "spec"), "volumeName", written);
+    else
+        (void)json_object_del(json_object_get(json, "spec"), "volumeName");
+    json_decref(stored);
+    return true;
+}
+
+/* Returns the node's current name. The binding stores its name at the time of binding. */
+static const char *node_name_of(struct api *api, const struct model_binding *binding,
+                                char text[static 256])
+{
+    struct core_member member;
+    bool is_known = core_member(core_of(api), binding->node, &member) && member.record != NULL;
+    return is_known ? nodes_name(api, binding->node, text) : binding->node_name;
+}
+
+json_t *pvc_status(struct api *api, const struct core_object *object)
+{
+    struct model_binding binding;
+    char name[256];
+    if (!find_binding(api, object, &binding))
+        return json_pack("{s:s}", "phase", "Pending");
+    json_t *json = present_body(api, object);
+    const char *node = binding.anywhere ? NULL : node_name_of(api, &binding, name);
+    json_t *status =
+        json_pack("{s:s, s:O*, s:{s:O*}, s:{s:s*}}", "phase", "Bound", "accessModes",
+                  field_at(json, "spec.accessModes"), "capacity", "storage",
+                  field_at(json, "spec.resources.requests.storage"), "shoal", "node", node);
+    json_decref(json);
+    return status;
+}
+
+struct holder_search {
+    const char *volume;
+    bool found;
+};
+
+static bool note_holder(void *context, const struct core_object *object)
+{
+    struct holder_search *search = context;
+    struct model_binding binding;
+    search->found =
+        model_binding_read(object->body, &binding) && strcmp(binding.volume, search->volume) == 0;
+    return !search->found;
+}
+
+/* Returns true if a binding refers to this user-created volume. O(bindings). */
+static bool is_held(struct api *api, const char *volume)
+{
+    struct holder_search search = {.volume = volume};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    core_each_object(core_of(api), model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+                     note_holder, &search);
+    return search.found;
+}
+
+static bool has_pvc(struct api *api, const json_t *volume)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object pvc;
+    uint8_t uid[16];
+    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
+                         field_text(volume, "spec.claimRef.namespace"),
+                         field_text(volume, "spec.claimRef.name")) &&
+           core_object(core_of(api), model_key_format(&key, text), &pvc) &&
+           model_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
+           memcmp(pvc.uid, uid, sizeof(uid)) == 0;
+}
+
+json_t *volume_status(struct api *api, const struct core_object *object)
+{
+    json_t *json = present_body(api, object);
+    bool named = field_text(json, "spec.claimRef.uid")[0] != '\0';
+    const char *phase = named ? (has_pvc(api, json) ? "Bound" : "Released")
+                        : is_held(api, field_text(json, "metadata.name")) ? "Bound"
+                                                                          : "Available";
+    json_decref(json);
+    return json_pack("{s:s}", "phase", phase);
+}

@@ -1,0 +1,239 @@
+/* Admission control, including Pod Security Admission. The checks run once, when an object with a
+ * pod template is written. Kubernetes accepts a Deployment and rejects its pods later. Shoal
+ * rejects the Deployment itself, so that the user sees the error. */
+#include <string.h>
+
+#include "auth/authorize.h"
+#include "kinds/kinds.h"
+#include "model/admission/pod_security.h"
+#include "model/decode/workload.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "port_conflicts.h"
+#include "shared_volume_warning.h"
+
+/* Limits on the workloads that are checked, and reported, when a namespace's level becomes
+ * stricter. */
+#define EXISTING_CHECKED_MAX 500
+#define EXISTING_NAMED_MAX   10
+
+static struct bytes object_body(struct api *api, const char *key)
+{
+    struct core_object object;
+    return core_object(api->host.core(api->host.context), key, &object)
+               ? object.body
+               : (struct bytes){.data = NULL};
+}
+
+static struct bytes namespace_body(struct api *api, const char *name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return model_key_set(&key, MODEL_KIND_NAMESPACE, "", name)
+               ? object_body(api, model_key_format(&key, text))
+               : (struct bytes){.data = NULL};
+}
+
+static struct bytes template_of(const struct model_kind_info *info, struct bytes object)
+{
+    for (const char *const *key = info->pod_keys; *key != NULL; key++)
+        object = slice_member(object, *key);
+    return object;
+}
+
+/* Compares canonical bytes, since the template hash is not collision resistant. The metadata of a
+ * Pod may change while it runs, so it never counts. */
+static bool same_template(const struct model_kind_info *info, struct bytes before,
+                          struct bytes after, bool with_metadata)
+{
+    const struct bytes old = template_of(info, before), next = template_of(info, after);
+    if (with_metadata && info->pod_keys[0] != NULL)
+        return slice_equal(old, next);
+    return slice_equal(slice_member(old, "spec"), slice_member(next, "spec"));
+}
+
+struct hash_search {
+    struct core *core;
+    uint64_t template_hash;
+    struct bytes body; /* The body that a pod with this hash is running. */
+};
+
+static bool find_hash(void *context, const struct wire_assignment *assignment)
+{
+    struct hash_search *search = context;
+    if (assignment->template_hash == search->template_hash)
+        search->body = core_assignment_body(search->core, assignment);
+    return search->body.size_bytes == 0;
+}
+
+/* Rejects a template whose hash collides with that of a running pod. Nodes look up a pod's spec by
+ * template hash, so a collision could make a privileged pod pass the exec checks. Sends an error
+ * response and returns false on a collision. */
+static bool hash_is_unique(struct api_connection *connection, const struct model_kind_info *info,
+                           const char *key, struct bytes after)
+{
+    struct hash_search search = {.core = connection->api->host.core(connection->api->host.context)};
+    struct core_object stored;
+    struct model_workload next;
+    struct error ignored = ERROR_INIT;
+    if (!core_object(search.core, key, &stored) ||
+        model_workload_decode(after, &next, &ignored) < 0)
+        return true;
+    search.template_hash = next.template_hash;
+    model_workload_fini(&next);
+    core_each_assignment_of(search.core, stored.uid, find_hash, &search);
+    if (search.body.size_bytes == 0 || same_template(info, search.body, after, false))
+        return true;
+    respond_failure(connection, 409, "Conflict", NULL,
+                    "the pod template has the same hash as a different template that is running: "
+                    "add or change an annotation on the template");
+    return false;
+}
+
+/* Returns true if the change neither modifies nor adds pods. Such changes skip admission, so that a
+ * workload that violates a newer level can still be relabeled or scaled down. */
+static bool creates_no_pods(const struct model_kind_info *info, struct bytes before,
+                            struct bytes after)
+{
+    struct model_workload old, next;
+    struct error ignored = ERROR_INIT;
+    if (before.data == NULL || !same_template(info, before, after, true))
+        return false;
+    if (slice_equal(slice_member(before, "spec"), slice_member(after, "spec")))
+        return true;
+    if (model_workload_decode(before, &old, &ignored) < 0)
+        return false;
+    bool none = model_workload_decode(after, &next, &ignored) == 0;
+    if (none) {
+        none = next.replicas <= old.replicas && next.first_ordinal == old.first_ordinal &&
+               next.run.parallelism <= old.run.parallelism;
+        model_workload_fini(&next);
+    }
+    model_workload_fini(&old);
+    return none;
+}
+
+/* ---- Changes to a namespace's Pod Security level */
+
+struct existing {
+    struct api_connection *connection;
+    struct model_pod_security security;
+    size_t checked_count, named_count;
+};
+
+static bool check_existing(void *context, const struct core_object *object)
+{
+    struct existing *existing = context;
+    struct model_issues issues = {.items = NULL};
+    size_t count = model_pod_security_check(object->body, &existing->security, true, &issues);
+    if (count > 0) {
+        struct buf warning = BUF_INIT;
+        buf_printf(&warning, "%s keeps running, but ", object->key);
+        model_issue_format(&issues.items[0], NULL, &warning);
+        if (count > 1)
+            buf_printf(&warning, " (and %zu more)", count - 1);
+        respond_warning(existing->connection, buf_text(&warning));
+        buf_fini(&warning);
+        existing->named_count++;
+    }
+    model_issues_fini(&issues);
+    return ++existing->checked_count < EXISTING_CHECKED_MAX &&
+           existing->named_count < EXISTING_NAMED_MAX;
+}
+
+static void warn_of_existing(struct api_connection *connection,
+                             const struct model_object *namespace, struct bytes after)
+{
+    struct api *api = connection->api;
+    struct existing existing = {.connection = connection,
+                                .security = model_pod_security_of(after, "enforce")};
+    struct model_pod_security before =
+        model_pod_security_of(namespace_body(api, namespace->key.name), "enforce");
+    if (existing.security.level <= before.level)
+        return;
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+        if (info->pod_keys != NULL)
+            core_each_object(api->host.core(api->host.context),
+                             model_key_prefix(info, namespace->key.name, prefix), check_existing,
+                             &existing);
+    }
+}
+
+/* ---- Objects with a pod template */
+
+static void warn_of_priority(struct api_connection *connection, const struct model_kind_info *info,
+                             struct bytes body)
+{
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    const struct bytes spec = slice_member(template_of(info, body), "spec");
+    (void)slice_text(slice_member(spec, "priorityClassName"), name, sizeof(name));
+    priorityclasses_check(connection, name);
+}
+
+/* Admits each embedded Job as if the user had written it. Sends an error response and returns false
+ * on denial. */
+static bool jobs_are_allowed(struct api_connection *connection, const struct model_object *object)
+{
+    json_t *json = model_stored_parse(object->canonical, object->size_bytes);
+    json_t *jobs = model_kind_info(object->key.kind)->jobs(json);
+    bool allowed = true;
+    for (size_t i = 0; i < json_array_size(jobs) && allowed; i++) {
+        char key[MODEL_KEY_TEXT_BYTES_MAX];
+        struct model_object job;
+        struct model_issues issues;
+        if (model_load_json(json_array_get(jobs, i), NULL, &job, &issues) == 0) {
+            allowed = admission_allows(connection, model_key_format(&job.key, key), &job);
+            model_object_fini(&job);
+        } else { /* Reject a Job that cannot be checked. */
+            respond_issues(connection, 422, "Invalid", &issues);
+            allowed = false;
+        }
+        model_issues_fini(&issues);
+    }
+    json_decref(jobs);
+    json_decref(json);
+    return allowed;
+}
+
+bool admission_allows(struct api_connection *connection, const char *key,
+                      const struct model_object *object)
+{
+    struct api *api = connection->api;
+    const struct model_kind_info *info = model_kind_info(object->key.kind);
+    const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    if (info->kind == MODEL_KIND_NAMESPACE)
+        warn_of_existing(connection, object, after);
+    if (!escalation_allows_object(connection, object))
+        return false;
+    if (info->pod_keys != NULL && creates_no_pods(info, object_body(api, key), after))
+        return true;
+    if (info->namespaced &&
+        (!limitranges_allow(connection, object) || !quotas_allow(connection, key, object)))
+        return false;
+    if (!exposure_allows(connection, key, object))
+        return false;
+    if (info->jobs != NULL)
+        return jobs_are_allowed(connection, object);
+    if (info->pod_keys == NULL)
+        return true;
+    if (!escalation_allows_pods(connection, &object->key, after) ||
+        !hash_is_unique(connection, info, key, after))
+        return false;
+    const struct bytes namespace = namespace_body(api, object->key.namespace_name);
+    const struct model_pod_security enforced = model_pod_security_of(namespace, "enforce");
+    const struct model_pod_security warned = model_pod_security_of(namespace, "warn");
+    struct model_issues issues = {.items = NULL};
+    bool allowed = model_pod_security_check(after, &enforced, false, &issues) == 0;
+    if (allowed) {
+        (void)model_pod_security_check(after, &warned, true, &issues);
+        respond_warnings(connection, &issues);
+        warn_of_priority(connection, info, after);
+        writers_warn(connection, after);
+    } else {
+        respond_issues(connection, 403, "Forbidden", &issues);
+    }
+    model_issues_fini(&issues);
+    return allowed;
+}

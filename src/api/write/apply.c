@@ -1,0 +1,160 @@
+/* Server-side apply, and managedFields tracking for all other writes
+ * (model/patch/managed_fields.h). */
+#include <stdio.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/json_text.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_parser.h"
+#include "model/patch/managed_fields.h"
+#include "model/patch/patch.h"
+
+/* ---- Field manager */
+
+struct author {
+    char manager[MODEL_MANAGER_CHARS_MAX + 1];
+    char time[32];
+    struct model_writer writer;
+};
+
+/* Takes the manager from the fieldManager parameter or the start of User-Agent, as Kubernetes
+ * does. */
+static void author_init(struct api_connection *connection, const char *subresource,
+                        struct author *author)
+{
+    const struct request *request = &connection->request;
+    const char *manager = request_query(request, "fieldManager");
+    size_t length = MODEL_MANAGER_CHARS_MAX;
+    if (manager == NULL || manager[0] == '\0') {
+        manager = buf_text(&request->user_agent);
+        length = strcspn(manager, "/ ");
+    }
+    if (manager[0] == '\0') {
+        manager = "unknown";
+        length = strlen(manager);
+    }
+    (void)snprintf(author->manager, sizeof(author->manager), "%.*s",
+                   (int)(length < MODEL_MANAGER_CHARS_MAX ? length : MODEL_MANAGER_CHARS_MAX),
+                   manager);
+    /* The name may contain any bytes, and truncation may split a character, but JSON requires
+     * UTF-8. */
+    json_t *valid =
+        present_text((struct bytes){(const uint8_t *)author->manager, strlen(author->manager)});
+    (void)snprintf(author->manager, sizeof(author->manager), "%s", json_text(valid));
+    json_decref(valid);
+    json_t *time = present_time(connection->api->host.now(connection->api->host.context).wall_ms);
+    (void)snprintf(author->time, sizeof(author->time), "%s", json_text(time));
+    json_decref(time);
+    author->writer = (struct model_writer){.manager = author->manager,
+                                           .subresource = subresource != NULL ? subresource : "",
+                                           .time = author->time};
+}
+
+/* ---- Ordinary writes */
+
+void managed_update(struct api_connection *connection, const struct resource_path *path,
+                    const json_t *document, struct model_object *object)
+{
+    struct author author;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_t *live = object_stored(connection->api, model_key_format(&object->key, key));
+    if (live == NULL)
+        return;
+    json_t *after = model_stored_parse(object->canonical, object->size_bytes);
+    author_init(connection, path->subresource, &author);
+    json_t *managed = model_update_managed(
+        live, after, json_object_get(json_object_get(document, "metadata"), "managedFields"),
+        path->kind, &author.writer);
+    model_object_set_managed(object, managed);
+    json_decref(managed);
+    json_decref(after);
+    json_decref(live);
+}
+
+/* ---- Apply */
+
+struct conflicts {
+    json_t *causes;
+    struct buf text;
+};
+
+static void add_conflict(void *context, const char *manager, const char *api_version,
+                         const char *path)
+{
+    struct conflicts *conflicts = context;
+    struct buf message = BUF_INIT;
+    buf_printf(&message, "conflict with \"%s\" using %s", manager, api_version);
+    (void)json_array_append_new(conflicts->causes,
+                                json_pack("{s:s, s:s, s:s}", "reason", "FieldManagerConflict",
+                                          "message", buf_text(&message), "field", path));
+    buf_printf(&conflicts->text, "%s%s: %s", conflicts->text.size_bytes > 0 ? "; " : "",
+               buf_text(&message), path);
+    buf_fini(&message);
+}
+
+/* Sets managedFields in `object`. Responds with 409 and returns false if another manager
+ * conflicts. */
+static bool resolve_managed_fields(struct api_connection *connection,
+                                   const struct resource_path *path, json_t *live, json_t *config,
+                                   const struct author *author, struct model_object *object)
+{
+    struct conflicts conflicts = {.causes = json_array()};
+    json_t *after = model_stored_parse(object->canonical, object->size_bytes);
+    json_t *managed =
+        model_apply_managed(live, config, after, path->kind, &author->writer,
+                            request_flag(&connection->request, "force"), add_conflict, &conflicts);
+    size_t count = json_array_size(conflicts.causes);
+    if (count > 0)
+        respond_failure(connection, 409, "Conflict", json_incref(conflicts.causes),
+                        "Apply failed with %zu conflict%s: %s", count, count > 1 ? "s" : "",
+                        buf_text(&conflicts.text));
+    else
+        model_object_set_managed(object, managed);
+    json_decref(managed);
+    json_decref(after);
+    json_decref(conflicts.causes);
+    buf_fini(&conflicts.text);
+    return count == 0;
+}
+
+void apply_object(struct api_connection *connection, const struct resource_path *path)
+{
+    struct core_request request = {.verb = CORE_APPLY};
+    struct preconditions preconditions;
+    struct author author;
+    struct model_key key;
+    struct model_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (request_query(&connection->request, "fieldManager") == NULL) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "fieldManager is required for apply patch: add ?fieldManager=NAME");
+        return;
+    }
+    if (!write_begin(connection, path->kind, &request))
+        return;
+    json_t *config = body_document(connection);
+    if (config == NULL)
+        return;
+    struct error error = ERROR_INIT;
+    if (model_patch_apply_fits(config, path->kind->schema, &error) < 0) {
+        respond_failure(connection, 422, "Invalid", NULL, "%s", error.message);
+        json_decref(config);
+        return;
+    }
+    author_init(connection, NULL, &author);
+    body_complete(connection->api, path, config);
+    json_t *live = NULL;
+    if (model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name))
+        live = object_stored(connection->api, model_key_format(&key, text));
+    json_t *merged = model_apply_merge(live, config, path->kind, &author.writer);
+    if (write_check(connection, path, merged, &request, &preconditions, &object)) {
+        if (resolve_managed_fields(connection, path, live, config, &author, &object))
+            write_checked(connection, path, &object, &request, NULL);
+        model_object_fini(&object);
+    }
+    json_decref(merged);
+    json_decref(live);
+    json_decref(config);
+}

@@ -1,0 +1,130 @@
+/* Deletes a single object, with its propagation policy and grace period. */
+#include "delete.h"
+#include "kinds/kinds.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "model/encoding/json_field.h"
+
+/* ---- DeleteOptions */
+
+#define GRACE_S_MAX 86400
+
+/* Parses the propagation policy for the object's dependents. */
+static bool parse_propagation(struct api_connection *connection, const struct model_kind_info *kind,
+                              const json_t *json, struct delete_options *options)
+{
+    const char *policy = field_text(json, "propagationPolicy");
+    if (policy[0] == '\0' && request_query(&connection->request, "propagationPolicy") != NULL)
+        policy = request_query(&connection->request, "propagationPolicy");
+    options->orphans = strcmp(policy, "Orphan") == 0 || field_true(json, "orphanDependents");
+    options->foreground = strcmp(policy, "Foreground") == 0;
+    if (!options->orphans && policy[0] != '\0' && strcmp(policy, "Background") != 0 &&
+        strcmp(policy, "Foreground") != 0) {
+        respond_failure(connection, 422, "Invalid", NULL,
+                        "propagationPolicy must be Background, Foreground or Orphan, not \"%.40s\"",
+                        policy);
+        return false;
+    }
+    if (options->orphans && model_kind_is_workload(kind)) {
+        respond_failure(
+            connection, 422, "Invalid", NULL,
+            "propagationPolicy Orphan is not supported for %s: their pods are deleted with them",
+            kind->plural);
+        return false;
+    }
+    return true;
+}
+
+/* Parses the grace period in seconds, or -1 if none is given. Sends an error response and returns
+ * false if it is invalid. */
+static bool parse_grace(struct api_connection *connection, const json_t *json, json_int_t *ret_s)
+{
+    const char *text = request_query(&connection->request, "gracePeriodSeconds");
+    const json_t *given = json_object_get(json, "gracePeriodSeconds");
+    char *end = NULL;
+    *ret_s = -1;
+    if (json_is_integer(given))
+        *ret_s = json_integer_value(given);
+    else if (text != NULL && text[0] != '\0')
+        *ret_s = strtoll(text, &end, 10);
+    bool wrong = (given != NULL && !json_is_null(given) && !json_is_integer(given)) ||
+                 (end != NULL && *end != '\0') || *ret_s < -1 || *ret_s > GRACE_S_MAX;
+    if (wrong)
+        respond_failure(connection, 422, "Invalid", NULL,
+                        "gracePeriodSeconds: must be a number from 0 to %d", GRACE_S_MAX);
+    return !wrong;
+}
+
+bool delete_options_read(struct api_connection *connection, const struct model_kind_info *kind,
+                         const json_t *json, struct delete_options *ret_options)
+{
+    json_int_t grace_s = -1;
+    *ret_options = (struct delete_options){.grace_ms = 0};
+    if (!body_preconditions(connection, json_object_get(json, "preconditions"),
+                            &ret_options->preconditions) ||
+        !parse_grace(connection, json, &grace_s) ||
+        !parse_propagation(connection, kind, json, ret_options))
+        return false;
+    if (grace_s >= 0) /* Use 1 ms for "immediately", because 0 selects the pod's default. */
+        ret_options->grace_ms = grace_s > 0 ? (uint32_t)grace_s * 1000 : 1;
+    ret_options->dry_run = json_array_size(json_object_get(json, "dryRun")) > 0;
+    return true;
+}
+
+bool delete_options_parse(struct api_connection *connection, const struct model_kind_info *kind,
+                          struct delete_options *ret_options)
+{
+    json_t *json = NULL;
+    if (connection->request.body.size_bytes > 0) {
+        json = body_document(connection);
+        if (json == NULL)
+            return false;
+    }
+    bool good = delete_options_read(connection, kind, json, ret_options);
+    json_decref(json);
+    return good;
+}
+
+/* ---- Deleting an object */
+
+void delete_submit(struct api_connection *connection, const struct resource_path *path,
+                   const struct delete_options *options, json_t *(*present)(json_t *object))
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_request request = {.verb = CORE_DELETE};
+    if (!write_begin(connection, path->kind, &request))
+        return;
+    if (!model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                       path->name)) {
+        respond_failure(connection, 400, "BadRequest", NULL, "invalid object name");
+        return;
+    }
+    if (path->kind->kind == MODEL_KIND_NAMESPACE && namespace_is_builtin(path->name)) {
+        respond_failure(connection, 403, "Forbidden", NULL, "the namespace %s cannot be deleted",
+                        path->name);
+        return;
+    }
+    request.key = model_key_format(&key, text);
+    request.dry_run = request.dry_run || options->dry_run;
+    request.grace_ms = options->grace_ms;
+    request.orphans = options->orphans;
+    request.foreground = options->foreground;
+    request.precondition_hlc = options->preconditions.hlc;
+    request.precondition_uid = options->preconditions.has_uid ? options->preconditions.uid : NULL;
+    write_submit(connection, path->kind, &request, present);
+}
+
+void delete_object(struct api_connection *connection, const struct resource_path *path)
+{
+    struct delete_options options;
+    const struct api_kind *kind = api_kind(path->kind);
+    if (kind->is_builtin != NULL && kind->is_builtin(path->name))
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "%s \"%s\" is built in and cannot be changed", path->kind->plural,
+                        path->name);
+    else if (delete_options_parse(connection, path->kind, &options))
+        delete_submit(connection, path, &options, NULL);
+}

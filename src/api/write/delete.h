@@ -1,0 +1,31 @@
+/* DeleteOptions and the handlers that delete objects. */
+#ifndef SHOAL_API_WRITE_DELETE_H
+#define SHOAL_API_WRITE_DELETE_H
+
+#include "auth/authorize.h"
+
+struct delete_options {
+    struct preconditions preconditions;
+    uint32_t grace_ms; /* Termination grace period; 0 uses the value in the pod spec. */
+    bool orphans;      /* Keep the dependents. */
+    bool foreground;   /* Keep the object until its dependents are gone. */
+    bool dry_run;
+};
+
+/* Parses meta/v1 DeleteOptions from the body or URL. Sends an error response and returns false if
+ * they are invalid. */
+bool delete_options_parse(struct api_connection *connection, const struct model_kind_info *kind,
+                          struct delete_options *ret_options);
+/* Like `delete_options_parse`, but reads the parsed object `json`, which may be NULL. */
+bool delete_options_read(struct api_connection *connection, const struct model_kind_info *kind,
+                         const json_t *json, struct delete_options *ret_options);
+/* Submits the deletion and responds. See `write_submit` for `present`. */
+void delete_submit(struct api_connection *connection, const struct resource_path *path,
+                   const struct delete_options *options, json_t *(*present)(json_t *object));
+
+/* ---- delete_collection.c */
+void delete_collection(struct api_connection *connection, const struct resource_path *path);
+/* ---- evict.c */
+void evict_handle(struct api_connection *connection, const struct resource_path *path);
+
+#endif

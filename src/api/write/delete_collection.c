@@ -1,0 +1,149 @@
+/* Deletes all objects of a kind that match the selectors. Works in batches so that other clients
+ * are served in between. */
+#include <string.h>
+
+#include "base/memory.h"
+#include "delete.h"
+#include "model/encoding/json_field.h"
+
+#define BATCH_COUNT 16 /* Concurrent deletions. */
+
+struct collection {
+    struct work work; /* Collects the next batch. */
+    struct api *api;
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    struct delete_options options;
+    struct resource_path path;
+    char *namespace_name; /* Owns the string in `path`. */
+    struct view view;
+    struct list_cursor cursor;
+    bool listed; /* The list is exhausted. */
+    char *keys[BATCH_COUNT];
+    size_t keys_count, in_flight;
+    bool scanned;       /* At least one object was scanned in this iteration. */
+    struct error error; /* The first failure. */
+};
+
+static bool choose(void *context, json_t *item)
+{
+    struct collection *collection = context;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (collection->keys_count == BATCH_COUNT ||
+        (collection->scanned && !work_has_budget(collection->api))) {
+        json_decref(item);
+        return false;
+    }
+    collection->scanned = true;
+    if (item != NULL && model_query_matches(&collection->view.query, item) &&
+        model_key_set(&key, collection->path.kind->kind, field_text(item, "metadata.namespace"),
+                      field_text(item, "metadata.name")))
+        collection->keys[collection->keys_count++] = mem_strdup(model_key_format(&key, text));
+    json_decref(item);
+    return true;
+}
+
+static void finish(struct collection *collection);
+
+static void collection_cancel(void *state)
+{
+    struct collection *collection = state;
+    collection->connection = NULL;
+    collection->listed = true;
+    if (collection->in_flight == 0)
+        finish(collection);
+}
+
+/* Sends the response and frees the collection. */
+static void finish(struct collection *collection)
+{
+    struct api_connection *connection = collection->connection;
+    if (connection != NULL) {
+        connection->pending = (struct pending){.state = NULL};
+        if (collection->error.code != ERROR_NONE)
+            respond_error(connection, collection->error.code, collection->error.message);
+        else
+            respond_json(connection, 200,
+                         json_pack("{s:s, s:s, s:{}, s:s}", "kind", "Status", "apiVersion", "v1",
+                                   "metadata", "status", "Success"));
+    }
+    work_cancel(collection->api, &collection->work);
+    view_fini(&collection->view);
+    mem_free(collection->namespace_name);
+    mem_free(collection);
+}
+
+static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct collection *collection = user;
+    (void)object;
+    collection->in_flight--;
+    /* Another client may have deleted the object. */
+    if (code != ERROR_NONE && code != ERROR_NOT_FOUND && collection->error.code == ERROR_NONE)
+        (void)error_set(&collection->error, code, "%s", message);
+    if (collection->in_flight == 0 && collection->connection == NULL)
+        finish(collection);
+    else if (collection->in_flight == 0)
+        work_later(collection->api, &collection->work);
+}
+
+static void submit(struct collection *collection)
+{
+    const struct api_host *host = &collection->api->host;
+    size_t count = collection->keys_count;
+    collection->keys_count = 0;
+    collection->in_flight = count; /* Set up front, since replies may arrive immediately. */
+    for (size_t i = 0; i < count; i++) {
+        char *key = collection->keys[i];
+        const struct core_request request = {
+            .verb = CORE_DELETE,
+            .key = key,
+            .grace_ms = collection->options.grace_ms,
+            .orphans = collection->options.orphans,
+            .foreground = collection->options.foreground,
+            .dry_run = collection->options.dry_run,
+        };
+        host->submit(host->context, &request, on_reply, collection);
+        mem_free(key);
+    }
+}
+
+/* Submits the next batch, or finishes the request. */
+static void proceed(void *state)
+{
+    struct collection *collection = state;
+    collection->scanned = false;
+    if (!collection->listed)
+        collection->listed =
+            list_each(collection->api, &collection->path, &collection->cursor, choose, collection);
+    if (collection->keys_count > 0)
+        submit(collection);
+    else if (collection->listed)
+        finish(collection);
+    else
+        work_later(collection->api, &collection->work);
+}
+
+void delete_collection(struct api_connection *connection, const struct resource_path *path)
+{
+    struct core_request request = {.verb = CORE_DELETE};
+    struct delete_options options;
+    struct view view;
+    if (!write_begin(connection, path->kind, &request) ||
+        !delete_options_parse(connection, path->kind, &options) ||
+        !view_parse(connection, path->kind, &view))
+        return;
+    struct collection *collection = MEM_NEW(struct collection);
+    collection->work = (struct work){.run = proceed, .state = collection};
+    collection->api = connection->api;
+    collection->connection = connection;
+    collection->options = options;
+    collection->options.dry_run = options.dry_run || request.dry_run;
+    collection->path = *path;
+    collection->path.namespace_name = collection->namespace_name = mem_strdup(path->namespace_name);
+    collection->view = view;
+    if (!collection->options.dry_run)
+        access_log(connection, "DELETE", path->kind->plural);
+    connection->pending = (struct pending){.state = collection, .cancel = collection_cancel};
+    proceed(collection);
+}

@@ -1,0 +1,189 @@
+#include "disruption_budgets.h"
+#include "kinds/kinds.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "shoal/quarantine.h"
+
+/* Kubernetes' DeletionTimeout and MaxDisruptedPodSize. An eviction that never reaches the pod's
+ * node is forgotten after the timeout. */
+#define EVICTED_MS  120000
+#define EVICTED_MAX 2000
+
+/* ---- Pods evicted through this node, whose assignments may not show it yet */
+
+bool budget_was_evicted(const struct api *api, const char *pod_uid)
+{
+    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    for (size_t i = 0; i < api->evicted_count; i++)
+        if (api->evicted[i].until_boot_ms > now_boot_ms &&
+            strcmp(api->evicted[i].pod_uid, pod_uid) == 0)
+            return true;
+    return false;
+}
+
+bool budget_note_evicted(struct api *api, const char *pod_uid)
+{
+    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    size_t kept_count = 0;
+    for (size_t i = 0; i < api->evicted_count; i++)
+        if (api->evicted[i].until_boot_ms > now_boot_ms)
+            api->evicted[kept_count++] = api->evicted[i];
+    api->evicted_count = kept_count;
+    if (kept_count == EVICTED_MAX)
+        return false;
+    MEM_GROW(api->evicted, api->evicted_count, api->evicted_capacity);
+    struct evicted *evicted = &api->evicted[api->evicted_count++];
+    evicted->until_boot_ms = now_boot_ms + EVICTED_MS;
+    (void)snprintf(evicted->pod_uid, sizeof(evicted->pod_uid), "%s", pod_uid);
+    return true;
+}
+
+bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
+{
+    return strcmp(field_condition(pod, "Ready"), "True") == 0 &&
+           field_at(pod, "metadata.deletionTimestamp") == NULL &&
+           !budget_was_evicted(api, field_text(pod, "metadata.uid"));
+}
+
+/* ---- Counting pods */
+
+struct tally {
+    struct api *api;
+    const struct model_budget *budget;
+    struct model_budget_pods pods;
+    json_t *owners; /* Maps an owner's UID to [reference, pod count]. */
+};
+
+static void add_owned(struct tally *tally, const json_t *pod)
+{
+    json_t *owner = json_array_get(field_at(pod, "metadata.ownerReferences"), 0);
+    const char *uid = field_text(owner, "uid");
+    if (owner == NULL) {
+        tally->pods.wanted++;
+        return;
+    }
+    const json_t *before = json_object_get(tally->owners, uid);
+    json_int_t count = json_integer_value(json_array_get(before, 1)) + 1;
+    (void)json_object_set_new(tally->owners, uid, json_pack("[O, I]", owner, count));
+}
+
+static bool add_pod(void *context, json_t *pod)
+{
+    struct tally *tally = context;
+    if (pod != NULL && model_budget_selects(tally->budget, pod)) {
+        tally->pods.count++;
+        tally->pods.healthy_count += budget_pod_is_healthy(tally->api, pod);
+        add_owned(tally, pod);
+    }
+    json_decref(pod);
+    return true;
+}
+
+/* Returns the owner's replica count, or its current number of pods if it is not scalable. */
+static uint32_t wanted_of(struct api *api, const char *namespace_name, const json_t *entry)
+{
+    const json_t *owner = json_array_get(entry, 0);
+    const struct model_kind_info *kind =
+        model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
+    json_int_t wanted = json_integer_value(json_array_get(entry, 1));
+    if (kind != NULL && kind->scalable) {
+        json_t *object =
+            object_find(api, &(struct resource_path){.kind = kind,
+                                                     .namespace_name = namespace_name,
+                                                     .name = field_text(owner, "name")});
+        wanted = field_number(object, "spec.replicas", wanted);
+        json_decref(object);
+    }
+    return (uint32_t)wanted;
+}
+
+static struct model_budget_state state_of(struct api *api, const char *namespace_name,
+                                          const struct model_budget *budget)
+{
+    struct tally tally = {.api = api, .budget = budget, .owners = json_object()};
+    struct list_cursor cursor = {.part = 0};
+    const char *uid = NULL;
+    json_t *entry = NULL;
+    (void)pods_each(api, namespace_name, &cursor, add_pod, &tally);
+    json_object_foreach(tally.owners, uid, entry)
+    {
+        tally.pods.wanted += wanted_of(api, namespace_name, entry);
+    }
+    json_decref(tally.owners);
+    return model_budget_count(budget, &tally.pods);
+}
+
+/* ---- Finding a pod's budget */
+
+struct search {
+    const json_t *pod;
+    struct match *match;
+};
+
+static bool match_budget(void *context, const struct core_object *object)
+{
+    struct search *search = context;
+    struct match *match = search->match;
+    struct model_budget budget;
+    struct model_key key;
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (model_key_parse(object->key, &key) && model_budget_decode(json, &budget)) {
+        if (!model_budget_selects(&budget, search->pod)) {
+            model_budget_fini(&budget);
+        } else if (match->count++ > 0) {
+            model_budget_fini(&budget);
+        } else {
+            match->budget = budget;
+            memcpy(match->uid, object->uid, sizeof(match->uid));
+            memcpy(match->name, key.name, sizeof(match->name));
+        }
+    }
+    json_decref(json);
+    return true;
+}
+
+void budget_find_match(struct api *api, const json_t *pod, struct match *ret_match)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    const char *namespace_name = field_text(pod, "metadata.namespace");
+    struct search search = {.pod = pod, .match = ret_match};
+    *ret_match = (struct match){.count = 0};
+    struct core *core = api->host.core(api->host.context);
+    uint64_t hidden_count = core_hidden_count(core);
+    core_each_object(core,
+                     model_key_prefix(&model_kind_poddisruptionbudget, namespace_name, prefix),
+                     match_budget, &search);
+    ret_match->is_incomplete = core_hidden_count(core) != hidden_count;
+    if (ret_match->count > 0)
+        ret_match->state = state_of(api, namespace_name, &ret_match->budget);
+}
+
+void budget_match_fini(struct match *match)
+{
+    model_budget_fini(&match->budget);
+}
+
+/* ---- Status */
+
+json_t *budget_status(struct api *api, const struct core_object *object)
+{
+    struct model_budget budget;
+    struct model_budget_state state = {.expected = 0};
+    struct model_key key;
+    json_int_t generation = (json_int_t)object->generation;
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (model_key_parse(object->key, &key) && model_budget_decode(json, &budget)) {
+        state = state_of(api, key.namespace_name, &budget);
+        model_budget_fini(&budget);
+    }
+    json_decref(json);
+    return json_pack("{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", generation,
+                     "disruptionsAllowed", (json_int_t)state.allowed, "currentHealthy",
+                     (json_int_t)state.healthy, "desiredHealthy", (json_int_t)state.desired_healthy,
+                     "expectedPods", (json_int_t)state.expected);
+}

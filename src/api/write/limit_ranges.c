@@ -1,0 +1,74 @@
+/* Applies a namespace's LimitRanges to objects with a pod template (model/admission/limit_range.h).
+ */
+#include "model/admission/limit_range.h"
+
+#include <string.h>
+
+#include "api_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+
+struct visit {
+    const struct model_kind_info *info;
+    json_t *document; /* The document to apply defaults to; NULL when checking. */
+    const struct model_object *checked;
+    json_t *object;              /* Parsed when the first LimitRange is found. */
+    struct model_issues *issues; /* Results of the check. */
+};
+
+static bool visit_range(void *context, const struct core_object *object)
+{
+    struct visit *visit = context;
+    if (visit->checked != NULL && visit->object == NULL)
+        visit->object = model_stored_parse(visit->checked->canonical, visit->checked->size_bytes);
+    json_t *range = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (visit->document != NULL)
+        model_limitrange_complete(range, visit->info, visit->document);
+    else
+        (void)model_limitrange_check(range, visit->object, visit->info, visit->issues);
+    json_decref(range);
+    return true;
+}
+
+static void visit_ranges(struct api *api, const char *namespace_name, struct visit *visit)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    core_each_object(api->host.core(api->host.context),
+                     model_key_prefix(&model_kind_limitrange, namespace_name, prefix), visit_range,
+                     visit);
+}
+
+void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    const char *namespace_name = path->namespace_name[0] != '\0'
+                                     ? path->namespace_name
+                                     : field_text(json, "metadata.namespace");
+    if (path->kind->pod_keys == NULL)
+        return;
+    /* Keep the defaults of existing pods, so that they are not replaced. */
+    if (!path->kind->has_rollouts && !path->kind->has_indirect_pods &&
+        model_key_set(&key, path->kind->kind, namespace_name, field_text(json, "metadata.name"))) {
+        json_t *before = object_stored(api, model_key_format(&key, text));
+        if (before != NULL)
+            model_limitrange_keep(before, path->kind, json);
+        json_decref(before);
+    }
+    visit_ranges(api, namespace_name[0] != '\0' ? namespace_name : MODEL_NAMESPACE_DEFAULT,
+                 &(struct visit){.info = path->kind, .document = json});
+}
+
+bool limitranges_allow(struct api_connection *connection, const struct model_object *object)
+{
+    struct model_issues issues = {.items = NULL};
+    struct visit visit = {
+        .info = model_kind_info(object->key.kind), .checked = object, .issues = &issues};
+    visit_ranges(connection->api, object->key.namespace_name, &visit);
+    bool allowed = issues.errors_count == 0;
+    if (!allowed)
+        respond_issues(connection, 403, "Forbidden", &issues);
+    model_issues_fini(&issues);
+    json_decref(visit.object);
+    return allowed;
+}

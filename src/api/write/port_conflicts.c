@@ -1,0 +1,161 @@
+#include "port_conflicts.h"
+
+#include <string.h>
+
+#include "api/ingress.h"
+#include "model/decode/workload.h"
+#include "service/ingress.h"
+
+struct write_check {
+    struct api_connection *connection;
+    struct core *core;
+    const char *key, *namespace_name;
+    struct bytes body;
+    struct buf reason; /* Empty if the write is allowed. */
+};
+
+static bool is_ingress_port(const struct services *services, enum model_protocol protocol,
+                            uint16_t port)
+{
+    const uint16_t *ports = services_ingress_ports(services);
+    return protocol == MODEL_PROTOCOL_TCP && port != 0 && (port == ports[0] || port == ports[1]);
+}
+
+static void check_ingress(struct write_check *check)
+{
+    struct model_ingress ingress;
+    struct error error = ERROR_INIT;
+    if (model_ingress_decode(check->body, &ingress, &error) < 0)
+        return; /* The Ingress is not served, and its status explains why. */
+    if (ingress_is_served(check->core, ingress.class_name))
+        (void)services_ingress_allows(core_services(check->core), check->key, &ingress,
+                                      check->body.size_bytes, &check->reason);
+    model_ingress_fini(&ingress);
+}
+
+/* ---- LoadBalancer Services */
+
+static bool wants_port(const struct service *service, const struct model_service_port *port)
+{
+    if (service == NULL || service->spec->type != MODEL_SERVICE_LOAD_BALANCER)
+        return false;
+    for (size_t i = 0; i < service->spec->ports_count; i++)
+        if (service->spec->ports[i].port == port->port &&
+            service->spec->ports[i].protocol == port->protocol)
+            return true;
+    return false;
+}
+
+/* The oldest Service wins a port on the nodes. Without this check, editing an old Service could
+ * take the port from a newer one, and a tenant's new Service would get 80 and 443 as soon as the
+ * Ingresses are recreated. */
+static void check_balancer_port(struct write_check *check, const struct service *stored,
+                                const struct model_service_port *port)
+{
+    const struct services *services = core_services(check->core);
+    const struct service *holder = services_at_port(services, port->protocol, port->port);
+    if (wants_port(stored, port))
+        return;
+    if (holder != NULL && stored != NULL &&
+        strcmp(holder->namespace_name, check->namespace_name) != 0)
+        buf_printf(&check->reason,
+                   "port %u on the nodes is used by Service %s/%s; use another port", port->port,
+                   holder->namespace_name, holder->name);
+    else if (is_ingress_port(services, port->protocol, port->port) &&
+             (stored != NULL || !access_is_owner(&check->connection->user)) &&
+             services_others_have_ingresses(services, check->namespace_name))
+        buf_printf(&check->reason,
+                   "port %u on the nodes serves the Ingresses of other namespaces; use an Ingress "
+                   "or another port",
+                   port->port);
+}
+
+static void check_service(struct write_check *check, const char *name)
+{
+    struct model_service spec;
+    struct error ignored = ERROR_INIT;
+    if (model_service_decode(check->body, &spec, &ignored) < 0)
+        return;
+    const struct service *stored =
+        services_find(core_services(check->core), check->namespace_name, name);
+    for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++)
+        if (spec.type == MODEL_SERVICE_LOAD_BALANCER)
+            check_balancer_port(check, stored, &spec.ports[i]);
+    model_service_fini(&spec);
+}
+
+/* ---- Host ports */
+
+static bool has_host_port(const struct model_workload *workload, const struct model_host_port *port)
+{
+    for (size_t i = 0; i < workload->host_ports_count; i++)
+        if (workload->host_ports[i].port == port->port &&
+            workload->host_ports[i].protocol == port->protocol)
+            return true;
+    return false;
+}
+
+/* On its node, a host port takes precedence over the ingress proxy and all Services. Node ports are
+ * allocated without regard to host ports, so their whole range is reserved. */
+static void check_host_port(struct write_check *check, const struct model_workload *stored,
+                            const struct model_host_port *port)
+{
+    const struct services *services = core_services(check->core);
+    const struct service *holder = services_at_port(services, port->protocol, port->port);
+    if (is_ingress_port(services, port->protocol, port->port))
+        buf_printf(&check->reason,
+                   "hostPort %u is reserved for Ingresses, and only a cluster administrator can "
+                   "use it; use an Ingress or another port",
+                   port->port);
+    else if (port->port >= MODEL_NODE_PORT_MIN && port->port <= MODEL_NODE_PORT_MAX)
+        buf_printf(&check->reason,
+                   "hostPort %u is reserved for node ports, and only a cluster administrator can "
+                   "use it; use a NodePort Service or a port outside %d to %d",
+                   port->port, MODEL_NODE_PORT_MIN, MODEL_NODE_PORT_MAX);
+    else if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0 &&
+             !has_host_port(stored, port))
+        buf_printf(&check->reason, "hostPort %u is used by Service %s/%s; use another port",
+                   port->port, holder->namespace_name, holder->name);
+}
+
+static void check_host_ports(struct write_check *check)
+{
+    struct model_workload workload, stored = {.host_ports_count = 0};
+    struct core_object object;
+    struct error ignored = ERROR_INIT;
+    if (access_is_owner(&check->connection->user) ||
+        model_workload_decode(check->body, &workload, &ignored) < 0)
+        return;
+    bool is_stored = workload.host_ports_count > 0 &&
+                     core_object(check->core, check->key, &object) &&
+                     model_workload_decode(object.body, &stored, &ignored) == 0;
+    for (size_t i = 0; i < workload.host_ports_count && check->reason.size_bytes == 0; i++)
+        check_host_port(check, &stored, &workload.host_ports[i]);
+    if (is_stored)
+        model_workload_fini(&stored);
+    model_workload_fini(&workload);
+}
+
+bool exposure_allows(struct api_connection *connection, const char *key,
+                     const struct model_object *object)
+{
+    const struct api_host *host = &connection->api->host;
+    const struct model_kind_info *info = model_kind_info(object->key.kind);
+    struct write_check check = {.connection = connection,
+                                .core = host->core(host->context),
+                                .key = key,
+                                .namespace_name = object->key.namespace_name,
+                                .body = {(const uint8_t *)object->canonical, object->size_bytes}};
+    if (info == &model_kind_ingress)
+        check_ingress(&check);
+    else if (info == &model_kind_service)
+        check_service(&check, object->key.name);
+    else if (info->pod_keys != NULL)
+        check_host_ports(&check);
+    bool allowed = check.reason.size_bytes == 0;
+    if (!allowed)
+        respond_failure(connection, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s",
+                        info->plural, object->key.name, buf_text(&check.reason));
+    buf_fini(&check.reason);
+    return allowed;
+}

@@ -1,0 +1,201 @@
+#include "quarantine.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "auth/authorize.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "server/route.h"
+
+static struct core *core_of(struct api *api)
+{
+    return api->host.core(api->host.context);
+}
+
+/* ---- Objects */
+
+bool quarantine_shows_raw(struct api *api, const struct core_object *object)
+{
+    return core_is_in_safe_mode(core_of(api)) ||
+           core_version_is_quarantined(core_of(api), &object->version);
+}
+
+void quarantine_mark(struct api *api, const struct core_object *object, json_t *json)
+{
+    if (core_version_is_quarantined(core_of(api), &object->version))
+        (void)json_object_set_new(json, "shoal", json_pack("{s:b}", "quarantined", true));
+}
+
+bool quarantine_is_marked(const json_t *json)
+{
+    return field_true(json, "shoal.quarantined");
+}
+
+void quarantine_warn(struct api_connection *connection, const json_t *json)
+{
+    if (quarantine_is_marked(json))
+        respond_warning(connection, "this object is quarantined because it crashed an agent: it "
+                                    "has no effect until you edit or delete it");
+}
+
+/* ---- Admission */
+
+struct restriction {
+    const struct model_key *written;
+    const char *found; /* Key of a quarantined object that restricts the namespace. */
+};
+
+static bool find_restriction(void *context, const struct core_quarantine *quarantine,
+                             bool is_current)
+{
+    struct restriction *search = context;
+    struct model_key key;
+    if (!is_current || !model_key_parse(quarantine->key, &key) ||
+        !api_kind(model_kind_info(key.kind))->restricts_namespace)
+        return true;
+    bool is_itself =
+        key.kind == search->written->kind && strcmp(key.name, search->written->name) == 0;
+    const char *restricted = key.namespace_name[0] != '\0' ? key.namespace_name : key.name;
+    if (!is_itself && strcmp(restricted, search->written->namespace_name) == 0)
+        search->found = quarantine->key;
+    return search->found == NULL;
+}
+
+bool quarantine_admits(struct api_connection *connection, const struct model_key *key)
+{
+    const struct core *core = core_of(connection->api);
+    struct restriction search = {.written = key};
+    if (key->namespace_name[0] == '\0' || access_is_owner(&connection->user))
+        return true;
+    core_each_quarantine(core, find_restriction, &search);
+    if (search.found != NULL)
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "%s restricts this namespace and is quarantined; ask an administrator to "
+                        "edit or delete it",
+                        search.found);
+    return search.found == NULL;
+}
+
+void quarantine_guard(struct api_connection *connection, const struct resource_path *path,
+                      void (*handle)(struct api_connection *connection,
+                                     const struct resource_path *path))
+{
+    struct api *api = connection->api;
+    enum http1_method method = connection->request.method;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (method == HTTP1_GET || method == HTTP1_HEAD || method == HTTP1_DELETE) {
+        handle(connection, path);
+    } else if (core_namespace_is_blocked(core_of(api), path->namespace_name) &&
+               !access_is_owner(&connection->user)) {
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "namespace %s accepts only deletions, because its objects crashed agents "
+                        "repeatedly; ask an administrator to run `shoal quarantine list`",
+                        path->namespace_name);
+    } else {
+        bool named = model_key_set(&key, path->kind->kind, path->namespace_name,
+                                   path->name != NULL ? path->name : "(new)");
+        core_enter_request(core_of(api), named ? model_key_format(&key, text) : NULL,
+                           api->host.now(api->host.context).wall_ms);
+        handle(connection, path);
+        core_leave(core_of(api));
+    }
+}
+
+/* ---- Safe mode */
+
+bool safe_mode_excludes(struct api_connection *connection)
+{
+    static const char *const served[] = {
+        "/apis/auth",       "/apis/coordination.k8s.io/", "/openapi/",
+        "/shoal/v1/access", "/shoal/v1/backup",           "/shoal/v1/events/",
+        "/shoal/v1/gossip", "/shoal/v1/quarantines",      "/shoal/v1/servers"};
+    const struct request *request = &connection->request;
+    const struct route *route = request->route;
+    if (!core_is_in_safe_mode(core_of(connection->api)))
+        return false;
+    if (route == NULL)
+        return request->url.resource != NULL && request->url.subresource[0] != '\0';
+    for (size_t i = 0; i < sizeof(served) / sizeof(served[0]); i++)
+        if (strncmp(route->path, served[i], strlen(served[i])) == 0)
+            return false;
+    /* Health checks and discovery. */
+    return route->rule != RULE_PUBLIC && route->rule != RULE_AUTHENTICATED;
+}
+
+/* ---- Quarantine records */
+
+struct listing {
+    struct api *api;
+    json_t *items;
+};
+
+static bool add_item(void *context, const struct core_quarantine *quarantine, bool is_current)
+{
+    const struct listing *listing = context;
+    struct model_key key;
+    char version[24], node[256];
+    if (!model_key_parse(quarantine->key, &key))
+        return true;
+    (void)snprintf(version, sizeof(version), "%" PRIu64, quarantine->version.hlc);
+    (void)json_array_append_new(
+        listing->items,
+        json_pack("{s:s, s:{s:s, s:s, s:s, s:s}, s:b, s:b, s:b, s:s, s:o}", "id",
+                  quarantine->record_key + strlen(CORE_QUARANTINE_PREFIX), "object", "resource",
+                  model_kind_info(key.kind)->singular, "namespace", key.namespace_name, "name",
+                  key.name, "resourceVersion", version, "request",
+                  quarantine->version.node == TRAIL_REQUEST, "current", is_current,
+                  "blocksNamespace",
+                  core_namespace_is_blocked(core_of(listing->api), key.namespace_name),
+                  "reportedBy", nodes_name(listing->api, quarantine->reporter, node), "since",
+                  present_time(quarantine->since_wall_ms)));
+    return true;
+}
+
+void quarantines_list(struct api_connection *connection)
+{
+    struct listing listing = {.api = connection->api, .items = json_array()};
+    core_each_quarantine(core_of(connection->api), add_item, &listing);
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:o}", "kind", "QuarantineList", "items", listing.items));
+}
+
+struct release {
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+};
+
+static void release_cancel(void *state)
+{
+    ((struct release *)state)->connection = NULL;
+}
+
+static void on_released(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct api_connection *connection = ((struct release *)user)->connection;
+    (void)object;
+    mem_free(user);
+    if (connection == NULL)
+        return;
+    connection->pending = (struct pending){.state = NULL};
+    if (code == ERROR_NONE)
+        quarantines_list(connection);
+    else
+        respond_error(connection, code, message);
+}
+
+void quarantines_release(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(key, sizeof(key), CORE_QUARANTINE_PREFIX "%s", connection->request.name);
+    const struct core_request request = {.verb = CORE_DELETE, .key = key};
+    struct release *release = MEM_NEW(struct release);
+    release->connection = connection;
+    access_log(connection, "DELETE", key);
+    connection->pending =
+        (struct pending){.state = release, .cancel = release_cancel, .times_out = true};
+    api->host.submit(api->host.context, &request, on_released, release);
+}

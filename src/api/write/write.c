@@ -1,0 +1,451 @@
+/* Create, replace and patch. Each request results in one write to the core and one response. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/vault.h"
+#include "auth/authorize.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "events/recorder.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/object/finalizers.h"
+#include "model/object/owner.h"
+#include "model/object/revision.h"
+#include "model/patch/patch.h"
+#include "model/validation/canonical.h"
+#include "quarantine.h"
+
+/* ---- Writes in progress */
+
+struct write {
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    const struct model_kind_info *kind;
+    enum core_verb verb;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    bool existed;
+    uint64_t hlc_before;
+    int64_t replicas_before; /* -1 if there was no replica count. */
+    bool dry_run;
+    struct buf body;                    /* The body that a dry run would have written. */
+    json_t *(*present)(json_t *object); /* See `write_submit`. */
+};
+
+static void write_cancel(void *state)
+{
+    ((struct write *)state)->connection = NULL;
+}
+
+/* Returns the object as clients read it, for kinds with a `find` hook. Otherwise returns NULL. */
+static json_t *find_presented(const struct write *write)
+{
+    struct model_key key;
+    const struct api_kind *kind = api_kind(write->kind);
+    if (kind->find == NULL || write->dry_run || write->verb == CORE_DELETE ||
+        !model_key_parse(write->key, &key))
+        return NULL;
+    return kind->find(write->connection->api, key.namespace_name, key.name);
+}
+
+/* Adds the current object's computed fields to the result of a dry run. */
+static void add_computed_fields(const struct write *write, json_t *json)
+{
+    struct model_key key;
+    if (model_key_parse(write->key, &key))
+        computed_fields_add(write->connection->api,
+                            &(struct resource_path){.kind = write->kind,
+                                                    .namespace_name = key.namespace_name,
+                                                    .name = key.name},
+                            json);
+}
+
+static void respond_result(struct write *write, const char *result, int status,
+                           const struct core_object *object)
+{
+    json_t *json = find_presented(write);
+    if (json == NULL)
+        json = present_object(write->connection->api, object, write->kind);
+    if (write->dry_run && write->verb != CORE_DELETE)
+        add_computed_fields(write, json);
+    if (write->verb != CORE_DELETE && !write->dry_run)
+        quarantine_warn(write->connection, json);
+    respond_header(write->connection, "Shoal-Result",
+                   write->verb == CORE_DELETE ? "deleted" : result);
+    respond_json(
+        write->connection, write->verb == CORE_DELETE ? 200 : status,
+        write->present != NULL
+            ? write->present(json)
+            : view_in_version(view_old_version(&write->connection->request, write->kind), json));
+}
+
+static void respond_object(struct write *write, struct bytes encoded)
+{
+    struct wire_arena arena;
+    struct wire_object object;
+    wire_arena_init(&arena, (size_t)1 << 20);
+    if (wire_object_decode(encoded, &arena, &object) != WIRE_OK) {
+        respond_failure(write->connection, 200, "Success", NULL, "done");
+    } else {
+        struct core_object view = {
+            .key = write->key,
+            .version = object.version,
+            .generation = object.generation,
+            .created_wall_ms = object.created_wall_ms,
+            .body = object.body,
+        };
+        memcpy(view.uid, object.uid, sizeof(view.uid));
+        bool same = write->existed && object.version.hlc == write->hlc_before;
+        if (write->verb != CORE_DELETE && !quarantine_shows_raw(write->connection->api, &view))
+            record_user_write(write->connection->api, write->kind, &view, write->replicas_before);
+        respond_result(write,
+                       !write->existed ? "created"
+                       : same          ? "unchanged"
+                                       : "configured",
+                       write->existed ? 200 : 201, &view);
+    }
+    wire_arena_fini(&arena);
+}
+
+/* Responds to a dry run with the result that the write would have had on the current object. */
+static void respond_dry_run(struct write *write)
+{
+    struct api *api = write->connection->api;
+    struct core_object view = {.created_wall_ms = api->host.now(api->host.context).wall_ms};
+    bool exists = core_raw_object(api->host.core(api->host.context), write->key, &view);
+    struct bytes body = {write->body.data, write->body.size_bytes};
+    bool same = exists && view.body.size_bytes == body.size_bytes &&
+                memcmp(view.body.data, body.data, body.size_bytes) == 0;
+    view.key = write->key;
+    if (write->verb != CORE_DELETE)
+        view.body = body;
+    respond_result(write,
+                   !exists ? "created"
+                   : same  ? "unchanged"
+                           : "configured",
+                   exists ? 200 : 201, &view);
+}
+
+/* Responds with an error in Kubernetes' wording. For a conflict, appends the core's message. */
+static void respond_write_failure(struct write *write, enum error_code code, const char *message)
+{
+    const struct model_kind_info *kind = write->kind;
+    const char *name = strrchr(write->key, '/') + 1;
+    const char *dot = kind->group[0] != '\0' ? "." : "";
+    if (code == ERROR_NOT_FOUND)
+        respond_not_found(write->connection, kind, name);
+    else if (code == ERROR_EXISTS)
+        respond_failure(write->connection, 409, "AlreadyExists", NULL,
+                        "%s%s%s \"%s\" already exists", kind->plural, dot, kind->group, name);
+    else if (code == ERROR_CONFLICT)
+        respond_failure(write->connection, 409, "Conflict", NULL,
+                        "Operation cannot be fulfilled on %s%s%s \"%s\": %s", kind->plural, dot,
+                        kind->group, name, message);
+    else
+        respond_error(write->connection, code, message);
+}
+
+static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct write *write = user;
+    if (write->connection != NULL) {
+        write->connection->pending = (struct pending){.state = NULL};
+        if (code != ERROR_NONE)
+            respond_write_failure(write, code, message);
+        else if (write->dry_run)
+            respond_dry_run(write);
+        else if (object.size_bytes > 0)
+            respond_object(write, object);
+        else
+            respond_json(write->connection, 200,
+                         json_pack("{s:s, s:s, s:{}, s:s}", "kind", "Status", "apiVersion", "v1",
+                                   "metadata", "status", "Success"));
+    }
+    buf_fini(&write->body);
+    mem_free(write);
+}
+
+static void submit(struct api_connection *connection, const struct model_kind_info *kind,
+                   const struct core_request *request, json_t *(*present)(json_t *object))
+{
+    struct api *api = connection->api;
+    struct core_object current;
+    struct write *write = MEM_NEW(struct write);
+    write->connection = connection;
+    write->kind = kind;
+    write->verb = request->verb;
+    write->present = present;
+    ASSERT(strlen(request->key) < sizeof(write->key));
+    memcpy(write->key, request->key, strlen(request->key) + 1);
+    write->existed = core_raw_object(api->host.core(api->host.context), request->key, &current);
+    write->hlc_before = write->existed ? current.version.hlc : 0;
+    write->replicas_before = write->existed && !quarantine_shows_raw(api, &current)
+                                 ? recorder_replicas(kind, current.body)
+                                 : -1;
+    write->dry_run = request->dry_run;
+    if (request->dry_run)
+        buf_append(&write->body, request->body.data, request->body.size_bytes);
+    else
+        access_log(connection, http1_method_str(connection->request.method), request->key);
+    connection->pending =
+        (struct pending){.state = write, .cancel = write_cancel, .times_out = true};
+    api->host.submit(api->host.context, request, on_reply, write);
+}
+
+void write_submit(struct api_connection *connection, const struct model_kind_info *kind,
+                  const struct core_request *request, json_t *(*present)(json_t *object))
+{
+    struct buf sealed = BUF_INIT;
+    struct error error = ERROR_INIT;
+    struct core_request stored = *request;
+    if (kind->sealed && request->body.size_bytes > 0) {
+        if (vault_seal(&connection->api->host, request->key, request->body, &sealed, &error) < 0) {
+            respond_error(connection, error.code, error.message);
+            return;
+        }
+        stored.body = (struct bytes){sealed.data, sealed.size_bytes};
+    }
+    submit(connection, kind, &stored, present);
+    buf_fini(&sealed);
+}
+
+bool write_begin(struct api_connection *connection, const struct model_kind_info *kind,
+                 struct core_request *request)
+{
+    const char *dry_run = request_query(&connection->request, "dryRun");
+    if (!kind->writable) {
+        respond_failure(connection, 405, "MethodNotAllowed", NULL,
+                        "%s are managed by the cluster and cannot be written", kind->plural);
+        return false;
+    }
+    if (dry_run != NULL && dry_run[0] != '\0' && strcmp(dry_run, "All") != 0) {
+        respond_failure(connection, 400, "BadRequest", NULL, "dryRun must be All, not \"%.40s\"",
+                        dry_run);
+        return false;
+    }
+    request->dry_run = dry_run != NULL && dry_run[0] != '\0';
+    return ack_parse(connection, &request->ack, &request->ack_timeout_ms);
+}
+
+/* ---- Update validation */
+
+static bool update_allowed(struct api_connection *connection, const char *key,
+                           const struct model_object *object)
+{
+    struct core_object current;
+    struct model_issues issues = {.items = NULL};
+    if (!core_raw_object(connection->api->host.core(connection->api->host.context), key, &current))
+        return true;
+    if (model_is_revision(key, current.body)) {
+        struct model_owner owners[MODEL_OWNERS_MAX];
+        (void)model_owners_of(current.body, owners);
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "%s \"%s\" is an immutable revision of %s; change that object instead",
+                        model_kind_info(object->key.kind)->plural, object->key.name, owners[0].key);
+        return false;
+    }
+    struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct model_kind_info *kind = model_kind_info(object->key.kind);
+    if (kind->check_update == NULL)
+        return true;
+    json_t *opened = kind->sealed ? present_body(connection->api, &current) : NULL;
+    char *text = opened != NULL ? model_dump_generated(opened, &current.body.size_bytes) : NULL;
+    if (text != NULL)
+        current.body.data = (const uint8_t *)text;
+    bool allowed = model_check_update(current.body, after, &issues) == 0;
+    mem_free(text);
+    json_decref(opened);
+    if (!allowed)
+        respond_issues(connection, 422, "Invalid", &issues);
+    model_issues_fini(&issues);
+    return allowed;
+}
+
+bool write_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
+                 struct core_request *request, struct preconditions *preconditions,
+                 struct model_object *ret_object)
+{
+    if (!body_preconditions(connection, json_object_get(json, "metadata"), preconditions) ||
+        !body_check(connection, path, json, ret_object))
+        return false;
+    if (request->verb != CORE_CREATE) {
+        request->precondition_hlc = preconditions->hlc;
+        request->precondition_uid = preconditions->has_uid ? preconditions->uid : NULL;
+    }
+    return true;
+}
+
+void write_checked(struct api_connection *connection, const struct resource_path *path,
+                   const struct model_object *object, struct core_request *request,
+                   json_t *(*present)(json_t *object))
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct api_kind *kind = api_kind(path->kind);
+    struct core_object current;
+    request->key = model_key_format(&object->key, key);
+    request->body = (struct bytes){(const uint8_t *)object->canonical, object->size_bytes};
+    if (kind->is_builtin != NULL && kind->is_builtin(object->key.name)) {
+        respond_failure(connection, request->verb == CORE_CREATE ? 409 : 403,
+                        request->verb == CORE_CREATE ? "AlreadyExists" : "Forbidden", NULL,
+                        "%s \"%s\" is built in and cannot be changed; use another name",
+                        path->kind->plural, object->key.name);
+        return;
+    }
+    /* As in Kubernetes, a server-side apply that creates the object also needs "create". */
+    struct access_attrs create = access_attrs_of(&connection->request);
+    create.verb = "create";
+    if (request->verb == CORE_APPLY && !kind->implicit &&
+        !core_object(connection->api->host.core(connection->api->host.context), key, &current) &&
+        !access_requires(connection, &create))
+        return;
+    if (kind->implicit && request->verb == CORE_REPLACE &&
+        !core_raw_object(connection->api->host.core(connection->api->host.context), key,
+                         &current)) {
+        request->verb = CORE_APPLY;
+        request->precondition_hlc = 0;
+    }
+    if (quarantine_admits(connection, &object->key) &&
+        (request->verb == CORE_CREATE || update_allowed(connection, key, object)) &&
+        admission_allows(connection, key, object))
+        write_submit(connection, path->kind, request, present);
+}
+
+/* Completes the deletion of an object when its last finalizer is removed. The rest of the write is
+ * not validated, because an older version may have stored data that is rejected today. Returns
+ * false for any other write. */
+static bool complete_deletion(struct api_connection *connection, const struct resource_path *path,
+                              const json_t *json, struct core_request *request)
+{
+    const struct api_host *host = &connection->api->host;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object current;
+    struct preconditions preconditions;
+    const json_t *finalizers = field_at(json, "metadata.finalizers");
+    bool has_none = finalizers == NULL || json_is_null(finalizers) ||
+                    (json_is_array(finalizers) && json_array_size(finalizers) == 0);
+    if (request->verb != CORE_REPLACE || path->name == NULL || !has_none ||
+        !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                       path->name) ||
+        !core_object(host->core(host->context), model_key_format(&key, text), &current) ||
+        !model_deletion_of(current.body).marked)
+        return false;
+    if (!body_preconditions(connection, json_object_get(json, "metadata"), &preconditions))
+        return true;
+    json_t *stored = present_body(connection->api, &current);
+    (void)json_object_del(json_object_get(stored, "metadata"), "finalizers");
+    char *body = model_dump_generated(stored, &request->body.size_bytes);
+    request->body.data = (const uint8_t *)body;
+    request->key = text;
+    request->precondition_hlc = preconditions.hlc;
+    request->precondition_uid = preconditions.has_uid ? preconditions.uid : NULL;
+    write_submit(connection, path->kind, request, NULL);
+    mem_free(body);
+    json_decref(stored);
+    return true;
+}
+
+void write_document(struct api_connection *connection, const struct resource_path *path,
+                    json_t *json, struct core_request *request, json_t *(*present)(json_t *object))
+{
+    struct model_object object;
+    struct preconditions preconditions;
+    if (complete_deletion(connection, path, json, request) ||
+        !write_check(connection, path, json, request, &preconditions, &object))
+        return;
+    if (request->verb != CORE_CREATE)
+        managed_update(connection, path, json, &object);
+    write_checked(connection, path, &object, request, present);
+    model_object_fini(&object);
+}
+
+void write_object(struct api_connection *connection, const struct resource_path *path,
+                  enum core_verb verb)
+{
+    struct core_request request = {.verb = verb};
+    if (!write_begin(connection, path->kind, &request))
+        return;
+    json_t *json = body_document(connection);
+    if (json != NULL) {
+        computed_fields_remove(connection->api, path, json);
+        write_document(connection, path, json, &request, NULL);
+    }
+    json_decref(json);
+}
+
+/* ---- Patches */
+
+json_t *write_current(struct api_connection *connection, const struct resource_path *path)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    const struct core *core = connection->api->host.core(connection->api->host.context);
+    if (model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name) &&
+        core_raw_object(core, model_key_format(&key, text), &object))
+        return view_in_version(view_old_version(&connection->request, path->kind),
+                               present_object(connection->api, &object, path->kind));
+    json_t *shown = object_find(connection->api, path);
+    if (shown != NULL && api_kind(path->kind)->implicit)
+        return shown;
+    if (shown != NULL)
+        respond_failure(connection, 405, "MethodNotAllowed", NULL,
+                        "%s \"%s\" is generated by the cluster; change its owner instead",
+                        path->kind->plural, path->name);
+    else
+        respond_not_found(connection, path->kind, path->name);
+    json_decref(shown);
+    return NULL;
+}
+
+/* Applies the request's patch to `*document`, which it may replace. Sends an error response and
+ * returns false on failure. */
+bool write_patch(struct api_connection *connection, json_t **document,
+                 const struct model_schema_object *schema)
+{
+    const struct request *request = &connection->request;
+    const char *type = buf_text(&request->content_type);
+    struct error error = ERROR_INIT;
+
+    int result;
+    json_t *patch = body_json(connection, &error);
+    if (patch == NULL)
+        result = -1;
+    else if (strstr(type, "application/json-patch+json") != NULL)
+        result = model_patch_json(document, patch, &error);
+    else if (strstr(type, "application/merge-patch+json") != NULL)
+        result = model_patch_merge(*document, patch, &error);
+    else
+        result = model_patch_strategic(*document, patch, schema, &error);
+    json_decref(patch);
+    if (result < 0)
+        respond_failure(connection, error.code == ERROR_CONFLICT ? 422 : 400,
+                        error.code == ERROR_CONFLICT ? "Invalid" : "BadRequest", NULL,
+                        "cannot apply the patch: %s", error.message);
+    return result == 0;
+}
+
+void patch_object(struct api_connection *connection, const struct resource_path *path)
+{
+    const char *type = buf_text(&connection->request.content_type);
+    struct core_request request = {.verb = CORE_REPLACE};
+    if (strstr(type, "application/apply-patch+yaml") != NULL) {
+        apply_object(connection, path);
+        return;
+    }
+    if (strstr(type, "application/json-patch+json") == NULL &&
+        strstr(type, "application/merge-patch+json") == NULL &&
+        strstr(type, "application/strategic-merge-patch+json") == NULL) {
+        respond_failure(
+            connection, 415, "UnsupportedMediaType", NULL,
+            "the patch type must be application/json-patch+json, application/merge-patch+json, "
+            "application/strategic-merge-patch+json or application/apply-patch+yaml");
+        return;
+    }
+    if (!write_begin(connection, path->kind, &request))
+        return;
+    json_t *document = write_current(connection, path);
+    if (document != NULL && write_patch(connection, &document, path->kind->schema))
+        write_document(connection, path, document, &request, NULL);
+    json_decref(document);
+}

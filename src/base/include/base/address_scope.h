@@ -1,0 +1,22 @@
+/* Classifies addresses to prevent server-side request forgery. Services on loopback and link-local
+ * addresses, such as cloud metadata services, trust any client. After name resolution, the agent
+ * checks every address that a tenant or remote server chose. */
+#ifndef SHOAL_BASE_ADDRESS_SCOPE_H
+#define SHOAL_BASE_ADDRESS_SCOPE_H
+
+#include "base/address.h"
+
+enum address_scope {
+    ADDRESS_SCOPE_GLOBAL = 0,     /* Any other host, including private networks. Always allowed. */
+    ADDRESS_SCOPE_LOOPBACK = 1,   /* This node. */
+    ADDRESS_SCOPE_LINK_LOCAL = 2, /* The local link and cloud metadata services. */
+};
+/* The scopes allowed for addresses that a tenant or an administrator chose. */
+#define ADDRESS_SCOPES_TENANT 0U
+#define ADDRESS_SCOPES_ALL    3U
+
+enum address_scope address_scope_of(const struct address *address);
+/* Returns true if the address is global, or its scope is one of the bits in `scopes`. */
+bool address_is_allowed(const struct address *address, unsigned int scopes);
+
+#endif

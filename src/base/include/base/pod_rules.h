@@ -1,0 +1,56 @@
+/* Limits on pods, and the formats of strings that become names, paths and HTTP fields on a node.
+ * Manifest validation and the runtime both use them, so every accepted pod can start. */
+#ifndef SHOAL_BASE_POD_RULES_H
+#define SHOAL_BASE_POD_RULES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* Includes init containers. An assignment can report this many (proto/gossip.toml, containers). */
+#define POD_CONTAINERS_MAX 32
+/* Each mount holds a file descriptor while its container starts. */
+#define POD_VOLUMES_MAX            512
+#define POD_MOUNTS_MAX             512  /* Per container. */
+#define POD_PORTS_MAX              1000 /* Per container. */
+#define POD_GROUPS_MAX             256  /* Supplementary groups; sizes three stack arrays. */
+#define POD_CAPS_MAX               64   /* Applies separately to added and dropped capabilities. */
+#define POD_HEADERS_MAX            64   /* Per HTTP probe. */
+#define POD_GRPC_SERVICE_BYTES_MAX 1024 /* The service name in a gRPC probe. */
+#define POD_SYSCTLS_MAX            16   /* Exceeds the number of safe sysctls. */
+/* Image pull secrets. Their names must fit in one request between nodes. */
+#define POD_PULL_SECRETS_MAX 16
+/* Variables in a container's manifest, not counting those of the image. */
+#define POD_ENV_MAX       10000
+#define POD_ARGUMENTS_MAX 30000 /* Applies separately to command and args. */
+/* Entries in an image's entrypoint, command or environment. */
+#define POD_IMAGE_STRINGS_MAX 4096
+
+/* A container with a smaller limit is killed before its program runs. */
+#define POD_MEMORY_BYTES_MIN ((size_t)256 << 10)
+
+/* The execve(2) limit for one string (MAX_ARG_STRLEN, 32 pages), including the NUL and a variable's
+ * name. */
+#define POD_ARGUMENT_BYTES_MAX ((size_t)32 * 4096)
+/* Total size of a container's arguments and environment, including one pointer per string. The
+ * kernel allows a quarter of the 8 MiB stack limit, and half of that is reserved for the image's
+ * variables. */
+#define POD_PROCESS_BYTES_MAX ((size_t)1 << 20)
+/* The same total for a whole pod, whose description is stored in one file on its node. */
+#define POD_PROCESSES_BYTES_MAX ((size_t)4 << 20)
+
+/* Returns true for an RFC 1123 label: at most 63 lowercase letters, digits or interior '-'. Returns
+ * false for NULL. */
+bool podrules_is_label(const char *text);
+/* Returns true for an absolute path without ".." that is within the kernel's length limits. */
+bool podrules_is_path(const char *text);
+/* Like `podrules_is_path`, but rejects "/" and anything in /proc, which must not be mounted over
+ * (CVE-2023-27561). */
+bool podrules_is_mount_path(const char *text);
+/* Returns true for a token (RFC 9110 5.1). */
+bool podrules_is_header_name(const char *text);
+/* Returns true if `text` has no control characters except tabs (RFC 9110 5.5). */
+bool podrules_is_header_value(const char *text);
+/* Returns true for origin-form (RFC 9112 3.2.1): a leading '/' and only visible ASCII. */
+bool podrules_is_request_target(const char *text);
+
+#endif

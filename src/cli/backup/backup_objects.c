@@ -1,0 +1,189 @@
+#include "backup_objects.h"
+
+#include <string.h>
+
+#include "arguments.h"
+#include "base/memory.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/object/owner.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+
+struct selection {
+    struct resources resources; /* Empty selects every kind. */
+    const char *namespace_name; /* NULL selects every namespace. */
+    bool found[RESOURCES_MAX];
+    struct backup_objects *objects;
+};
+
+static bool is_in_scope(const struct selection *selection, const struct model_key *key)
+{
+    if (selection->namespace_name == NULL)
+        return true;
+    if (model_kind_info(key->kind)->namespaced)
+        return strcmp(key->namespace_name, selection->namespace_name) == 0;
+    return selection->resources.count > 0 ||
+           (key->kind == MODEL_KIND_NAMESPACE && strcmp(key->name, selection->namespace_name) == 0);
+}
+
+static bool matches(struct selection *selection, struct backup_object *object)
+{
+    bool matched = selection->resources.count == 0;
+    if (!is_in_scope(selection, &object->key))
+        return false;
+    for (size_t i = 0; i < selection->resources.count; i++) {
+        const struct resource *resource = &selection->resources.items[i];
+        if (resource->kind->kind != object->key.kind ||
+            (resource->name != NULL && strcmp(resource->name, object->key.name) != 0))
+            continue;
+        matched = selection->found[i] = true;
+        object->is_named = object->is_named || resource->name != NULL;
+    }
+    return matched;
+}
+
+static void visit(void *context, const char *key, const uint8_t uid[static 16],
+                  wall_ms_t written_wall_ms, json_t *json, bool is_sealed)
+{
+    struct selection *selection = context;
+    struct backup_objects *objects = selection->objects;
+    struct backup_object object = {.json = json,
+                                   .written_wall_ms = written_wall_ms,
+                                   .is_sealed = is_sealed,
+                                   .is_generated = model_uid_is_generated(uid)};
+    if (!model_key_parse(key, &object.key) || !model_kind_info(object.key.kind)->writable)
+        return;
+    object.is_implied = !matches(selection, &object);
+    if (object.is_implied && object.key.kind != MODEL_KIND_NAMESPACE)
+        return;
+    json_incref(json);
+    MEM_GROW(objects->items, objects->count, objects->capacity);
+    objects->items[objects->count++] = object;
+}
+
+static void drop_unused_namespaces(struct backup_objects *objects)
+{
+    json_t *used = json_object();
+    size_t kept_count = 0;
+    for (size_t i = 0; i < objects->count; i++)
+        (void)json_object_set_new(used, objects->items[i].key.namespace_name, json_true());
+    for (size_t i = 0; i < objects->count; i++) {
+        const struct backup_object *object = &objects->items[i];
+        if (object->is_implied && json_object_get(used, object->key.name) == NULL)
+            json_decref(object->json);
+        else
+            objects->items[kept_count++] = *object;
+    }
+    objects->count = kept_count;
+    json_decref(used);
+}
+
+static int check_found(const struct selection *selection, struct error *error)
+{
+    for (size_t i = 0; i < selection->resources.count; i++) {
+        const struct resource *resource = &selection->resources.items[i];
+        bool is_namespaced = resource->kind->namespaced && selection->namespace_name != NULL;
+        if (resource->name != NULL && !selection->found[i])
+            return error_set(error, ERROR_NOT_FOUND,
+                             "the backup has no %s %s%s%s; use --list to see its contents",
+                             resource->kind->singular, resource->name,
+                             is_namespaced ? " in namespace " : "",
+                             is_namespaced ? selection->namespace_name : "");
+    }
+    return 0;
+}
+
+static int parse_selection(const struct cli_arguments *arguments, struct selection *selection,
+                           struct error *error)
+{
+    struct cli_arguments *rest = MEM_NEW(struct cli_arguments);
+    *rest = *arguments;
+    rest->operands++;
+    rest->operands_count--;
+    int result = rest->operands_count > 0 ? resources_parse(rest, &selection->resources, error) : 0;
+    mem_free(rest);
+    /* Only a listing covers every namespace by default. */
+    bool has_names = selection->resources.count > 0 && selection->resources.items[0].name != NULL;
+    if (cli_flag(arguments, "all-namespaces", false))
+        selection->namespace_name = NULL;
+    else if (cli_flag(arguments, "list", false) && !has_names)
+        selection->namespace_name = cli_value(arguments, "namespace");
+    else
+        selection->namespace_name = resource_namespace(arguments);
+    return result;
+}
+
+int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments,
+                          struct backup_objects *ret_objects, struct error *error)
+{
+    struct selection selection = {.objects = ret_objects};
+    *ret_objects = (struct backup_objects){.count = 0};
+    int result = parse_selection(arguments, &selection, error);
+    if (result == 0)
+        result = cli->program->backup_each_object(
+            cli_operand(arguments, 0), cli_value(arguments, "data-dir"), visit, &selection, error);
+    if (result == 0)
+        result = check_found(&selection, error);
+    drop_unused_namespaces(ret_objects);
+    resources_fini(&selection.resources);
+    return result;
+}
+
+void backup_objects_fini(struct backup_objects *objects)
+{
+    for (size_t i = 0; i < objects->count; i++)
+        json_decref(objects->items[i].json);
+    mem_free(objects->items);
+}
+
+/* ---- listing */
+
+static void print_table(struct cli *cli, const struct backup_objects *objects)
+{
+    static const char *const headers[] = {"NAMESPACE", "OBJECT", "LAST WRITTEN", "NOTE"};
+    struct table table;
+    struct buf title = BUF_INIT;
+    table_init(&table);
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(&table, headers[i]);
+    for (size_t i = 0; i < objects->count; i++) {
+        const struct backup_object *object = &objects->items[i];
+        char written[TIMESTAMP_TEXT_BYTES_MAX];
+        if (object->is_implied)
+            continue;
+        buf_clear(&title);
+        resource_title(model_kind_info(object->key.kind), object->key.name, &title);
+        table_cell(&table, TONE_NONE, "%s", object->key.namespace_name);
+        table_cell(&table, TONE_BOLD, "%s", buf_text(&title));
+        table_cell(&table, TONE_NONE, "%s", timestamp_format(object->written_wall_ms, written));
+        table_cell(&table, TONE_DIM, "%s",
+                   object->is_sealed      ? "cannot be decrypted"
+                   : object->is_generated ? "generated"
+                                          : "");
+    }
+    if (table_is_empty(&table))
+        (void)fputs("No matching objects found in the backup.\n", cli->io.err);
+    else
+        table_print(&table, cli, true);
+    table_fini(&table);
+    buf_fini(&title);
+}
+
+int backup_objects_print(struct cli *cli, const struct cli_arguments *arguments,
+                         const struct backup_objects *objects)
+{
+    struct error error = ERROR_INIT;
+    const char *format = cli_value(arguments, "output");
+    if (format == NULL) {
+        print_table(cli, objects);
+        return CLI_OK;
+    }
+    json_t *list = json_pack("{s:s, s:s, s:[]}", "apiVersion", "v1", "kind", "List", "items");
+    for (size_t i = 0; i < objects->count; i++)
+        if (!objects->items[i].is_implied)
+            (void)json_array_append(json_object_get(list, "items"), objects->items[i].json);
+    int result = output_document(cli, list, strcmp(format, "yaml") == 0, &error);
+    json_decref(list);
+    return result < 0 ? cli_fail(cli, &error) : CLI_OK;
+}

@@ -1,0 +1,37 @@
+/* Selects objects from a backup according to the command line. */
+#ifndef SHOAL_CLI_BACKUP_OBJECTS_H
+#define SHOAL_CLI_BACKUP_OBJECTS_H
+
+#include "cli_internal.h"
+#include "model/kind.h"
+
+struct backup_object {
+    struct model_key key;
+    json_t *json; /* As stored, without uid, resourceVersion and status. */
+    wall_ms_t written_wall_ms;
+    bool is_sealed;    /* A Secret that no key on this node or in the backup decrypts. */
+    bool is_generated; /* Created by a controller. */
+    bool is_named;     /* Named on the command line. */
+    bool is_implied;   /* A Namespace included only because it contains selected objects. */
+};
+
+struct backup_objects {
+    struct backup_object *items; /* Sorted by key. */
+    size_t count, capacity;
+};
+
+/* Reads the backup named by the first operand. The other operands are KIND, KIND NAME... or
+ * KIND/NAME...; the default is every kind. A listing without --namespace or names covers every
+ * namespace. Fails with ERROR_NOT_FOUND if a named object is missing. Always call
+ * backup_objects_fini() afterward. */
+int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments,
+                          struct backup_objects *ret_objects, struct error *error);
+void backup_objects_fini(struct backup_objects *objects);
+
+/* Both return an exit code. */
+int backup_objects_print(struct cli *cli, const struct cli_arguments *arguments,
+                         const struct backup_objects *objects);
+int backup_objects_restore(struct cli *cli, const struct cli_arguments *arguments,
+                           const struct backup_objects *objects);
+
+#endif

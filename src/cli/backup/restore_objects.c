@@ -1,0 +1,279 @@
+/* Restores objects from a backup into a running cluster with ordinary writes (docs/adr/0070). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "backup_objects.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "output/output.h"
+
+/* Each stage depends on the earlier ones. A failure stops the restore after its stage, so that no
+ * pod starts without its Secret or NetworkPolicy. */
+enum stage { STAGE_NAMESPACES, STAGE_SETTINGS, STAGE_WORKLOADS, STAGE_DEPENDENTS, STAGES_COUNT };
+
+struct restore {
+    struct cli *cli;
+    struct client *client;
+    bool overwrite, dry_run;
+};
+
+static enum stage stage_of(const struct backup_object *object)
+{
+    const struct model_kind_info *kind = model_kind_info(object->key.kind);
+    if (kind == &model_kind_namespace)
+        return STAGE_NAMESPACES;
+    if (field_at(object->json, "metadata.ownerReferences") != NULL)
+        return STAGE_DEPENDENTS;
+    return kind->pod_keys != NULL || kind->jobs != NULL ? STAGE_WORKLOADS : STAGE_SETTINGS;
+}
+
+static bool claim_exists(const struct restore *restore, const char *namespace_name,
+                         const char *name)
+{
+    struct error error = ERROR_INIT;
+    json_t *claim = NULL;
+    bool exists = resource_get(restore->client, &model_kind_persistentvolumeclaim, namespace_name,
+                               name, &claim, &error) == 0;
+    json_decref(claim);
+    return exists;
+}
+
+/* Returns true if the StatefulSet would have to create a PVC for one of its replicas. */
+static bool lacks_claim(const struct restore *restore, const struct backup_object *set)
+{
+    const json_t *templates = field_at(set->json, "spec.volumeClaimTemplates");
+    json_int_t first = json_integer_value(field_at(set->json, "spec.ordinals.start"));
+    json_int_t replicas = json_integer_value(field_at(set->json, "spec.replicas"));
+    struct buf name = BUF_INIT;
+    bool lacks = false;
+    for (size_t i = 0; i < json_array_size(templates); i++)
+        for (json_int_t replica = 0; replica < replicas && !lacks; replica++) {
+            buf_clear(&name);
+            buf_printf(&name, "%s-%s-%" JSON_INTEGER_FORMAT,
+                       field_text(json_array_get(templates, i), "metadata.name"), set->key.name,
+                       first + replica);
+            lacks = !claim_exists(restore, set->key.namespace_name, buf_text(&name));
+        }
+    buf_fini(&name);
+    return lacks;
+}
+
+/* Returns the reason a missing object is restored only when named explicitly, or NULL. */
+static const char *needs_name(const struct restore *restore, const struct backup_object *object)
+{
+    enum model_kind kind = object->key.kind;
+    if (kind == MODEL_KIND_STATEFULSET && lacks_claim(restore, object))
+        return "it would create its PVCs empty; adopt their volumes and run this again, or name "
+               "it to start empty";
+    if (kind == MODEL_KIND_PERSISTENTVOLUMECLAIM &&
+        field_text(object->json, "spec.volumeName")[0] == '\0')
+        return "a backup has no volume data; if `shoal volume list` still shows it, run `shoal "
+               "volume adopt`, or name the PVC to restore it empty";
+    if (kind == MODEL_KIND_JOB || kind == MODEL_KIND_PIPELINERUN ||
+        (kind == MODEL_KIND_POD &&
+         strcmp(field_text(object->json, "spec.restartPolicy"), "Always") != 0))
+        return "it would run again; name it to restore it";
+    if (field_at(object->json, "metadata.deletionTimestamp") != NULL)
+        return "it was being deleted; name it to restore it";
+    return NULL;
+}
+
+static void print(const struct restore *restore, const struct backup_object *object,
+                  const char *outcome, const char *reason)
+{
+    struct buf line = BUF_INIT;
+    resource_title(model_kind_info(object->key.kind), object->key.name, &line);
+    if (object->key.namespace_name[0] != '\0')
+        buf_printf(&line, " in %s", object->key.namespace_name);
+    buf_printf(&line, " %s%s%s%s", outcome, restore->dry_run ? " (dry run)" : "",
+               reason != NULL ? ": " : "", reason != NULL ? reason : "");
+    cli_print(restore->cli, buf_text(&line));
+    buf_fini(&line);
+}
+
+/* ---- the object to write */
+
+/* A restored owner has a new UID, and a reference to the old UID would get the object garbage
+ * collected. Points each reference at the current owner of that name, or removes it. */
+static int rebind_owners(const struct restore *restore, const char *namespace_name,
+                         json_t *metadata, struct error *error)
+{
+    json_t *owners = json_object_get(metadata, "ownerReferences");
+    for (size_t i = json_array_size(owners); i-- > 0;) {
+        json_t *reference = json_array_get(owners, i), *owner = NULL;
+        struct error failure = ERROR_INIT;
+        const struct model_kind_info *kind =
+            model_kind_find_api(field_text(reference, "apiVersion"), field_text(reference, "kind"));
+        if (kind == NULL)
+            continue;
+        if (resource_get(restore->client, kind, namespace_name, field_text(reference, "name"),
+                         &owner, &failure) == 0)
+            (void)json_object_set(reference, "uid", field_at(owner, "metadata.uid"));
+        else if (failure.code == ERROR_NOT_FOUND)
+            (void)json_array_remove(owners, i);
+        else
+            return error_set(error, failure.code, "%s", failure.message);
+        json_decref(owner);
+    }
+    return 0;
+}
+
+static int prepare(const struct restore *restore, const struct backup_object *object,
+                   json_t **ret_json, struct error *error)
+{
+    *ret_json = json_deep_copy(object->json);
+    json_t *metadata = json_object_get(*ret_json, "metadata");
+    (void)json_object_del(metadata, "deletionTimestamp");
+    (void)json_object_del(metadata, "deletionGracePeriodSeconds");
+    return rebind_owners(restore, object->key.namespace_name, metadata, error);
+}
+
+/* POSTs the object, or PUTs it over `current`. `*ret_changed` is false if nothing changed. */
+static int write_object(const struct restore *restore, const struct model_key *key, json_t *json,
+                        const json_t *current, bool dry_run, bool *ret_changed, struct error *error)
+{
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    if (current != NULL)
+        (void)json_object_set_new(json_object_get(json, "metadata"), "uid",
+                                  json_string(field_text(current, "metadata.uid")));
+    char *text = json_dumps(json, JSON_COMPACT);
+    resource_path(model_kind_info(key->kind), key->namespace_name,
+                  current != NULL ? key->name : NULL, &path);
+    buf_printf(&path, "?fieldManager=shoal%s", dry_run ? "&dryRun=All" : "");
+    const struct client_request request = {
+        .method = current != NULL ? "PUT" : "POST",
+        .path = buf_text(&path),
+        .content_type = "application/json",
+        .body = {(const uint8_t *)text, text != NULL ? strlen(text) : 0},
+    };
+    int result = client_request(restore->client, &request, &response, error);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        *ret_changed = strcmp(response.result, "unchanged") != 0;
+        client_response_fini(&response);
+    }
+    free(text);
+    buf_fini(&path);
+    return result;
+}
+
+/* ---- one object */
+
+static int create(const struct restore *restore, const struct backup_object *object, json_t *json,
+                  struct error *error)
+{
+    bool changed = false;
+    const char *reason = object->is_named ? NULL : needs_name(restore, object);
+    if (reason != NULL) {
+        print(restore, object, "skipped", reason);
+        return 0;
+    }
+    /* A dry run has not created the namespace. */
+    if (write_object(restore, &object->key, json, NULL, restore->dry_run, &changed, error) < 0 &&
+        !(restore->dry_run && error->code == ERROR_NOT_FOUND))
+        return -1;
+    print(restore, object, "restored", NULL);
+    return 0;
+}
+
+static int replace(const struct restore *restore, const struct backup_object *object, json_t *json,
+                   const json_t *current, struct error *error)
+{
+    bool changed = true;
+    bool dry_run = restore->dry_run || !restore->overwrite;
+    if (field_at(current, "metadata.deletionTimestamp") != NULL ||
+        strcmp(field_text(current, "status.phase"), "Terminating") == 0)
+        return error_set(error, ERROR_CONFLICT, "it is being deleted; try again when it is gone");
+    if (object->is_implied)
+        return 0;
+    if (write_object(restore, &object->key, json, current, dry_run, &changed, error) < 0 &&
+        restore->overwrite)
+        return -1;
+    if (!changed)
+        print(restore, object, "unchanged", NULL);
+    else if (restore->overwrite)
+        print(restore, object, "replaced", NULL);
+    else
+        print(restore, object, "skipped", "it exists and differs; --overwrite replaces it");
+    return 0;
+}
+
+static int restore_one(const struct restore *restore, const struct backup_object *object,
+                       struct error *error)
+{
+    const struct model_key *key = &object->key;
+    json_t *json = NULL, *current = NULL;
+    if (object->is_sealed)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "no key on this node or in the backup decrypts it; use a backup created "
+                         "with --with-keys");
+    if (resource_get(restore->client, model_kind_info(key->kind), key->namespace_name, key->name,
+                     &current, error) < 0 &&
+        error->code != ERROR_NOT_FOUND)
+        return -1;
+    int result = prepare(restore, object, &json, error);
+    if (result == 0)
+        result = current == NULL ? create(restore, object, json, error)
+                                 : replace(restore, object, json, current, error);
+    json_decref(json);
+    json_decref(current);
+    return result;
+}
+
+/* ---- all objects */
+
+/* Controllers recreate their own objects. A generated PVC is still reported, because its data is
+ * not recreated. */
+static bool is_left_to_controller(const struct backup_object *object)
+{
+    return object->is_generated && !object->is_named &&
+           object->key.kind != MODEL_KIND_PERSISTENTVOLUMECLAIM;
+}
+
+static int restore_stage(const struct restore *restore, const struct backup_objects *objects,
+                         enum stage stage)
+{
+    int code = CLI_OK;
+    for (size_t i = 0; i < objects->count; i++) {
+        const struct backup_object *object = &objects->items[i];
+        struct error error = ERROR_INIT;
+        if (stage_of(object) != stage || is_left_to_controller(object) ||
+            restore_one(restore, object, &error) == 0)
+            continue;
+        (void)error_prefix(&error, "%s %s%s%s", model_kind_info(object->key.kind)->singular,
+                           object->key.namespace_name,
+                           object->key.namespace_name[0] != '\0' ? "/" : "", object->key.name);
+        code = cli_fail(restore->cli, &error);
+    }
+    return code;
+}
+
+int backup_objects_restore(struct cli *cli, const struct cli_arguments *arguments,
+                           const struct backup_objects *objects)
+{
+    struct error error = ERROR_INIT;
+    json_t *version = NULL;
+    struct restore restore = {.cli = cli,
+                              .overwrite = cli_flag(arguments, "overwrite", false),
+                              .dry_run = cli_flag(arguments, "dry-run", false)};
+    if (objects->count == 0) {
+        (void)error_set(&error, ERROR_NOT_FOUND,
+                        "no matching objects found in the backup; use --list to see its contents");
+        return cli_fail(cli, &error);
+    }
+    /* Check the connection first, so that an unreachable agent causes only one error. */
+    if (cli_connect(cli, arguments, &restore.client, &error) < 0 ||
+        client_get(restore.client, "/version", &version, &error) < 0)
+        return cli_fail(cli, &error);
+    json_decref(version);
+    int code = CLI_OK;
+    for (enum stage stage = 0; stage < STAGES_COUNT && code == CLI_OK; stage++)
+        code = restore_stage(&restore, objects, stage);
+    if (code == CLI_OK)
+        return CLI_OK;
+    (void)error_set(&error, ERROR_INVALID,
+                    "the restore is incomplete; fix the errors and run it again, or select fewer "
+                    "objects");
+    return cli_fail(cli, &error);
+}

@@ -1,0 +1,303 @@
+#include "manifests.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "model/units/display.h"
+#include "output/output.h"
+#include "resource.h"
+
+#define READ_BYTES 65536
+
+/* ---- finding files */
+
+static bool is_manifest_name(const char *name)
+{
+    static const char *const ends[] = {".yaml", ".yml", ".json"};
+    size_t length = strlen(name);
+    for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++)
+        if (length > strlen(ends[i]) && strcmp(name + length - strlen(ends[i]), ends[i]) == 0)
+            return name[0] != '.';
+    return false;
+}
+
+static int add_file(struct manifests *manifests, const char *path, struct error *error)
+{
+    if (manifests->files_count == MANIFEST_FILES_MAX)
+        return error_set(error, ERROR_LIMIT, "more than %d files at once", MANIFEST_FILES_MAX);
+    MEM_GROW(manifests->files, manifests->files_count, manifests->files_capacity);
+    manifests->files[manifests->files_count++] = mem_strdup(path);
+    return 0;
+}
+
+static int choose(const struct dirent *entry)
+{
+    return is_manifest_name(entry->d_name);
+}
+
+static int add_directory(struct manifests *manifests, const char *directory, struct error *error)
+{
+    struct dirent **entries = NULL;
+    int count = scandir(directory, &entries, choose, alphasort);
+    if (count < 0)
+        return error_set_errno(error, errno, "cannot read %s", directory);
+    int result = 0;
+    if (count == 0)
+        result = error_set(error, ERROR_NOT_FOUND,
+                           "%s: the directory has no *.yaml, *.yml or *.json files", directory);
+    for (int i = 0; i < count; i++) {
+        struct buf path = BUF_INIT;
+        buf_printf(&path, "%s%s%s", directory, directory[strlen(directory) - 1] == '/' ? "" : "/",
+                   entries[i]->d_name);
+        if (result == 0)
+            result = add_file(manifests, buf_text(&path), error);
+        buf_fini(&path);
+        free(entries[i]);
+    }
+    free(entries);
+    return result;
+}
+
+static int find_files(const struct cli_arguments *arguments, struct manifests *manifests,
+                      struct error *error)
+{
+    for (size_t i = 0; i < cli_values_count(arguments, "filename"); i++) {
+        const char *path = cli_value_at(arguments, "filename", i);
+        struct stat info = {.st_mode = 0};
+        if (strcmp(path, "-") != 0 && stat(path, &info) < 0)
+            return error_set_errno(error, errno, "%s", path[0] != '\0' ? path : "''");
+        bool directory = S_ISDIR(info.st_mode);
+        if ((directory ? add_directory : add_file)(manifests, path, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* ---- reading */
+
+static int reject_size(const char *name, uint64_t size_bytes, struct error *error)
+{
+    char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    char limit[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    (void)model_amount_bytes(MODEL_LIMITS_DEFAULT.size_bytes_max, limit);
+    if (size_bytes == 0)
+        return error_set(error, ERROR_LIMIT, "%s: the manifest is larger than the limit of %s",
+                         name, limit);
+    return error_set(error, ERROR_LIMIT, "%s: the file is %s, but the limit for a manifest is %s",
+                     name, model_amount_bytes(size_bytes, size), limit);
+}
+
+/* Reads a stream of unknown size, such as a pipe. */
+static int read_stream(FILE *stream, const char *name, struct buf *text, struct error *error)
+{
+    char piece[READ_BYTES];
+    size_t size_bytes = 0;
+    while ((size_bytes = fread(piece, 1, sizeof(piece), stream)) > 0) {
+        buf_append(text, piece, size_bytes);
+        if (text->size_bytes > MODEL_LIMITS_DEFAULT.size_bytes_max || text->overflowed)
+            return reject_size(name, 0, error);
+    }
+    return ferror(stream) != 0 ? error_set_errno(error, errno, "cannot read %s", name) : 0;
+}
+
+static int read_file(const char *path, struct buf *text, struct error *error)
+{
+    struct stat info;
+    FILE *file = fopen(path, "rbe");
+    if (file == NULL)
+        return error_set_errno(error, errno, "cannot read %s", path);
+    int result = 0;
+    if (fstat(fileno(file), &info) < 0)
+        result = error_set_errno(error, errno, "cannot read %s", path);
+    else if (S_ISDIR(info.st_mode))
+        result = error_set(error, ERROR_INVALID, "%s is a directory", path);
+    else if (info.st_size > 0 && (uint64_t)info.st_size > MODEL_LIMITS_DEFAULT.size_bytes_max)
+        result = reject_size(path, (uint64_t)info.st_size, error);
+    else
+        result = read_stream(file, path, text, error);
+    (void)fclose(file);
+    return result;
+}
+
+/* ---- validation */
+
+static void note_warning(struct manifests *manifests, const struct model_issue *issue)
+{
+    struct buf text = BUF_INIT;
+    size_t size_bytes = 0;
+    model_issue_format(issue, NULL, &text);
+    MEM_GROW(manifests->warnings, manifests->warnings_count, manifests->warnings_capacity);
+    manifests->warnings[manifests->warnings_count++] = (char *)buf_take(&text, &size_bytes);
+}
+
+bool manifests_has_warning(const struct manifests *manifests, const char *warning)
+{
+    for (size_t i = 0; i < manifests->warnings_count; i++)
+        if (strcmp(manifests->warnings[i], warning) == 0)
+            return true;
+    return false;
+}
+
+static void print_issues(struct cli *cli, struct manifests *manifests,
+                         const struct model_issues *issues, const char *name)
+{
+    for (size_t i = 0; i < issues->count; i++) {
+        struct buf text = BUF_INIT;
+        struct buf plain = BUF_INIT;
+        model_issue_format(&issues->items[i], name, &text);
+        output_plain(&plain, buf_text(&text));
+        (void)fprintf(cli->io.err, "%s\n", buf_text(&plain));
+        if (issues->items[i].warning)
+            note_warning(manifests, &issues->items[i]);
+        buf_fini(&text);
+        buf_fini(&plain);
+    }
+    if (issues->dropped_count > 0)
+        (void)fprintf(cli->io.err, "%s: and %zu more\n", name, issues->dropped_count);
+}
+
+static const struct manifest_object *find(const struct manifests *manifests,
+                                          const struct model_key *key)
+{
+    for (size_t i = 0; i < manifests->count; i++) {
+        const struct model_key *other = &manifests->items[i].object.key;
+        if (other->kind == key->kind && strcmp(other->name, key->name) == 0 &&
+            strcmp(other->namespace_name, key->namespace_name) == 0)
+            return &manifests->items[i];
+    }
+    return NULL;
+}
+
+static int check_object(const struct manifests *manifests, const struct model_object *object,
+                        const char *namespace_wanted, struct error *error)
+{
+    const struct manifest_object *other = find(manifests, &object->key);
+    struct buf title = BUF_INIT;
+    resource_title(model_kind_info(object->key.kind), object->key.name, &title);
+    int result = 0;
+    if (other != NULL)
+        result = error_set(error, ERROR_EXISTS, "%s is also in %s", buf_text(&title), other->file);
+    else if (namespace_wanted != NULL && object->key.namespace_name[0] != '\0' &&
+             strcmp(namespace_wanted, object->key.namespace_name) != 0)
+        result = error_set(
+            error, ERROR_INVALID,
+            "metadata.namespace: %s is in namespace %s, which does not match --namespace %s",
+            buf_text(&title), object->key.namespace_name, namespace_wanted);
+    else if (manifests->count >= MANIFEST_OBJECTS_MAX)
+        result =
+            error_set(error, ERROR_LIMIT, "more than %d objects at once", MANIFEST_OBJECTS_MAX);
+    buf_fini(&title);
+    return result;
+}
+
+/* Moves one file's objects into `manifests`. */
+static bool take_objects(struct cli *cli, struct manifests *manifests,
+                         struct model_objects *objects, const char *file,
+                         const char *namespace_wanted)
+{
+    const char *name = strcmp(file, "-") == 0 ? "stdin" : file;
+    bool good = true;
+    for (size_t i = 0; i < objects->count; i++) {
+        struct error error = ERROR_INIT;
+        struct model_object *object = &objects->items[i];
+        if (check_object(manifests, object, namespace_wanted, &error) < 0) {
+            (void)fprintf(cli->io.err, "%s:%u:%u: %s\n", name, object->position.line,
+                          object->position.column, error.message);
+            model_object_fini(object);
+            good = false;
+            continue;
+        }
+        MEM_GROW(manifests->items, manifests->count, manifests->capacity);
+        manifests->items[manifests->count++] =
+            (struct manifest_object){.object = *object, .file = name};
+    }
+    objects->count = 0; /* Ownership has moved. */
+    return good;
+}
+
+static bool load_file(struct cli *cli, struct manifests *manifests, const char *file,
+                      const char *namespace_wanted)
+{
+    struct error error = ERROR_INIT;
+    struct buf text = BUF_INIT;
+    struct model_objects objects;
+    struct model_issues issues;
+    bool standard = strcmp(file, "-") == 0;
+    if ((standard ? read_stream(cli->io.in, "stdin", &text, &error)
+                  : read_file(file, &text, &error)) < 0) {
+        buf_fini(&text);
+        (void)cli_fail(cli, &error);
+        return false;
+    }
+    bool good = model_load(buf_text(&text), text.size_bytes, namespace_wanted, NULL, &objects,
+                           &issues) == 0;
+    print_issues(cli, manifests, &issues, standard ? "stdin" : file);
+    if (good)
+        good = take_objects(cli, manifests, &objects, file, namespace_wanted);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+    buf_fini(&text);
+    return good;
+}
+
+/* Namespaces must exist before their contents, and a ServiceAccount before its token Secret. */
+static int rank_of(const struct manifest_object *item)
+{
+    return item->object.key.kind == MODEL_KIND_NAMESPACE        ? 0
+           : item->object.key.kind == MODEL_KIND_SERVICEACCOUNT ? 1
+                                                                : 2;
+}
+
+/* Sorts by rank, otherwise keeping the file order. */
+static void put_in_order(struct manifests *manifests)
+{
+    struct manifest_object *order = MEM_NEW_ARRAY(struct manifest_object, manifests->count + 1);
+    size_t count = 0;
+    for (int rank = 0; rank <= 2; rank++)
+        for (size_t i = 0; i < manifests->count; i++)
+            if (rank_of(&manifests->items[i]) == rank)
+                order[count++] = manifests->items[i];
+    mem_free(manifests->items);
+    manifests->items = order;
+    manifests->capacity = manifests->count + 1;
+}
+
+int manifests_load(struct cli *cli, const struct cli_arguments *arguments,
+                   struct manifests *ret_manifests)
+{
+    struct error error = ERROR_INIT;
+    bool good = true;
+    *ret_manifests = (struct manifests){.items = NULL};
+    if (find_files(arguments, ret_manifests, &error) < 0)
+        return cli_fail(cli, &error);
+    for (size_t i = 0; i < ret_manifests->files_count; i++)
+        good = load_file(cli, ret_manifests, ret_manifests->files[i],
+                         cli_value(arguments, "namespace")) &&
+               good;
+    if (good && ret_manifests->count == 0) {
+        (void)error_set(&error, ERROR_INVALID, "no objects found in the files passed to -f");
+        return cli_fail(cli, &error);
+    }
+    put_in_order(ret_manifests);
+    return good ? CLI_OK : CLI_FAILURE;
+}
+
+void manifests_fini(struct manifests *manifests)
+{
+    for (size_t i = 0; i < manifests->count; i++)
+        model_object_fini(&manifests->items[i].object);
+    mem_free(manifests->items);
+    for (size_t i = 0; i < manifests->files_count; i++)
+        mem_free(manifests->files[i]);
+    mem_free(manifests->files);
+    for (size_t i = 0; i < manifests->warnings_count; i++)
+        mem_free(manifests->warnings[i]);
+    mem_free(manifests->warnings);
+    *manifests = (struct manifests){.items = NULL};
+}

@@ -1,0 +1,248 @@
+#include "resource.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "model/encoding/json_field.h"
+#include "model/schema/unsupported_kinds.h"
+#include "output/output.h"
+
+/* ---- parsing operands */
+
+static int add(struct resources *resources, const struct model_kind_info *kind, const char *name,
+               struct error *error)
+{
+    if (resources->count == RESOURCES_MAX)
+        return error_set(error, ERROR_LIMIT, "more than %d objects at once", RESOURCES_MAX);
+    resources->items[resources->count++] = (struct resource){.kind = kind, .name = name};
+    return 0;
+}
+
+int resource_find_kind(const char *typed, const struct model_kind_info **ret_kind,
+                       struct error *error)
+{
+    const struct model_kind_info *kind = model_kind_find(typed);
+    const char *nearest = model_kind_suggest(typed);
+    const char *hint = cli_command_hint(typed);
+    *ret_kind = kind;
+    if (kind != NULL)
+        return 0;
+    if (model_unsupported_find_typed(typed) != NULL)
+        return error_set(error, ERROR_NOT_FOUND, "Shoal does not support %s yet",
+                         model_unsupported_find_typed(typed)->plural);
+    if (hint != NULL)
+        return error_set(error, ERROR_NOT_FOUND, "unknown resource type '%.100s': %s", typed, hint);
+    if (nearest != NULL)
+        return error_set(error, ERROR_NOT_FOUND, "unknown resource type '%.100s'; did you mean %s?",
+                         typed, nearest);
+    return error_set(
+        error, ERROR_NOT_FOUND,
+        "unknown resource type '%.100s'; use KIND NAME (`shoal api-resources` lists the kinds)",
+        typed);
+}
+
+static char *copy(struct resources *resources, const char *text)
+{
+    return resources->copies[resources->copies_count++] = mem_strdup(text);
+}
+
+/* Writes the category's kinds to `text` as a list such as "pods,deployments", and returns
+ * `text`. */
+static const char *kinds_of_category(const char *category, char text[static MODEL_KINDS_COUNT * 32])
+{
+    size_t used = 0;
+    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+        if (kind->category != NULL && strcmp(kind->category, category) == 0)
+            used += (size_t)snprintf(text + used, MODEL_KINDS_COUNT * 32 - used, "%s%s",
+                                     used > 0 ? "," : "", kind->plural);
+    }
+    return text;
+}
+
+/* Parses "pods,deployments" or "all". Names are allowed only with a single kind. */
+static int parse_kinds(const struct cli_arguments *arguments, struct resources *resources,
+                       struct error *error)
+{
+    const struct model_kind_info *kinds[MODEL_KINDS_COUNT];
+    size_t count = 0;
+    char *rest = NULL;
+    const char *typed = cli_operand(arguments, 0);
+    char all[MODEL_KINDS_COUNT * 32] = "";
+    char *list = copy(resources, strcmp(typed, "all") == 0 ? kinds_of_category(typed, all) : typed);
+    for (char *word = strtok_r(list, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
+        if (count == MODEL_KINDS_COUNT)
+            return error_set(error, ERROR_INVALID, "too many kinds in '%.100s'", typed);
+        if (resource_find_kind(word, &kinds[count++], error) < 0)
+            return -1;
+    }
+    if (count == 0)
+        return error_set(error, ERROR_INVALID, "'%.100s' does not name a kind", typed);
+    if (cli_operands_count(arguments) == 1)
+        for (size_t i = 0; i < count; i++)
+            if (add(resources, kinds[i], NULL, error) < 0)
+                return -1;
+    if (cli_operands_count(arguments) > 1 && count > 1)
+        return error_set(error, ERROR_INVALID,
+                         "names require a single kind, but '%.100s' has several", typed);
+    for (size_t i = 1; i < cli_operands_count(arguments); i++) {
+        if (strchr(cli_operand(arguments, i), '/') != NULL)
+            return error_set(error, ERROR_INVALID,
+                             "use either KIND NAME... or KIND/NAME..., not both: '%.100s'",
+                             cli_operand(arguments, i));
+        if (add(resources, kinds[0], cli_operand(arguments, i), error) < 0)
+            return -1;
+    }
+    resources->many_kinds = count > 1;
+    return 0;
+}
+
+static int parse_pairs(const struct cli_arguments *arguments, struct resources *resources,
+                       struct error *error)
+{
+    for (size_t i = 0; i < cli_operands_count(arguments); i++) {
+        const struct model_kind_info *kind = NULL;
+        const char *typed = cli_operand(arguments, i);
+        if (resources->copies_count == RESOURCES_MAX)
+            return error_set(error, ERROR_LIMIT, "more than %d objects at once", RESOURCES_MAX);
+        char *text = copy(resources, typed);
+        char *slash = strchr(text, '/');
+        if (slash == NULL || slash == text || slash[1] == '\0' || strchr(slash + 1, '/') != NULL)
+            return error_set(error, ERROR_INVALID, "'%.100s' is not KIND/NAME", typed);
+        *slash = '\0';
+        if (resource_find_kind(text, &kind, error) < 0 ||
+            add(resources, kind, slash + 1, error) < 0)
+            return -1;
+        resources->many_kinds = resources->many_kinds || kind != resources->items[0].kind;
+    }
+    return 0;
+}
+
+int resources_parse(const struct cli_arguments *arguments, struct resources *ret_resources,
+                    struct error *error)
+{
+    *ret_resources = (struct resources){.count = 0};
+    if (cli_operands_count(arguments) == 0)
+        return error_set(error, ERROR_INVALID,
+                         "specify a kind, such as pods, deployments, namespaces, nodes or all");
+    for (size_t i = 0; i < cli_operands_count(arguments); i++)
+        if (cli_operand(arguments, i)[0] == '\0')
+            return error_set(error, ERROR_INVALID, "a name must not be empty");
+    if (strchr(cli_operand(arguments, 0), '/') != NULL)
+        return parse_pairs(arguments, ret_resources, error);
+    return parse_kinds(arguments, ret_resources, error);
+}
+
+void resources_fini(struct resources *resources)
+{
+    for (size_t i = 0; i < resources->copies_count; i++)
+        mem_free(resources->copies[i]);
+    resources->copies_count = 0;
+}
+
+const char *resource_namespace(const struct cli_arguments *arguments)
+{
+    const char *name = cli_value(arguments, "namespace");
+    return name != NULL ? name : MODEL_NAMESPACE_DEFAULT;
+}
+
+/* ---- API paths */
+
+void resource_escape(struct buf *path, const char *text)
+{
+    for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++) {
+        if ((*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') || (*c >= '0' && *c <= '9') ||
+            strchr("-._~", *c) != NULL)
+            buf_append_byte(path, *c);
+        else
+            buf_printf(path, "%%%02X", *c);
+    }
+}
+
+void resource_path(const struct model_kind_info *kind, const char *namespace_name, const char *name,
+                   struct buf *path)
+{
+    if (kind->group[0] == '\0')
+        buf_printf(path, "/api/%s", kind->version);
+    else
+        buf_printf(path, "/apis/%s/%s", kind->group, kind->version);
+    if (kind->namespaced && namespace_name != NULL) {
+        buf_append_text(path, "/namespaces/");
+        resource_escape(path, namespace_name);
+    }
+    buf_printf(path, "/%s", kind->plural);
+    if (name != NULL) {
+        buf_append_byte(path, '/');
+        resource_escape(path, name);
+    }
+}
+
+void resource_title(const struct model_kind_info *kind, const char *name, struct buf *title)
+{
+    buf_printf(title, "%s%s%s/", kind->singular, kind->group[0] != '\0' ? "." : "", kind->group);
+    output_plain(title, name);
+}
+
+/* ---- fetching */
+
+static int by_name(const void *left, const void *right)
+{
+    const json_t *const *a = left;
+    const json_t *const *b = right;
+    int order = strcmp(field_text(*a, "metadata.namespace"), field_text(*b, "metadata.namespace"));
+    if (order == 0) /* Natural order puts web-2 before web-10. */
+        order = strverscmp(field_text(*a, "metadata.name"), field_text(*b, "metadata.name"));
+    if (order == 0)
+        order = strcmp(field_text(*a, "metadata.uid"), field_text(*b, "metadata.uid"));
+    return order;
+}
+
+static json_t *sorted(const json_t *items)
+{
+    size_t count = json_array_size(items);
+    json_t **order = MEM_NEW_ARRAY(json_t *, count + 1);
+    json_t *result = json_array();
+    for (size_t i = 0; i < count; i++)
+        order[i] = json_array_get(items, i);
+    qsort(order, count, sizeof(json_t *), by_name);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append(result, order[i]);
+    mem_free(order);
+    return result;
+}
+
+int resource_list(struct client *client, const struct model_kind_info *kind,
+                  const char *namespace_name, json_t **ret_items, struct error *error)
+{
+    return resource_select(client, kind, namespace_name, "", ret_items, error);
+}
+
+int resource_select(struct client *client, const struct model_kind_info *kind,
+                    const char *namespace_name, const char *selectors, json_t **ret_items,
+                    struct error *error)
+{
+    struct buf path = BUF_INIT;
+    json_t *list = NULL;
+    resource_path(kind, namespace_name, NULL, &path);
+    if (selectors[0] != '\0')
+        buf_printf(&path, "?%.*s", (int)strlen(selectors) - 1, selectors);
+    int result = client_get(client, buf_text(&path), &list, error);
+    buf_fini(&path);
+    if (result == 0) /* Unnamed kinds such as events stay in time order. */
+        *ret_items =
+            kind->unnamed ? json_incref(field_at(list, "items")) : sorted(field_at(list, "items"));
+    json_decref(list);
+    return result;
+}
+
+int resource_get(struct client *client, const struct model_kind_info *kind,
+                 const char *namespace_name, const char *name, json_t **ret_object,
+                 struct error *error)
+{
+    struct buf path = BUF_INIT;
+    resource_path(kind, namespace_name, name, &path);
+    int result = client_get(client, buf_text(&path), ret_object, error);
+    buf_fini(&path);
+    return result;
+}

@@ -1,0 +1,61 @@
+/* Parses KIND and NAME operands, builds API paths, and fetches objects. */
+#ifndef SHOAL_CLI_CLIENT_RESOURCE_H
+#define SHOAL_CLI_CLIENT_RESOURCE_H
+
+#include <jansson.h>
+
+#include "arguments.h"
+#include "base/buf.h"
+#include "client.h"
+#include "model/kind.h"
+
+#define RESOURCES_MAX 64 /* Per command line. */
+
+struct resource {
+    const struct model_kind_info *kind;
+    const char *name; /* NULL selects all objects of the kind. */
+};
+
+struct resources {
+    struct resource items[RESOURCES_MAX];
+    size_t count;
+    bool many_kinds;             /* Print names with their kind. */
+    char *copies[RESOURCES_MAX]; /* Owned copies of operands that were split. */
+    size_t copies_count;
+};
+
+/* Resolves a name such as "po" or "deployments.apps". Fails with ERROR_NOT_FOUND and a
+ * suggestion. */
+int resource_find_kind(const char *typed, const struct model_kind_info **ret_kind,
+                       struct error *error);
+/* Parses operands such as "pods", "pods,deploy", "all", "pod NAME..." or "pod/NAME deploy/NAME...".
+ * Fails with ERROR_NOT_FOUND for an unknown kind and ERROR_INVALID for bad syntax. Always free
+ * `ret_resources`. */
+int resources_parse(const struct cli_arguments *arguments, struct resources *ret_resources,
+                    struct error *error);
+void resources_fini(struct resources *resources);
+
+/* Appends a path such as "/apis/apps/v1/namespaces/default/deployments/web". A NULL `name` selects
+ * the collection, and a NULL `namespace_name` all namespaces. */
+void resource_path(const struct model_kind_info *kind, const char *namespace_name, const char *name,
+                   struct buf *path);
+/* Appends `text` percent-encoded for a path or query (RFC 3986 2.1). */
+void resource_escape(struct buf *path, const char *text);
+/* Appends a display name such as "deployment.apps/web" or "pod/x". */
+void resource_title(const struct model_kind_info *kind, const char *name, struct buf *title);
+
+/* Gets a new array of all objects of a kind, sorted by namespace and name. */
+int resource_list(struct client *client, const struct model_kind_info *kind,
+                  const char *namespace_name, json_t **ret_items, struct error *error);
+/* Like resource_list(), but filtered by `selectors`, such as "labelSelector=app%3Dweb&" or "". */
+int resource_select(struct client *client, const struct model_kind_info *kind,
+                    const char *namespace_name, const char *selectors, json_t **ret_items,
+                    struct error *error);
+int resource_get(struct client *client, const struct model_kind_info *kind,
+                 const char *namespace_name, const char *name, json_t **ret_object,
+                 struct error *error);
+
+/* Returns the value of --namespace, or "default". */
+const char *resource_namespace(const struct cli_arguments *arguments);
+
+#endif

@@ -1,0 +1,212 @@
+/* shoal access create, list and revoke: manage API credentials. */
+#include "access.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+
+int access_request(struct client *client, const char *method, const char *path, json_t *body,
+                   json_t **ret_response, struct error *error)
+{
+    struct client_response response = {.status = 0};
+    char *text = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
+    struct client_request request = {
+        .method = method, .path = path, .content_type = "application/json"};
+    if (text != NULL)
+        request.body = (struct bytes){(const uint8_t *)text, strlen(text)};
+    int result = client_request(client, &request, &response, error);
+    if (result == 0)
+        result = client_response_check(&response, error);
+    if (result == 0)
+        *ret_response = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+    if (result == 0 && *ret_response == NULL)
+        result = error_set(error, ERROR_CORRUPT, "the agent's response is not valid JSON");
+    client_response_fini(&response);
+    json_decref(body);
+    free(text);
+    return result;
+}
+
+/* ---- create */
+
+static const struct cli_option create_options[] = {
+    {.name = "role", .value = "admin|edit|view|none", .help = "Role to grant"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Restrict the credential to this namespace (default: all)"},
+    {.name = "ttl",
+     .value = "DURATION",
+     .help = "Lifetime of the token, such as 8h (default: 30d)"},
+    {.name = NULL},
+};
+
+static int create(struct cli *cli, const struct cli_arguments *arguments, json_t **ret_response,
+                  struct error *error)
+{
+    struct client *client = NULL;
+    uint64_t ttl_ms = 0;
+    const char *namespace_name = cli_value(arguments, "namespace");
+    const char *ttl = cli_value(arguments, "ttl");
+    if (ttl != NULL && duration_parse(ttl, &ttl_ms, error) < 0)
+        return error_prefix(error, "--ttl");
+    json_t *body = json_pack("{s:s, s:s, s:s}", "name", cli_operand(arguments, 0), "role",
+                             cli_value(arguments, "role"), "namespace",
+                             namespace_name != NULL ? namespace_name : "");
+    if (ttl != NULL)
+        (void)json_object_set_new(body, "ttlSeconds", json_integer((json_int_t)(ttl_ms / 1000)));
+    if (cli_connect(cli, arguments, &client, error) < 0) {
+        json_decref(body);
+        return -1;
+    }
+    return access_request(client, "POST", ACCESS_PATH, body, ret_response, error);
+}
+
+static int run_create(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    json_t *reply = NULL;
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments,
+                               "specify one credential name, such as `alice` or `ci`");
+    if (cli_value(arguments, "role") == NULL)
+        return cli_usage_error(cli, arguments, "--role is required: admin, edit, view or none");
+    if (create(cli, arguments, &reply, &error) < 0)
+        return cli_fail(cli, &error);
+    cli_print(cli, field_text(reply, "token"));
+    (void)fflush(cli->io.out);
+    (void)fprintf(
+        cli->io.err,
+        "This token is shown only once. To create a kubeconfig: shoal kubeconfig --access %s\n",
+        cli_operand(arguments, 0));
+    json_decref(reply);
+    return CLI_OK;
+}
+
+const struct cli_command command_access_create = {
+    .name = "access create",
+    .synopsis = "NAME",
+    .summary = "Create an API credential for a user",
+    .description =
+        "Prints an API token for kubectl's --token or a Bearer header. The token is valid on "
+        "every\n"
+        "node until it expires or is revoked. Nodes store only its hash. The edit role cannot "
+        "create\n"
+        "pods with root access to a node. Neither can a namespace admin, who can create "
+        "credentials\n"
+        "for that namespace.\n\n"
+        "The view role reads everything except Secrets, edit also writes, admin is unrestricted, "
+        "and\n"
+        "none has only what RoleBindings grant to NAME.",
+    .examples = "shoal access create alice --role view --namespace shop --ttl 8h\n"
+                "shoal kubeconfig --access alice > alice.conf",
+    .options = create_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_create,
+};
+
+/* ---- list */
+
+static void show_list(struct cli *cli, const json_t *list)
+{
+    static const char *const headers[] = {"NAME", "ROLE", "NAMESPACE", "TOKENS", "EXPIRES", "BY"};
+    struct table table;
+    size_t index = 0;
+    json_t *access = NULL;
+    table_init(&table);
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(&table, headers[i]);
+    json_array_foreach(field_at(list, "items"), index, access)
+    {
+        const char *namespace_name = field_text(access, "namespace");
+        bool ended = field_true(access, "ended");
+        table_cell(&table, TONE_BOLD, "%s", field_text(access, "name"));
+        table_cell(&table, TONE_NONE, "%s", field_text(access, "role"));
+        table_cell(&table, TONE_NONE, "%s", namespace_name[0] != '\0' ? namespace_name : "*");
+        table_cell(&table, TONE_NONE, "%lld", (long long)field_number(access, "tokens", 0));
+        table_cell(&table, ended ? TONE_WARN : TONE_NONE, "%s%s", field_text(access, "ends"),
+                   ended ? " (expired)" : "");
+        table_cell(&table, TONE_NONE, "%s", field_text(access, "by"));
+    }
+    if (table_is_empty(&table))
+        cli_print(cli, "No credentials found. Only root on the nodes has access.");
+    else
+        table_print(&table, cli, true);
+    table_fini(&table);
+}
+
+static const struct cli_option list_options[] = {
+    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
+    {.name = NULL},
+};
+
+static int run_list(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    json_t *list = NULL;
+    const char *output = cli_value(arguments, "output");
+    if (cli_connect(cli, arguments, &client, &error) < 0 ||
+        client_get(client, ACCESS_PATH, &list, &error) < 0)
+        return cli_fail(cli, &error);
+    int result = 0;
+    if (output != NULL)
+        result = output_document(cli, list, strcmp(output, "yaml") == 0, &error);
+    else
+        show_list(cli, list);
+    json_decref(list);
+    return result == 0 ? CLI_OK : cli_fail(cli, &error);
+}
+
+const struct cli_command command_access_list = {
+    .name = "access list",
+    .synopsis = "",
+    .summary = "List API credentials with their roles and expiration",
+    .description = "Tokens are not shown. The root user on a node does not need one.",
+    .options = list_options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_list,
+};
+
+/* ---- revoke */
+
+static const struct cli_option revoke_options[] = {{.name = NULL}};
+
+static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    json_t *reply = NULL;
+    struct buf path = BUF_INIT;
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments, "specify one credential; see `shoal access list`");
+    buf_append_text(&path, ACCESS_PATH "/");
+    resource_escape(&path, cli_operand(arguments, 0));
+    int result = cli_connect(cli, arguments, &client, &error);
+    if (result == 0)
+        result = access_request(client, "DELETE", buf_text(&path), NULL, &reply, &error);
+    buf_fini(&path);
+    json_decref(reply);
+    if (result < 0)
+        return cli_fail(cli, &error);
+    cli_print(cli, "revoked; all nodes will reject it within a few seconds");
+    return CLI_OK;
+}
+
+const struct cli_command command_access_revoke = {
+    .name = "access revoke",
+    .synopsis = "NAME",
+    .summary = "Revoke a credential and all its tokens",
+    .description = "Open requests, including watches, are aborted. A partitioned node applies the\n"
+                   "revocation when it reconnects.",
+    .options = revoke_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_revoke,
+};

@@ -1,0 +1,144 @@
+/* shoal node ban and unban: exclude a node from the cluster by its key. */
+#include <string.h>
+
+#include "client/client.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+#include "volumes/volume_move.h"
+
+static int change(struct cli *cli, const struct cli_arguments *arguments, const char *method,
+                  const char *reason, struct error *error)
+{
+    struct client *client = NULL;
+    struct client_response response = {.status = 0};
+    struct buf path = BUF_INIT;
+    buf_append_text(&path, "/shoal/v1/nodes/");
+    resource_escape(&path, cli_operand(arguments, 0));
+    buf_append_text(&path, "/ban");
+    if (reason != NULL) {
+        buf_append_text(&path, "?reason=");
+        resource_escape(&path, reason);
+    }
+    const struct client_request request = {.method = method, .path = buf_text(&path)};
+    int result = cli_connect(cli, arguments, &client, error);
+    if (result == 0)
+        result = client_request(client, &request, &response, error);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    return result;
+}
+
+static void show_bans(struct cli *cli, const json_t *list)
+{
+    static const char *const headers[] = {"NAME", "ID", "SINCE", "BY", "REASON"};
+    struct table table;
+    size_t index = 0;
+    json_t *ban = NULL;
+    table_init(&table);
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(&table, headers[i]);
+    json_array_foreach(field_at(list, "items"), index, ban)
+    {
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
+        table_cell(&table, TONE_BOLD, "%s", field_text(ban, "name"));
+        table_cell(&table, TONE_NONE, "%s", field_text(ban, "node"));
+        table_cell(&table, TONE_NONE, "%s",
+                   timestamp_format_age(field_text(ban, "since"), cli->io.now_wall_ms(), age));
+        table_cell(&table, TONE_NONE, "%s", field_text(ban, "by"));
+        table_cell(&table, TONE_NONE, "%s", field_text(ban, "reason"));
+    }
+    table_print(&table, cli, true);
+    table_fini(&table);
+}
+
+/* A ban cannot wait for data to move, so warn about the volumes that become unavailable. */
+static void warn_of_volumes(struct cli *cli, struct client *client, const char *node)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *claims = NULL;
+    (void)volume_claims_on(client, node, &claims, &ignored);
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        (void)fprintf(cli->io.err,
+                      "Warning: the only copy of persistentvolumeclaim %s/%s is on %s; its pods "
+                      "wait until that node is unbanned\n",
+                      field_text(json_array_get(claims, i), "metadata.namespace"),
+                      field_text(json_array_get(claims, i), "metadata.name"), node);
+    json_decref(claims);
+}
+
+static int run_ban(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    json_t *list = NULL;
+    if (cli_operands_count(arguments) > 1)
+        return cli_usage_error(cli, arguments, "specify one node");
+    if (cli_operands_count(arguments) == 1) {
+        const char *reason = cli_value(arguments, "reason");
+        if (change(cli, arguments, "PUT", reason != NULL ? reason : "", &error) < 0)
+            return cli_fail(cli, &error);
+        cli_print(cli, "banned; the node still has the cluster key and can decrypt traffic: run "
+                       "`shoal key rotate`");
+        if (cli_connect(cli, arguments, &client, &error) == 0)
+            warn_of_volumes(cli, client, cli_operand(arguments, 0));
+        return CLI_OK;
+    }
+    if (cli_connect(cli, arguments, &client, &error) < 0 ||
+        client_get(client, "/shoal/v1/bans", &list, &error) < 0)
+        return cli_fail(cli, &error);
+    show_bans(cli, list);
+    json_decref(list);
+    return CLI_OK;
+}
+
+static int run_unban(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments, "specify one node");
+    if (change(cli, arguments, "DELETE", NULL, &error) < 0)
+        return cli_fail(cli, &error);
+    cli_print(cli, "unbanned; if the key was rotated in the meantime, the node needs a new token");
+    return CLI_OK;
+}
+
+static const struct cli_option ban_options[] = {
+    {.name = "reason", .value = "TEXT", .help = "Reason to record with the ban"},
+    {.name = NULL},
+};
+
+static const struct cli_option unban_options[] = {{.name = NULL}};
+
+const struct cli_command command_node_ban = {
+    .name = "node ban",
+    .synopsis = "[NAME|ID]",
+    .summary = "Ban a node from the cluster, or list banned nodes",
+    .description =
+        "All nodes drop the banned node's messages and reject its connections. Its record and pod\n"
+        "assignments are ignored, so other nodes take over its pods immediately. The ban is "
+        "stored\n"
+        "on every node and survives restarts. The node still has the cluster key, so rotate the "
+        "key\n"
+        "as well.",
+    .examples = "shoal node ban worker-7 --reason 'found rooted' && shoal key rotate",
+    .options = ban_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_ban,
+};
+
+const struct cli_command command_node_unban = {
+    .name = "node unban",
+    .synopsis = "NAME|ID",
+    .summary = "Allow a banned node to rejoin",
+    .description = "Other nodes reconnect to it automatically if it still has the cluster key.",
+    .options = unban_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_unban,
+};

@@ -1,0 +1,25 @@
+/* Evicts the pods of a node, respecting PodDisruptionBudgets. */
+#ifndef SHOAL_CLI_CLUSTER_DRAIN_H
+#define SHOAL_CLI_CLUSTER_DRAIN_H
+
+#include <jansson.h>
+
+#include "cli_internal.h"
+#include "client/client.h"
+
+struct drain {
+    struct cli *cli;
+    struct client *client;
+    uint64_t until_ms; /* Deadline on the client_now_ms() clock. */
+    long grace_s;      /* -1 uses each pod's own grace period. */
+    bool force;        /* Also evict pods that have no controller. */
+    /* If set, evict only pods that have a controller and match these PodDisruptionBudgets. If NULL,
+     * evict all pods except those of DaemonSets. */
+    const json_t *budgets;
+};
+
+/* Evicts pods until none is left, printing progress. Fails with ERROR_TIMEOUT, which includes the
+ * reason the last pod was blocked. */
+int drain_node(const struct drain *drain, const char *node, struct error *error);
+
+#endif

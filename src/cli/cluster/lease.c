@@ -1,0 +1,284 @@
+/* shoal lease list, show and reset: manage strong leases (proto/registers.md 5). */
+#include <string.h>
+
+#include "base/json_text.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+
+#define LEASES "/apis/coordination.k8s.io/v1"
+
+static const struct cli_option list_options[] = {
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
+    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
+    {.name = NULL},
+};
+
+static const struct cli_option show_options[] = {
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the lease (default: default)"},
+    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
+    {.name = NULL},
+};
+
+static const struct cli_option reset_options[] = {
+    {.name = "voters-are-lost",
+     .help = "Confirm that the other voters are permanently lost, not partitioned"},
+    {.name = NULL},
+};
+
+/* ---- lease state */
+
+static bool is_held(const json_t *lease)
+{
+    return field_text(lease, "spec.holderIdentity")[0] != '\0';
+}
+
+/* Returns the time until others may acquire the lease; negative once it has expired. */
+static int64_t left_ms(const json_t *lease)
+{
+    int64_t duration_ms = field_number(lease, "shoal.durationMs", 0);
+    return duration_ms + duration_ms / 100 + 2 - field_number(lease, "shoal.ageMs", 0);
+}
+
+static const char *state_of(const json_t *lease)
+{
+    return !is_held(lease) ? "released" : left_ms(lease) > 0 ? "held" : "expired";
+}
+
+static enum tone tone_of(const json_t *lease)
+{
+    return is_held(lease) && left_ms(lease) > 0 ? TONE_GOOD : TONE_NONE;
+}
+
+static const char *left_text(const json_t *lease, char text[static TIMESTAMP_TEXT_BYTES_MAX])
+{
+    int64_t ms = left_ms(lease);
+    return is_held(lease) && ms > 0 ? duration_format((uint64_t)ms, text) : "-";
+}
+
+static const char *token_of(const json_t *lease)
+{
+    const json_t *annotations = field_at(lease, "metadata.annotations");
+    const char *token = json_string_value(json_object_get(annotations, "shoal.dev/fencing-token"));
+    return token == NULL ? "" : token;
+}
+
+/* ---- list */
+
+static void add_row(const json_t *lease, bool namespaces, struct table *table)
+{
+    char left[TIMESTAMP_TEXT_BYTES_MAX];
+    char duration[TIMESTAMP_TEXT_BYTES_MAX];
+    if (namespaces)
+        table_cell(table, TONE_NONE, "%s", field_text(lease, "metadata.namespace"));
+    table_cell(table, TONE_NONE, "%s", field_text(lease, "metadata.name"));
+    table_cell(table, tone_of(lease), "%s", state_of(lease));
+    table_cell(table, TONE_NONE, "%s",
+               is_held(lease) ? field_text(lease, "spec.holderIdentity") : "-");
+    table_cell(table, TONE_NONE, "%s", left_text(lease, left));
+    table_cell(table, TONE_NONE, "%s",
+               duration_format((uint64_t)field_number(lease, "shoal.durationMs", 0), duration));
+    table_cell(table, TONE_NONE, "%s", token_of(lease));
+}
+
+static void show_voters(struct cli *cli, const json_t *roster)
+{
+    struct buf text = BUF_INIT;
+    const json_t *voters = field_at(roster, "voters");
+    size_t count = json_array_size(voters);
+    if (count == 0)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        buf_append_text(&text, i > 0 ? ", " : "");
+        output_plain(&text, json_text(json_array_get(voters, i)));
+    }
+    (void)fprintf(cli->io.out,
+                  "\n"
+                  "Voters: %s (%zu of %zu must respond; epoch %lld%s)\n",
+                  buf_text(&text), count / 2 + 1, count,
+                  (long long)field_number(roster, "epoch", 0),
+                  json_array_size(field_at(roster, "next")) > 0 ? ", being changed" : "");
+    buf_fini(&text);
+}
+
+static void show_list(struct cli *cli, const json_t *list, bool namespaces)
+{
+    static const char *const headers[] = {"NAME", "STATE", "HOLDER", "LEFT", "DURATION", "TOKEN"};
+    struct table table;
+    const json_t *items = field_at(list, "items");
+    table_init(&table);
+    if (namespaces)
+        table_column(&table, "NAMESPACE");
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(&table, headers[i]);
+    for (size_t i = 0; i < json_array_size(items); i++)
+        add_row(json_array_get(items, i), namespaces, &table);
+    if (table_is_empty(&table))
+        (void)fprintf(cli->io.out, "No leases%s.\n", namespaces ? "" : " in this namespace");
+    else
+        table_print(&table, cli, true);
+    show_voters(cli, field_at(list, "roster"));
+    table_fini(&table);
+}
+
+static int run_list(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    struct buf path = BUF_INIT;
+    json_t *list = NULL;
+    const char *output = cli_value(arguments, "output");
+    bool everywhere = cli_flag(arguments, "all-namespaces", false);
+    buf_append_text(&path, LEASES);
+    if (!everywhere) {
+        buf_append_text(&path, "/namespaces/");
+        resource_escape(&path, resource_namespace(arguments));
+    }
+    buf_append_text(&path, "/leases");
+    int result = cli_connect(cli, arguments, &client, &error);
+    if (result == 0)
+        result = client_get(client, buf_text(&path), &list, &error);
+    if (result == 0 && output != NULL)
+        result = output_document(cli, list, output[0] == 'y', &error);
+    else if (result == 0)
+        show_list(cli, list, everywhere);
+    json_decref(list);
+    buf_fini(&path);
+    return result < 0 ? cli_fail(cli, &error) : CLI_OK;
+}
+
+/* ---- show */
+
+static void line(struct cli *cli, const char *name, const char *value)
+{
+    struct buf text = BUF_INIT;
+    output_plain(&text, value);
+    (void)fprintf(cli->io.out, "%-14s %s\n", name, buf_text(&text));
+    buf_fini(&text);
+}
+
+static void show_one(struct cli *cli, const json_t *lease)
+{
+    char left[TIMESTAMP_TEXT_BYTES_MAX];
+    char text[64];
+    line(cli, "Name:", field_text(lease, "metadata.name"));
+    line(cli, "Namespace:", field_text(lease, "metadata.namespace"));
+    line(cli, "State:", state_of(lease));
+    line(cli, "Holder:", is_held(lease) ? field_text(lease, "spec.holderIdentity") : "-");
+    line(cli, "Left:", left_text(lease, left));
+    line(cli,
+         "Duration:", duration_format((uint64_t)field_number(lease, "shoal.durationMs", 0), text));
+    line(cli, "Token:", token_of(lease));
+    line(cli, "Acquired:", field_text(lease, "spec.acquireTime"));
+    line(cli, "Renewed:", field_text(lease, "spec.renewTime"));
+    (void)snprintf(text, sizeof(text), "%lld",
+                   (long long)field_number(lease, "spec.leaseTransitions", 0));
+    line(cli, "Transitions:", text);
+    line(cli, "Version:", field_text(lease, "metadata.resourceVersion"));
+}
+
+static int run_show(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    struct buf path = BUF_INIT;
+    json_t *lease = NULL;
+    const char *output = cli_value(arguments, "output");
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments, "specify one lease: shoal lease show NAME");
+    buf_append_text(&path, LEASES "/namespaces/");
+    resource_escape(&path, resource_namespace(arguments));
+    buf_append_text(&path, "/leases/");
+    resource_escape(&path, cli_operand(arguments, 0));
+    int result = cli_connect(cli, arguments, &client, &error);
+    if (result == 0)
+        result = client_get(client, buf_text(&path), &lease, &error);
+    if (result == 0 && output != NULL)
+        result = output_document(cli, lease, output[0] == 'y', &error);
+    else if (result == 0)
+        show_one(cli, lease);
+    json_decref(lease);
+    buf_fini(&path);
+    return result < 0 ? cli_fail(cli, &error) : CLI_OK;
+}
+
+/* ---- reset */
+
+static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    struct client_response response;
+    const struct client_request request = {.method = "POST",
+                                           .path = "/shoal/v1/roster/reset?voters-are-lost=true"};
+    int result = 0;
+    if (!cli_flag(arguments, "voters-are-lost", false)) {
+        result = error_set(&error, ERROR_INVALID,
+                           "this makes the agent's node the only voter on leases. State known only "
+                           "to the other voters is lost, and a holder may still rely on a lease "
+                           "they granted. Make sure that they are permanently down, wait for the "
+                           "longest lease to expire, then pass --voters-are-lost");
+        return cli_fail(cli, &error);
+    }
+    result = cli_connect(cli, arguments, &client, &error);
+    if (result == 0 && (result = client_request(client, &request, &response, &error)) == 0) {
+        result = client_response_check(&response, &error);
+        client_response_fini(&response);
+    }
+    if (result < 0)
+        return cli_fail(cli, &error);
+    (void)fprintf(cli->io.out, "This node is now the only voter on leases. Other nodes become "
+                               "voters once they are stable.\n");
+    return CLI_OK;
+}
+
+const struct cli_command command_lease_list = {
+    .name = "lease list",
+    .synopsis = "",
+    .summary = "List leases, their holders and the voters",
+    .description =
+        "A lease has at most one holder, even during a partition, because a majority of the "
+        "voters\n"
+        "must grant it. Listing also requires that majority. LEFT is the time until others may\n"
+        "acquire the lease. The fencing token increases with every grant.",
+    .examples = "shoal lease list\n"
+                "shoal lease list -A -o json",
+    .options = list_options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_list,
+};
+
+const struct cli_command command_lease_show = {
+    .name = "lease show",
+    .synopsis = "NAME",
+    .summary = "Show details of a lease",
+    .description =
+        "Shows the holder, fencing token and times, as read from a majority of the voters.",
+    .examples = "shoal lease show controller -n kube-system",
+    .options = show_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_show,
+};
+
+const struct cli_command command_lease_reset = {
+    .name = "lease reset",
+    .synopsis = "",
+    .summary = "Recover from the permanent loss of lease voters",
+    .description =
+        "Makes this agent's node the only voter. Use it only when a majority of the voters is\n"
+        "permanently lost, never during a partition. State known only to the lost voters is gone, "
+        "and\n"
+        "a holder may still rely on a lease they granted, so first wait for the longest lease.",
+    .examples = "shoal lease reset --voters-are-lost",
+    .options = reset_options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_reset,
+};

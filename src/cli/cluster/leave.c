@@ -1,0 +1,188 @@
+/* shoal leave: removes a node from the cluster gracefully. */
+#include <string.h>
+
+#include "base/json_text.h"
+#include "client/resource.h"
+#include "drain.h"
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "volumes/volume_move.h"
+
+/* Added to the time for moving pods: 30 s for in-flight Ingress requests, 75 s to hand over the
+ * vote, and 40 s for pods to stop. */
+#define STOP_MS     165000
+#define MOVE_MS     120000
+#define MOVE_MS_MAX 3600000
+
+static const struct cli_option options[] = {
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time for pods to start elsewhere before they are stopped (default: 2m)"},
+    {.name = "move-volumes", .help = "Move the node's volumes to other nodes first"},
+    {.name = "keep-volumes", .help = "Leave even if volumes remain on the node's disk"},
+    {.name = "force",
+     .help = "Ignore PodDisruptionBudgets, and leave even if no node can take over the vote"},
+    {.name = NULL},
+};
+
+/* ---- volumes */
+
+/* Fails before any pod is evicted if leaving would strand volumes on the node. */
+static int check_volumes(const struct volume_mover *mover, bool moves, bool keeps,
+                         struct error *error)
+{
+    struct error failure = ERROR_INIT;
+    json_t *response = NULL;
+    int result = client_get(mover->client, "/shoal/v1/leave", &response, &failure);
+    if (result == 0 && moves) {
+        result = volume_move_all(mover, field_text(response, "node"), &failure);
+        if (result < 0 && keeps)
+            (void)cli_fail(mover->cli, &failure);
+        json_decref(response);
+        response = NULL;
+        if (result == 0 || keeps)
+            result = client_get(mover->client, "/shoal/v1/leave", &response, &failure);
+    } else if (result < 0) {
+        (void)error_prefix(&failure, "cannot check for volumes on the node (--keep-volumes leaves "
+                                     "without the check)");
+    }
+    if (result == 0 && field_text(response, "refusal")[0] != '\0')
+        result = error_set(&failure, ERROR_CONFLICT, "%s", field_text(response, "refusal"));
+    const json_t *volumes = field_at(response, "volumes");
+    for (size_t i = 0; i < json_array_size(volumes) && keeps; i++)
+        (void)fprintf(mover->cli->io.err, "Warning: %s stays on this node's disk\n",
+                      json_text(json_array_get(volumes, i)));
+    json_decref(response);
+    if (result == 0 || keeps)
+        return 0;
+    *error = failure;
+    return -1;
+}
+
+/* ---- evicting pods that have a PodDisruptionBudget */
+
+/* Returns the agent's own node, or NULL if no other node is ready to take its pods. */
+static const json_t *find_self(const json_t *nodes)
+{
+    const json_t *self = NULL;
+    size_t others_count = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (field_true(node, "status.shoal.self"))
+            self = node;
+        else
+            others_count += strcmp(field_condition(node, "Ready"), "True") == 0;
+    }
+    return others_count > 0 ? self : NULL;
+}
+
+static int set_cordon(struct client *client, const char *name, bool cordon, struct error *error)
+{
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    const char *body =
+        cordon ? "{\"spec\":{\"unschedulable\":true}}" : "{\"spec\":{\"unschedulable\":false}}";
+    resource_path(&model_kind_node, NULL, name, &path);
+    const struct client_request request = {.method = "PATCH",
+                                           .path = buf_text(&path),
+                                           .content_type = "application/merge-patch+json",
+                                           .body = {(const uint8_t *)body, strlen(body)}};
+    int result = client_request(client, &request, &response, error);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    return result;
+}
+
+/* Cordons the node while evicting, so that replacements start elsewhere. The cordon is removed
+ * afterward because it would persist if the node rejoined. */
+static int drain_budgets(struct cli *cli, struct client *client, uint64_t move_ms,
+                         struct error *error)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *nodes = NULL, *budgets = NULL;
+    int result = resource_list(client, &model_kind_poddisruptionbudget, NULL, &budgets, error);
+    if (result == 0 && json_array_size(budgets) > 0)
+        result = resource_list(client, &model_kind_node, NULL, &nodes, error);
+    const json_t *self = find_self(nodes);
+    const char *name = field_text(self, "metadata.name");
+    bool cordons = result == 0 && self != NULL && !field_true(self, "spec.unschedulable");
+    if (cordons)
+        result = set_cordon(client, name, true, error);
+    if (result == 0 && self != NULL)
+        result = drain_node(&(struct drain){.cli = cli,
+                                            .client = client,
+                                            .until_ms = client_now_ms(client) + move_ms,
+                                            .grace_s = -1,
+                                            .budgets = budgets},
+                            name, error);
+    if (cordons)
+        (void)set_cordon(client, name, false, &ignored);
+    json_decref(nodes);
+    json_decref(budgets);
+    return result;
+}
+
+static int run_leave(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    struct client_response response = {.status = 0};
+    const char *timeout = cli_value(arguments, "timeout");
+    uint64_t move_ms = MOVE_MS;
+    if (timeout != NULL && duration_parse(timeout, &move_ms, &error) < 0)
+        return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
+    if (move_ms > MOVE_MS_MAX)
+        return cli_usage_error(cli, arguments, "--timeout must be at most 1h");
+    struct buf path = BUF_INIT;
+    bool force = cli_flag(arguments, "force", false);
+    bool keeps = cli_flag(arguments, "keep-volumes", false);
+    buf_printf(&path, "/shoal/v1/leave?timeoutSeconds=%llu%s%s",
+               (unsigned long long)(move_ms / 1000), force ? "&force=true" : "",
+               keeps ? "&keepVolumes=true" : "");
+    const struct client_request request = {.method = "POST",
+                                           .path = buf_text(&path),
+                                           .idle_timeout_ms = (uint32_t)(move_ms + STOP_MS)};
+    int result = cli_connect(cli, arguments, &client, &error);
+    if (result == 0)
+        result = check_volumes(
+            &(struct volume_mover){.cli = cli, .client = client, .timeout_ms = move_ms},
+            cli_flag(arguments, "move-volumes", false), keeps, &error);
+    if (result == 0 && !force)
+        result = drain_budgets(cli, client, move_ms, &error);
+    if (result == 0)
+        result = client_request(client, &request, &response, &error);
+    if (result == 0) {
+        result = client_response_check(&response, &error);
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    if (result < 0)
+        return cli_fail(cli, &error);
+    cli_print(cli, "the node has left the cluster, and its agent has exited");
+    return CLI_OK;
+}
+
+const struct cli_command command_leave = {
+    .name = "leave",
+    .synopsis = "",
+    .summary = "Remove this node from the cluster without downtime",
+    .description =
+        "The node does not leave if it has the only copy of a volume; see --move-volumes and\n"
+        "--keep-volumes. If it votes on leases, it first hands its vote to another node.\n"
+        "Its ingress proxy stops listening and has up to 30 s to finish in-flight requests.\n"
+        "Its pods stop only after their replacements have started, as in a rolling update.\n"
+        "The agent then notifies the other nodes, removes its interfaces, routes and rules, and\n"
+        "exits. Restarting the agent rejoins the cluster. With --server, that agent's node "
+        "leaves.\n"
+        "Pods with a PodDisruptionBudget are evicted first. If the budget blocks an eviction\n"
+        "until the timeout, the node stays; --force ignores budgets.",
+    .examples = "shoal leave --move-volumes\n"
+                "shoal leave --timeout 10m",
+    .options = options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_leave,
+};

@@ -1,0 +1,16 @@
+compose_inc = include_directories('include')
+compose_lib = static_library('compose',
+  files(
+    'container.c',
+    'convert.c',
+    'deploy.c',
+    'mounts.c',
+    'ports.c',
+    'scalars.c',
+    'service.c',
+    'variables.c',
+    'volumes.c',
+  ),
+  include_directories: compose_inc, dependencies: [base_dep, model_dep, jansson_dep], c_args: gnu_source)
+compose_dep = declare_dependency(link_with: compose_lib, include_directories: compose_inc,
+  dependencies: [base_dep, jansson_dep])

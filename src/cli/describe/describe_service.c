@@ -1,0 +1,112 @@
+/* shoal describe service: addresses, ports and endpoints. */
+#include <string.h>
+
+#include "base/json_text.h"
+#include "client/resource.h"
+#include "describe.h"
+#include "model/encoding/json_field.h"
+#include "output/table.h"
+
+static void addresses(const struct describe *describe, const json_t *service)
+{
+    struct buf ips = BUF_INIT;
+    const json_t *ingress = field_at(service, "status.loadBalancer.ingress");
+    for (size_t i = 0; i < json_array_size(ingress); i++)
+        buf_printf(&ips, "%s%s", i > 0 ? ", " : "", field_text(json_array_get(ingress, i), "ip"));
+    describe_line(describe, "Address", field_text(service, "spec.clusterIP"));
+    describe_line(describe, "Nodes", buf_text(&ips));
+    describe_line(describe, "External name", field_text(service, "spec.externalName"));
+    buf_fini(&ips);
+}
+
+/* Prints one line per port, with its target port and node port. */
+static void ports(const struct describe *describe, const json_t *service)
+{
+    const json_t *list = field_at(service, "spec.ports");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *port = json_array_get(list, i), *to = json_object_get(port, "targetPort");
+        const char *name = field_text(port, "name");
+        long long node_port = field_number(port, "nodePort", 0);
+        struct buf text = BUF_INIT;
+        buf_printf(&text, "%s%s%lld/%s to port ", name, name[0] != '\0' ? ": " : "",
+                   (long long)field_number(port, "port", 0), field_text(port, "protocol"));
+        if (json_is_string(to))
+            buf_printf(&text, "%s of the pods", json_text(to));
+        else
+            buf_printf(&text, "%lld of the pods", (long long)json_integer_value(to));
+        if (node_port != 0)
+            buf_printf(&text, "; also port %lld on every node", node_port);
+        describe_line(describe, i == 0 ? "Ports" : "", buf_text(&text));
+        buf_fini(&text);
+    }
+}
+
+static void add_endpoint(const json_t *endpoint, struct table *table)
+{
+    const json_t *conditions = json_object_get(endpoint, "conditions");
+    bool ready = field_true(conditions, "ready");
+    const char *address =
+        json_string_value(json_array_get(json_object_get(endpoint, "addresses"), 0));
+    table_cell(table, TONE_NONE, "%s", field_text(endpoint, "targetRef.name"));
+    table_cell(table, TONE_NONE, "%s", address != NULL ? address : "");
+    table_cell(table, TONE_NONE, "%s", field_text(endpoint, "nodeName"));
+    table_cell(table, ready ? TONE_GOOD : TONE_BAD, "%s",
+               ready                                   ? "Ready"
+               : field_true(conditions, "terminating") ? "Terminating"
+                                                       : "NotReady");
+}
+
+static int endpoints(const struct describe *describe, const json_t *service, struct error *error)
+{
+    struct table table;
+    struct buf selector = BUF_INIT;
+    json_t *slices = NULL;
+    buf_printf(&selector, "labelSelector=kubernetes.io/service-name%%3D%s&",
+               field_text(service, "metadata.name"));
+    int result = resource_select(describe->client, model_kind_info(MODEL_KIND_ENDPOINTSLICE),
+                                 field_text(service, "metadata.namespace"), buf_text(&selector),
+                                 &slices, error);
+    buf_fini(&selector);
+    if (result < 0)
+        return -1;
+    table_init(&table);
+    table.indent = "  ";
+    table_column(&table, "POD");
+    table_column(&table, "ADDRESS");
+    table_column(&table, "NODE");
+    table_column(&table, "STATUS");
+    for (size_t i = 0; i < json_array_size(slices); i++) {
+        const json_t *list = json_object_get(json_array_get(slices, i), "endpoints");
+        for (size_t j = 0; j < json_array_size(list); j++)
+            add_endpoint(json_array_get(list, j), &table);
+    }
+    if (table_is_empty(&table)) {
+        describe_line(describe, "Endpoints", "<none>");
+    } else {
+        describe_heading(describe, "Endpoints");
+        table_print(&table, describe->cli, true);
+    }
+    table_fini(&table);
+    json_decref(slices);
+    return 0;
+}
+
+int describe_service(const struct describe *describe, const json_t *service, struct error *error)
+{
+    const json_t *conditions = field_at(service, "status.conditions");
+    bool external = strcmp(field_text(service, "spec.type"), "ExternalName") == 0;
+    describe_line(describe, "Name", field_text(service, "metadata.name"));
+    describe_line(describe, "Namespace", field_text(service, "metadata.namespace"));
+    describe_time(describe, "Created", field_text(service, "metadata.creationTimestamp"));
+    describe_pairs(describe, "Labels", field_at(service, "metadata.labels"), NULL);
+    describe_pairs(describe, "Annotations", field_at(service, "metadata.annotations"), "kubectl.");
+    describe_line(describe, "Type", field_text(service, "spec.type"));
+    addresses(describe, service);
+    ports(describe, service);
+    if (!external)
+        describe_pairs(describe, "Selector", field_at(service, "spec.selector"), NULL);
+    for (size_t i = 0; i < json_array_size(conditions); i++)
+        describe_line(describe, i == 0 ? "Problem" : "",
+                      field_text(json_array_get(conditions, i), "message"));
+    return external ? 0 : endpoints(describe, service, error);
+}

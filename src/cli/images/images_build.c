@@ -1,0 +1,150 @@
+/* shoal image build: parses the options, pulls base images through the local agent, and loads the
+ * result into it. The build itself is `cli_program.image_build`. */
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "images.h"
+#include "model/encoding/json_field.h"
+
+static const struct cli_option options[] = {
+    {.name = "tag", .letter = 't', .value = "NAME", .help = "Name and tag of the image"},
+    {.name = "file",
+     .letter = 'f',
+     .value = "FILE",
+     .help = "Path of the Dockerfile (default: DIR/Dockerfile)"},
+    {.name = "build-arg",
+     .value = "NAME=VALUE",
+     .help = "Value for ARG NAME; without =VALUE, taken from the environment",
+     .repeatable = true},
+    {.name = "target", .value = "STAGE", .help = "Stage to build (default: the last)"},
+    {.name = "no-cache", .help = "Do not use the build cache"},
+    {.name = "progress",
+     .value = "HOW",
+     .help = "plain, or quiet to print only the image ID (default: plain)"},
+    {.name = NULL},
+};
+
+struct building {
+    struct cli *cli;
+    const struct cli_arguments *arguments;
+};
+
+/* Opens a new connection each time, because build steps may take hours. */
+static int reconnect(const struct building *building, struct client **ret_client,
+                     struct error *error)
+{
+    client_free(building->cli->client);
+    building->cli->client = NULL;
+    return cli_connect(building->cli, building->arguments, ret_client, error);
+}
+
+static int pull(void *context, const char *image, struct error *error)
+{
+    const struct building *building = context;
+    struct client *client = NULL;
+    return reconnect(building, &client, error) < 0
+               ? -1
+               : cli_pull_image(building->cli, client, image, error);
+}
+
+static int load(void *context, int fd, struct error *error)
+{
+    const struct building *building = context;
+    struct client *client = NULL;
+    struct stat status;
+    int copy = dup(fd);
+    FILE *file = copy < 0 ? NULL : fdopen(copy, "rb");
+    int result = file == NULL || fstat(fd, &status) < 0
+                     ? error_set_errno(error, errno, "cannot read the image")
+                     : reconnect(building, &client, error);
+    if (result == 0)
+        result = cli_send_images(building->cli, client, file, (uint64_t)status.st_size, error);
+    if (file != NULL)
+        (void)fclose(file);
+    return result;
+}
+
+/* Gets the agent's data directory, which is on this host because the agent is local. */
+static int find_data_dir(const struct building *building, char **ret_path, struct error *error)
+{
+    struct client *client = NULL;
+    json_t *list = NULL;
+    if (reconnect(building, &client, error) < 0 ||
+        client_get(client, "/shoal/v1/images", &list, error) < 0)
+        return -1;
+    const char *path = field_text(list, "dataDir");
+    int result = path[0] == '/' ? 0
+                                : error_set(error, ERROR_UNSUPPORTED,
+                                            "the agent's --data-dir is \"%s\"; building needs an "
+                                            "absolute path",
+                                            path);
+    if (result == 0)
+        *ret_path = mem_strdup(path);
+    json_decref(list);
+    return result;
+}
+
+static int run_build(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct building building = {.cli = cli, .arguments = arguments};
+    const char *server = cli_value(arguments, "server");
+    const char *progress = cli_value(arguments, "progress");
+    char *data_dir = NULL;
+    if (server == NULL)
+        server = cli->io.environment("SHOAL_SERVER");
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments, "specify one build context directory, such as .");
+    if (server != NULL && strncmp(server, "unix:", 5) != 0)
+        return cli_usage_error(cli, arguments,
+                               "building requires a local agent; run this command on a node");
+    if (progress != NULL && strcmp(progress, "plain") != 0 && strcmp(progress, "quiet") != 0)
+        return cli_usage_error(cli, arguments, "--progress must be plain or quiet, not '%s'",
+                               progress);
+    if (find_data_dir(&building, &data_dir, &error) < 0)
+        return cli_fail(cli, &error);
+    size_t count = cli_values_count(arguments, "build-arg");
+    const char **given = MEM_NEW_ARRAY(const char *, count + 1);
+    for (size_t i = 0; i < count; i++)
+        given[i] = cli_value_at(arguments, "build-arg", i);
+    const struct cli_build build = {
+        .directory = cli_operand(arguments, 0),
+        .file = cli_value(arguments, "file"),
+        .name = cli_value(arguments, "tag"),
+        .target = cli_value(arguments, "target"),
+        .arguments = given,
+        .arguments_count = count,
+        .no_cache = cli_flag(arguments, "no-cache", false),
+        .quiet = progress != NULL && strcmp(progress, "quiet") == 0,
+        .data_dir = data_dir,
+        .out = cli->io.out,
+        .context = &building,
+        .pull = pull,
+        .load = load,
+    };
+    int result = cli->program->image_build(&build, &error);
+    mem_free(given);
+    mem_free(data_dir);
+    return result < 0 ? cli_fail(cli, &error) : CLI_OK;
+}
+
+const struct cli_command command_image_build = {
+    .name = "image build",
+    .synopsis = "[-t NAME] DIR",
+    .summary = "Build an image from a Dockerfile",
+    .description =
+        "Runs the steps on this node as root, in containers that use the host network. Steps "
+        "whose\n"
+        "inputs have not changed are reused from the node's images. Any node in the cluster can\n"
+        "then run the image.",
+    .examples = "shoal image build -t shop:1 .\n"
+                "shoal image build -t shop:1 -f deploy/Dockerfile --build-arg VERSION=3 .\n"
+                "shoal image build -t shop-test --target test .",
+    .options = options,
+    .operands = CLI_OPERANDS_FILES,
+    .remote = true,
+    .run = run_build,
+};

@@ -1,0 +1,192 @@
+/* shoal image pull, rm and prune. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "cli_internal.h"
+#include "client/client.h"
+#include "client/resource.h"
+#include "images.h"
+#include "model/encoding/json_field.h"
+#include "model/units/display.h"
+#include "output/output.h"
+
+/* ---- pull */
+
+struct pull {
+    struct cli *cli;
+    const char *image;
+    struct buf line;
+    char node[256];
+    struct error error; /* The error reported by the agent. */
+};
+
+static void take_line(struct pull *pull)
+{
+    char done[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    char total[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    json_t *state = json_loadb(buf_text(&pull->line), pull->line.size_bytes, 0, NULL);
+    const char *failure = json_string_value(json_object_get(state, "error"));
+    int64_t total_bytes = field_number(state, "totalBytes", 0);
+    int64_t done_bytes = field_number(state, "doneBytes", 0);
+    (void)snprintf(pull->node, sizeof(pull->node), "%s", field_text(state, "node"));
+    if (failure != NULL)
+        (void)error_set(&pull->error, ERROR_UNAVAILABLE, "%s", failure);
+    else if (total_bytes > 0)
+        output_progress(pull->cli, "%s: %s of %s, %d%%", pull->image,
+                        model_amount_bytes((uint64_t)done_bytes, done),
+                        model_amount_bytes((uint64_t)total_bytes, total),
+                        (int)(done_bytes / (total_bytes / 100 + 1)));
+    json_decref(state);
+}
+
+static bool on_state(void *context, struct bytes data)
+{
+    struct pull *pull = context;
+    for (size_t i = 0; i < data.size_bytes; i++) {
+        if (data.data[i] != '\n') {
+            buf_append_byte(&pull->line, data.data[i]);
+            continue;
+        }
+        take_line(pull);
+        buf_clear(&pull->line);
+    }
+    return true;
+}
+
+int cli_pull_image(struct cli *cli, struct client *client, const char *image, struct error *error)
+{
+    struct client_response response;
+    struct pull pull = {.cli = cli, .image = image};
+    struct buf path = BUF_INIT;
+    buf_append_text(&path, "/shoal/v1/images/pull?image=");
+    resource_escape(&path, image);
+    const struct client_request request = {
+        .method = "POST", .path = buf_text(&path), .on_body = on_state, .context = &pull};
+    int result = client_request(client, &request, &response, error);
+    output_progress_end(cli);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        client_response_fini(&response);
+    }
+    if (result == 0 && pull.node[0] == '\0') {
+        *error = pull.error;
+        result = error->code != ERROR_NONE
+                     ? -1
+                     : error_set(error, ERROR_UNAVAILABLE, "the agent closed the connection");
+    }
+    if (result == 0)
+        (void)fprintf(cli->io.out, "%s: pulled on %s\n", image, pull.node);
+    buf_fini(&pull.line);
+    buf_fini(&path);
+    return result < 0 ? error_prefix(error, "%s", image) : 0;
+}
+
+/* ---- rm, prune */
+
+static int remove_images(struct cli *cli, struct client *client, const char *image,
+                         struct error *error)
+{
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    char freed[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    buf_append_text(&path, "/shoal/v1/images");
+    buf_append_text(&path, image != NULL ? "?image=" : "/unused");
+    if (image != NULL)
+        resource_escape(&path, image);
+    const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
+    int result = client_request(client, &request, &response, error);
+    buf_fini(&path);
+    if (result < 0)
+        return -1;
+    result = client_response_check(&response, error);
+    if (result == 0) {
+        json_t *json = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+        const json_t *names = field_at(json, "references");
+        int64_t freed_bytes = field_number(json, "freedBytes", 0);
+        for (size_t i = 0; i < json_array_size(names); i++)
+            (void)fprintf(cli->io.out, "%s removed\n", json_text(json_array_get(names, i)));
+        (void)fprintf(cli->io.out, "%s freed on %s\n",
+                      model_amount_bytes(freed_bytes > 0 ? (uint64_t)freed_bytes : 0, freed),
+                      field_text(json, "node"));
+        json_decref(json);
+    }
+    client_response_fini(&response);
+    return result;
+}
+
+static int run_each(struct cli *cli, const struct cli_arguments *arguments,
+                    int (*act)(struct cli *cli, struct client *client, const char *image,
+                               struct error *error))
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    if (cli_operands_count(arguments) == 0)
+        return cli_usage_error(cli, arguments, "specify an image");
+    if (cli_connect(cli, arguments, &client, &error) < 0)
+        return cli_fail(cli, &error);
+    for (size_t i = 0; i < cli_operands_count(arguments); i++)
+        if (act(cli, client, cli_operand(arguments, i), &error) < 0)
+            return cli_fail(cli, &error);
+    return CLI_OK;
+}
+
+static int run_pull(struct cli *cli, const struct cli_arguments *arguments)
+{
+    return run_each(cli, arguments, cli_pull_image);
+}
+
+static int run_remove(struct cli *cli, const struct cli_arguments *arguments)
+{
+    return run_each(cli, arguments, remove_images);
+}
+
+static int run_prune(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    if (cli_connect(cli, arguments, &client, &error) < 0 ||
+        remove_images(cli, client, NULL, &error) < 0)
+        return cli_fail(cli, &error);
+    return CLI_OK;
+}
+
+const struct cli_command command_image_pull = {
+    .name = "image pull",
+    .synopsis = "IMAGE...",
+    .summary = "Pull images onto a node",
+    .description =
+        "Pods pull their images automatically. Pulling in advance makes them start faster.",
+    .examples = "shoal image pull nginx:1.14.2",
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_pull,
+};
+
+const struct cli_command command_image_rm = {
+    .name = "image rm",
+    .alias = "image remove",
+    .synopsis = "IMAGE...",
+    .summary = "Remove images from a node",
+    .description =
+        "Fails while containers on the node use the image. The name of a manually loaded image is\n"
+        "removed from the whole cluster; other nodes delete their copies when they need the space.",
+    .examples = "shoal image rm web:1",
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_remove,
+};
+
+const struct cli_command command_image_prune = {
+    .name = "image prune",
+    .synopsis = "",
+    .summary = "Remove unused images from a node",
+    .description =
+        "Removes images that no workload or earlier revision references, that were not loaded\n"
+        "manually, and that no container uses. Nodes prune automatically when less than 15% of\n"
+        "their disk is free.",
+    .examples = "shoal image prune",
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_prune,
+};

@@ -1,0 +1,204 @@
+/* shoal image save: exports an image in the 'docker save' archive format. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "cli_internal.h"
+#include "client/client.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+
+/* The tar block size (POSIX.1-2017 pax, "ustar Interchange Format"). */
+#define BLOCK_BYTES ((size_t)512)
+/* The tar size field has eleven octal digits. */
+#define ENTRY_BYTES_MAX (((uint64_t)1 << 33) - 1)
+
+struct archive {
+    FILE *file;
+    uint64_t left_bytes; /* Remaining in the current entry. */
+    bool failed;
+};
+
+static void put(struct archive *archive, const void *data, size_t size_bytes)
+{
+    archive->failed = archive->failed || fwrite(data, 1, size_bytes, archive->file) != size_bytes;
+}
+
+static void begin_entry(struct archive *archive, const char *name, uint64_t size_bytes)
+{
+    char header[BLOCK_BYTES] = "";
+    unsigned int sum = 0;
+    (void)snprintf(header, 100, "%s", name);
+    (void)snprintf(header + 100, 8, "%07o", 0644U);
+    (void)snprintf(header + 108, 8, "%07o", 0U);
+    (void)snprintf(header + 116, 8, "%07o", 0U);
+    (void)snprintf(header + 124, 12, "%011" PRIo64, size_bytes);
+    (void)snprintf(header + 136, 12, "%011o", 0U);
+    memset(header + 148, ' ', 8);
+    header[156] = '0';
+    memcpy(header + 257, "ustar\00000", 8);
+    for (size_t i = 0; i < sizeof(header); i++)
+        sum += (unsigned char)header[i];
+    (void)snprintf(header + 148, 7, "%06o", sum);
+    put(archive, header, sizeof(header));
+    archive->left_bytes = size_bytes;
+}
+
+static void end_entry(struct archive *archive, uint64_t size_bytes)
+{
+    static const char zeros[BLOCK_BYTES];
+    put(archive, zeros, (BLOCK_BYTES - size_bytes % BLOCK_BYTES) % BLOCK_BYTES);
+}
+
+/* ---- downloading from the agent */
+
+static bool on_blob(void *context, struct bytes data)
+{
+    struct archive *archive = context;
+    if (data.size_bytes > archive->left_bytes) {
+        archive->failed = true;
+        return false;
+    }
+    archive->left_bytes -= data.size_bytes;
+    put(archive, data.data, data.size_bytes);
+    return !archive->failed;
+}
+
+/* Converts "sha256:<hex>" to "<hex><ending>". */
+static void name_entry(const json_t *descriptor, const char *ending, char name[static 100])
+{
+    const char *digest = field_text(descriptor, "digest");
+    (void)snprintf(name, 100, "%.64s%s", strlen(digest) > 7 ? digest + 7 : "", ending);
+}
+
+static int save_blob(struct client *client, const char *image, const json_t *descriptor,
+                     const char *ending, struct archive *archive, struct error *error)
+{
+    char name[100];
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    int64_t size_bytes = field_number(descriptor, "size", -1);
+    if (size_bytes < 0 || (uint64_t)size_bytes > ENTRY_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, "a layer is too large for an archive");
+    name_entry(descriptor, ending, name);
+    begin_entry(archive, name, (uint64_t)size_bytes);
+    buf_printf(&path,
+               "/shoal/v1/blobs/%s?size=%" PRId64 "&image=", field_text(descriptor, "digest"),
+               size_bytes);
+    resource_escape(&path, image); /* Lets the agent fetch a missing blob from the registry. */
+    const struct client_request request = {
+        .method = "GET", .path = buf_text(&path), .on_body = on_blob, .context = archive};
+    int result = client_request(client, &request, &response, error);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    if (result == 0 && (archive->failed || archive->left_bytes > 0))
+        result = error_set(error, ERROR_IO, "cannot write all of %s", name);
+    end_entry(archive, (uint64_t)size_bytes);
+    return result;
+}
+
+static char *list_text(const char *image, const json_t *manifest)
+{
+    char name[100];
+    json_t *layers = json_array();
+    const json_t *descriptors = field_at(manifest, "layers");
+    const char *slash = strrchr(image, '/');
+    bool tagged = strpbrk(slash != NULL ? slash : image, ":@") != NULL;
+    struct buf tag = BUF_INIT;
+    buf_printf(&tag, "%s%s", image, tagged ? "" : ":latest");
+    for (size_t i = 0; i < json_array_size(descriptors); i++) {
+        name_entry(json_array_get(descriptors, i), ".tar", name);
+        (void)json_array_append_new(layers, json_string(name));
+    }
+    name_entry(field_at(manifest, "config"), ".json", name);
+    json_t *list =
+        strchr(image, '@') != NULL
+            ? json_pack("[{s:s, s:[], s:o}]", "Config", name, "RepoTags", "Layers", layers)
+            : json_pack("[{s:s, s:[s], s:o}]", "Config", name, "RepoTags", buf_text(&tag), "Layers",
+                        layers);
+    char *text = json_dumps(list, JSON_COMPACT);
+    json_decref(list);
+    buf_fini(&tag);
+    return text;
+}
+
+static int save(struct client *client, const char *image, struct archive *archive,
+                struct error *error)
+{
+    static const char end[2 * BLOCK_BYTES];
+    struct buf path = BUF_INIT;
+    json_t *manifest = NULL;
+    buf_append_text(&path, "/shoal/v1/blobs/manifest?of=");
+    resource_escape(&path, image);
+    int result = client_get(client, buf_text(&path), &manifest, error);
+    buf_fini(&path);
+    if (result < 0)
+        return -1;
+    result = save_blob(client, image, field_at(manifest, "config"), ".json", archive, error);
+    const json_t *layers = field_at(manifest, "layers");
+    for (size_t i = 0; result == 0 && i < json_array_size(layers); i++)
+        result = save_blob(client, image, json_array_get(layers, i), ".tar", archive, error);
+    char *text = list_text(image, manifest);
+    begin_entry(archive, "manifest.json", strlen(text));
+    put(archive, text, strlen(text));
+    end_entry(archive, strlen(text));
+    put(archive, end, sizeof(end));
+    free(text);
+    json_decref(manifest);
+    if (result == 0 && (fflush(archive->file) != 0 || archive->failed))
+        result = error_set_errno(error, errno, "cannot write the archive");
+    return result;
+}
+
+static int run_save(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    const char *path = cli_value(arguments, "output");
+    struct archive archive = {.file = cli->io.out};
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments, "specify one image");
+    if (path == NULL && isatty(fileno(cli->io.out)))
+        return cli_usage_error(cli, arguments,
+                               "cannot write an archive to a terminal; use -o FILE");
+    if (cli_connect(cli, arguments, &client, &error) < 0)
+        return cli_fail(cli, &error);
+    if (path != NULL && (archive.file = fopen(path, "wbe")) == NULL) {
+        (void)error_set_errno(&error, errno, "%s", path);
+        return cli_fail(cli, &error);
+    }
+    int result = save(client, cli_operand(arguments, 0), &archive, &error);
+    if (path != NULL) {
+        (void)fclose(archive.file);
+        if (result < 0)
+            (void)unlink(path); /* Do not leave a partial archive. */
+    }
+    return result < 0 ? cli_fail(cli, &error) : CLI_OK;
+}
+
+static const struct cli_option save_options[] = {
+    {.name = "output",
+     .letter = 'o',
+     .value = "FILE",
+     .help = "Write to this file instead of stdout"},
+    {.name = NULL},
+};
+
+const struct cli_command command_image_save = {
+    .name = "image save",
+    .synopsis = "IMAGE",
+    .summary = "Save an image to an archive",
+    .description =
+        "The archive can be read by 'shoal image load', 'docker load' and compatible tools.",
+    .examples = "shoal image save web:1 -o web.tar",
+    .options = save_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_save,
+};

@@ -1,0 +1,276 @@
+/* shoal apply: applies manifests to the cluster. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "apply.h"
+#include "client/ack.h"
+#include "client/client.h"
+#include "client/manifests.h"
+#include "client/resource.h"
+#include "model/units/timestamp.h"
+#include "output/output.h"
+#include "prune.h"
+#include "workloads/rollout.h"
+
+#define LAST_APPLIED        "kubectl.kubernetes.io/last-applied-configuration"
+#define UNAPPLIED_SHOWN_MAX 20 /* Maximum number of unapplied objects listed after an error. */
+
+static const struct cli_option options[] = {
+    {.name = "filename",
+     .letter = 'f',
+     .value = "FILE",
+     .help = "File, directory (*.yaml, *.yml and *.json), or - for stdin",
+     .repeatable = true},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace for objects that do not specify one"},
+    ACK_OPTIONS,
+    {.name = "wait", .help = "Wait until all workloads have rolled out"},
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait for each workload (default: 10m)"},
+    {.name = "prune", .help = "Delete objects that match --selector and are not in the files"},
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Label selector for --prune, such as app=web"},
+    {.name = "dry-run", .help = "Validate on the agent without changing anything"},
+    {.name = NULL},
+};
+
+struct apply {
+    struct cli *cli;
+    struct client *client;
+    const struct manifests *manifests;
+    bool dry_run;
+    struct buf query; /* Appended to every request. */
+};
+
+/* In a dry run, a namespace that the same command would create does not exist yet. */
+static bool waits_for_namespace(const struct apply *apply, const struct model_key *key)
+{
+    for (size_t i = 0; i < apply->manifests->count; i++) {
+        const struct model_key *other = &apply->manifests->items[i].object.key;
+        if (other->kind == MODEL_KIND_NAMESPACE && strcmp(other->name, key->namespace_name) == 0)
+            return apply->dry_run;
+    }
+    return false;
+}
+
+static void print_warnings(const struct apply *apply, const struct client_response *response)
+{
+    for (size_t i = 0; i < response->warnings_count; i++)
+        if (!manifests_has_warning(apply->manifests, response->warnings[i]))
+            output_warning(apply->cli, response->warnings[i]);
+}
+
+static void print_result(const struct apply *apply, const struct model_key *key, const char *result)
+{
+    struct buf title = BUF_INIT;
+    resource_title(model_kind_info(key->kind), key->name, &title);
+    (void)fprintf(apply->cli->io.out, "%s %s%s\n", buf_text(&title), result,
+                  apply->dry_run ? " (dry run)" : "");
+    buf_fini(&title);
+}
+
+int apply_request(struct client *client, const struct manifest_object *item, const char *query,
+                  struct client_response *ret_response, struct error *error)
+{
+    const struct model_key *key = &item->object.key;
+    struct buf path = BUF_INIT;
+    /* Send the object without defaults, so that omitted fields keep their current managers. */
+    char *text = json_dumps(item->object.source, JSON_COMPACT);
+    resource_path(model_kind_info(key->kind), key->namespace_name, key->name, &path);
+    buf_append_text(&path, query);
+    const struct client_request request = {
+        .method = "PATCH",
+        .path = buf_text(&path),
+        .content_type = "application/apply-patch+yaml",
+        .body = {(const uint8_t *)text, text != NULL ? strlen(text) : 0},
+    };
+    int result = client_request(client, &request, ret_response, error);
+    free(text);
+    buf_fini(&path);
+    return result;
+}
+
+void apply_strip(json_t *object)
+{
+    static const char *const own[] = {"creationTimestamp", "generation", "managedFields",
+                                      "resourceVersion", "uid"};
+    json_t *metadata = json_object_get(object, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    (void)json_object_del(object, "status");
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+        (void)json_object_del(metadata, own[i]);
+    (void)json_object_del(annotations, LAST_APPLIED);
+    if (json_object_size(annotations) == 0)
+        (void)json_object_del(metadata, "annotations");
+}
+
+int apply_dry_run(struct client *client, const struct manifest_object *item, json_t **ret_object,
+                  struct error *error)
+{
+    struct client_response response;
+    if (apply_request(client, item, "?fieldManager=shoal&force=true&dryRun=All", &response, error) <
+        0)
+        return -1;
+    int result = client_response_check(&response, error);
+    if (result == 0)
+        *ret_object = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+    else if (error->code == ERROR_NOT_FOUND) {
+        *ret_object = json_loadb(item->object.canonical, item->object.size_bytes, 0, NULL);
+        result = 0;
+    }
+    client_response_fini(&response);
+    return result;
+}
+
+static int apply_one(const struct apply *apply, const struct manifest_object *item,
+                     struct error *error)
+{
+    struct client_response response;
+    const struct model_key *key = &item->object.key;
+    if (apply_request(apply->client, item, buf_text(&apply->query), &response, error) < 0)
+        return -1;
+    print_warnings(apply, &response);
+    int result = client_response_check(&response, error);
+    if (result == 0)
+        print_result(apply, key, response.result[0] != '\0' ? response.result : "configured");
+    else if (error->code == ERROR_NOT_FOUND && waits_for_namespace(apply, key)) {
+        print_result(apply, key, "created");
+        result = 0;
+    }
+    client_response_fini(&response);
+    return result;
+}
+
+/* Reports that the agent rejected object `index`, and lists the remaining objects as not
+ * applied. */
+static void report_rejection(const struct apply *apply, size_t index, struct error *error)
+{
+    const struct manifests *manifests = apply->manifests;
+    const struct manifest_object *item = &manifests->items[index];
+    FILE *err = apply->cli->io.err;
+    struct buf title = BUF_INIT;
+    resource_title(model_kind_info(item->object.key.kind), item->object.key.name, &title);
+    (void)error_prefix(error, "%s:%u:%u: %s", item->file, item->object.position.line,
+                       item->object.position.column, buf_text(&title));
+    (void)cli_fail(apply->cli, error);
+    for (size_t i = index + 1; i < manifests->count && i <= index + UNAPPLIED_SHOWN_MAX; i++) {
+        const struct model_key *key = &manifests->items[i].object.key;
+        buf_clear(&title);
+        resource_title(model_kind_info(key->kind), key->name, &title);
+        (void)fprintf(err, "not applied: %s\n", buf_text(&title));
+    }
+    if (manifests->count > index + 1 + UNAPPLIED_SHOWN_MAX)
+        (void)fprintf(err, "not applied: %zu more\n",
+                      manifests->count - index - 1 - UNAPPLIED_SHOWN_MAX);
+    buf_fini(&title);
+}
+
+static int apply_all(const struct apply *apply)
+{
+    for (size_t i = 0; i < apply->manifests->count; i++) {
+        struct error error = ERROR_INIT;
+        if (apply_one(apply, &apply->manifests->items[i], &error) < 0) {
+            report_rejection(apply, i, &error);
+            return CLI_FAILURE;
+        }
+    }
+    return CLI_OK;
+}
+
+static int prune(const struct apply *apply, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    const struct prune prune = {.cli = apply->cli,
+                                .client = apply->client,
+                                .manifests = apply->manifests,
+                                .selector = cli_value(arguments, "selector"),
+                                .dry_run = apply->dry_run};
+    if (!cli_flag(arguments, "prune", false))
+        return CLI_OK;
+    return prune_run(&prune, &error) < 0 ? cli_fail(apply->cli, &error) : CLI_OK;
+}
+
+static int await_workloads(const struct apply *apply, uint64_t timeout_ms)
+{
+    int code = CLI_OK;
+    for (size_t i = 0; i < apply->manifests->count && !apply->dry_run; i++) {
+        struct error error = ERROR_INIT;
+        const struct model_key *key = &apply->manifests->items[i].object.key;
+        const struct resource resource = {.kind = model_kind_info(key->kind), .name = key->name};
+        if (resource.kind->has_rollouts &&
+            rollout_follow(apply->cli, apply->client, &resource, key->namespace_name, timeout_ms,
+                           true, &error) < 0)
+            code = cli_fail(apply->cli, &error);
+    }
+    return code;
+}
+
+static int run_apply(struct cli *cli, const struct cli_arguments *arguments)
+{
+    const char *timeout = cli_value(arguments, "timeout");
+    uint64_t timeout_ms = 0;
+    struct error error = ERROR_INIT;
+    struct manifests manifests;
+    struct apply apply = {
+        .cli = cli,
+        .manifests = &manifests,
+        .dry_run = cli_flag(arguments, "dry-run", false),
+        .query = BUF_INIT,
+    };
+    if (cli_values_count(arguments, "filename") == 0)
+        return cli_usage_error(cli, arguments,
+                               "specify what to apply with -f FILE, a directory, or -");
+    const char *selector = cli_value(arguments, "selector");
+    if (cli_flag(arguments, "prune", false) != (selector != NULL))
+        return cli_usage_error(cli, arguments,
+                               "--prune and --selector LABELS must be used together");
+    if (selector != NULL && selector[strspn(selector, " ")] == '\0')
+        return cli_usage_error(cli, arguments, "--selector is empty and would prune everything");
+    if (duration_parse(timeout != NULL ? timeout : "10m", &timeout_ms, &error) < 0)
+        return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
+    buf_printf(&apply.query, "?fieldManager=shoal&force=true%s",
+               apply.dry_run ? "&dryRun=All" : "");
+    if (ack_put_query(arguments, '&', &apply.query, &error) < 0)
+        return cli_usage_error(cli, arguments, "%s", error.message);
+    int code = manifests_load(cli, arguments, &manifests);
+    if (code == CLI_OK && cli_connect(cli, arguments, &apply.client, &error) < 0)
+        code = cli_fail(cli, &error);
+    if (code == CLI_OK)
+        code = apply_all(&apply);
+    if (code == CLI_OK)
+        code = prune(&apply, arguments);
+    if (code == CLI_OK && cli_flag(arguments, "wait", false))
+        code = await_workloads(&apply, timeout_ms);
+    manifests_fini(&manifests);
+    buf_fini(&apply.query);
+    return code;
+}
+
+const struct cli_command command_apply = {
+    .name = "apply",
+    .synopsis = "-f FILE",
+    .summary = "Apply a configuration from files or stdin",
+    .description =
+        "Accepts Kubernetes YAML or JSON. All input is validated first: errors are reported with\n"
+        "file, line, column and field, and nothing is applied. Applying the same input again "
+        "changes\n"
+        "nothing. Namespaces are created before their contents. The command returns once the "
+        "write\n"
+        "is on the agent's disk or, with --ack, on other nodes as well.",
+    .examples = "shoal apply -f web.yaml\n"
+                "shoal apply -f web.yaml --ack majority    # survives the loss of this node\n"
+                "shoal apply -f manifests/ -f extra.json\n"
+                "sed 's/web:1/web:2/' web.yaml | shoal apply -f -\n"
+                "shoal apply -f web.yaml --wait\n"
+                "shoal apply -f manifests/ --prune -l app=shop\n"
+                "shoal apply -f web.yaml --dry-run",
+    .options = options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_apply,
+};

@@ -1,0 +1,154 @@
+#include "create_data.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/base64.h"
+#include "base/buf.h"
+#include "base/memory.h"
+
+#define FILE_BYTES_MAX ((size_t)1 << 20) /* Kubernetes' size limit for a ConfigMap. */
+#define DOCKER_HUB     "https://index.docker.io/v1/"
+
+static int read_file(const char *path, struct buf *text, struct error *error)
+{
+    char piece[4096];
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return error_set_errno(error, errno, "cannot read %.200s", path);
+    buf_init(text, FILE_BYTES_MAX);
+    for (size_t count = 0; (count = fread(piece, 1, sizeof(piece), file)) > 0;)
+        buf_append(text, piece, count);
+    bool failed = ferror(file) != 0;
+    (void)fclose(file);
+    if (failed || text->overflowed)
+        return error_set(error, ERROR_INVALID, "%.200s %s", path,
+                         failed ? "cannot be read" : "is larger than 1 MiB");
+    return 0;
+}
+
+/* Adds one entry. Secret values go into `data` as base64, and non-UTF-8 ConfigMap values into
+ * `binaryData`. */
+static void put_entry(json_t *object, bool secret, const char *key, struct bytes value)
+{
+    json_t *text = secret ? NULL : json_stringn((const char *)value.data, value.size_bytes);
+    const char *member = secret || text != NULL ? "data" : "binaryData";
+    json_t *map = json_object_get(object, member);
+    if (map == NULL) {
+        map = json_object();
+        (void)json_object_set_new(object, member, map);
+    }
+    if (text == NULL) {
+        struct buf encoded = BUF_INIT;
+        base64_encode(value, &encoded);
+        text = json_string(buf_text(&encoded));
+        buf_fini(&encoded);
+    }
+    (void)json_object_set_new(map, key, text);
+}
+
+/* Adds the entries from --from-literal and --from-file. */
+static int put_given(const struct cli_arguments *arguments, json_t *object, bool secret,
+                     struct error *error)
+{
+    for (size_t i = 0; i < cli_values_count(arguments, "from-literal"); i++) {
+        const char *given = cli_value_at(arguments, "from-literal", i);
+        const char *equals = strchr(given, '=');
+        if (equals == NULL || equals == given)
+            return error_set(error, ERROR_INVALID, "--from-literal must be KEY=TEXT, not '%.100s'",
+                             given);
+        char *key = mem_strndup(given, (size_t)(equals - given));
+        put_entry(object, secret, key,
+                  (struct bytes){(const uint8_t *)equals + 1, strlen(equals + 1)});
+        mem_free(key);
+    }
+    for (size_t i = 0; i < cli_values_count(arguments, "from-file"); i++) {
+        const char *given = cli_value_at(arguments, "from-file", i);
+        const char *equals = strchr(given, '='), *path = equals != NULL ? equals + 1 : given;
+        const char *slash = strrchr(path, '/');
+        struct buf text = BUF_INIT;
+        char *key = equals != NULL ? mem_strndup(given, (size_t)(equals - given))
+                                   : mem_strdup(slash != NULL ? slash + 1 : path);
+        int result = read_file(path, &text, error);
+        if (result == 0)
+            put_entry(object, secret, key, (struct bytes){text.data, text.size_bytes});
+        buf_fini(&text);
+        mem_free(key);
+        if (result < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int create_configmap_entries(const struct cli_arguments *arguments, json_t *object,
+                             struct error *error)
+{
+    return put_given(arguments, object, false, error);
+}
+
+/* ---- Secret types */
+
+static int put_file(const struct cli_arguments *arguments, const char *option, const char *key,
+                    json_t *object, struct error *error)
+{
+    const char *path = cli_value(arguments, option);
+    struct buf text = BUF_INIT;
+    if (path == NULL)
+        return error_set(error, ERROR_INVALID, "--cert FILE and --key FILE are required");
+    int result = read_file(path, &text, error);
+    if (result == 0)
+        put_entry(object, true, key, (struct bytes){text.data, text.size_bytes});
+    buf_fini(&text);
+    return result;
+}
+
+static int put_tls(const struct cli_arguments *arguments, json_t *object, struct error *error)
+{
+    (void)json_object_set_new(object, "type", json_string("kubernetes.io/tls"));
+    if (put_file(arguments, "cert", "tls.crt", object, error) < 0)
+        return -1;
+    return put_file(arguments, "key", "tls.key", object, error);
+}
+
+/* Uses the format of ~/.docker/config.json. */
+static int put_login(const struct cli_arguments *arguments, json_t *object, struct error *error)
+{
+    const char *server = cli_value(arguments, "docker-server");
+    const char *name = cli_value(arguments, "docker-username");
+    const char *password = cli_value(arguments, "docker-password");
+    struct buf pair = BUF_INIT, encoded = BUF_INIT;
+    if (name == NULL || password == NULL)
+        return error_set(error, ERROR_INVALID,
+                         "--docker-username NAME and --docker-password TEXT are required");
+    buf_printf(&pair, "%s:%s", name, password);
+    base64_encode((struct bytes){pair.data, pair.size_bytes}, &encoded);
+    json_t *config =
+        json_pack("{s:{s:{s:s, s:s, s:s}}}", "auths", server != NULL ? server : DOCKER_HUB,
+                  "username", name, "password", password, "auth", buf_text(&encoded));
+    buf_fini(&pair);
+    buf_fini(&encoded);
+    if (config == NULL)
+        return error_set(error, ERROR_INVALID,
+                         "the server, username or password is not valid UTF-8");
+    char *text = json_dumps(config, JSON_COMPACT);
+    (void)json_object_set_new(object, "type", json_string("kubernetes.io/dockerconfigjson"));
+    put_entry(object, true, ".dockerconfigjson",
+              (struct bytes){(const uint8_t *)text, strlen(text)});
+    free(text);
+    json_decref(config);
+    return 0;
+}
+
+int create_secret_entries(const struct cli_arguments *arguments, const char *type, json_t *object,
+                          struct error *error)
+{
+    if (type == NULL || strcmp(type, "generic") == 0)
+        return put_given(arguments, object, true, error);
+    if (strcmp(type, "tls") == 0)
+        return put_tls(arguments, object, error);
+    if (strcmp(type, "docker-registry") == 0)
+        return put_login(arguments, object, error);
+    return error_set(error, ERROR_INVALID,
+                     "the secret type must be generic, tls or docker-registry, not '%.60s'", type);
+}

@@ -1,0 +1,17 @@
+/* Builds the data of ConfigMaps and Secrets for `shoal create`. */
+#ifndef SHOAL_CLI_OBJECTS_CREATE_DATA_H
+#define SHOAL_CLI_OBJECTS_CREATE_DATA_H
+
+#include <jansson.h>
+
+#include "arguments.h"
+
+/* Adds the entries from the command-line options to the manifest `object`. Fails if a file cannot
+ * be read, or with ERROR_INVALID if an option is missing or invalid. */
+int create_configmap_entries(const struct cli_arguments *arguments, json_t *object,
+                             struct error *error);
+/* Does the same for a Secret. `type` is generic, tls or docker-registry; NULL means generic. */
+int create_secret_entries(const struct cli_arguments *arguments, const char *type, json_t *object,
+                          struct error *error);
+
+#endif

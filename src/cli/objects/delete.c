@@ -1,0 +1,342 @@
+/* shoal delete: deletes objects and waits for their pods to terminate. */
+#include <string.h>
+
+#include "base/memory.h"
+#include "client/ack.h"
+#include "client/client.h"
+#include "client/manifests.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "output/output.h"
+
+#define POLL_MS      200
+#define TIMEOUT_TEXT "2m"
+/* Maximum number of remaining pods listed by name. */
+#define WAITING_SHOWN_MAX 5
+
+static const struct cli_option options[] = {
+    {.name = "filename",
+     .letter = 'f',
+     .value = "FILE",
+     .help = "File, directory or - (stdin) with the resources to delete",
+     .repeatable = true},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Delete resources that match this label selector"},
+    {.name = "all", .help = "Delete all resources of the kind in the namespace"},
+    {.name = "grace-period",
+     .value = "SECONDS",
+     .help = "Time for pods to terminate (default: from the pod spec)"},
+    {.name = "now", .help = "Same as --grace-period 1"},
+    {.name = "force", .help = "Same as --grace-period 0"},
+    {.name = "cascade",
+     .value = "background|foreground|orphan",
+     .help = "Delete dependents afterward, first, or not at all (default: background)"},
+    {.name = "wait", .help = "Wait for the pods to terminate (default: true)"},
+    {.name = "timeout", .value = "DURATION", .help = "Time to wait (default: " TIMEOUT_TEXT ")"},
+    ACK_OPTIONS,
+    {.name = "ignore-not-found", .help = "Treat a missing resource as success"},
+    {.name = NULL},
+};
+
+/* A deleted object whose pods may still be running. */
+struct deleted {
+    enum model_kind kind;
+    char *namespace_name; /* The namespace of its pods. */
+    char *uid;
+};
+
+struct deletion {
+    struct cli *cli;
+    struct client *client;
+    bool ignore_not_found;
+    struct buf query; /* Appended to every request; may be empty. */
+    struct deleted *deleted;
+    size_t deleted_count, deleted_capacity;
+    int code;
+};
+
+static void note_deleted(struct deletion *deletion, enum model_kind kind,
+                         const char *namespace_name, const char *uid)
+{
+    MEM_GROW(deletion->deleted, deletion->deleted_count, deletion->deleted_capacity);
+    deletion->deleted[deletion->deleted_count++] = (struct deleted){
+        .kind = kind, .namespace_name = mem_strdup(namespace_name), .uid = mem_strdup(uid)};
+}
+
+static void note_response(struct deletion *deletion, enum model_kind kind,
+                          const char *namespace_name, const char *name,
+                          const struct client_response *response)
+{
+    json_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
+    if (kind == MODEL_KIND_NAMESPACE)
+        note_deleted(deletion, kind, name, "");
+    else if (model_kind_info(kind)->has_rollouts)
+        note_deleted(deletion, kind, namespace_name, field_text(json, "metadata.uid"));
+    json_decref(json);
+}
+
+/* Fetches the pod before deletion to learn its UID, since a replacement may reuse the name. */
+static json_t *get_pod(struct deletion *deletion, const char *namespace_name, const char *name)
+{
+    struct error error = ERROR_INIT;
+    json_t *pod = NULL;
+    int result = resource_get(deletion->client, model_kind_info(MODEL_KIND_POD), namespace_name,
+                              name, &pod, &error);
+    return result == 0 ? pod : NULL;
+}
+
+static void delete_one(struct deletion *deletion, const struct model_kind_info *kind,
+                       const char *namespace_name, const char *name)
+{
+    struct error error = ERROR_INIT;
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    json_t *pod = kind->kind == MODEL_KIND_POD ? get_pod(deletion, namespace_name, name) : NULL;
+    resource_path(kind, namespace_name, name, &path);
+    buf_append_text(&path, buf_text(&deletion->query));
+    const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
+    int result = client_request(deletion->client, &request, &response, &error);
+    buf_fini(&path);
+    if (result == 0) {
+        result = client_response_check(&response, &error);
+        if (result == 0)
+            note_response(deletion, kind->kind, namespace_name, name, &response);
+        client_response_fini(&response);
+    }
+    if (result == 0 && pod != NULL)
+        note_deleted(deletion, MODEL_KIND_POD, namespace_name, field_text(pod, "metadata.uid"));
+    json_decref(pod);
+    if (result == 0)
+        (void)fprintf(deletion->cli->io.out, "%s%s%s \"%s\" deleted\n", kind->singular,
+                      kind->group[0] != '\0' ? "." : "", kind->group, name);
+    else if (error.code != ERROR_NOT_FOUND || !deletion->ignore_not_found)
+        deletion->code = cli_fail(deletion->cli, &error);
+}
+
+/* ---- waiting for the pods */
+
+static bool belongs(const struct deleted *deleted, const json_t *pod)
+{
+    if (strcmp(field_text(pod, "metadata.namespace"), deleted->namespace_name) != 0)
+        return false;
+    if (deleted->kind == MODEL_KIND_NAMESPACE)
+        return true;
+    if (deleted->kind == MODEL_KIND_POD)
+        return strcmp(field_text(pod, "metadata.uid"), deleted->uid) == 0;
+    return field_find(field_at(pod, "metadata.ownerReferences"), "uid", deleted->uid) != NULL;
+}
+
+/* Returns the number of remaining pods and appends their names. */
+static size_t count_left(const struct deletion *deletion, const json_t *pods, struct buf *names)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        bool left = false;
+        for (size_t j = 0; j < deletion->deleted_count && !left; j++)
+            left = belongs(&deletion->deleted[j], pod);
+        if (left && count < WAITING_SHOWN_MAX) {
+            buf_append_byte(names, ' ');
+            output_plain(names, field_text(pod, "metadata.name"));
+        } else if (left && count == WAITING_SHOWN_MAX) {
+            buf_append_text(names, " ...");
+        }
+        count += left;
+    }
+    return count;
+}
+
+static int poll_pods(struct deletion *deletion, size_t *ret_left, struct buf *names,
+                     struct error *error)
+{
+    json_t *pods = NULL;
+    if (resource_list(deletion->client, model_kind_info(MODEL_KIND_POD), NULL, &pods, error) < 0)
+        return -1;
+    buf_clear(names);
+    *ret_left = count_left(deletion, pods, names);
+    json_decref(pods);
+    return 0;
+}
+
+static int await_termination(struct deletion *deletion, uint64_t timeout_ms, const char *timeout)
+{
+    struct error error = ERROR_INIT;
+    struct buf names = BUF_INIT;
+    size_t left = 1;
+    uint64_t until_ms = client_now_ms(deletion->client) + timeout_ms;
+    int result = 0;
+    (void)fflush(deletion->cli->io.out);
+    while (result == 0 && left > 0) {
+        result = poll_pods(deletion, &left, &names, &error);
+        if (result < 0 || left == 0)
+            break;
+        output_progress(deletion->cli, "waiting for %zu pod%s to terminate:%s", left,
+                        left > 1 ? "s" : "", buf_text(&names));
+        if (client_now_ms(deletion->client) >= until_ms) {
+            result = error_set(&error, ERROR_TIMEOUT,
+                               "deleted, but after %s %zu pod%s still terminating:%s", timeout,
+                               left, left > 1 ? "s are" : " is", buf_text(&names));
+            break;
+        }
+        client_sleep(deletion->client, POLL_MS);
+    }
+    output_progress_end(deletion->cli);
+    buf_fini(&names);
+    return result < 0 ? cli_fail(deletion->cli, &error) : CLI_OK;
+}
+
+/* ---- the command */
+
+static int delete_files(struct deletion *deletion, const struct cli_arguments *arguments)
+{
+    struct manifests manifests;
+    int code = manifests_load(deletion->cli, arguments, &manifests);
+    for (size_t i = manifests.count; code == CLI_OK && i-- > 0;) {
+        const struct model_key *key = &manifests.items[i].object.key;
+        delete_one(deletion, model_kind_info(key->kind), key->namespace_name, key->name);
+    }
+    manifests_fini(&manifests);
+    return code;
+}
+
+static void delete_selected(struct deletion *deletion, const struct model_kind_info *kind,
+                            const char *namespace_name, const char *selector)
+{
+    struct error error = ERROR_INIT;
+    struct buf query = BUF_INIT;
+    json_t *items = NULL;
+    if (selector != NULL) {
+        buf_append_text(&query, "labelSelector=");
+        resource_escape(&query, selector);
+        buf_append_byte(&query, '&');
+    }
+    if (resource_select(deletion->client, kind, namespace_name, buf_text(&query), &items, &error) <
+        0)
+        deletion->code = cli_fail(deletion->cli, &error);
+    else if (json_array_size(items) == 0)
+        (void)fprintf(deletion->cli->io.err, "No %s found.\n", kind->plural);
+    for (size_t i = 0; i < json_array_size(items); i++)
+        delete_one(deletion, kind, namespace_name,
+                   field_text(json_array_get(items, i), "metadata.name"));
+    buf_fini(&query);
+    json_decref(items);
+}
+
+static int delete_named(struct deletion *deletion, const struct cli_arguments *arguments)
+{
+    const char *selector = cli_value(arguments, "selector");
+    bool many = selector != NULL || cli_flag(arguments, "all", false);
+    struct error error = ERROR_INIT;
+    struct resources resources;
+    int code = CLI_OK;
+    if (resources_parse(arguments, &resources, &error) < 0)
+        code = error.code == ERROR_INVALID
+                   ? cli_usage_error(deletion->cli, arguments, "%s", error.message)
+                   : cli_fail(deletion->cli, &error);
+    else if (many && resources.items[0].name != NULL)
+        code = cli_usage_error(deletion->cli, arguments,
+                               "specify only one of names, --selector and --all");
+    else if (!many && resources.items[0].name == NULL)
+        code = cli_usage_error(deletion->cli, arguments,
+                               "specify what to delete: KIND NAME, KIND -l LABELS, or -f FILE");
+    for (size_t i = 0; code == CLI_OK && many && i < resources.count; i++)
+        delete_selected(deletion, resources.items[i].kind, resource_namespace(arguments), selector);
+    for (size_t i = 0; code == CLI_OK && !many && i < resources.count; i++)
+        delete_one(deletion, resources.items[i].kind, resource_namespace(arguments),
+                   resources.items[i].name);
+    resources_fini(&resources);
+    return code;
+}
+
+static int run(struct deletion *deletion, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    uint64_t timeout_ms = 0;
+    const char *timeout = cli_value(arguments, "timeout");
+    const char *selector = cli_value(arguments, "selector");
+    bool files = cli_values_count(arguments, "filename") > 0;
+    if (timeout == NULL)
+        timeout = TIMEOUT_TEXT;
+    if (duration_parse(timeout, &timeout_ms, &error) < 0)
+        return cli_usage_error(deletion->cli, arguments, "--timeout: %s", error.message);
+    if (files == (cli_operands_count(arguments) > 0))
+        return cli_usage_error(deletion->cli, arguments,
+                               "specify what to delete: KIND NAME, or -f FILE");
+    if (selector != NULL && files)
+        return cli_usage_error(deletion->cli, arguments,
+                               "-f FILE and --selector cannot be used together");
+    if (selector != NULL && selector[strspn(selector, " ")] == '\0')
+        return cli_usage_error(deletion->cli, arguments,
+                               "--selector is empty; use --all to delete everything");
+    if (cli_connect(deletion->cli, arguments, &deletion->client, &error) < 0)
+        return cli_fail(deletion->cli, &error);
+    int code = files ? delete_files(deletion, arguments) : delete_named(deletion, arguments);
+    if (code != CLI_OK)
+        return code;
+    if (deletion->deleted_count > 0 && cli_flag(arguments, "wait", true))
+        code = await_termination(deletion, timeout_ms, timeout);
+    return deletion->code != CLI_OK ? deletion->code : code;
+}
+
+/* Maps a --cascade value to the API's propagation policy. */
+static const char *policy_of(const char *cascade)
+{
+    return strcmp(cascade, "background") == 0   ? "Background"
+           : strcmp(cascade, "foreground") == 0 ? "Foreground"
+                                                : "Orphan";
+}
+
+static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct deletion deletion = {
+        .cli = cli,
+        .ignore_not_found = cli_flag(arguments, "ignore-not-found", false),
+        .query = BUF_INIT,
+    };
+    struct error error = ERROR_INIT;
+    long grace_s = cli_flag(arguments, "force", false) ? 0
+                   : cli_flag(arguments, "now", false) ? 1
+                                                       : -1;
+    const char *cascade = cli_value(arguments, "cascade");
+    const char *policy = cascade != NULL ? policy_of(cascade) : "";
+    if (arguments_number(arguments, "grace-period", 0, 86400, &grace_s, &error) < 0 ||
+        ack_put_query(arguments, '?', &deletion.query, &error) < 0)
+        return cli_usage_error(cli, arguments, "%s", error.message);
+    if (grace_s >= 0)
+        buf_printf(&deletion.query, "%cgracePeriodSeconds=%ld",
+                   deletion.query.size_bytes > 0 ? '&' : '?', grace_s);
+    if (policy[0] != '\0')
+        buf_printf(&deletion.query, "%cpropagationPolicy=%s",
+                   deletion.query.size_bytes > 0 ? '&' : '?', policy);
+    int code = run(&deletion, arguments);
+    buf_fini(&deletion.query);
+    for (size_t i = 0; i < deletion.deleted_count; i++) {
+        mem_free(deletion.deleted[i].namespace_name);
+        mem_free(deletion.deleted[i].uid);
+    }
+    mem_free(deletion.deleted);
+    return code;
+}
+
+const struct cli_command command_delete = {
+    .name = "delete",
+    .synopsis = "-f FILE | KIND NAME... | KIND/NAME... | KIND -l LABELS",
+    .summary = "Delete resources by file, name or label selector",
+    .description = "Waits until the pods have terminated (see --wait). A deleted pod of a "
+                   "deployment is replaced;\n"
+                   "to remove it permanently, delete the deployment. Deleting a namespace deletes "
+                   "its contents.",
+    .examples = "shoal delete deployment web\n"
+                "shoal delete -f web.yaml\n"
+                "shoal delete pods -l app=web --now\n"
+                "shoal delete pod/web-0 --wait=false\n"
+                "shoal delete pod x --ignore-not-found",
+    .options = options,
+    .operands = CLI_OPERANDS_KINDS,
+    .remote = true,
+    .run = run_delete,
+};

@@ -1,0 +1,102 @@
+/* `shoal apply --prune`: deletes objects that are no longer in the manifests. */
+#include "prune.h"
+
+#include <string.h>
+
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/object/owner.h"
+#include "output/output.h"
+
+static bool is_named(const struct manifests *manifests, const struct model_kind_info *kind,
+                     const json_t *object)
+{
+    for (size_t i = 0; i < manifests->count; i++) {
+        const struct model_key *key = &manifests->items[i].object.key;
+        if (key->kind == kind->kind &&
+            strcmp(key->name, field_text(object, "metadata.name")) == 0 &&
+            strcmp(key->namespace_name, field_text(object, "metadata.namespace")) == 0)
+            return true;
+    }
+    return false;
+}
+
+static int delete_one(const struct prune *prune, const struct model_kind_info *kind,
+                      const json_t *object, struct error *error)
+{
+    struct client_response response;
+    struct buf path = BUF_INIT, title = BUF_INIT;
+    const char *name = field_text(object, "metadata.name");
+    resource_path(kind, field_text(object, "metadata.namespace"), name, &path);
+    if (prune->dry_run)
+        buf_append_text(&path, "?dryRun=All");
+    const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
+    int result = client_request(prune->client, &request, &response, error);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        client_response_fini(&response);
+    }
+    resource_title(kind, name, &title);
+    if (result == 0)
+        (void)fprintf(prune->cli->io.out, "%s pruned%s\n", buf_text(&title),
+                      prune->dry_run ? " (dry run)" : "");
+    buf_fini(&path);
+    buf_fini(&title);
+    return result;
+}
+
+/* Detects generated objects. A StatefulSet's PVCs have its labels and no owner, but did not come
+ * from a file. */
+static bool is_generated(const json_t *object)
+{
+    uint8_t uid[16];
+    return model_uid_parse(field_text(object, "metadata.uid"), uid) && model_uid_is_generated(uid);
+}
+
+/* Prunes one kind, skipping generated and owned objects such as the pods of a Deployment. */
+static int prune_kind(const struct prune *prune, const struct model_kind_info *kind,
+                      const char *namespace_name, struct error *error)
+{
+    struct buf query = BUF_INIT;
+    json_t *items = NULL;
+    buf_append_text(&query, "labelSelector=");
+    resource_escape(&query, prune->selector);
+    buf_append_byte(&query, '&');
+    int result =
+        resource_select(prune->client, kind, namespace_name, buf_text(&query), &items, error);
+    for (size_t i = 0; result == 0 && i < json_array_size(items); i++) {
+        const json_t *object = json_array_get(items, i);
+        if (!is_named(prune->manifests, kind, object) && !is_generated(object) &&
+            json_array_size(field_at(object, "metadata.ownerReferences")) == 0)
+            result = delete_one(prune, kind, object, error);
+    }
+    buf_fini(&query);
+    json_decref(items);
+    return result;
+}
+
+/* Returns true if an earlier manifest has the same namespace. */
+static bool was_pruned(const struct manifests *manifests, size_t index)
+{
+    for (size_t i = 0; i < index; i++)
+        if (strcmp(manifests->items[i].object.key.namespace_name,
+                   manifests->items[index].object.key.namespace_name) == 0)
+            return true;
+    return false;
+}
+
+int prune_run(const struct prune *prune, struct error *error)
+{
+    int result = 0;
+    for (size_t i = 0; i < prune->manifests->count && result == 0; i++) {
+        const char *namespace_name = prune->manifests->items[i].object.key.namespace_name;
+        if (namespace_name[0] == '\0' || was_pruned(prune->manifests, i))
+            continue;
+        for (int kind = 0; kind < MODEL_KINDS_COUNT && result == 0; kind++) {
+            const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+            if (info->namespaced && info->writable)
+                result = prune_kind(prune, info, namespace_name, error);
+        }
+    }
+    return result;
+}

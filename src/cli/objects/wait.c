@@ -1,0 +1,216 @@
+/* shoal wait: polls objects until a condition is met. */
+#include <string.h>
+
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "output/jsonpath.h"
+#include "output/output.h"
+
+#define POLL_MS      250
+#define TIMEOUT_TEXT "30s"
+
+static const struct cli_option options[] = {
+    {.name = "for",
+     .value = "WHAT",
+     .help = "condition=NAME[=VALUE], jsonpath=PATH[=VALUE], create or delete"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Delete resources that match this label selector"},
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait before giving up (default: " TIMEOUT_TEXT ")"},
+    {.name = NULL},
+};
+
+enum wanted { WANTED_CONDITION, WANTED_PATH, WANTED_CREATED, WANTED_DELETED };
+
+struct waiting {
+    struct cli *cli;
+    struct client *client;
+    enum wanted wanted;
+    char *name; /* The condition type. */
+    struct jsonpath *path;
+    const char *value; /* For a path, NULL accepts any non-empty value. */
+    uint64_t until_ms;
+    const char *timeout;
+};
+
+/* ---- --for */
+
+static int take_wanted(const char *text, struct waiting *waiting, struct error *error)
+{
+    static const char condition[] = "condition=", path[] = "jsonpath=";
+    if (strcmp(text, "delete") == 0 || strcmp(text, "create") == 0) {
+        waiting->wanted = text[0] == 'd' ? WANTED_DELETED : WANTED_CREATED;
+        return 0;
+    }
+    if (strncmp(text, condition, strlen(condition)) == 0) {
+        text += strlen(condition);
+        const char *equals = strchr(text, '=');
+        waiting->wanted = WANTED_CONDITION;
+        waiting->value = equals != NULL ? equals + 1 : "True";
+        waiting->name = strndup(text, equals != NULL ? (size_t)(equals - text) : strlen(text));
+        return 0;
+    }
+    if (strncmp(text, path, strlen(path)) != 0)
+        return error_set(error, ERROR_INVALID,
+                         "--for must be condition=NAME[=VALUE], jsonpath=PATH[=VALUE], create or "
+                         "delete, not '%.100s'",
+                         text);
+    text += strlen(path);
+    const char *brace = strrchr(text, '}');
+    const char *equals = strchr(brace != NULL ? brace : text, '=');
+    char *expression = strndup(text, equals != NULL ? (size_t)(equals - text) : strlen(text));
+    waiting->wanted = WANTED_PATH;
+    waiting->value = equals != NULL ? equals + 1 : NULL;
+    int result = jsonpath_parse_path(expression, &waiting->path, error);
+    free(expression);
+    return result;
+}
+
+/* `object` is NULL if it does not exist. */
+static bool is_met(const struct waiting *waiting, json_t *object)
+{
+    bool met = false;
+    if (waiting->wanted == WANTED_DELETED || object == NULL)
+        return waiting->wanted == WANTED_DELETED && object == NULL;
+    if (waiting->wanted == WANTED_CONDITION)
+        return strcasecmp(field_condition(object, waiting->name), waiting->value) == 0;
+    if (waiting->wanted == WANTED_CREATED)
+        return true;
+    json_t *found = jsonpath_find(waiting->path, object);
+    for (size_t i = 0; i < json_array_size(found) && !met; i++) {
+        struct buf text = BUF_INIT;
+        jsonpath_print_value(json_array_get(found, i), &text);
+        met = waiting->value != NULL ? strcmp(buf_text(&text), waiting->value) == 0
+                                     : text.size_bytes > 0;
+        buf_fini(&text);
+    }
+    json_decref(found);
+    return met;
+}
+
+/* ---- waiting */
+
+static int await(const struct waiting *waiting, const struct model_kind_info *kind,
+                 const char *namespace_name, const char *name, struct error *error)
+{
+    struct buf title = BUF_INIT;
+    int result = 0;
+    bool met = false;
+    resource_title(kind, name, &title);
+    while (result == 0 && !met) {
+        json_t *object = NULL;
+        result = resource_get(waiting->client, kind, namespace_name, name, &object, error);
+        bool missing = result < 0 && error->code == ERROR_NOT_FOUND;
+        if (missing && (waiting->wanted == WANTED_DELETED || waiting->wanted == WANTED_CREATED))
+            result = 0;
+        met = result == 0 && is_met(waiting, object);
+        json_decref(object);
+        if (result < 0 || met)
+            break;
+        if (client_now_ms(waiting->client) >= waiting->until_ms)
+            result = error_set(error, ERROR_TIMEOUT, "%s: condition not met after %s",
+                               buf_text(&title), waiting->timeout);
+        else
+            client_sleep(waiting->client, POLL_MS);
+    }
+    if (met)
+        (void)fprintf(waiting->cli->io.out, "%s %s\n", buf_text(&title),
+                      waiting->wanted == WANTED_DELETED   ? "deleted"
+                      : waiting->wanted == WANTED_CREATED ? "created"
+                                                          : "condition met");
+    (void)fflush(waiting->cli->io.out);
+    buf_fini(&title);
+    return result;
+}
+
+/* Waits for the objects that match when the command starts. */
+static int await_selected(const struct waiting *waiting, const struct cli_arguments *arguments,
+                          const struct resource *resource, struct error *error)
+{
+    const char *selector = cli_value(arguments, "selector");
+    struct buf query = BUF_INIT;
+    json_t *items = NULL;
+    if (selector != NULL) {
+        buf_append_text(&query, "labelSelector=");
+        resource_escape(&query, selector);
+        buf_append_byte(&query, '&');
+    }
+    int result = resource_select(waiting->client, resource->kind, resource_namespace(arguments),
+                                 buf_text(&query), &items, error);
+    buf_fini(&query);
+    if (result == 0 && json_array_size(items) == 0 && waiting->wanted != WANTED_DELETED)
+        result = error_set(error, ERROR_NOT_FOUND, "no matching %s found", resource->kind->plural);
+    for (size_t i = 0; i < json_array_size(items) && result == 0; i++)
+        result = await(waiting, resource->kind, resource_namespace(arguments),
+                       field_text(json_array_get(items, i), "metadata.name"), error);
+    json_decref(items);
+    return result;
+}
+
+static int run(struct waiting *waiting, const struct cli_arguments *arguments,
+               const struct resources *resources)
+{
+    struct error error = ERROR_INIT;
+    uint64_t timeout_ms = 0;
+    const char *timeout = cli_value(arguments, "timeout");
+    waiting->timeout = timeout != NULL ? timeout : TIMEOUT_TEXT;
+    if (duration_parse(waiting->timeout, &timeout_ms, &error) < 0)
+        return cli_usage_error(waiting->cli, arguments, "--timeout: %s", error.message);
+    if (cli_connect(waiting->cli, arguments, &waiting->client, &error) < 0)
+        return cli_fail(waiting->cli, &error);
+    waiting->until_ms = client_now_ms(waiting->client) + timeout_ms;
+    for (size_t i = 0; i < resources->count; i++) {
+        const struct resource *resource = &resources->items[i];
+        int result = resource->name != NULL
+                         ? await(waiting, resource->kind, resource_namespace(arguments),
+                                 resource->name, &error)
+                         : await_selected(waiting, arguments, resource, &error);
+        if (result < 0)
+            return cli_fail(waiting->cli, &error);
+    }
+    return CLI_OK;
+}
+
+static int run_wait(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct resources resources;
+    struct waiting waiting = {.cli = cli};
+    const char *wanted = cli_value(arguments, "for");
+    int code = CLI_OK;
+    if (resources_parse(arguments, &resources, &error) < 0)
+        code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
+                                           : cli_fail(cli, &error);
+    else if (wanted == NULL)
+        code = cli_usage_error(cli, arguments, "--for is required, such as --for condition=Ready");
+    else if (take_wanted(wanted, &waiting, &error) < 0)
+        code = cli_usage_error(cli, arguments, "%s", error.message);
+    else
+        code = run(&waiting, arguments, &resources);
+    jsonpath_free(waiting.path);
+    free(waiting.name);
+    resources_fini(&resources);
+    return code;
+}
+
+const struct cli_command command_wait = {
+    .name = "wait",
+    .synopsis = "KIND/NAME... --for WHAT | KIND -l LABELS --for WHAT",
+    .summary = "Wait for a condition on one or many resources",
+    .description = "Exits with 1 if the condition is not met within --timeout.",
+    .examples = "shoal wait pod/db --for condition=Ready\n"
+                "shoal wait pods -l app=web --for delete --timeout 1m\n"
+                "shoal wait pod/db --for jsonpath={.status.phase}=Running",
+    .options = options,
+    .operands = CLI_OPERANDS_KINDS,
+    .remote = true,
+    .run = run_wait,
+};

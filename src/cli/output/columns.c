@@ -1,0 +1,90 @@
+#include "columns.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/table/column.h"
+
+/* Copies the next key of a list such as "app,tier" and returns the rest, or NULL at the end. */
+static const char *next_key(const char *keys, char key[static 320])
+{
+    size_t length = keys != NULL ? strcspn(keys, ",") : 0;
+    if (keys == NULL || *keys == '\0')
+        return NULL;
+    (void)snprintf(key, 320, "%.*s", (int)length, keys);
+    return keys + length + (keys[length] == ',');
+}
+
+static void begin_labels(const struct columns *columns, struct table *table)
+{
+    char key[320];
+    for (const char *keys = next_key(columns->label_columns, key); keys != NULL;
+         keys = next_key(keys, key)) {
+        const char *slash = strrchr(key, '/');
+        table_column(table, slash != NULL ? slash + 1 : key);
+    }
+    if (columns->labels)
+        table_column(table, "LABELS");
+}
+
+static void add_labels(const struct columns *columns, const json_t *object, struct table *table)
+{
+    json_t *labels = field_at(object, "metadata.labels");
+    char key[320];
+    for (const char *keys = next_key(columns->label_columns, key); keys != NULL;
+         keys = next_key(keys, key)) {
+        const char *value = json_string_value(json_object_get(labels, key));
+        table_cell(table, TONE_NONE, "%s", value != NULL ? value : "");
+    }
+    if (!columns->labels)
+        return;
+    struct buf all = BUF_INIT;
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(labels, name, value)
+    {
+        buf_printf(&all, "%s%s=%s", all.size_bytes > 0 ? "," : "", name, json_text(value));
+    }
+    table_cell(table, TONE_NONE, "%s", all.size_bytes > 0 ? buf_text(&all) : "<none>");
+    buf_fini(&all);
+}
+
+void columns_begin(const struct columns *columns, struct table *table)
+{
+    const struct model_kind_info *kind = columns->kind;
+    if (columns->namespaces && kind->namespaced)
+        table_column(table, "NAMESPACE");
+    if (!kind->unnamed)
+        table_column(table, "NAME");
+    for (size_t i = 0; i < kind->columns_count; i++)
+        if (columns->wide || !kind->columns[i].wide)
+            table_column(table, kind->columns[i].name);
+    begin_labels(columns, table);
+}
+
+void columns_row(const struct columns *columns, const json_t *object, struct table *table)
+{
+    const struct model_kind_info *kind = columns->kind;
+    struct buf name = BUF_INIT;
+    struct model_cell cell = {.text = BUF_INIT};
+    if (columns->namespaces && kind->namespaced)
+        table_cell(table, TONE_NONE, "%s", field_text(object, "metadata.namespace"));
+    if (columns->kinds)
+        resource_title(kind, field_text(object, "metadata.name"), &name);
+    else
+        buf_append_text(&name, field_text(object, "metadata.name"));
+    if (!kind->unnamed)
+        table_cell(table, TONE_NONE, "%s", buf_text(&name));
+    buf_fini(&name);
+    for (size_t i = 0; i < kind->columns_count; i++) {
+        if (!columns->wide && kind->columns[i].wide)
+            continue;
+        model_column_fill(&kind->columns[i], object, columns->now_wall_ms, &cell);
+        table_cell(table, cell.tone, "%s", buf_text(&cell.text));
+    }
+    buf_fini(&cell.text);
+    add_labels(columns, object, table);
+}

@@ -1,0 +1,24 @@
+/* The table columns that `get` prints for each kind, matching kubectl's. */
+#ifndef SHOAL_CLI_OUTPUT_COLUMNS_H
+#define SHOAL_CLI_OUTPUT_COLUMNS_H
+
+#include <jansson.h>
+
+#include "base/time.h"
+#include "model/kind.h"
+#include "table.h"
+
+struct columns {
+    const struct model_kind_info *kind;
+    bool namespaces; /* Add a NAMESPACE column (-A). */
+    bool wide;
+    bool labels;               /* Add a final LABELS column. */
+    const char *label_columns; /* Label keys to show as columns ("app,tier"), or NULL. */
+    bool kinds;                /* Print names as "pod/x", for output with several kinds. */
+    wall_ms_t now_wall_ms;
+};
+
+void columns_begin(const struct columns *columns, struct table *table);
+void columns_row(const struct columns *columns, const json_t *object, struct table *table);
+
+#endif

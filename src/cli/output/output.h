@@ -1,0 +1,34 @@
+/* Terminal output: colors, sanitizing of untrusted strings, and progress lines. */
+#ifndef SHOAL_CLI_OUTPUT_H
+#define SHOAL_CLI_OUTPUT_H
+
+#include <jansson.h>
+
+#include "cli_internal.h"
+#include "model/table/tone.h"
+
+/* Returns the escape sequence for a tone (TONE_NONE resets it), or "" if color is off. */
+const char *output_tone(const struct cli *cli, enum tone tone);
+/* Appends `text` with line breaks and tabs replaced by spaces, and other control characters, which
+ * could manipulate a terminal, by '?'. NULL is treated as "". */
+void output_plain(struct buf *buf, const char *text);
+/* Returns the width of a UTF-8 string, counting one column per code point. */
+size_t output_width(const char *text);
+
+/* Prints a line on stderr that the next call overwrites, but only on a terminal.
+ * output_progress_end() erases it. */
+void output_progress(struct cli *cli, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void output_progress_end(struct cli *cli);
+
+/* Prints a document on stdout as JSON or YAML with sorted keys. Fails if it is nested too
+ * deeply. */
+int output_document(struct cli *cli, const json_t *json, bool yaml, struct error *error);
+
+/* Prints "Warning: ..." on stderr. */
+void output_warning(struct cli *cli, const char *text);
+/* Flushes stdout and returns `code`, or CLI_FAILURE if writing failed. The failure is reported
+ * unless the pipe was closed. */
+int output_finish(struct cli *cli, int code);
+
+#endif

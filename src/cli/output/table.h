@@ -1,0 +1,37 @@
+/* Prints aligned columns like kubectl. Cells are copied and sanitized for terminals. Column widths
+ * never shrink between calls to table_print(), so later rows (get -w) stay aligned. */
+#ifndef SHOAL_CLI_OUTPUT_TABLE_H
+#define SHOAL_CLI_OUTPUT_TABLE_H
+
+#include "output.h"
+
+#define TABLE_COLUMNS_MAX 32
+
+struct table_cell {
+    char *text;
+    enum tone tone;
+};
+
+struct table {
+    char *headers[TABLE_COLUMNS_MAX];
+    size_t widths[TABLE_COLUMNS_MAX];
+    size_t columns_count;
+    bool headers_plain;       /* Do not convert headers to uppercase. */
+    struct table_cell *cells; /* Row-major. Printing asserts that the last row is complete. */
+    size_t count, capacity;
+    const char *indent; /* Prefix for each line, or NULL. */
+};
+
+void table_init(struct table *table);
+void table_fini(struct table *table);
+/* Adds a column, which must happen before the first cell. The header is copied and printed in
+ * uppercase. */
+void table_column(struct table *table, const char *header);
+void table_cell(struct table *table, enum tone tone, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+bool table_is_empty(const struct table *table);
+void table_print(struct table *table, const struct cli *cli, bool headers);
+/* Removes all rows. */
+void table_clear(struct table *table);
+
+#endif

@@ -1,0 +1,178 @@
+/* shoal cp: copies files to and from a container as a tar stream. A thread reads or writes the
+ * local files, so that the event loop stays free for the stream. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "client/resource.h"
+#include "output/output.h"
+#include "session.h"
+#include "tar/tarball.h"
+
+static const struct cli_option options[] = {
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the pod (default: default)"},
+    {.name = "container",
+     .letter = 'c',
+     .value = "NAME",
+     .help = "Container name, if the pod has several"},
+    {.name = NULL},
+};
+
+/* A source or destination: "[NAMESPACE/]POD:PATH", "pod/POD:PATH" or "PATH". */
+struct location {
+    char *namespace_name, *pod; /* `pod` is NULL for a local path. */
+    const char *path;
+};
+
+struct files {
+    struct cli *cli;
+    const char *path;
+    const char *name; /* Name of the incoming file or directory. */
+    int fd;           /* The thread's end of the pipe. */
+    bool packs;
+    int result;
+    struct error error;
+};
+
+/* A path that starts with '/' or '.' is local even if it contains a colon. */
+static struct location parse_location(const char *text, const char *namespace_name)
+{
+    const char *colon = text[0] != '/' && text[0] != '.' ? strchr(text, ':') : NULL;
+    const char *slash = strchr(text, '/');
+    if (colon == NULL)
+        return (struct location){.path = text};
+    if (strncmp(text, "pod/", 4) == 0) { /* The form that `get -o name` prints. */
+        text += 4;
+        slash = NULL;
+    }
+    if (slash == NULL || slash > colon)
+        return (struct location){mem_strdup(namespace_name),
+                                 mem_strndup(text, (size_t)(colon - text)), colon + 1};
+    return (struct location){mem_strndup(text, (size_t)(slash - text)),
+                             mem_strndup(slash + 1, (size_t)(colon - slash - 1)), colon + 1};
+}
+
+static void location_fini(struct location *location)
+{
+    mem_free(location->namespace_name);
+    mem_free(location->pod);
+}
+
+/* ---- local files */
+
+static void print(void *user, const char *text)
+{
+    const struct cli *cli = user;
+    (void)fprintf(cli->io.err, "shoal: %s\n", text);
+}
+
+static void work(void *user)
+{
+    struct files *files = user;
+    const struct tarball_notes notes = {files->cli, print};
+    const struct tarball_target target = {.path = files->path, .name = files->name};
+    files->result = files->packs ? tarball_pack(files->fd, files->path, &notes, &files->error)
+                                 : tarball_unpack(files->fd, &target, &notes, &files->error);
+    close(files->fd);
+}
+
+/* Returns the last component of the container path, which names the local copy. */
+static char *base_name(const char *path)
+{
+    size_t end = strlen(path);
+    while (end > 0 && path[end - 1] == '/')
+        end--;
+    size_t begin = end;
+    while (begin > 0 && path[begin - 1] != '/')
+        begin--;
+    bool is_name = end > begin && strncmp(path + begin, "..", end - begin) != 0;
+    return is_name ? mem_strndup(path + begin, end - begin) : mem_strdup(".");
+}
+
+static int copy(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                const struct location *remote, const struct location *local, bool out,
+                int *ret_code, struct error *error)
+{
+    int fds[2];
+    uv_thread_t thread;
+    struct buf path = BUF_INIT;
+    char *name = base_name(remote->path);
+    struct files files = {.cli = cli, .path = local->path, .name = name, .packs = !out};
+    if (pipe2(fds, O_CLOEXEC) < 0)
+        return error_set_errno(error, errno, "pipe");
+    (void)signal(SIGPIPE, SIG_IGN); /* Either side may stop first and report its own error. */
+    files.fd = fds[out ? 0 : 1];
+    FILE *stream = fdopen(fds[out ? 1 : 0], out ? "w" : "r");
+    int result = uv_thread_create(&thread, work, &files);
+    if (stream == NULL || result < 0)
+        abort(); /* Out of memory. */
+    session_path(remote->namespace_name, remote->pod, "exec", !out, false,
+                 cli_value(arguments, "container"), &path);
+    buf_printf(&path, "&copy=%s&path=", out ? "out" : "in");
+    resource_escape(&path, remote->path);
+    result = session_copy(cli, client, buf_text(&path), out ? NULL : stream, out ? stream : NULL,
+                          ret_code, error);
+    bool failed_locally = ferror(stream) != 0;
+    (void)fclose(stream);
+    (void)uv_thread_join(&thread);
+    /* A remote failure was already printed and is the cause of any local one. */
+    if (result == 0 && files.result < 0 && (*ret_code == 0 || failed_locally)) {
+        *error = files.error;
+        result = -1;
+    }
+    buf_fini(&path);
+    mem_free(name);
+    return result;
+}
+
+static int run(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    int code = CLI_OK;
+    if (cli_operands_count(arguments) != 2)
+        return cli_usage_error(cli, arguments, "specify a source and a destination");
+    struct location from = parse_location(cli_operand(arguments, 0), resource_namespace(arguments));
+    struct location to = parse_location(cli_operand(arguments, 1), resource_namespace(arguments));
+    bool out = from.pod != NULL;
+    if (out == (to.pod != NULL))
+        code = cli_usage_error(cli, arguments,
+                               "one argument must be POD:PATH and the other a local path");
+    else if (from.path[0] == '\0' || to.path[0] == '\0')
+        code = cli_usage_error(cli, arguments, "a path is missing");
+    else if (!out && access(from.path, R_OK) < 0)
+        code = (error_set_errno(&error, errno, "%s", from.path), cli_fail(cli, &error));
+    else if (cli_connect(cli, arguments, &client, &error) < 0 ||
+             copy(cli, client, arguments, out ? &from : &to, out ? &to : &from, out, &code,
+                  &error) < 0)
+        code = cli_fail(cli, &error);
+    location_fini(&from);
+    location_fini(&to);
+    return code;
+}
+
+const struct cli_command command_cp = {
+    .name = "cp",
+    .synopsis = "[NAMESPACE/]POD:PATH PATH | PATH [NAMESPACE/]POD:PATH",
+    .summary = "Copy files and directories to and from containers",
+    .description =
+        "The image does not need tar. Permissions and times are preserved, and files copied in "
+        "are\n"
+        "owned by the container's user. If the destination directory exists, an upload is placed\n"
+        "inside it and a download is merged into it. Links that point outside the copy are "
+        "skipped.",
+    .examples = "shoal cp site web-0:/srv              # creates /srv/site if /srv exists\n"
+                "shoal cp web-0:/etc/nginx ./nginx\n"
+                "shoal cp shop/db-0:/tmp/dump.sql . -c main",
+    .options = options,
+    .operands = CLI_OPERANDS_FILES,
+    .remote = true,
+    .run = run,
+};

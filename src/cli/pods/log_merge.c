@@ -1,0 +1,341 @@
+#include "log_merge.h"
+
+#include <string.h>
+
+#include <bsd/sys/queue.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "client/resource.h"
+#include "http/response.h"
+#include "model/encoding/json_field.h"
+#include "output/output.h"
+
+/* Length of "2026-07-25T10:11:12.123456789Z" (node/runtime/logs/cri_format.h). */
+#define STAMP_CHARS 30
+/* With --follow, a line waits this long for older lines from other nodes. */
+#define REORDER_DELAY_MS 100
+/* A stream with this much buffered is paused until the others catch up. */
+#define QUEUED_BYTES_MAX ((size_t)1 << 20)
+#define COLOURS_COUNT    6
+
+struct source {
+    TAILQ_ENTRY(source) link;
+    struct log_merge *merge;
+    char *pod, *container;
+    unsigned number;
+    void *stream; /* NULL once closed. */
+    struct http_response http;
+    struct buf text;            /* Unprinted output starts at `at`. */
+    size_t at;                  /* Always the start of a line. */
+    size_t ready_at;            /* Lines before this offset have waited long enough. */
+    char last[STAMP_CHARS + 1]; /* Timestamp of the last line, or "". */
+    /* After a reconnect, lines up to this timestamp were already printed. */
+    char skip[STAMP_CHARS + 1];
+    bool is_paused, is_broken, has_responded;
+};
+
+TAILQ_HEAD(sources, source);
+
+struct log_merge {
+    struct cli *cli;
+    struct client *client;
+    struct log_merge_options options;
+    struct sources sources;
+    unsigned count;
+    uv_timer_t timer;
+};
+
+/* ---- lines */
+
+static bool has_stamp(const char *line, size_t size_bytes)
+{
+    return size_bytes > STAMP_CHARS && line[4] == '-' && line[10] == 'T' &&
+           line[STAMP_CHARS - 1] == 'Z' && line[STAMP_CHARS] == ' ';
+}
+
+/* Gets the next complete line, or the remainder of a closed stream. Returns false if there is
+ * none. */
+static bool next_line(const struct source *source, struct bytes *ret_line)
+{
+    const char *text = buf_text(&source->text) + source->at;
+    size_t left = source->text.size_bytes - source->at;
+    const char *end = left > 0 ? memchr(text, '\n', left) : NULL;
+    if (end == NULL && (left == 0 || source->stream != NULL))
+        return false;
+    *ret_line =
+        (struct bytes){(const uint8_t *)text, end != NULL ? (size_t)(end - text) + 1 : left};
+    return true;
+}
+
+static void set_paused(struct source *source, bool paused)
+{
+    const struct cli_transport *transport = client_transport(source->merge->client);
+    if (source->stream == NULL || source->is_paused == paused || transport->pause == NULL)
+        return;
+    source->is_paused = paused;
+    transport->pause(source->stream, paused);
+}
+
+static void consume(struct source *source, size_t size_bytes)
+{
+    source->at += size_bytes;
+    if (source->at < source->text.size_bytes && source->at < QUEUED_BYTES_MAX)
+        return;
+    buf_consume(&source->text, source->at);
+    source->ready_at -= source->ready_at < source->at ? source->ready_at : source->at;
+    source->at = 0;
+    set_paused(source, source->text.size_bytes >= QUEUED_BYTES_MAX);
+}
+
+static void write_line(struct source *source, struct bytes line)
+{
+    const struct log_merge *merge = source->merge;
+    const struct cli_io *io = &merge->cli->io;
+    const char *text = (const char *)line.data;
+    bool is_stamped = has_stamp(text, line.size_bytes);
+    if (is_stamped)
+        memcpy(source->last, text, STAMP_CHARS);
+    if (is_stamped && source->skip[0] != '\0' && memcmp(text, source->skip, STAMP_CHARS) <= 0)
+        return;
+    size_t from = is_stamped && !merge->options.timestamps ? STAMP_CHARS + 1 : 0;
+    if (merge->options.prefix && io->color)
+        (void)fprintf(io->out, "\033[%um[pod/%s/%s]\033[0m ", 31 + source->number % COLOURS_COUNT,
+                      source->pod, source->container);
+    else if (merge->options.prefix)
+        (void)fprintf(io->out, "[pod/%s/%s] ", source->pod, source->container);
+    (void)fwrite(text + from, 1, line.size_bytes - from, io->out);
+    if (text[line.size_bytes - 1] != '\n')
+        (void)fputc('\n', io->out);
+}
+
+/* Returns the source with the oldest line. `*ret_waits` is set if an open stream has no line
+ * yet. */
+static struct source *find_oldest(struct log_merge *merge, struct bytes *ret_line, bool *ret_waits)
+{
+    struct source *source = NULL, *oldest = NULL;
+    struct bytes line;
+    *ret_waits = false;
+    TAILQ_FOREACH (source, &merge->sources, link) {
+        if (!next_line(source, &line)) {
+            *ret_waits = *ret_waits || source->stream != NULL;
+            continue;
+        }
+        /* A line without a timestamp continues the previous line and is printed immediately. */
+        bool is_stamped = has_stamp((const char *)line.data, line.size_bytes);
+        if (!is_stamped || oldest == NULL || memcmp(line.data, ret_line->data, STAMP_CHARS) < 0) {
+            oldest = source;
+            *ret_line = line;
+        }
+        if (!is_stamped) {
+            *ret_waits = false;
+            break;
+        }
+    }
+    return oldest;
+}
+
+static void write_lines(struct log_merge *merge)
+{
+    struct bytes line = {.data = NULL};
+    struct source *source = NULL;
+    bool waits = false;
+    while ((source = find_oldest(merge, &line, &waits)) != NULL) {
+        if (waits && !(merge->options.follow && source->at < source->ready_at))
+            break;
+        write_line(source, line);
+        consume(source, line.size_bytes);
+    }
+    (void)fflush(merge->cli->io.out);
+}
+
+/* ---- streams */
+
+static void end_source(struct source *source)
+{
+    if (source->stream != NULL)
+        client_transport(source->merge->client)->close(source->stream);
+    source->stream = NULL;
+    write_lines(source->merge);
+}
+
+static void print_error(struct source *source, const char *why)
+{
+    if (!source->is_broken)
+        (void)fprintf(source->merge->cli->io.err, "shoal: pod %s, container %s: %s\n", source->pod,
+                      source->container, why);
+    source->is_broken = true;
+}
+
+static void on_text(void *context, struct bytes data)
+{
+    struct source *source = context;
+    buf_append(&source->text, data.data, data.size_bytes);
+    if (source->text.size_bytes - source->at >= QUEUED_BYTES_MAX)
+        set_paused(source, true);
+}
+
+/* Reports an error response, whose body is a Status. */
+static void report_status(struct source *source)
+{
+    json_t *status = json_loadb(buf_text(&source->text), source->text.size_bytes, 0, NULL);
+    const char *message = field_text(status, "message");
+    print_error(source, message[0] != '\0' ? message : "the agent has no log for it");
+    json_decref(status);
+    buf_clear(&source->text);
+}
+
+static void on_data(void *context, struct bytes data)
+{
+    struct source *source = context;
+    struct error error = ERROR_INIT;
+    int result = http_response_feed(&source->http, data, &error);
+    if (result < 0)
+        print_error(source, error.message);
+    if (result == 0 && source->http.complete && source->http.status != 200)
+        report_status(source);
+    if (source->http.status == 200) {
+        source->has_responded = true;
+        source->is_broken = false;
+    }
+    if (result < 0 || source->http.complete)
+        end_source(source);
+    else if (source->http.status == 200)
+        write_lines(source->merge);
+}
+
+static void on_closed(void *context, const struct error *error)
+{
+    struct source *source = context;
+    source->stream = NULL;
+    print_error(source, error != NULL ? error->message : "the agent closed the connection");
+    end_source(source);
+}
+
+static void on_writable(void *context)
+{
+    (void)context; /* The request is too short to block. */
+}
+
+static void open_source(struct source *source)
+{
+    const struct log_merge *merge = source->merge;
+    const struct cli_transport *transport = client_transport(merge->client);
+    const struct cli_stream_callbacks callbacks = {
+        .context = source, .on_data = on_data, .on_writable = on_writable, .on_closed = on_closed};
+    struct error error = ERROR_INIT;
+    struct buf head = BUF_INIT;
+    http_response_clear(&source->http);
+    source->is_paused = false;
+    if (transport->open(transport->context, &callbacks, &source->stream, &error) < 0) {
+        source->stream = NULL;
+        print_error(source, error.message);
+        return;
+    }
+    buf_append_text(&head, "GET ");
+    resource_path(model_kind_info(MODEL_KIND_POD), merge->options.namespace_name, source->pod,
+                  &head);
+    buf_printf(&head, "/log?%stimestamps=true&follow=%s&container=", merge->options.query,
+               merge->options.follow ? "true" : "false");
+    resource_escape(&head, source->container);
+    /* `sinceTime` has whole seconds; write_line() skips the duplicates. */
+    if (source->skip[0] != '\0')
+        buf_printf(&head, "&sinceTime=%.19sZ", source->skip);
+    buf_append_text(&head, " HTTP/1.1\r\nHost: shoal\r\nConnection: close\r\n\r\n");
+    transport->write(source->stream, (struct bytes){head.data, head.size_bytes});
+    buf_fini(&head);
+}
+
+void log_merge_add(struct log_merge *merge, const char *pod, const char *container)
+{
+    struct source *source = NULL;
+    TAILQ_FOREACH (source, &merge->sources, link)
+        if (strcmp(source->pod, pod) == 0 && strcmp(source->container, container) == 0)
+            break;
+    if (source == NULL) {
+        source = MEM_NEW(struct source);
+        source->merge = merge;
+        source->pod = mem_strdup(pod);
+        source->container = mem_strdup(container);
+        source->number = merge->count++;
+        http_response_init(&source->http);
+        source->http.on_body = on_text;
+        source->http.context = source;
+        TAILQ_INSERT_TAIL(&merge->sources, source, link);
+    } else if (!source->is_broken || source->stream != NULL) {
+        return;
+    }
+    memcpy(source->skip, source->last, sizeof(source->skip));
+    open_source(source);
+}
+
+/* ---- lifecycle */
+
+/* Marks the lines received so far as ready to print at the next tick. */
+static void on_tick(uv_timer_t *timer)
+{
+    struct log_merge *merge = timer->data;
+    struct source *source = NULL;
+    write_lines(merge);
+    TAILQ_FOREACH (source, &merge->sources, link)
+        source->ready_at = source->text.size_bytes;
+}
+
+struct log_merge *log_merge_new(struct cli *cli, struct client *client,
+                                const struct log_merge_options *options)
+{
+    struct log_merge *merge = MEM_NEW(struct log_merge);
+    merge->cli = cli;
+    merge->client = client;
+    merge->options = *options;
+    TAILQ_INIT(&merge->sources);
+    ASSERT(uv_timer_init(client_loop(client), &merge->timer) == 0);
+    merge->timer.data = merge;
+    (void)uv_timer_start(&merge->timer, on_tick, REORDER_DELAY_MS, REORDER_DELAY_MS);
+    return merge;
+}
+
+void log_merge_free(struct log_merge *merge)
+{
+    struct source *source = NULL;
+    if (merge == NULL)
+        return;
+    while ((source = TAILQ_FIRST(&merge->sources)) != NULL) {
+        if (source->stream != NULL)
+            client_transport(merge->client)->close(source->stream);
+        TAILQ_REMOVE(&merge->sources, source, link);
+        http_response_fini(&source->http);
+        buf_fini(&source->text);
+        mem_free(source->pod);
+        mem_free(source->container);
+        mem_free(source);
+    }
+    uv_close((uv_handle_t *)&merge->timer, NULL);
+    (void)uv_run(client_loop(merge->client), UV_RUN_NOWAIT);
+    mem_free(merge);
+}
+
+bool log_merge_is_live(const struct log_merge *merge)
+{
+    const struct source *source = NULL;
+    TAILQ_FOREACH (source, &merge->sources, link)
+        if (source->stream != NULL)
+            return true;
+    return false;
+}
+
+bool log_merge_has_failed(const struct log_merge *merge)
+{
+    const struct source *source = NULL;
+    TAILQ_FOREACH (source, &merge->sources, link)
+        if (source->has_responded)
+            return false;
+    return true;
+}
+
+void log_merge_run(struct log_merge *merge, uint32_t duration_ms)
+{
+    uint64_t end_ms = client_now_ms(merge->client) + duration_ms;
+    while (client_now_ms(merge->client) < end_ms && log_merge_is_live(merge))
+        (void)uv_run(client_loop(merge->client), UV_RUN_ONCE);
+}

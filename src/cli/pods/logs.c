@@ -1,0 +1,239 @@
+/* shoal logs: prints and follows container logs. */
+#include <string.h>
+
+#include "client/client.h"
+#include "client/resource.h"
+#include "log_merge.h"
+#include "logs_selection.h"
+#include "model/units/timestamp.h"
+#include "output/output.h"
+
+#define LINES_MAX          1000000000L
+#define TAIL_WITH_SELECTOR 10 /* kubectl's default with a selector. */
+#define REQUESTS_MAX       50
+#define POLL_MS            1000 /* Interval for discovering new pods. */
+
+static const struct cli_option options[] = {
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Print logs of all pods that match this label selector"},
+    LOGS_OPTIONS,
+    {.name = NULL},
+};
+
+/* ---- the request */
+
+/* Builds the query sent for every container, such as "tailLines=5&previous=true&". */
+static int build_query(const struct cli_arguments *arguments, long tail, struct buf *query,
+                       struct error *error)
+{
+    uint64_t since_ms = 0;
+    wall_ms_t ignored = 0;
+    const char *since = cli_value(arguments, "since");
+    const char *since_time = cli_value(arguments, "since-time");
+    if (arguments_number(arguments, "tail", 0, LINES_MAX, &tail, error) < 0)
+        return -1;
+    if (since != NULL && duration_parse(since, &since_ms, error) < 0)
+        return error_prefix(error, "--since");
+    if (since_time != NULL && !timestamp_parse(since_time, &ignored))
+        return error_set(
+            error, ERROR_INVALID,
+            "--since-time must be a UTC time such as 2026-01-31T12:00:00Z, not '%.60s'",
+            since_time);
+    if (since != NULL && since_time != NULL)
+        return error_set(error, ERROR_INVALID, "--since and --since-time cannot be used together");
+    if (tail >= 0)
+        buf_printf(query, "tailLines=%ld&", tail);
+    if (since_ms > 0) /* Round up to whole seconds. */
+        buf_printf(query, "sinceSeconds=%llu&", (unsigned long long)((since_ms + 999) / 1000));
+    if (since_time != NULL)
+        buf_printf(query, "sinceTime=%s&", since_time);
+    if (cli_flag(arguments, "previous", false))
+        buf_append_text(query, "previous=true&");
+    return 0;
+}
+
+static void build_path(const struct cli_arguments *arguments, const char *pod,
+                       const char *container, const char *query, struct buf *path)
+{
+    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(arguments), pod, path);
+    buf_append_text(path, "/log?");
+    if (container != NULL) {
+        buf_append_text(path, "container=");
+        resource_escape(path, container);
+        buf_append_byte(path, '&');
+    }
+    buf_printf(path, "%sfollow=%s&timestamps=%s", query,
+               cli_flag(arguments, "follow", false) ? "true" : "false",
+               cli_flag(arguments, "timestamps", false) ? "true" : "false");
+}
+
+/* Prints log data unmodified. */
+static bool on_text(void *context, struct bytes data)
+{
+    struct cli *cli = context;
+    return fwrite(data.data, 1, data.size_bytes, cli->io.out) == data.size_bytes &&
+           fflush(cli->io.out) == 0;
+}
+
+static int stream(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                  const char *path, struct error *error)
+{
+    struct client_response response;
+    const struct client_request request = {
+        .method = "GET",
+        .path = path,
+        .on_body = on_text,
+        .context = cli,
+        .idle_timeout_ms = cli_flag(arguments, "follow", false) ? CLIENT_IDLE_TIMEOUT_NEVER : 0,
+    };
+    if (client_request(client, &request, &response, error) < 0)
+        return -1;
+    int result = client_response_check(&response, error);
+    client_response_fini(&response);
+    return result;
+}
+
+/* A bare name refers to a pod. If a deployment has that name instead, suggests it. */
+static void explain_missing(struct client *client, const struct cli_arguments *arguments,
+                            struct error *error)
+{
+    const char *name = cli_operand(arguments, 0);
+    struct error ignored = ERROR_INIT;
+    json_t *deployment = NULL;
+    if (error->code == ERROR_NOT_FOUND && strchr(name, '/') == NULL &&
+        resource_get(client, model_kind_info(MODEL_KIND_DEPLOYMENT), resource_namespace(arguments),
+                     name, &deployment, &ignored) == 0)
+        (void)error_set(error, ERROR_NOT_FOUND,
+                        "pod %.200s not found; did you mean: shoal logs deployment/%.200s", name,
+                        name);
+    json_decref(deployment);
+}
+
+static int show_one(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                    const char *pod, const char *container, const char *query, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    build_path(arguments, pod, container, query, &path);
+    int result = stream(cli, client, arguments, buf_text(&path), error);
+    buf_fini(&path);
+    return result;
+}
+
+/* ---- multiple containers */
+
+/* Follows the logs, adding new pods as they appear, until no pod can write any more. */
+static int follow(struct log_merge *merge, struct client *client, struct logs_selection *selection,
+                  struct error *error)
+{
+    while (log_merge_is_live(merge) || !selection->is_finished) {
+        if (log_merge_is_live(merge))
+            log_merge_run(merge, POLL_MS);
+        else
+            client_sleep(client, POLL_MS);
+        /* The workload may have no pods right now, or may have been deleted. */
+        if (logs_select(client, selection, error) < 0 && error->code != ERROR_NOT_FOUND)
+            return -1;
+        for (size_t i = 0; i < selection->count; i++)
+            log_merge_add(merge, selection->items[i].pod, selection->items[i].container);
+    }
+    return 0;
+}
+
+static int show_many(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                     struct logs_selection *selection, const char *query, struct error *error)
+{
+    bool follows = cli_flag(arguments, "follow", false);
+    const struct log_merge_options wanted = {
+        .namespace_name = resource_namespace(arguments),
+        .query = query,
+        .follow = follows,
+        .timestamps = cli_flag(arguments, "timestamps", false),
+        .prefix = cli_flag(arguments, "prefix", selection->count > 1 || follows),
+    };
+    struct log_merge *merge = log_merge_new(cli, client, &wanted);
+    int result = 0;
+    for (size_t i = 0; i < selection->count; i++)
+        log_merge_add(merge, selection->items[i].pod, selection->items[i].container);
+    while (!follows && log_merge_is_live(merge))
+        log_merge_run(merge, POLL_MS);
+    if (follows)
+        result = follow(merge, client, selection, error);
+    if (result == 0 && selection->count > 0 && log_merge_has_failed(merge))
+        result = error_set(error, ERROR_UNAVAILABLE, "none of the logs can be read");
+    log_merge_free(merge);
+    return result;
+}
+
+static int show(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                struct logs_selection *selection, const char *query, struct error *error)
+{
+    if (selection->pod != NULL && !selection->all_containers &&
+        !cli_flag(arguments, "prefix", false))
+        return show_one(cli, client, arguments, selection->pod, selection->container, query, error);
+    if (logs_select(client, selection, error) < 0)
+        return -1;
+    if (selection->count == 1 && !cli_flag(arguments, "follow", false) &&
+        !cli_flag(arguments, "prefix", false))
+        return show_one(cli, client, arguments, selection->items[0].pod,
+                        selection->items[0].container, query, error);
+    return show_many(cli, client, arguments, selection, query, error);
+}
+
+int logs_run(struct cli *cli, const struct cli_arguments *arguments,
+             struct logs_selection *selection)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    struct buf query = BUF_INIT;
+    int code = CLI_OK;
+    selection->namespace_name = resource_namespace(arguments);
+    selection->container = cli_value(arguments, "container");
+    selection->all_containers = cli_flag(arguments, "all-containers", false);
+    selection->count_max = REQUESTS_MAX;
+    if (build_query(arguments, selection->tail, &query, &error) < 0 ||
+        arguments_number(arguments, "max-log-requests", 1, REQUESTS_MAX * 20, &selection->count_max,
+                         &error) < 0) /* Validate before sending any request. */
+        code = cli_usage_error(cli, arguments, "%s", error.message);
+    else if (cli_connect(cli, arguments, &client, &error) < 0 ||
+             show(cli, client, arguments, selection, buf_text(&query), &error) < 0) {
+        if (client != NULL && selection->pod != NULL)
+            explain_missing(client, arguments, &error);
+        code = cli_fail(cli, &error);
+    }
+    logs_selection_fini(selection);
+    buf_fini(&query);
+    return code;
+}
+
+static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct logs_selection selection = {.selector = cli_value(arguments, "selector")};
+    selection.tail = selection.selector != NULL ? TAIL_WITH_SELECTOR : -1;
+    size_t wanted = selection.selector != NULL ? 0 : 1;
+    if (cli_operands_count(arguments) != wanted ||
+        (wanted == 1 && cli_operand(arguments, 0)[0] == '\0'))
+        return cli_usage_error(cli, arguments, "specify one pod, KIND/NAME, or -l LABELS");
+    if (wanted == 1 && logs_selection_parse(&selection, cli_operand(arguments, 0), &error) < 0)
+        return cli_fail(cli, &error);
+    return logs_run(cli, arguments, &selection);
+}
+
+const struct cli_command command_logs = {
+    .name = "logs",
+    .synopsis = "POD | KIND/NAME | -l LABELS",
+    .summary = "Print the logs of a container",
+    .description =
+        "Any agent can fetch the logs of any pod from the pod's node. Logs of several pods are\n"
+        "merged in timestamp order. Nodes keep the most recent logs of deleted pods.",
+    .examples = "shoal logs web-0\n"
+                "shoal logs -f deployment/web            # all its pods, including new ones\n"
+                "shoal logs -l app=shop --since 5m\n"
+                "shoal logs web-0 --previous --tail 20   # output before the last restart",
+    .options = options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_logs,
+};

@@ -1,0 +1,135 @@
+#include "logs_selection.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "pod_select.h"
+
+int logs_selection_parse(struct logs_selection *selection, const char *typed, struct error *error)
+{
+    const char *slash = strchr(typed, '/');
+    selection->pod = typed;
+    if (slash == NULL)
+        return 0;
+    char *word = mem_strndup(typed, (size_t)(slash - typed));
+    int result = resource_find_kind(word, &selection->kind, error);
+    mem_free(word);
+    if (result < 0)
+        return -1;
+    selection->pod = selection->kind->kind == MODEL_KIND_POD ? slash + 1 : NULL;
+    selection->name = slash + 1;
+    if (selection->pod == NULL && !pod_select_supports(selection->kind))
+        return error_set(error, ERROR_INVALID,
+                         "specify a pod, workload or service: %s have no containers",
+                         selection->kind->plural);
+    return 0;
+}
+
+static void clear(struct logs_selection *selection)
+{
+    for (size_t i = 0; i < selection->count; i++) {
+        mem_free(selection->items[i].pod);
+        mem_free(selection->items[i].container);
+    }
+    selection->count = 0;
+}
+
+void logs_selection_fini(struct logs_selection *selection)
+{
+    clear(selection);
+    mem_free(selection->items);
+}
+
+static void take_containers(struct logs_selection *selection, const json_t *pod, const char *list)
+{
+    const json_t *containers = json_object_get(json_object_get(pod, "spec"), list);
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const char *name = field_text(json_array_get(containers, i), "name");
+        if (selection->container != NULL && strcmp(selection->container, name) != 0)
+            continue;
+        MEM_GROW(selection->items, selection->count, selection->capacity);
+        selection->items[selection->count++] =
+            (struct logs_item){mem_strdup(field_text(pod, "metadata.name")), mem_strdup(name)};
+    }
+}
+
+static void take_pod(struct logs_selection *selection, const json_t *pod)
+{
+    const char *phase = field_text(pod, "status.phase");
+    bool all = selection->all_containers || selection->container != NULL;
+    if (all)
+        take_containers(selection, pod, "initContainers");
+    take_containers(selection, pod, "containers");
+    if (all)
+        take_containers(selection, pod, "ephemeralContainers");
+    if (strcmp(phase, "Succeeded") != 0 && strcmp(phase, "Failed") != 0)
+        selection->is_finished = false;
+}
+
+/* Lists the namespace's pods that match the selector, and fetches the workload or Service if one is
+ * named. */
+static int list_pods(struct client *client, const struct logs_selection *selection,
+                     json_t **ret_pods, json_t **ret_object, struct error *error)
+{
+    struct buf selectors = BUF_INIT;
+    if (selection->kind != NULL && resource_get(client, selection->kind, selection->namespace_name,
+                                                selection->name, ret_object, error) < 0)
+        return -1;
+    if (selection->selector != NULL) {
+        buf_append_text(&selectors, "labelSelector=");
+        resource_escape(&selectors, selection->selector);
+        buf_append_byte(&selectors, '&');
+    }
+    int result = resource_select(client, model_kind_info(MODEL_KIND_POD), selection->namespace_name,
+                                 buf_text(&selectors), ret_pods, error);
+    buf_fini(&selectors);
+    return result;
+}
+
+static int check(const struct logs_selection *selection, size_t pods_count, const json_t *object,
+                 struct error *error)
+{
+    if (pods_count == 0 && object != NULL)
+        return pod_select_explain(selection->kind, object, selection->name, error);
+    if (pods_count == 0)
+        return error_set(error, ERROR_NOT_FOUND, "no pod matches the selector %s",
+                         selection->selector);
+    if (selection->count == 0)
+        return error_set(error, ERROR_NOT_FOUND, "container %s not found", selection->container);
+    if (selection->count > (size_t)selection->count_max)
+        return error_set(error, ERROR_LIMIT,
+                         "%zu containers match: select fewer, or pass --max-log-requests %zu",
+                         selection->count, selection->count);
+    return 0;
+}
+
+int logs_select(struct client *client, struct logs_selection *selection, struct error *error)
+{
+    json_t *pods = NULL, *object = NULL, *pod = NULL;
+    size_t count = 0;
+    int result = selection->pod != NULL
+                     ? resource_get(client, model_kind_info(MODEL_KIND_POD),
+                                    selection->namespace_name, selection->pod, &pod, error)
+                     : list_pods(client, selection, &pods, &object, error);
+    clear(selection);
+    /* A Job or a single pod finishes, whereas other workloads keep creating pods. */
+    selection->is_finished = result < 0 || selection->pod != NULL ||
+                             (selection->kind != NULL && selection->kind->kind == MODEL_KIND_JOB);
+    if (pod != NULL)
+        take_pod(selection, pod);
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *one = json_array_get(pods, i);
+        if (object != NULL && !pod_select_belongs(selection->kind, object, one))
+            continue;
+        take_pod(selection, one);
+        count++;
+    }
+    if (result == 0)
+        result = check(selection, pod != NULL ? 1 : count, object, error);
+    json_decref(pod);
+    json_decref(pods);
+    json_decref(object);
+    return result;
+}

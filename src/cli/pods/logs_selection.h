@@ -1,0 +1,64 @@
+/* Resolves a pod, workload or label selector to the containers whose logs are printed. */
+#ifndef SHOAL_CLI_PODS_LOGS_SELECTION_H
+#define SHOAL_CLI_PODS_LOGS_SELECTION_H
+
+#include "arguments.h"
+#include "client/client.h"
+#include "model/kind.h"
+
+struct logs_selection {
+    const char *namespace_name;
+    const char *container; /* NULL selects all regular containers. */
+    bool all_containers;   /* Include init and ephemeral containers. */
+    /* Set exactly one of `pod`, `kind` with `name`, or `selector`. */
+    const char *pod;
+    const struct model_kind_info *kind; /* A workload or Service. */
+    const char *name;
+    const char *selector; /* A label selector. */
+    long tail;            /* Default for --tail; -1 for all lines. */
+    long count_max;
+    /* Filled in by logs_select(). */
+    struct logs_item {
+        char *pod, *container;
+    } * items;
+    size_t count, capacity;
+    bool is_finished; /* All pods have finished and no new ones will appear. */
+};
+
+/* Parses "web-0", "pod/web-0" or "deployment/web". */
+int logs_selection_parse(struct logs_selection *selection, const char *typed, struct error *error);
+/* Refreshes `items`. Fails with ERROR_NOT_FOUND if the object is missing or has no pods, and with
+ * ERROR_LIMIT if there are too many containers. */
+int logs_select(struct client *client, struct logs_selection *selection, struct error *error);
+void logs_selection_fini(struct logs_selection *selection);
+
+/* ---- logs.c */
+/* Options shared by `shoal logs` and `shoal pipeline logs`. */
+/* clang-format off */
+#define LOGS_OPTIONS                                                                               \
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"}, \
+    {.name = "container", .letter = 'c', .value = "NAME",                                          \
+     .help = "Container name, if the pod has several"},                                            \
+    {.name = "all-containers", .help = "Include init and ephemeral containers"},                   \
+    {.name = "follow", .letter = 'f', .help = "Stream new output, including that of new pods"},    \
+    {.name = "previous", .letter = 'p',                                                            \
+     .help = "Print the logs of the container's previous instance"},                               \
+    {.name = "tail", .value = "LINES",                                                             \
+     .help = "Number of recent lines per container (default: all, or 10 with -l)"},                \
+    {.name = "since", .value = "DURATION",                                                         \
+     .help = "Only lines newer than this duration, such as 30s, 5m or 2h"},                        \
+    {.name = "since-time", .value = "TIME",                                                        \
+     .help = "Only lines after this time, such as 2026-01-31T12:00:00Z"},                          \
+    {.name = "timestamps", .help = "Prefix each line with its timestamp"},                         \
+    {.name = "prefix",                                                                             \
+     .help = "Prefix each line with its pod and container (default: if there are several)"},       \
+    {.name = "max-log-requests", .value = "N",                                                     \
+     .help = "Maximum number of concurrent log streams (default: 50)"}
+/* clang-format on */
+struct cli;
+/* Prints the logs and returns the exit code. The caller sets the source and `tail` in `selection`;
+ * this function fills in the rest and frees it. */
+int logs_run(struct cli *cli, const struct cli_arguments *arguments,
+             struct logs_selection *selection);
+
+#endif

@@ -1,0 +1,277 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <sys/ioctl.h>
+#include <sys/random.h>
+
+#include "base/assert.h"
+#include "client/client.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "output/output.h"
+#include "session.h"
+#include "websocket/websocket.h"
+
+#define READ_BYTES       ((size_t)16 << 10)
+#define STATUS_BYTES_MAX ((size_t)64 << 10)
+
+/* Must match src/api/streams/exec.c. */
+enum channel { CHANNEL_INPUT, CHANNEL_OUTPUT, CHANNEL_ERROR, CHANNEL_STATUS, CHANNEL_SIZE };
+#define CHANNEL_CLOSE 255
+
+struct session {
+    struct cli *cli;
+    struct client *client;
+    FILE *in, *out;
+    bool input, terminal;
+    int input_fd;
+    bool is_file; /* Regular files are always readable, and epoll rejects them. */
+    uv_poll_t poll;
+    uv_signal_t resized;
+    bool polling, listening; /* Which handles must be closed. */
+    bool begun;
+    struct termios normal;
+    bool is_raw;
+    struct websocket_reader reader;
+    uint8_t channel; /* Channel of the message being received. */
+    struct buf status;
+    int code;
+};
+
+/* ---- sending */
+
+static void send_channel(struct session *session, uint8_t channel, struct bytes data)
+{
+    struct buf frame = BUF_INIT;
+    uint8_t mask[4];
+    ASSERT(getrandom(mask, sizeof(mask), 0) == sizeof(mask));
+    websocket_write(&frame, WEBSOCKET_BINARY, (struct bytes){&channel, 1}, data, mask);
+    client_send(session->client, (struct bytes){frame.data, frame.size_bytes});
+    buf_fini(&frame);
+}
+
+static void send_size(struct session *session)
+{
+    struct winsize size;
+    struct buf text = BUF_INIT;
+    if (!session->terminal || ioctl(session->input_fd, TIOCGWINSZ, &size) < 0)
+        return;
+    buf_printf(&text, "{\"Width\":%u,\"Height\":%u}", size.ws_col, size.ws_row);
+    send_channel(session, CHANNEL_SIZE, (struct bytes){text.data, text.size_bytes});
+    buf_fini(&text);
+}
+
+static void on_resized(uv_signal_t *signal, int number)
+{
+    (void)number;
+    send_size(signal->data);
+}
+
+static void end_input(struct session *session)
+{
+    const uint8_t input = CHANNEL_INPUT;
+    session->input = false;
+    if (session->polling)
+        (void)uv_poll_stop(&session->poll);
+    send_channel(session, CHANNEL_CLOSE, (struct bytes){&input, 1});
+}
+
+/* Forwards one read. Returns false if no data is available or the input is closed. */
+static bool forward_input(struct session *session)
+{
+    uint8_t bytes[READ_BYTES];
+    ssize_t count = read(session->input_fd, bytes, sizeof(bytes));
+    if (count > 0)
+        send_channel(session, CHANNEL_INPUT, (struct bytes){bytes, (size_t)count});
+    else if (count == 0 || (errno != EAGAIN && errno != EINTR))
+        end_input(session);
+    return count > 0;
+}
+
+static void on_readable(uv_poll_t *poll, int status, int events);
+
+/* Reads input for as long as the connection is writable. */
+static void pump_input(void *context)
+{
+    struct session *session = context;
+    if (!session->begun)
+        send_size(session);
+    session->begun = true;
+    if (!session->input)
+        return;
+    if (session->is_file)
+        while (client_can_send(session->client) && forward_input(session))
+            ;
+    else if (client_can_send(session->client))
+        (void)uv_poll_start(&session->poll, UV_READABLE, on_readable);
+    else
+        (void)uv_poll_stop(&session->poll);
+}
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    (void)status;
+    (void)events;
+    (void)forward_input(poll->data);
+    pump_input(poll->data);
+}
+
+/* ---- receiving */
+
+static void take_status(struct session *session)
+{
+    json_t *status = json_loadb(buf_text(&session->status), session->status.size_bytes, 0, NULL);
+    const json_t *cause = json_array_get(field_at(status, "details.causes"), 0);
+    if (strcmp(field_text(status, "status"), "Success") == 0)
+        session->code = CLI_OK;
+    else if (strcmp(field_text(cause, "reason"), "ExitCode") == 0)
+        session->code = atoi(field_text(cause, "message")); /* NOLINT: 0 is no failure's */
+    else
+        (void)fprintf(session->cli->io.err, "shoal: %s\r\n", field_text(status, "message"));
+    json_decref(status);
+}
+
+static void take_message(struct session *session, const struct websocket_part *part)
+{
+    const struct cli_io *io = &session->cli->io;
+    struct bytes data = part->data;
+    if (part->first && data.size_bytes > 0) {
+        session->channel = *data.data++;
+        data.size_bytes--;
+    }
+    if (session->channel == CHANNEL_STATUS) {
+        buf_append(&session->status, data.data, data.size_bytes);
+        if (part->last)
+            take_status(session);
+        return;
+    }
+    FILE *out = session->channel == CHANNEL_ERROR ? io->err : session->out;
+    (void)fwrite(data.data, 1, data.size_bytes, out);
+    (void)fflush(out);
+}
+
+/* Returns false when the session is over. */
+static bool on_data(void *context, struct bytes data)
+{
+    struct session *session = context;
+    struct websocket_part part;
+    int result = 0;
+    while ((result = websocket_read(&session->reader, &data, &part)) > 0) {
+        if (part.opcode == WEBSOCKET_CLOSE)
+            return false;
+        if (part.opcode == WEBSOCKET_BINARY || part.opcode == WEBSOCKET_TEXT)
+            take_message(session, &part);
+    }
+    return result == 0 && !ferror(session->out); /* The reader may have closed the pipe. */
+}
+
+/* ---- the local terminal */
+
+static int open_input(struct session *session, struct error *error)
+{
+    session->input_fd = fileno(session->in);
+    if (session->terminal && !isatty(session->input_fd))
+        return error_set(error, ERROR_INVALID,
+                         "-t requires stdin to be a terminal; use -i instead");
+    if (session->terminal) {
+        struct termios raw;
+        ASSERT(tcgetattr(session->input_fd, &session->normal) == 0);
+        raw = session->normal;
+        cfmakeraw(&raw);
+        session->is_raw = tcsetattr(session->input_fd, TCSADRAIN, &raw) == 0;
+        ASSERT(uv_signal_init(client_loop(session->client), &session->resized) == 0);
+        session->resized.data = session;
+        session->listening = true;
+        (void)uv_signal_start(&session->resized, on_resized, SIGWINCH);
+    }
+    session->is_file =
+        uv_poll_init(client_loop(session->client), &session->poll, session->input_fd) < 0;
+    session->polling = !session->is_file;
+    session->poll.data = session;
+    return 0;
+}
+
+static void restore_terminal(struct session *session)
+{
+    if (session->is_raw)
+        (void)tcsetattr(session->input_fd, TCSADRAIN, &session->normal);
+    if (session->polling)
+        uv_close((uv_handle_t *)&session->poll, NULL);
+    if (session->listening)
+        uv_close((uv_handle_t *)&session->resized, NULL);
+    (void)uv_run(client_loop(session->client), UV_RUN_NOWAIT);
+    buf_fini(&session->status);
+}
+
+/* ---- the request */
+
+static int interact(struct session *session, const char *path, struct error *error)
+{
+    struct client_response response;
+    const struct client_request request = {
+        .method = "GET",
+        .path = path,
+        .websocket_protocol = "v5.channel.k8s.io",
+        .on_body = on_data,
+        .on_writable = pump_input,
+        .context = session,
+        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
+    };
+    if (client_request(session->client, &request, &response, error) < 0)
+        return -1;
+    int result = response.status == 101 ? 0 : client_response_check(&response, error);
+    client_response_fini(&response);
+    return result;
+}
+
+void session_path(const char *namespace_name, const char *pod, const char *verb, bool input,
+                  bool terminal, const char *container, struct buf *path)
+{
+    resource_path(model_kind_info(MODEL_KIND_POD), namespace_name, pod, path);
+    buf_printf(path, "/%s?stdout=true&stderr=%s&stdin=%s&tty=%s", verb, terminal ? "false" : "true",
+               input ? "true" : "false", terminal ? "true" : "false");
+    if (container != NULL) {
+        buf_append_text(path, "&container=");
+        resource_escape(path, container);
+    }
+}
+
+static int run(struct session *session, const char *path, int *ret_code, struct error *error)
+{
+    session->status = (struct buf){.limit_bytes = STATUS_BYTES_MAX};
+    session->code = SESSION_NOT_RUN;
+    int result = session->input || session->terminal ? open_input(session, error) : 0;
+    if (result == 0)
+        result = interact(session, path, error);
+    restore_terminal(session);
+    *ret_code = session->code;
+    return result;
+}
+
+int session_run(struct cli *cli, struct client *client, const char *path, bool input, bool terminal,
+                int *ret_code, struct error *error)
+{
+    struct session session = {.cli = cli,
+                              .client = client,
+                              .in = cli->io.in,
+                              .out = cli->io.out,
+                              .input = input,
+                              .terminal = terminal};
+    return run(&session, path, ret_code, error);
+}
+
+int session_copy(struct cli *cli, struct client *client, const char *path, FILE *in, FILE *out,
+                 int *ret_code, struct error *error)
+{
+    struct session session = {.cli = cli,
+                              .client = client,
+                              .in = in,
+                              .out = out != NULL ? out : cli->io.out,
+                              .input = in != NULL};
+    return run(&session, path, ret_code, error);
+}

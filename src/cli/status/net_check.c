@@ -1,0 +1,117 @@
+/* shoal net check: tests connectivity between nodes, pods and services. */
+#include <string.h>
+
+#include "client/client.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "output/table.h"
+
+struct summary {
+    struct table table; /* One row per failure. */
+    size_t nodes_count, probes_count, failed_count, plain_count;
+    bool pods_refused; /* Another node's DNS server refused a connection. */
+};
+
+static void add_failure(struct summary *summary, const char *node, const char *what, const char *to,
+                        const char *error)
+{
+    table_cell(&summary->table, TONE_BOLD, "%s", node);
+    table_cell(&summary->table, TONE_NONE, "%s", what);
+    table_cell(&summary->table, TONE_NONE, "%s", to);
+    table_cell(&summary->table, TONE_BAD, "%s", error);
+    summary->failed_count++;
+}
+
+static void add_probes(struct summary *summary, const char *node, const json_t *probes)
+{
+    for (size_t i = 0; i < json_array_size(probes); i++) {
+        const json_t *probe = json_array_get(probes, i);
+        const char *error = field_text(probe, "error");
+        summary->probes_count++;
+        summary->plain_count += field_true(probe, "plain");
+        summary->pods_refused |=
+            field_true(probe, "refused") && strcmp(field_text(probe, "what"), "pods") == 0;
+        if (error[0] != '\0')
+            add_failure(summary, node, field_text(probe, "what"), field_text(probe, "to"), error);
+    }
+}
+
+/* Runs one node's probes. An unreachable node counts as a failure. */
+static void check_node(struct client *client, const char *node, struct summary *summary)
+{
+    struct error error = ERROR_INIT;
+    struct buf path = BUF_INIT;
+    json_t *response = NULL;
+    buf_append_text(&path, "/shoal/v1/nodes/");
+    resource_escape(&path, node);
+    buf_append_text(&path, "/net");
+    summary->nodes_count++;
+    if (client_get(client, buf_text(&path), &response, &error) < 0)
+        add_failure(summary, node, "agent", node, error.message);
+    else
+        add_probes(summary, node, json_object_get(response, "probes"));
+    json_decref(response);
+    buf_fini(&path);
+}
+
+/* The caller releases the summary's table. */
+static void check_nodes(struct client *client, const json_t *nodes, struct summary *ret_summary)
+{
+    static const char *const headers[] = {"FROM", "WHAT", "TO", "ERROR"};
+    *ret_summary = (struct summary){.nodes_count = 0};
+    table_init(&ret_summary->table);
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(&ret_summary->table, headers[i]);
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (strcmp(field_text(node, "status.shoal.state"), "alive") == 0)
+            check_node(client, field_text(node, "metadata.name"), ret_summary);
+    }
+}
+
+static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    struct summary summary;
+    json_t *nodes = NULL;
+    if (cli_connect(cli, arguments, &client, &error) < 0 ||
+        resource_list(client, model_kind_info(MODEL_KIND_NODE), NULL, &nodes, &error) < 0)
+        return cli_fail(cli, &error);
+    check_nodes(client, nodes, &summary);
+    /* A new node starts its DNS server during its own check, so earlier probes must be repeated. */
+    if (summary.pods_refused) {
+        table_fini(&summary.table);
+        check_nodes(client, nodes, &summary);
+    }
+    if (summary.failed_count > 0)
+        table_print(&summary.table, cli, true);
+    (void)fprintf(cli->io.out, "%zu of %zu connections work, from %zu nodes\n",
+                  summary.probes_count - summary.failed_count, summary.probes_count,
+                  summary.nodes_count);
+    if (summary.plain_count > 0)
+        (void)fprintf(cli->io.out,
+                      "%zu pod network paths use unencrypted VXLAN because a kernel lacks "
+                      "WireGuard: anyone between the nodes can read and forge their traffic\n",
+                      summary.plain_count);
+    table_fini(&summary.table);
+    json_decref(nodes);
+    return summary.failed_count > 0 ? CLI_FAILURE : CLI_OK;
+}
+
+static const struct cli_option options[] = {{.name = NULL}};
+
+const struct cli_command command_net_check = {
+    .name = "net check",
+    .synopsis = "",
+    .summary = "Check connectivity between nodes, pods and services",
+    .description =
+        "Each live node connects to every other node and its pod network, and to services by "
+        "cluster\n"
+        "IP and node port. It also queries its DNS server and checks outbound access from pods.\n"
+        "Exits with 1 if any check fails.",
+    .options = options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_net_check,
+};

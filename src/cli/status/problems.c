@@ -1,0 +1,94 @@
+#include "problems.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "output/output.h"
+
+/* Subjects listed per line; the rest are counted. */
+#define SUBJECTS_SHOWN_MAX 3
+/* The runtime's prefix for a crash loop reason. The delay that follows keeps growing. */
+#define PAUSE "back-off "
+
+/* Returns true if the strings differ only in the backoff delay. */
+static bool is_same_cause(const char *a, const char *b)
+{
+    while (*a != '\0' && *a == *b) {
+        bool pause = strncmp(a, PAUSE, strlen(PAUSE)) == 0 && strncmp(b, PAUSE, strlen(PAUSE)) == 0;
+        size_t step = pause ? strlen(PAUSE) : 1;
+        a += step;
+        b += step;
+        if (pause) {
+            a += strspn(a, "0123456789");
+            b += strspn(b, "0123456789");
+        }
+    }
+    return *a == *b;
+}
+
+static struct problem *find(struct problems *problems, const char *cause)
+{
+    for (size_t i = 0; i < problems->count; i++)
+        if (is_same_cause(buf_text(&problems->items[i].cause), cause))
+            return &problems->items[i];
+    if (problems->count == PROBLEMS_MAX)
+        return NULL;
+    struct problem *problem = &problems->items[problems->count++];
+    *problem = (struct problem){.subjects_count = 0};
+    buf_append_text(&problem->cause, cause);
+    return problem;
+}
+
+void problems_add(struct problems *problems, const char *subject, const char *cause)
+{
+    struct problem *problem = find(problems, cause);
+    if (problem == NULL) {
+        problems->more_count++;
+        return;
+    }
+    if (problem->subjects_count++ < SUBJECTS_SHOWN_MAX)
+        buf_printf(&problem->subjects, "%s%s", problem->subjects.size_bytes > 0 ? ", " : "",
+                   subject);
+}
+
+void problems_print(const struct problems *problems, const struct cli *cli)
+{
+    struct buf text = BUF_INIT;
+    for (size_t i = 0; i < problems->count; i++) {
+        const struct problem *problem = &problems->items[i];
+        buf_append_text(&text, "  ");
+        output_plain(&text, buf_text(&problem->subjects));
+        if (problem->subjects_count > SUBJECTS_SHOWN_MAX)
+            buf_printf(&text, " and %zu more", problem->subjects_count - SUBJECTS_SHOWN_MAX);
+        buf_append_text(&text, ": ");
+        output_plain(&text, buf_text(&problem->cause));
+        buf_append_byte(&text, '\n');
+    }
+    if (problems->more_count > 0)
+        buf_printf(&text, "  and %zu more\n", problems->more_count);
+    (void)fputs(buf_text(&text), cli->io.out);
+    buf_fini(&text);
+}
+
+json_t *problems_json(const struct problems *problems)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < problems->count; i++) {
+        const struct problem *problem = &problems->items[i];
+        (void)json_array_append_new(list, json_pack("{s:s, s:I, s:s}", "subjects",
+                                                    buf_text(&problem->subjects), "count",
+                                                    (json_int_t)problem->subjects_count, "cause",
+                                                    buf_text(&problem->cause)));
+    }
+    return list;
+}
+
+void problems_fini(struct problems *problems)
+{
+    for (size_t i = 0; i < problems->count; i++) {
+        buf_fini(&problems->items[i].cause);
+        buf_fini(&problems->items[i].subjects);
+    }
+    *problems = (struct problems){.count = 0};
+}

@@ -1,0 +1,32 @@
+/* A list of problems grouped by cause, so that ten pods that fail the same way take one line. */
+#ifndef SHOAL_CLI_STATUS_PROBLEMS_H
+#define SHOAL_CLI_STATUS_PROBLEMS_H
+
+#include <jansson.h>
+#include <stddef.h>
+
+#include "base/buf.h"
+#include "cli_internal.h"
+
+#define PROBLEMS_MAX 20 /* Further problems are only counted. */
+
+struct problem {
+    struct buf cause;
+    struct buf subjects; /* Such as "pod/a on m1, pod/b on m2". */
+    size_t subjects_count;
+};
+
+struct problems {
+    struct problem items[PROBLEMS_MAX];
+    size_t count; /* Items are in insertion order. */
+    size_t more_count;
+};
+
+/* Records that `subject` is affected by `cause`. */
+void problems_add(struct problems *problems, const char *subject, const char *cause);
+void problems_print(const struct problems *problems, const struct cli *cli);
+/* Returns a new array of {"subjects", "count", "cause"}. */
+json_t *problems_json(const struct problems *problems);
+void problems_fini(struct problems *problems);
+
+#endif

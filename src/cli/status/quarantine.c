@@ -1,0 +1,162 @@
+/* shoal quarantine list and release: manage objects that crashed an agent. */
+#include "quarantine.h"
+
+#include <string.h>
+
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+
+#define PATH "/shoal/v1/quarantines"
+
+int quarantine_read(struct client *client, json_t **ret_items, struct error *error)
+{
+    json_t *list = NULL;
+    struct error failure = ERROR_INIT;
+    if (client_get(client, PATH, &list, &failure) < 0 && failure.code != ERROR_NOT_FOUND) {
+        *error = failure;
+        return -1;
+    }
+    json_t *items = json_object_get(list, "items");
+    *ret_items = json_is_array(items) ? json_incref(items) : json_array();
+    json_decref(list);
+    return 0;
+}
+
+static bool is_first_of_namespace(const json_t *items, size_t index)
+{
+    const char *name = field_text(json_array_get(items, index), "object.namespace");
+    for (size_t i = 0; i < index; i++)
+        if (strcmp(field_text(json_array_get(items, i), "object.namespace"), name) == 0)
+            return false;
+    return true;
+}
+
+void quarantine_add_problems(const json_t *items, struct problems *problems)
+{
+    struct buf subject = BUF_INIT;
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        const char *namespace_name = field_text(item, "object.namespace");
+        buf_clear(&subject);
+        buf_printf(&subject, "%s/%s%s%s", field_text(item, "object.resource"),
+                   field_text(item, "object.name"), namespace_name[0] != '\0' ? " in " : "",
+                   namespace_name);
+        if (field_true(item, "current"))
+            problems_add(problems, buf_text(&subject),
+                         "quarantined because it crashed an agent; edit or delete it");
+        buf_clear(&subject);
+        buf_printf(&subject, "namespace %s", namespace_name);
+        if (field_true(item, "blocksNamespace") && is_first_of_namespace(items, i))
+            problems_add(problems, buf_text(&subject),
+                         "blocked because its objects crashed agents repeatedly; see `shoal "
+                         "quarantine list`");
+    }
+    buf_fini(&subject);
+}
+
+static void show(struct cli *cli, const json_t *items)
+{
+    static const char *const headers[] = {"NAMESPACE", "OBJECT", "STATE", "AGE", "NODE", "ID"};
+    struct table table;
+    table_init(&table);
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(&table, headers[i]);
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        bool is_current = field_true(item, "current");
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
+        table_cell(&table, TONE_NONE, "%s", field_text(item, "object.namespace"));
+        table_cell(&table, TONE_BOLD, "%s/%s", field_text(item, "object.resource"),
+                   field_text(item, "object.name"));
+        table_cell(&table, is_current ? TONE_BAD : TONE_DIM, "%s",
+                   is_current                    ? "Quarantined"
+                   : field_true(item, "request") ? "Request"
+                                                 : "Superseded");
+        table_cell(&table, TONE_NONE, "%s",
+                   timestamp_format_age(field_text(item, "since"), cli->io.now_wall_ms(), age));
+        table_cell(&table, TONE_NONE, "%s", field_text(item, "reportedBy"));
+        table_cell(&table, TONE_NONE, "%s", field_text(item, "id"));
+    }
+    if (table_is_empty(&table))
+        cli_print(cli, "No quarantined objects found.");
+    else
+        table_print(&table, cli, true);
+    table_fini(&table);
+}
+
+static int run_list(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    json_t *items = NULL;
+    if (cli_connect(cli, arguments, &client, &error) < 0 ||
+        quarantine_read(client, &items, &error) < 0)
+        return cli_fail(cli, &error);
+    show(cli, items);
+    json_decref(items);
+    return CLI_OK;
+}
+
+static int release(struct client *client, const char *id, struct error *error)
+{
+    struct client_response response = {.status = 0};
+    struct buf path = BUF_INIT;
+    buf_append_text(&path, PATH "/");
+    resource_escape(&path, id);
+    const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
+    int result = client_request(client, &request, &response, error);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    return result;
+}
+
+static int run_release(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    if (cli_operands_count(arguments) == 0)
+        return cli_usage_error(cli, arguments, "specify an ID from `shoal quarantine list`");
+    if (cli_connect(cli, arguments, &client, &error) < 0)
+        return cli_fail(cli, &error);
+    for (size_t i = 0; i < cli_operands_count(arguments); i++) {
+        if (release(client, cli_operand(arguments, i), &error) < 0)
+            return cli_fail(cli, &error);
+        cli_print(cli, "released");
+    }
+    return CLI_OK;
+}
+
+static const struct cli_option no_options[] = {{.name = NULL}};
+
+const struct cli_command command_quarantine_list = {
+    .name = "quarantine list",
+    .synopsis = "",
+    .summary = "List the objects that crashed an agent",
+    .description =
+        "A version of an object that crashes an agent twice is quarantined: all nodes skip it.\n"
+        "Editing or deleting the object lifts the quarantine, and its record becomes Superseded.\n"
+        "A write that crashed the node that received it is listed as Request.\n"
+        "A namespace with five records accepts writes from cluster administrators only.",
+    .options = no_options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_list,
+};
+
+const struct cli_command command_quarantine_release = {
+    .name = "quarantine release",
+    .synopsis = "ID...",
+    .summary = "Remove quarantine records, for example after an upgrade",
+    .description =
+        "If the version is still current, all nodes process it again, and may crash again.\n"
+        "Releasing Superseded records unblocks their namespace.",
+    .options = no_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_release,
+};

@@ -1,0 +1,14 @@
+/* Quarantined objects, as `shoal status` shows them. */
+#ifndef SHOAL_CLI_STATUS_QUARANTINE_H
+#define SHOAL_CLI_STATUS_QUARANTINE_H
+
+#include "client/client.h"
+#include "problems.h"
+
+/* Gets a new reference to the array of quarantine records, which is empty if the agent is too old
+ * to have any. Fails like client_get(). */
+int quarantine_read(struct client *client, json_t **ret_items, struct error *error);
+/* Adds a problem for each quarantined object and each blocked namespace. */
+void quarantine_add_problems(const json_t *items, struct problems *problems);
+
+#endif

@@ -1,0 +1,146 @@
+/* shoal set-aside list, restore and discard: manage objects deleted while a node was offline. */
+#include "cli_internal.h"
+#include "client/client.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+
+#define PATH "/shoal/v1/set-aside"
+
+static void show(struct cli *cli, const json_t *items)
+{
+    struct table table;
+    table_init(&table);
+    table_column(&table, "KEY");
+    table_column(&table, "RESTORABLE");
+    table_column(&table, "AGE");
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
+        table_cell(&table, TONE_BOLD, "%s", field_text(item, "key"));
+        table_cell(&table, TONE_NONE, "%s", field_true(item, "restorable") ? "yes" : "no");
+        table_cell(&table, TONE_NONE, "%s",
+                   timestamp_format_age(field_text(item, "created"), cli->io.now_wall_ms(), age));
+    }
+    if (table_is_empty(&table))
+        cli_print(cli, "No objects are set aside on this node.");
+    else
+        table_print(&table, cli, true);
+    table_fini(&table);
+}
+
+static int run_list(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    json_t *list = NULL;
+    if (cli_connect(cli, arguments, &client, &error) < 0 ||
+        client_get(client, PATH, &list, &error) < 0)
+        return cli_fail(cli, &error);
+    show(cli, json_object_get(list, "items"));
+    json_decref(list);
+    return CLI_OK;
+}
+
+/* A NULL `key` selects all objects. */
+static int send_change(struct client *client, const char *method, const char *key,
+                       struct error *error)
+{
+    struct client_response response = {.status = 0};
+    struct buf path = BUF_INIT;
+    buf_append_text(&path, PATH);
+    if (key != NULL) {
+        buf_append_text(&path, "?key=");
+        resource_escape(&path, key);
+    }
+    const struct client_request request = {.method = method, .path = buf_text(&path)};
+    int result = client_request(client, &request, &response, error);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    return result;
+}
+
+static int change_each(struct cli *cli, const struct cli_arguments *arguments, const char *method,
+                       const char *outcome)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    if (cli_operands_count(arguments) == 0)
+        return cli_usage_error(cli, arguments, "specify a KEY from `shoal set-aside list`");
+    if (cli_connect(cli, arguments, &client, &error) < 0)
+        return cli_fail(cli, &error);
+    for (size_t i = 0; i < cli_operands_count(arguments); i++) {
+        if (send_change(client, method, cli_operand(arguments, i), &error) < 0)
+            return cli_fail(cli, &error);
+        cli_print(cli, outcome);
+    }
+    return CLI_OK;
+}
+
+static int run_restore(struct cli *cli, const struct cli_arguments *arguments)
+{
+    return change_each(cli, arguments, "POST", "restored");
+}
+
+static int run_discard(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    if (!cli_flag(arguments, "all", false))
+        return change_each(cli, arguments, "DELETE", "discarded");
+    if (cli_operands_count(arguments) > 0)
+        return cli_usage_error(cli, arguments, "specify either keys or --all");
+    if (cli_connect(cli, arguments, &client, &error) < 0 ||
+        send_change(client, "DELETE", NULL, &error) < 0)
+        return cli_fail(cli, &error);
+    cli_print(cli, "discarded");
+    return CLI_OK;
+}
+
+static const struct cli_option no_options[] = {{.name = NULL}};
+static const struct cli_option discard_options[] = {
+    {.name = "all", .help = "Discard all objects that this node set aside"},
+    {.name = NULL},
+};
+
+const struct cli_command command_set_aside_list = {
+    .name = "set-aside list",
+    .synopsis = "",
+    .summary = "List objects that were deleted while this node was offline",
+    .description =
+        "A node that returns after a long absence may hold objects whose tombstones the\n"
+        "cluster has already dropped. It removes them and keeps a copy of each. The copies\n"
+        "have no effect, and exist only on that node.",
+    .options = no_options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_list,
+};
+
+const struct cli_command command_set_aside_restore = {
+    .name = "set-aside restore",
+    .synopsis = "KEY...",
+    .summary = "Recreate objects that this node set aside",
+    .description =
+        "Each object gets a new UID. A restored PersistentVolumeClaim gets a new volume;\n"
+        "`shoal volume list` shows the old one as orphaned.",
+    .options = no_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_restore,
+};
+
+const struct cli_command command_set_aside_discard = {
+    .name = "set-aside discard",
+    .synopsis = "KEY... | --all",
+    .summary = "Delete the copies of objects that this node set aside",
+    .description = "Volume data is not affected.",
+    .options = discard_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_discard,
+};

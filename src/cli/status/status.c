@@ -1,0 +1,333 @@
+/* shoal status: a one-screen summary of the cluster as one agent sees it. */
+#include "status.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "client/client.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/status.h"
+#include "model/units/display.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+#include "quarantine.h"
+
+/* Allocation at or above this percentage is highlighted. */
+#define FULL_PERCENT 90
+
+static const struct cli_option options[] = {
+    {.name = "check", .help = "Exit with status 1 if there is a problem or a warning"},
+    {.name = "output",
+     .letter = 'o',
+     .value = "json",
+     .help = "Output format; JSON includes the underlying objects"},
+    {.name = NULL},
+};
+
+const struct model_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
+    &model_kind_deployment,
+    &model_kind_statefulset,
+    &model_kind_daemonset,
+    &model_kind_replicaset,
+    &model_kind_replicationcontroller,
+    &model_kind_job,
+    &model_kind_persistentvolumeclaim,
+    &model_kind_ingress,
+    &model_kind_service};
+
+/* ---- nodes */
+
+static enum tone tone_of(const char *state)
+{
+    if (strcmp(state, "alive") == 0)
+        return TONE_GOOD;
+    if (strcmp(state, "left") == 0)
+        return TONE_DIM;
+    return strcmp(state, "dead") == 0 ? TONE_BAD : TONE_WARN;
+}
+
+static void add_amounts(const json_t *node, struct table *table)
+{
+    static const char *const resources[] = {"cpu", "memory", "pods"};
+    for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
+        char text[2 * MODEL_AMOUNT_TEXT_BYTES_MAX];
+        uint64_t percent = 0;
+        const char *used = field_text(field_at(node, "status.shoal.allocated"), resources[i]);
+        const char *whole = field_text(field_at(node, "status.allocatable"), resources[i]);
+        (void)model_amount_used(resources[i], used, whole, text, &percent);
+        enum tone tone = percent >= FULL_PERCENT ? TONE_WARN : TONE_NONE;
+        if (i < 2 && used[0] != '\0')
+            table_cell(table, tone, "%s %llu%%", text, (unsigned long long)percent);
+        else
+            table_cell(table, tone, "%s", text);
+    }
+}
+
+static void show_nodes(struct status *status)
+{
+    static const char *const headers[] = {"NODE", "STATE",  "FOR", "ADDRESS",
+                                          "CPU",  "MEMORY", "PODS"};
+    struct table table;
+    table_init(&table);
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(&table, headers[i]);
+    for (size_t i = 0; i < json_array_size(status->nodes); i++) {
+        const json_t *node = json_array_get(status->nodes, i);
+        const char *state = field_text(node, "status.shoal.state");
+        const char *name = field_text(node, "metadata.name");
+        const json_t *member = field_find(field_at(status->gossip, "members"), "id",
+                                          field_text(node, "status.shoal.id"));
+        char duration[TIMESTAMP_TEXT_BYTES_MAX];
+        int64_t for_ms = field_number(node, "status.shoal.forMs", 0);
+        (void)duration_format(for_ms > 0 ? (uint64_t)for_ms : 0, duration);
+        table_cell(&table, TONE_BOLD, "%s", name);
+        table_cell(&table, tone_of(state), "%s", state);
+        table_cell(&table, TONE_NONE, "%s", duration);
+        table_cell(&table, TONE_NONE, "%s", field_text(member, "address"));
+        add_amounts(node, &table);
+    }
+    table_print(&table, status->cli, true);
+    table_fini(&table);
+}
+
+/* ---- workloads */
+
+/* Appends the workload's pod count per node, such as "m1:2 m2:3". */
+static void describe_placement(const struct status *status, const char *uid, struct buf *text)
+{
+    size_t nodes_count = json_array_size(status->nodes);
+    for (size_t i = 0; i < nodes_count; i++) {
+        size_t count = 0;
+        const char *node = field_text(json_array_get(status->nodes, i), "metadata.name");
+        /* Count nodes with the same name once. */
+        if (i > 0 &&
+            strcmp(node, field_text(json_array_get(status->nodes, i - 1), "metadata.name")) == 0)
+            continue;
+        for (size_t j = 0; j < json_array_size(status->pods); j++) {
+            const json_t *pod = json_array_get(status->pods, j);
+            count +=
+                status_pod_serves(pod, uid) && strcmp(field_text(pod, "spec.nodeName"), node) == 0;
+        }
+        if (count > 0)
+            buf_printf(text, "%s%s:%zu", text->size_bytes > 0 ? " " : "", node, count);
+    }
+}
+
+static void add_workload(struct status *status, const struct model_kind_info *kind,
+                         const json_t *workload, struct table *table)
+{
+    struct buf where = BUF_INIT;
+    struct buf title = BUF_INIT;
+    long long desired = status_desired_count(kind, workload);
+    long long ready = status_ready_count(kind, workload);
+    describe_placement(status, field_text(workload, "metadata.uid"), &where);
+    resource_title(kind, field_text(workload, "metadata.name"), &title);
+    table_cell(table, TONE_NONE, "%s", field_text(workload, "metadata.namespace"));
+    table_cell(table, TONE_BOLD, "%s", buf_text(&title));
+    /* The workload is quarantined, or the agent is in safe mode. */
+    if (field_at(workload, "status") == NULL)
+        table_cell(table, TONE_WARN, "?/%lld", desired);
+    else
+        table_cell(table, ready >= desired ? TONE_GOOD : TONE_WARN, "%lld/%lld", ready, desired);
+    table_cell(table, TONE_NONE, "%s", buf_text(&where));
+    buf_fini(&where);
+    buf_fini(&title);
+}
+
+static void add_pod(const struct status *status, const json_t *pod, struct table *table)
+{
+    struct pod_state state;
+    struct buf title = BUF_INIT;
+    pod_state_of(pod, status->now_wall_ms, &state);
+    resource_title(model_kind_info(MODEL_KIND_POD), field_text(pod, "metadata.name"), &title);
+    table_cell(table, TONE_NONE, "%s", field_text(pod, "metadata.namespace"));
+    table_cell(table, TONE_BOLD, "%s", buf_text(&title));
+    if (state.done)
+        table_cell(table, state.tone, "%s", state.status);
+    else
+        table_cell(table, state.tone, "%zu/%zu", state.ready_count, state.containers_count);
+    table_cell(table, TONE_NONE, "%s", field_text(pod, "spec.nodeName"));
+    buf_fini(&title);
+}
+
+static void add_workloads(struct status *status, const struct model_kind_info *kind,
+                          struct table *table)
+{
+    const json_t *list = json_object_get(status->lists, kind->plural);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *workload = json_array_get(list, i);
+        if (!status_is_revision(kind, workload))
+            add_workload(status, kind, workload, table);
+    }
+}
+
+static void show_workloads(struct status *status)
+{
+    struct table table;
+    table_init(&table);
+    table_column(&table, "NAMESPACE");
+    table_column(&table, "WORKLOAD");
+    table_column(&table, "READY");
+    table_column(&table, "WHERE");
+    for (size_t i = 0; i < STATUS_WORKLOAD_KINDS_COUNT; i++)
+        add_workloads(status, status_kinds[i], &table);
+    for (size_t i = 0; i < json_array_size(status->pods); i++) {
+        const json_t *pod = json_array_get(status->pods, i);
+        if (json_array_size(field_at(pod, "metadata.ownerReferences")) == 0)
+            add_pod(status, pod, &table);
+    }
+    (void)fputc('\n', status->cli->io.out);
+    if (table_is_empty(&table))
+        (void)fputs("No workloads: shoal apply -f FILE\n", status->cli->io.out);
+    else
+        table_print(&table, status->cli, true);
+    table_fini(&table);
+}
+
+/* ---- the report */
+
+static void show_headline(struct status *status)
+{
+    FILE *out = status->cli->io.out;
+    struct buf cluster = BUF_INIT;
+    size_t alive = 0;
+    size_t count = json_array_size(status->nodes);
+    for (size_t i = 0; i < count; i++)
+        alive += strcmp(field_text(json_array_get(status->nodes, i), "status.shoal.state"),
+                        "alive") == 0;
+    output_plain(&cluster, field_text(status->gossip, "clusterId"));
+    (void)fprintf(out, "%sCluster %.8s%s: %zu node%s, %zu alive, as seen by ",
+                  output_tone(status->cli, TONE_BOLD), buf_text(&cluster),
+                  output_tone(status->cli, TONE_NONE), count, count == 1 ? "" : "s", alive);
+    buf_clear(&cluster);
+    output_plain(&cluster, field_text(status->gossip, "node"));
+    (void)fprintf(out, "%s\n\n", buf_text(&cluster));
+    buf_fini(&cluster);
+}
+
+static bool is_healthy(const struct status *status)
+{
+    return status->problems.count == 0 && status->warnings.count == 0;
+}
+
+static void show_section(const struct status *status, enum tone tone, const char *title,
+                         const struct problems *problems)
+{
+    (void)fprintf(status->cli->io.out, "\n%s%s%s\n", output_tone(status->cli, tone), title,
+                  output_tone(status->cli, TONE_NONE));
+    problems_print(problems, status->cli);
+}
+
+static void show(struct status *status)
+{
+    const json_t *objects = field_at(status->gossip, "limits.objects");
+    show_headline(status);
+    show_nodes(status);
+    show_workloads(status);
+    if (objects != NULL) /* Older agents do not report this. */
+        (void)fprintf(status->cli->io.out, "\nStored objects: %lld of %lld\n",
+                      (long long)field_number(objects, "used", 0),
+                      (long long)field_number(objects, "max", 0));
+    if (status->problems.count > 0)
+        show_section(status, TONE_BAD, "Problems", &status->problems);
+    if (status->warnings.count > 0)
+        show_section(status, TONE_WARN, "Warnings", &status->warnings);
+    if (is_healthy(status))
+        show_section(status, TONE_GOOD, "All is well.", &status->problems);
+    if (status->notes.count > 0)
+        show_section(status, TONE_NONE, "Notes", &status->notes);
+}
+
+static int show_json(const struct status *status)
+{
+    json_t *json =
+        json_pack("{s:O, s:O, s:O, s:O, s:b, s:o, s:o}", "gossip", status->gossip, "nodes",
+                  status->nodes, "pods", status->pods, "quarantines", status->quarantines,
+                  "healthy", (int)is_healthy(status), "problems", problems_json(&status->problems),
+                  "warnings", problems_json(&status->warnings));
+    (void)json_object_update(json, status->lists);
+    char *text = json_dumps(json, JSON_INDENT(2) | JSON_SORT_KEYS);
+    if (text != NULL)
+        (void)fprintf(status->cli->io.out, "%s\n", text);
+    free(text);
+    json_decref(json);
+    return text != NULL ? CLI_OK : CLI_FAILURE;
+}
+
+/* Lists a kind, unless the node has no state yet. The request would then block, hiding the problem
+ * that should be reported. */
+static int read_objects(struct client *client, const struct status *status,
+                        const struct model_kind_info *kind, json_t **ret_list, struct error *error)
+{
+    if (!json_is_false(json_object_get(status->gossip, "hasState")))
+        return resource_list(client, kind, NULL, ret_list, error);
+    *ret_list = json_pack("{s:[]}", "items");
+    return 0;
+}
+
+static int read_cluster(struct client *client, struct status *status, struct error *error)
+{
+    if (client_get(client, "/shoal/v1/gossip", &status->gossip, error) < 0 ||
+        resource_list(client, &model_kind_node, NULL, &status->nodes, error) < 0)
+        return -1;
+    for (size_t i = 0; i < STATUS_KINDS_COUNT; i++) {
+        json_t *list = NULL;
+        if (read_objects(client, status, status_kinds[i], &list, error) < 0)
+            return -1;
+        (void)json_object_set_new(status->lists, status_kinds[i]->plural, list);
+    }
+    if (read_objects(client, status, &model_kind_pod, &status->pods, error) < 0)
+        return -1;
+    return quarantine_read(client, &status->quarantines, error);
+}
+
+static int report(struct status *status, const struct cli_arguments *arguments)
+{
+    int code = CLI_OK;
+    status_diagnose(status);
+    if (cli_value(arguments, "output") != NULL)
+        code = show_json(status);
+    else
+        show(status);
+    return cli_flag(arguments, "check", false) && !is_healthy(status) ? CLI_FAILURE : code;
+}
+
+static int run_status(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    struct status status = {
+        .cli = cli, .now_wall_ms = cli->io.now_wall_ms(), .lists = json_object()};
+    bool failed = cli_connect(cli, arguments, &client, &error) < 0 ||
+                  read_cluster(client, &status, &error) < 0;
+    int code = failed ? cli_fail(cli, &error) : report(&status, arguments);
+    json_decref(status.gossip);
+    json_decref(status.nodes);
+    json_decref(status.lists);
+    json_decref(status.pods);
+    json_decref(status.quarantines);
+    problems_fini(&status.problems);
+    problems_fini(&status.warnings);
+    problems_fini(&status.notes);
+    return code;
+}
+
+const struct cli_command command_status = {
+    .name = "status",
+    .synopsis = "",
+    .summary = "Show cluster health, capacity and workloads",
+    .description =
+        "Shows each node's allocated and total resources, each workload's ready pods and their "
+        "nodes,\n"
+        "and all problems grouped by cause. Warnings are problems that break nothing yet, such as\n"
+        "a limit that is 80% used.",
+    .examples = "shoal status\n"
+                "shoal status --check >report || mail -s shoal ops <report\n"
+                "shoal status --server host2 --token-file token   # as another node sees it",
+    .options = options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_status,
+};

@@ -1,0 +1,335 @@
+/* shoal top: shows the CPU and memory usage of pods and nodes. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "client/client.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/units/quantity.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+#include "top_history.h"
+
+static const struct cli_option options[] = {
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Label selector, such as app=web"},
+    {.name = "containers", .help = "Print one row per container"},
+    {.name = "sort-by",
+     .value = "cpu|memory",
+     .help = "Sort by usage, highest first (default: by name)"},
+    {.name = "since",
+     .value = "DURATION",
+     .help = "Show the history of one pod or node, such as 10m (at most 1h)"},
+    {.name = "no-headers", .help = "Do not print headers"},
+    {.name = NULL},
+};
+
+struct amount {
+    uint64_t cpu_milli, memory_bytes;
+};
+
+struct row {
+    const char *namespace_name, *name, *container; /* These point into the responses. */
+    struct amount used, peak, wanted; /* `wanted` is a pod's request or a node's capacity. */
+};
+
+struct top {
+    struct cli *cli;
+    struct client *client;
+    const struct model_kind_info *kind;
+    const char *namespace_name; /* NULL for all namespaces. */
+    const char *name;           /* NULL for all namespaces. */
+    const char *selector, *sort_by;
+    uint64_t since_ms; /* 0 for current usage. */
+    bool containers, headers;
+    json_t *metrics, *objects;
+    struct row *rows;
+    size_t rows_count, rows_capacity;
+};
+
+/* ---- amounts */
+
+/* Parses a CPU quantity into millicores. Nanocores ("12345n") are rounded up. */
+static uint64_t cpu_of(const char *text)
+{
+    char *end = NULL;
+    uint64_t milli = 0, nano = strtoull(text, &end, 10);
+    if (*end == 'n')
+        return (nano + 999999) / 1000000;
+    return model_quantity_parse_milli(text, &milli) == MODEL_QUANTITY_OK ? milli : 0;
+}
+
+static void add(struct amount *sum, const json_t *amounts)
+{
+    uint64_t bytes = 0;
+    sum->cpu_milli += cpu_of(field_text(amounts, "cpu"));
+    if (model_quantity_parse_whole(field_text(amounts, "memory"), &bytes) == MODEL_QUANTITY_OK)
+        sum->memory_bytes += bytes;
+}
+
+/* ---- rows */
+
+static const json_t *find_object(const struct top *top, const json_t *item)
+{
+    const char *name = field_text(item, "metadata.name");
+    const char *namespace_name = field_text(item, "metadata.namespace");
+    for (size_t i = 0; i < json_array_size(top->objects); i++) {
+        const json_t *object = json_array_get(top->objects, i);
+        if (strcmp(field_text(object, "metadata.name"), name) == 0 &&
+            strcmp(field_text(object, "metadata.namespace"), namespace_name) == 0)
+            return object;
+    }
+    return NULL;
+}
+
+static struct row *add_row(struct top *top, const json_t *item)
+{
+    MEM_GROW(top->rows, top->rows_count, top->rows_capacity);
+    top->rows[top->rows_count] =
+        (struct row){.namespace_name = field_text(item, "metadata.namespace"),
+                     .name = field_text(item, "metadata.name")};
+    return &top->rows[top->rows_count++];
+}
+
+static void add_node(struct top *top, const json_t *item)
+{
+    struct row *row = add_row(top, item);
+    add(&row->used, field_at(item, "usage"));
+    add(&row->peak, field_at(item, "peak"));
+    add(&row->wanted, field_at(find_object(top, item), "status.capacity"));
+}
+
+static void add_pod(struct top *top, const json_t *item)
+{
+    const json_t *containers = field_at(item, "containers");
+    const json_t *specs = field_at(find_object(top, item), "spec.containers");
+    struct row *row = NULL;
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *container = json_array_get(containers, i);
+        const char *name = field_text(container, "name");
+        if (row == NULL || top->containers)
+            row = add_row(top, item);
+        row->container = name;
+        add(&row->used, field_at(container, "usage"));
+        add(&row->peak, field_at(container, "peak"));
+        add(&row->wanted, field_at(field_find(specs, "name", name), "resources.requests"));
+    }
+}
+
+static int compare(const void *left, const void *right, void *context)
+{
+    const struct top *top = context;
+    const struct row *a = left;
+    const struct row *b = right;
+    bool by_cpu = top->sort_by != NULL && strcmp(top->sort_by, "cpu") == 0;
+    uint64_t ours = by_cpu ? a->used.cpu_milli : a->used.memory_bytes;
+    uint64_t theirs = by_cpu ? b->used.cpu_milli : b->used.memory_bytes;
+    if (top->sort_by != NULL && ours != theirs)
+        return ours > theirs ? -1 : 1;
+    int order = strcmp(a->namespace_name, b->namespace_name);
+    return order != 0 ? order : strverscmp(a->name, b->name);
+}
+
+/* ---- the table */
+
+static void put_cpu(struct table *table, uint64_t milli)
+{
+    table_cell(table, TONE_NONE, "%" PRIu64 "m", milli);
+}
+
+static void put_memory(struct table *table, uint64_t bytes)
+{
+    table_cell(table, TONE_NONE, "%" PRIu64 "Mi", bytes >> 20);
+}
+
+static void put_percent(struct table *table, uint64_t used, uint64_t whole)
+{
+    if (whole == 0)
+        table_cell(table, TONE_DIM, "-");
+    else
+        table_cell(table, used * 10 > whole * 9 ? TONE_WARN : TONE_NONE, "%" PRIu64 "%%",
+                   used * 100 / whole);
+}
+
+static void print_nodes(const struct top *top, struct table *table)
+{
+    static const char *const headers[] = {"Name",    "CPU(cores)", "CPU%",       "Memory(bytes)",
+                                          "Memory%", "CPU-peak",   "Memory-peak"};
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(table, headers[i]);
+    for (size_t i = 0; i < top->rows_count; i++) {
+        const struct row *row = &top->rows[i];
+        table_cell(table, TONE_NONE, "%s", row->name);
+        put_cpu(table, row->used.cpu_milli);
+        put_percent(table, row->used.cpu_milli, row->wanted.cpu_milli);
+        put_memory(table, row->used.memory_bytes);
+        put_percent(table, row->used.memory_bytes, row->wanted.memory_bytes);
+        put_cpu(table, row->peak.cpu_milli);
+        put_memory(table, row->peak.memory_bytes);
+    }
+}
+
+static void print_pods(const struct top *top, struct table *table)
+{
+    static const char *const headers[] = {"CPU(cores)",     "CPU-request", "Memory(bytes)",
+                                          "Memory-request", "CPU-peak",    "Memory-peak"};
+    if (top->namespace_name == NULL)
+        table_column(table, "Namespace");
+    table_column(table, top->containers ? "Pod" : "Name");
+    if (top->containers)
+        table_column(table, "Name");
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(table, headers[i]);
+    for (size_t i = 0; i < top->rows_count; i++) {
+        const struct row *row = &top->rows[i];
+        if (top->namespace_name == NULL)
+            table_cell(table, TONE_NONE, "%s", row->namespace_name);
+        table_cell(table, TONE_NONE, "%s", row->name);
+        if (top->containers)
+            table_cell(table, TONE_NONE, "%s", row->container);
+        put_cpu(table, row->used.cpu_milli);
+        put_cpu(table, row->wanted.cpu_milli);
+        put_memory(table, row->used.memory_bytes);
+        put_memory(table, row->wanted.memory_bytes);
+        put_cpu(table, row->peak.cpu_milli);
+        put_memory(table, row->peak.memory_bytes);
+    }
+}
+
+/* ---- the command */
+
+static int read_metrics(struct top *top, const struct buf *selectors, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    buf_append_text(&path, "/apis/metrics.k8s.io/v1beta1/");
+    if (top->kind->namespaced && top->namespace_name != NULL)
+        buf_printf(&path, "namespaces/%s/", top->namespace_name);
+    buf_append_text(&path, top->kind->plural);
+    if (top->name != NULL) {
+        buf_append_byte(&path, '/');
+        resource_escape(&path, top->name);
+        if (top->since_ms > 0)
+            buf_printf(&path, "?sinceSeconds=%" PRIu64, (top->since_ms + 999) / 1000);
+    } else if (selectors->size_bytes > 0) {
+        buf_printf(&path, "?%s", buf_text(selectors));
+    }
+    int result = client_get(top->client, buf_text(&path), &top->metrics, error);
+    buf_fini(&path);
+    return result;
+}
+
+static int run_history(struct top *top)
+{
+    const struct buf none = BUF_INIT;
+    struct error error = ERROR_INIT;
+    return read_metrics(top, &none, &error) < 0
+               ? cli_fail(top->cli, &error)
+               : top_history_print(top->cli, top->metrics, top->headers);
+}
+
+static int run(struct top *top)
+{
+    struct error error = ERROR_INIT;
+    struct buf selectors = BUF_INIT;
+    struct table table;
+    if (top->selector != NULL) {
+        buf_append_text(&selectors, "labelSelector=");
+        resource_escape(&selectors, top->selector);
+        buf_append_byte(&selectors, '&');
+    }
+    bool failed = read_metrics(top, &selectors, &error) < 0 ||
+                  resource_select(top->client, top->kind, top->namespace_name, buf_text(&selectors),
+                                  &top->objects, &error) < 0;
+    buf_fini(&selectors);
+    if (failed)
+        return cli_fail(top->cli, &error);
+    void (*add_item)(struct top * top, const json_t *item) =
+        top->kind == &model_kind_node ? add_node : add_pod;
+    const json_t *items = json_object_get(top->metrics, "items");
+    for (size_t i = 0; i < json_array_size(items); i++)
+        add_item(top, json_array_get(items, i));
+    if (top->name != NULL)
+        add_item(top, top->metrics);
+    if (top->rows_count == 0) {
+        (void)fprintf(top->cli->io.err, "No resources found.\n");
+        return CLI_OK;
+    }
+    qsort_r(top->rows, top->rows_count, sizeof(top->rows[0]), compare, top);
+    table_init(&table);
+    if (top->kind == &model_kind_node)
+        print_nodes(top, &table);
+    else
+        print_pods(top, &table);
+    table_print(&table, top->cli, top->headers);
+    table_fini(&table);
+    return CLI_OK;
+}
+
+static int run_top(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct resources resources;
+    int code = CLI_OK;
+    if (cli_operands_count(arguments) == 0)
+        return cli_usage_error(cli, arguments,
+                               "specify a kind: shoal top nodes, or shoal top pods");
+    if (resources_parse(arguments, &resources, &error) < 0) {
+        resources_fini(&resources);
+        return cli_usage_error(cli, arguments, "%s", error.message);
+    }
+    const struct resource *wanted = &resources.items[0];
+    struct top top = {
+        .cli = cli,
+        .kind = wanted->kind,
+        .name = wanted->name,
+        .selector = cli_value(arguments, "selector"),
+        .sort_by = cli_value(arguments, "sort-by"),
+        .containers = cli_flag(arguments, "containers", false),
+        .headers = !cli_flag(arguments, "no-headers", false),
+    };
+    const char *since = cli_value(arguments, "since");
+    bool is_node = top.kind == &model_kind_node;
+    if (!is_node && !cli_flag(arguments, "all-namespaces", false))
+        top.namespace_name = resource_namespace(arguments);
+    if (resources.count != 1 || (!is_node && top.kind != &model_kind_pod))
+        code = cli_usage_error(cli, arguments, "specify 'pods' or 'nodes' and at most one name");
+    else if (top.name != NULL && !is_node && top.namespace_name == NULL)
+        code = cli_usage_error(cli, arguments, "a name cannot be used with --all-namespaces");
+    else if (since != NULL && (top.name == NULL || top.containers))
+        code = cli_usage_error(cli, arguments,
+                               "--since requires a single pod or node: shoal top pod NAME");
+    else if (since != NULL && duration_parse(since, &top.since_ms, &error) < 0)
+        code = cli_usage_error(cli, arguments, "--since: %s", error.message);
+    else if (cli_connect(cli, arguments, &top.client, &error) < 0)
+        code = cli_fail(cli, &error);
+    else
+        code = top.since_ms > 0 ? run_history(&top) : run(&top);
+    json_decref(top.metrics);
+    json_decref(top.objects);
+    mem_free(top.rows);
+    resources_fini(&resources);
+    return code;
+}
+
+const struct cli_command command_top = {
+    .name = "top",
+    .synopsis = "pods|nodes [NAME]",
+    .summary = "Display CPU and memory usage",
+    .description =
+        "Shows current usage (measured over 15 s), the containers' requests, and the peaks of\n"
+        "the last hour.",
+    .examples = "shoal top nodes\n"
+                "shoal top pods -A --sort-by memory\n"
+                "shoal top pod web-0 --containers\n"
+                "shoal top pod web-0 --since 1h",
+    .options = options,
+    .operands = CLI_OPERANDS_KINDS,
+    .remote = true,
+    .run = run_top,
+};

@@ -1,0 +1,116 @@
+#include "top_history.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
+#include "output/table.h"
+
+#define BARS_MAX 40
+/* Values below this are printed in the smaller unit. */
+#define SMALL 10240
+
+/* The order of the values in each sample. */
+enum column { COLUMN_TIME, COLUMN_CPU, COLUMN_MEMORY, COLUMN_RECEIVED, COLUMN_SENT };
+
+struct summary {
+    uint64_t min, max, sum;
+    size_t count;
+};
+
+static uint64_t value_at(const json_t *point, enum column column)
+{
+    json_int_t value = json_integer_value(json_array_get(point, column));
+    return value > 0 ? (uint64_t)value : 0;
+}
+
+static void add(struct summary *summary, uint64_t value)
+{
+    summary->min = summary->count == 0 || value < summary->min ? value : summary->min;
+    summary->max = value > summary->max ? value : summary->max;
+    summary->sum += value;
+    summary->count++;
+}
+
+static uint64_t mean(const struct summary *summary)
+{
+    return summary->count > 0 ? summary->sum / summary->count : 0;
+}
+
+static void put_amount(struct table *table, enum column column, uint64_t value)
+{
+    if (column == COLUMN_CPU)
+        table_cell(table, TONE_NONE, "%" PRIu64 "m", value);
+    else if (column == COLUMN_MEMORY && value < SMALL)
+        table_cell(table, TONE_NONE, "%" PRIu64 "Ki", value);
+    else if (column == COLUMN_MEMORY)
+        table_cell(table, TONE_NONE, "%" PRIu64 "Mi", value >> 10);
+    else if (value < SMALL)
+        table_cell(table, TONE_NONE, "%" PRIu64 "/s", value);
+    else
+        table_cell(table, TONE_NONE, "%" PRIu64 "Ki/s", value >> 10);
+}
+
+/* Adds a sparkline. Each bar is an interval's mean relative to the maximum; intervals without
+ * samples are blank. */
+static void put_bars(struct table *table, const json_t *points, enum column column, uint64_t max)
+{
+    static const char *const bars[] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
+    struct summary parts[BARS_MAX] = {{.count = 0}};
+    struct buf text = BUF_INIT;
+    size_t count = json_array_size(points);
+    uint64_t first_s = value_at(json_array_get(points, 0), COLUMN_TIME);
+    uint64_t length_s = value_at(json_array_get(points, count - 1), COLUMN_TIME) - first_s + 1;
+    size_t parts_count = count < BARS_MAX ? count : BARS_MAX;
+    for (size_t i = 0; i < count; i++) {
+        const json_t *point = json_array_get(points, i);
+        uint64_t at = (value_at(point, COLUMN_TIME) - first_s) * parts_count / length_s;
+        if (at < parts_count) /* The clock may have been set back. */
+            add(&parts[at], value_at(point, column));
+    }
+    for (size_t i = 0; i < parts_count; i++)
+        buf_append_text(&text,
+                        parts[i].count == 0 ? " " : bars[max > 0 ? mean(&parts[i]) * 7 / max : 0]);
+    table_cell(table, TONE_NONE, "%s", buf_text(&text));
+    buf_fini(&text);
+}
+
+int top_history_print(struct cli *cli, const json_t *metrics, bool headers)
+{
+    static const char *const names[] = {
+        [COLUMN_CPU] = "cpu",
+        [COLUMN_MEMORY] = "memory",
+        [COLUMN_RECEIVED] = "received",
+        [COLUMN_SENT] = "sent",
+    };
+    const json_t *points = json_object_get(metrics, "hour");
+    size_t count = json_array_size(points);
+    char duration[TIMESTAMP_TEXT_BYTES_MAX], last[TIMESTAMP_TEXT_BYTES_MAX + 8];
+    struct table table;
+    if (count == 0) {
+        (void)fprintf(cli->io.err, "No metrics yet. They are sampled every 15 seconds.\n");
+        return CLI_OK;
+    }
+    uint64_t length_s = value_at(json_array_get(points, count - 1), COLUMN_TIME) -
+                        value_at(json_array_get(points, 0), COLUMN_TIME);
+    (void)snprintf(last, sizeof(last), "LAST %s", duration_format(length_s * 1000, duration));
+    const char *const titles[] = {"RESOURCE", "MIN", "MEAN", "MAX", last};
+    table_init(&table);
+    table.headers_plain = true;
+    for (size_t i = 0; i < sizeof(titles) / sizeof(titles[0]); i++)
+        table_column(&table, titles[i]);
+    for (enum column column = COLUMN_CPU; column <= COLUMN_SENT; column++) {
+        struct summary all = {.count = 0};
+        for (size_t i = 0; i < count; i++)
+            add(&all, value_at(json_array_get(points, i), column));
+        table_cell(&table, TONE_NONE, "%s", names[column]);
+        put_amount(&table, column, all.min);
+        put_amount(&table, column, mean(&all));
+        put_amount(&table, column, all.max);
+        put_bars(&table, points, column, all.max);
+    }
+    table_print(&table, cli, headers);
+    table_fini(&table);
+    return CLI_OK;
+}

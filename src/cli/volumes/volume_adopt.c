@@ -1,0 +1,263 @@
+/* shoal volume adopt and delete: manage orphaned volumes. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli_internal.h"
+#include "client/resource.h"
+#include "cluster/access.h"
+#include "model/encoding/json_field.h"
+#include "model/object/volume.h"
+#include "volume.h"
+
+#define POLL_MS 250
+/* Time allowed for the volume's node to see the temporary PVC's PersistentVolume. */
+#define POLICY_WAIT_MS 30000
+/* No StorageClass has this name, so the reclaim policy is Delete. */
+#define DISCARD_CLASS "discard.shoal.dev"
+/* Anyone who can create pods in the temporary PVC's namespace can read the volume. */
+#define DISCARD_NAMESPACE "kube-system"
+
+struct adoption {
+    struct client *client;
+    const char *namespace_name, *claim;
+    bool replace, discard;
+    json_t *orphan;                      /* Owned; an item from volume_orphans(). */
+    char name[MODEL_NAME_CHARS_MAX + 1]; /* The volume's name after adoption. */
+};
+
+static int send_request(const struct adoption *adoption, const char *method, const char *claim,
+                        json_t *body, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    json_t *response = NULL;
+    resource_path(&model_kind_persistentvolumeclaim, adoption->namespace_name, claim, &path);
+    int result = access_request(adoption->client, method, buf_text(&path), body, &response, error);
+    json_decref(response);
+    buf_fini(&path);
+    return result;
+}
+
+/* A NULL `node` searches all nodes. */
+static int find_orphan(struct adoption *adoption, const char *volume, const char *node,
+                       struct error *error)
+{
+    json_t *nodes = NULL;
+    size_t count = 0;
+    if (client_get(adoption->client, "/shoal/v1/volumes", &nodes, error) < 0)
+        return -1;
+    json_t *orphans = volume_orphans(nodes, NULL);
+    for (size_t i = 0; i < json_array_size(orphans); i++) {
+        json_t *orphan = json_array_get(orphans, i);
+        if (strcmp(field_text(orphan, "volume"), volume) == 0 &&
+            (node == NULL || strcmp(field_text(orphan, "machine"), node) == 0) && count++ == 0)
+            adoption->orphan = json_incref(orphan);
+    }
+    json_decref(orphans);
+    json_decref(nodes);
+    if (count > 1)
+        return error_set(error, ERROR_INVALID, "several nodes have a volume %s; use --node",
+                         volume);
+    return count == 1 ? 0
+                      : error_set(error, ERROR_NOT_FOUND,
+                                  "%s has no orphaned or released volume %s; see `shoal volume "
+                                  "list -A`",
+                                  node != NULL ? node : "the cluster", volume);
+}
+
+/* The annotation keeps a waiting pod from binding the PVC to an empty volume first. */
+static json_t *describe_claim(const struct adoption *adoption)
+{
+    char used[32];
+    const char *size = adoption->discard ? "1" : field_text(adoption->orphan, "size");
+    (void)snprintf(used, sizeof(used), "%lldMi",
+                   (long long)(field_number(adoption->orphan, "usedBytes", 0) >> 20) + 1);
+    return json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:{s:[s], s:s*, s:{s:{s:s}}}}", "apiVersion",
+                     "v1", "kind", "PersistentVolumeClaim", "metadata", "name", adoption->claim,
+                     "annotations", MODEL_ANNOTATION_ADOPTING, "true", "spec", "accessModes",
+                     "ReadWriteOnce", "storageClassName", adoption->discard ? DISCARD_CLASS : NULL,
+                     "resources", "requests", "storage", size[0] != '\0' ? size : used);
+}
+
+static int get_claim(const struct adoption *adoption, json_t **ret_claim, struct error *error)
+{
+    return resource_get(adoption->client, &model_kind_persistentvolumeclaim,
+                        adoption->namespace_name, adoption->claim, ret_claim, error);
+}
+
+static int ensure_claim(const struct adoption *adoption, struct error *error)
+{
+    json_t *claim = NULL;
+    int result = get_claim(adoption, &claim, error);
+    json_decref(claim);
+    if (result == 0 || error->code != ERROR_NOT_FOUND)
+        return result;
+    *error = ERROR_INIT;
+    return send_request(adoption, "POST", NULL, describe_claim(adoption), error);
+}
+
+/* The annotation has no effect on a bound PVC, so a failure is harmless. */
+static void remove_annotation(const struct adoption *adoption)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *claim = NULL;
+    if (get_claim(adoption, &claim, &ignored) == 0 &&
+        json_object_del(field_at(claim, "metadata.annotations"), MODEL_ANNOTATION_ADOPTING) == 0) {
+        (void)json_object_del(json_object_get(claim, "spec"), "volumeName");
+        (void)send_request(adoption, "PUT", adoption->claim, json_incref(claim), &ignored);
+    }
+    json_decref(claim);
+}
+
+static int bind_claim(struct adoption *adoption, struct error *error)
+{
+    const char *const parameters[][2] = {{"node", field_text(adoption->orphan, "machine")},
+                                         {"volume", field_text(adoption->orphan, "volume")},
+                                         {"namespace", adoption->namespace_name},
+                                         {"claim", adoption->claim},
+                                         {"replace", adoption->replace ? "true" : "false"},
+                                         {"discard", adoption->discard ? "true" : "false"}};
+    struct buf path = BUF_INIT;
+    json_t *response = NULL;
+    buf_append_text(&path, "/shoal/v1/volumes/adopt");
+    for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++) {
+        buf_printf(&path, "%c%s=", i == 0 ? '?' : '&', parameters[i][0]);
+        resource_escape(&path, parameters[i][1]);
+    }
+    int result = access_request(adoption->client, "POST", buf_text(&path), NULL, &response, error);
+    (void)snprintf(adoption->name, sizeof(adoption->name), "%s", field_text(response, "volume"));
+    json_decref(response);
+    buf_fini(&path);
+    return result;
+}
+
+/* ---- adopt */
+
+#define NODE_OPTION                                                                                \
+    {                                                                                              \
+        .name = "node", .value = "NAME", .help = "Node of the volume, if the name is ambiguous"    \
+    }
+
+static const struct cli_option adopt_options[] = {
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the PVC (default: default)"},
+    NODE_OPTION,
+    {.name = "replace", .help = "Keep the PVC's current data as an orphaned volume"},
+    {.name = NULL},
+};
+
+static int run_adopt(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct adoption adoption = {.namespace_name = resource_namespace(arguments),
+                                .replace = cli_flag(arguments, "replace", false)};
+    if (cli_operands_count(arguments) != 2)
+        return cli_usage_error(cli, arguments, "specify a volume and a PVC");
+    adoption.claim = cli_operand(arguments, 1);
+    if (strncmp(adoption.claim, "pvc/", 4) == 0)
+        adoption.claim += 4;
+    bool adopted = cli_connect(cli, arguments, &adoption.client, &error) == 0 &&
+                   find_orphan(&adoption, cli_operand(arguments, 0), cli_value(arguments, "node"),
+                               &error) == 0 &&
+                   ensure_claim(&adoption, &error) == 0 && bind_claim(&adoption, &error) == 0;
+    if (adopted) {
+        remove_annotation(&adoption);
+        (void)fprintf(cli->io.out, "persistentvolumeclaim/%s adopted the volume on %s\n",
+                      adoption.claim, field_text(adoption.orphan, "machine"));
+    }
+    json_decref(adoption.orphan);
+    return adopted ? CLI_OK : cli_fail(cli, &error);
+}
+
+const struct cli_command command_volume_adopt = {
+    .name = "volume adopt",
+    .synopsis = "VOLUME PVC",
+    .summary = "Bind an orphaned volume to a PVC",
+    .description =
+        "The PVC is created if it does not exist. If it already has a volume, --replace is\n"
+        "required: that volume becomes an orphaned volume, and the pods that use it restart.\n"
+        "No data is deleted.",
+    .examples = "shoal volume adopt pvc-0b7e6f0c-5a1d-4c39-9f0e-3f4d2a8b7c61 data\n"
+                "shoal volume adopt pvc-0b7e6f0c-5a1d-4c39-9f0e-3f4d2a8b7c61 data --replace",
+    .options = adopt_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_adopt,
+};
+
+/* ---- delete (only deleting a PVC deletes data, so a temporary PVC adopts the volume first) */
+
+static int await_policy(const struct adoption *adoption, struct error *error)
+{
+    uint64_t until_ms = client_now_ms(adoption->client) + POLICY_WAIT_MS;
+    for (;;) {
+        json_t *nodes = NULL;
+        if (client_get(adoption->client, "/shoal/v1/volumes", &nodes, error) < 0)
+            return -1;
+        const json_t *volume =
+            volume_on_node(nodes, field_text(adoption->orphan, "machine"), adoption->name);
+        bool ready = strcmp(field_text(volume, "state"), "Bound") == 0 &&
+                     strcmp(field_text(volume, "reclaimPolicy"), "Delete") == 0;
+        json_decref(nodes);
+        if (ready)
+            return 0;
+        if (client_now_ms(adoption->client) >= until_ms)
+            return error_set(error, ERROR_TIMEOUT, "the volume's node did not respond");
+        client_sleep(adoption->client, POLL_MS);
+    }
+}
+
+static int discard(struct adoption *adoption, struct error *error)
+{
+    struct error ignored = ERROR_INIT;
+    if (send_request(adoption, "POST", NULL, describe_claim(adoption), error) < 0)
+        return -1;
+    if (bind_claim(adoption, error) < 0) {
+        (void)send_request(adoption, "DELETE", adoption->claim, NULL, &ignored);
+        return -1;
+    }
+    if (await_policy(adoption, error) < 0 ||
+        send_request(adoption, "DELETE", adoption->claim, NULL, error) < 0)
+        return error_prefix(error,
+                            "the volume now belongs to pvc/%s in " DISCARD_NAMESPACE
+                            "; delete that to finish",
+                            adoption->claim);
+    return 0;
+}
+
+static const struct cli_option delete_options[] = {NODE_OPTION, {.name = NULL}};
+
+static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    char claim[48];
+    struct adoption adoption = {
+        .namespace_name = DISCARD_NAMESPACE, .claim = claim, .discard = true};
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments, "specify one volume");
+    const char *volume = cli_operand(arguments, 0);
+    (void)snprintf(claim, sizeof(claim), "deleted-volume-%llu",
+                   (unsigned long long)cli->io.now_wall_ms());
+    bool deleted = cli_connect(cli, arguments, &adoption.client, &error) == 0 &&
+                   find_orphan(&adoption, volume, cli_value(arguments, "node"), &error) == 0 &&
+                   discard(&adoption, &error) == 0;
+    if (deleted)
+        (void)fprintf(cli->io.out, "volume %s deleted; %s keeps it in the trash for a day, as %s\n",
+                      volume, field_text(adoption.orphan, "machine"), adoption.name);
+    json_decref(adoption.orphan);
+    return deleted ? CLI_OK : cli_fail(cli, &error);
+}
+
+const struct cli_command command_volume_delete = {
+    .name = "volume delete",
+    .synopsis = "VOLUME",
+    .summary = "Delete an orphaned or released volume",
+    .description = "The node keeps the data in its trash for a day. To delete a volume that is\n"
+                   "bound, delete its PVC.",
+    .examples = "shoal volume delete pvc-0b7e6f0c-5a1d-4c39-9f0e-3f4d2a8b7c61 --node m2",
+    .options = delete_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_delete,
+};

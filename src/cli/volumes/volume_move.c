@@ -1,0 +1,387 @@
+/* shoal volume move. The agents copy the data and rebind the PVC (src/api/volumes/move.c). This
+ * command stops the pods first and cancels a move that fails. */
+#include "volume_move.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/resource.h"
+#include "cluster/access.h"
+#include "model/encoding/json_field.h"
+#include "model/units/display.h"
+#include "model/units/timestamp.h"
+#include "output/output.h"
+
+#define POLL_MS      250
+#define TIMEOUT_TEXT "5m"
+/* The agent reports progress as one line, twice a second. */
+#define LINE_BYTES_MAX 4096
+
+static const char *name_at(const struct volume_plan *plan, size_t index)
+{
+    return field_text(json_array_get(plan->claims, index), "metadata.name");
+}
+
+/* ---- stopping the pods */
+
+/* Evicts a pod; one that is already gone counts as success. If a budget blocks the eviction,
+ * returns 0 and sets `ret_rejection`. */
+static int evict(const struct volume_mover *mover, const json_t *pod, struct error *ret_rejection,
+                 struct error *error)
+{
+    struct buf path = BUF_INIT;
+    json_t *response = NULL;
+    const char *name = field_text(pod, "metadata.name");
+    resource_path(&model_kind_pod, field_text(pod, "metadata.namespace"), name, &path);
+    buf_append_text(&path, "/eviction");
+    int result = access_request(mover->client, "POST", buf_text(&path),
+                                json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "policy/v1", "kind",
+                                          "Eviction", "metadata", "name", name),
+                                &response, error);
+    json_decref(response);
+    buf_fini(&path);
+    if (result == 0 || (error->code != ERROR_NOT_FOUND && error->code != ERROR_LIMIT))
+        return result;
+    if (error->code == ERROR_LIMIT)
+        *ret_rejection = *error;
+    *error = ERROR_INIT;
+    return 0;
+}
+
+/* Evicts the remaining pods and returns their number. `reported` holds the UIDs already printed. */
+static int evict_users(const struct volume_mover *mover, const struct volume_plan *plan,
+                       json_t *reported, struct error *ret_rejection, struct error *error)
+{
+    json_t *users = NULL;
+    int result = volume_list_users(mover, plan, &users, error);
+    size_t count = json_array_size(users);
+    for (size_t i = 0; i < count && result == 0; i++) {
+        const json_t *pod = json_array_get(users, i);
+        const char *uid = field_text(pod, "metadata.uid");
+        if (field_at(pod, "metadata.deletionTimestamp") == NULL)
+            result = evict(mover, pod, ret_rejection, error);
+        if (json_object_get(reported, uid) == NULL)
+            (void)fprintf(mover->cli->io.out, "stopping pod/%s\n",
+                          field_text(pod, "metadata.name"));
+        (void)json_object_set_new(reported, uid, json_null());
+    }
+    json_decref(users);
+    (void)fflush(mover->cli->io.out);
+    return result < 0 ? -1 : (int)count;
+}
+
+static int stop_users(const struct volume_mover *mover, const struct volume_plan *plan,
+                      struct error *error)
+{
+    json_t *reported = json_object();
+    struct error rejection = ERROR_INIT;
+    uint64_t until_ms = client_now_ms(mover->client) + mover->timeout_ms;
+    int left = 0;
+    while ((left = evict_users(mover, plan, reported, &rejection, error)) > 0) {
+        client_sleep(mover->client, POLL_MS);
+        if (client_is_interrupted(mover->client))
+            left = error_set(error, ERROR_DENIED, "interrupted");
+        else if (client_now_ms(mover->client) >= until_ms)
+            left = error_set(error, ERROR_TIMEOUT, "%d pod%s still use%s it%s%s", left,
+                             left > 1 ? "s" : "", left > 1 ? "" : "s",
+                             rejection.code != ERROR_NONE ? ": " : "", rejection.message);
+        if (left < 0 ||
+            volume_request(mover, plan, "POST", "renew", name_at(plan, 0), NULL, error) < 0)
+            break;
+    }
+    json_decref(reported);
+    return left == 0 ? 0 : -1;
+}
+
+/* ---- copying the data */
+
+struct copying {
+    struct cli *cli;
+    struct buf line;
+    bool done;
+    struct error error;
+};
+
+static void take_line(struct copying *copying)
+{
+    char text[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    json_t *json = json_loadb(buf_text(&copying->line), copying->line.size_bytes, 0, NULL);
+    int64_t copied_bytes = field_number(json, "copiedBytes", -1);
+    if (copied_bytes >= 0)
+        output_progress(copying->cli, "%s copied",
+                        model_amount_bytes((uint64_t)copied_bytes, text));
+    else if (field_text(json, "error")[0] != '\0')
+        (void)error_set(&copying->error, ERROR_UNAVAILABLE, "%s", field_text(json, "error"));
+    else
+        copying->done = field_text(json, "machine")[0] != '\0';
+    json_decref(json);
+    buf_clear(&copying->line);
+}
+
+static bool on_body(void *context, struct bytes data)
+{
+    struct copying *copying = context;
+    for (size_t i = 0; i < data.size_bytes; i++) {
+        if (data.data[i] == '\n')
+            take_line(copying);
+        else
+            buf_append_byte(&copying->line, data.data[i]);
+    }
+    return true;
+}
+
+static int copy(const struct volume_mover *mover, const char *namespace_name, const char *name,
+                struct error *error)
+{
+    struct copying copying = {.cli = mover->cli, .error = ERROR_INIT};
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    buf_init(&copying.line, LINE_BYTES_MAX);
+    buf_append_text(&path, "/shoal/v1/volumes/copy?namespace=");
+    resource_escape(&path, namespace_name);
+    buf_append_text(&path, "&claim=");
+    resource_escape(&path, name);
+    const struct client_request request = {
+        .method = "POST", .path = buf_text(&path), .on_body = on_body, .context = &copying};
+    int result = client_request(mover->client, &request, &response, error);
+    output_progress_end(mover->cli);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        client_response_fini(&response);
+    }
+    if (result == 0 && copying.line.size_bytes > 0)
+        take_line(&copying);
+    if (result == 0 && !copying.done) {
+        *error = copying.error;
+        result = error->code != ERROR_NONE
+                     ? -1
+                     : error_set(error, ERROR_UNAVAILABLE, "the connection to the target was lost");
+    }
+    buf_fini(&copying.line);
+    buf_fini(&path);
+    return result;
+}
+
+/* Retries the copy while the target is busy, since a node receives one volume at a time. */
+static int copy_with_retry(const struct volume_mover *mover, const struct volume_plan *plan,
+                           const char *name, struct error *error)
+{
+    uint64_t until_ms = client_now_ms(mover->client) + mover->timeout_ms;
+    while (copy(mover, plan->namespace_name, name, error) < 0) {
+        if (error->code != ERROR_LIMIT || client_now_ms(mover->client) >= until_ms)
+            return -1;
+        *error = ERROR_INIT;
+        client_sleep(mover->client, POLL_MS);
+        if (volume_request(mover, plan, "POST", "renew", name, NULL, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* ---- one move */
+
+static void print_moved(const struct volume_mover *mover, const char *name, const char *node)
+{
+    (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s moved to %s\n", name, node);
+}
+
+/* Cancels the moves of the PVCs from index `first` on, and adds their outcome to `error`. Returns 0
+ * if all had completed and only the response was lost. */
+static int cancel(const struct volume_mover *mover, const struct volume_plan *plan, size_t first,
+                  struct error *error)
+{
+    const struct volume_plan anywhere = {.namespace_name = plan->namespace_name};
+    const char *stays = NULL;
+    bool unknown = false;
+    for (size_t i = first; i < json_array_size(plan->claims); i++) {
+        struct error ignored = ERROR_INIT;
+        json_t *response = NULL;
+        if (volume_request(mover, &anywhere, "DELETE", "move", name_at(plan, i), &response,
+                           &ignored) < 0)
+            unknown = true;
+        else if (strcmp(field_text(response, "machine"), plan->node) == 0)
+            print_moved(mover, name_at(plan, i), plan->node);
+        else
+            stays = field_text(json_array_get(plan->claims, i), "status.shoal.node");
+        json_decref(response);
+    }
+    if (unknown)
+        return error_prefix(error, "the move was interrupted; the agents cancel it as soon as they "
+                                   "can, and `shoal volume list` shows where the data is");
+    if (stays != NULL && first > 0)
+        return error_prefix(error,
+                            "the data of persistentvolumeclaim/%s stays on %s, and its pods wait "
+                            "until all their volumes are on one node",
+                            name_at(plan, first), stays);
+    if (stays != NULL)
+        return error_prefix(error, "the data stays on %s", stays);
+    *error = ERROR_INIT;
+    return 0;
+}
+
+/* Marks the PVCs before stopping their pods, so that no pod restarts before the copy. */
+static int execute_plan(const struct volume_mover *mover, const struct volume_plan *plan,
+                        struct error *error)
+{
+    size_t count = json_array_size(plan->claims);
+    for (size_t i = 0; i < count; i++) {
+        if (i > 0)
+            (void)fprintf(mover->cli->io.out,
+                          "persistentvolumeclaim/%s moves too, because pods mount them together\n",
+                          name_at(plan, i));
+        if (volume_request(mover, plan, "POST", "move", name_at(plan, i), NULL, error) < 0)
+            return cancel(mover, plan, 0, error);
+    }
+    if (stop_users(mover, plan, error) < 0)
+        return cancel(mover, plan, 0, error);
+    for (size_t i = 0; i < count; i++) {
+        if (copy_with_retry(mover, plan, name_at(plan, i), error) < 0)
+            return cancel(mover, plan, i, error);
+        print_moved(mover, name_at(plan, i), plan->node);
+    }
+    return 0;
+}
+
+/* A NULL `node` selects any suitable node. */
+static int move(const struct volume_mover *mover, json_t *claim, const char *node,
+                struct error *error)
+{
+    struct volume_plan plan = {.namespace_name = field_text(claim, "metadata.namespace"),
+                               .node = node};
+    json_t *disks = NULL;
+    int result = client_get(mover->client, "/shoal/v1/volumes", &disks, error);
+    if (result == 0)
+        result = node != NULL ? volume_plan(mover, claim, disks, &plan, error)
+                              : volume_plan_anywhere(mover, claim, disks, &plan, error);
+    if (result == 0)
+        result = execute_plan(mover, &plan, error);
+    else
+        (void)error_prefix(error, "cannot move persistentvolumeclaim/%s",
+                           field_text(claim, "metadata.name"));
+    json_decref(plan.claims);
+    json_decref(disks);
+    return result;
+}
+
+/* ---- all volumes of a node */
+
+static bool is_on(const json_t *claim, const char *node)
+{
+    return strcmp(field_text(claim, "status.shoal.node"), node) == 0;
+}
+
+int volume_claims_on(struct client *client, const char *node, json_t **ret_claims,
+                     struct error *error)
+{
+    if (resource_list(client, &model_kind_persistentvolumeclaim, NULL, ret_claims, error) < 0)
+        return -1;
+    for (size_t i = json_array_size(*ret_claims); i > 0; i--)
+        if (!is_on(json_array_get(*ret_claims, i - 1), node))
+            (void)json_array_remove(*ret_claims, i - 1);
+    return 0;
+}
+
+/* Fetches the PVC again first, because it may have moved together with an earlier one. */
+static int move_off(const struct volume_mover *mover, const json_t *listed, const char *node,
+                    struct error *error)
+{
+    json_t *claim = NULL;
+    int result = resource_get(mover->client, &model_kind_persistentvolumeclaim,
+                              field_text(listed, "metadata.namespace"),
+                              field_text(listed, "metadata.name"), &claim, error);
+    if (result == 0 && is_on(claim, node))
+        result = move(mover, claim, NULL, error);
+    json_decref(claim);
+    return result;
+}
+
+int volume_move_all(const struct volume_mover *mover, const char *node, struct error *error)
+{
+    json_t *claims = NULL;
+    int result = volume_claims_on(mover->client, node, &claims, error);
+    for (size_t i = 0; i < json_array_size(claims); i++) {
+        struct error failure = ERROR_INIT;
+        if (move_off(mover, json_array_get(claims, i), node, &failure) == 0)
+            continue;
+        if (result < 0)
+            (void)cli_fail(mover->cli, &failure);
+        else
+            *error = failure;
+        result = -1;
+    }
+    json_decref(claims);
+    return result;
+}
+
+/* ---- the command */
+
+/* Moving a PVC to the node that already has its data cancels any move in progress. */
+static int stay(const struct volume_mover *mover, const json_t *claim, const char *node,
+                struct error *error)
+{
+    const struct volume_plan plan = {.namespace_name = field_text(claim, "metadata.namespace")};
+    const char *name = field_text(claim, "metadata.name");
+    json_t *response = NULL;
+    int result = volume_request(mover, &plan, "DELETE", "move", name, &response, error);
+    if (result == 0 && strcmp(field_text(response, "machine"), node) != 0)
+        result = error_set(error, ERROR_CONFLICT, "it has just moved to %s: try again",
+                           field_text(response, "machine"));
+    if (result == 0)
+        (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s is on %s\n", name, node);
+    json_decref(response);
+    return result;
+}
+
+static const struct cli_option options[] = {
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the PVC (default: default)"},
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait for its pods to terminate (default: " TIMEOUT_TEXT ")"},
+    {.name = "force", .help = "Move it even if its pods cannot run on that node"},
+    {.name = NULL},
+};
+
+static int run_move(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct volume_mover mover = {.cli = cli, .force = cli_flag(arguments, "force", false)};
+    const char *timeout = cli_value(arguments, "timeout");
+    json_t *claim = NULL;
+    if (cli_operands_count(arguments) != 2)
+        return cli_usage_error(cli, arguments, "specify a PVC and a node");
+    if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &mover.timeout_ms, &error) < 0)
+        return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
+    const char *name = cli_operand(arguments, 0), *node = cli_operand(arguments, 1);
+    if (strncmp(name, "pvc/", 4) == 0)
+        name += 4;
+    if (cli_connect(cli, arguments, &mover.client, &error) < 0)
+        return cli_fail(cli, &error);
+    client_catch_signals(mover.client);
+    int result = resource_get(mover.client, &model_kind_persistentvolumeclaim,
+                              resource_namespace(arguments), name, &claim, &error);
+    if (result == 0)
+        result = is_on(claim, node) ? stay(&mover, claim, node, &error)
+                                    : move(&mover, claim, node, &error);
+    json_decref(claim);
+    return result < 0 ? cli_fail(cli, &error) : CLI_OK;
+}
+
+const struct cli_command command_volume_move = {
+    .name = "volume move",
+    .synopsis = "PVC NODE",
+    .summary = "Move the data of a PVC to another node",
+    .description =
+        "Stops the pods that use the PVC, copies and verifies its data, and binds the PVC to the\n"
+        "target node, where the pods then start. Other PVCs of these pods move too. A move that\n"
+        "cannot start changes nothing. If a move fails or is interrupted, the data stays where it\n"
+        "was and the pods restart there. The old copy is kept for a day.",
+    .examples = "shoal volume move data m3\n"
+                "shoal volume move data-db-0 m3 -n shop",
+    .options = options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_move,
+};

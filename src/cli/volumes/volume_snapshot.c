@@ -1,0 +1,191 @@
+/* shoal volume snapshot: creates a PVC that is a copy of another
+ * (src/agent/volumes/volume_clone.c). */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli_internal.h"
+#include "client/resource.h"
+#include "cluster/access.h"
+#include "model/encoding/json_field.h"
+#include "model/object/volume.h"
+#include "model/units/timestamp.h"
+#include "volume.h"
+
+#define POLL_MS      250
+#define TIMEOUT_TEXT "1h"
+
+struct snapshot {
+    struct cli *cli;
+    struct client *client;
+    const char *namespace_name, *claim;
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    uint64_t until_ms;
+};
+
+/* Generates a name such as "data-20260131-120000", in UTC. */
+static void generate_name(struct snapshot *snapshot)
+{
+    const struct timestamp_date now = timestamp_split(snapshot->cli->io.now_wall_ms() / 1000);
+    (void)snprintf(snapshot->name, sizeof(snapshot->name), "%.230s-%04u%02u%02u-%02u%02u%02u",
+                   snapshot->claim, now.year, now.month, now.day, now.hour, now.minute, now.second);
+}
+
+static json_t *describe(const struct snapshot *snapshot, const json_t *claim)
+{
+    const json_t *spec = json_object_get(claim, "spec");
+    json_t *labels = strlen(snapshot->claim) <= MODEL_NAMESPACE_CHARS_MAX
+                         ? json_pack("{s:s}", MODEL_LABEL_SNAPSHOT_OF, snapshot->claim)
+                         : NULL;
+    return json_pack("{s:s, s:s, s:{s:s, s:o*}, s:{s:O*, s:O*, s:O*, s:{s:s, s:s}}}", "apiVersion",
+                     "v1", "kind", "PersistentVolumeClaim", "metadata", "name", snapshot->name,
+                     "labels", labels, "spec", "accessModes", json_object_get(spec, "accessModes"),
+                     "resources", json_object_get(spec, "resources"), "storageClassName",
+                     json_object_get(spec, "storageClassName"), "dataSource", "kind",
+                     "PersistentVolumeClaim", "name", snapshot->claim);
+}
+
+/* Returns true and sets `error` if the copying node has reported a failure. */
+static bool has_failed(const struct snapshot *snapshot, const char *uid, struct error *error)
+{
+    struct error ignored = ERROR_INIT;
+    struct buf selectors = BUF_INIT;
+    json_t *events = NULL;
+    buf_append_text(&selectors, "fieldSelector=involvedObject.name%3D");
+    resource_escape(&selectors, snapshot->name);
+    buf_append_text(&selectors, "%2Creason%3DProvisioningFailed&");
+    (void)resource_select(snapshot->client, &model_kind_event, snapshot->namespace_name,
+                          buf_text(&selectors), &events, &ignored);
+    bool failed = false;
+    for (size_t i = 0; i < json_array_size(events) && !failed; i++) {
+        const json_t *event = json_array_get(events, i);
+        failed = strcmp(field_text(event, "involvedObject.uid"), uid) == 0;
+        if (failed)
+            (void)error_set(error, ERROR_UNAVAILABLE, "%s", field_text(event, "message"));
+    }
+    json_decref(events);
+    buf_fini(&selectors);
+    return failed;
+}
+
+static int wait(const struct snapshot *snapshot, struct error *error)
+{
+    bool bound = false;
+    while (!bound) {
+        json_t *claim = NULL;
+        if (resource_get(snapshot->client, &model_kind_persistentvolumeclaim,
+                         snapshot->namespace_name, snapshot->name, &claim, error) < 0)
+            return -1;
+        bound = strcmp(field_text(claim, "status.phase"), "Bound") == 0;
+        bool failed = !bound && has_failed(snapshot, field_text(claim, "metadata.uid"), error);
+        json_decref(claim);
+        if (bound)
+            break;
+        if (failed)
+            return -1;
+        if (client_is_interrupted(snapshot->client))
+            return error_set(error, ERROR_DENIED, "interrupted");
+        if (client_now_ms(snapshot->client) >= snapshot->until_ms)
+            return error_set(error, ERROR_TIMEOUT,
+                             "the copy is not complete; check that the node with the data is up");
+        client_sleep(snapshot->client, POLL_MS);
+    }
+    return 0;
+}
+
+/* Deletes an unfinished snapshot. If it completed later, its data would not match the time in its
+ * name. */
+static void delete_snapshot(const struct snapshot *snapshot, const char *path)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *response = NULL;
+    struct buf claim = BUF_INIT;
+    buf_printf(&claim, "%s/", path);
+    resource_escape(&claim, snapshot->name);
+    (void)access_request(snapshot->client, "DELETE", buf_text(&claim), NULL, &response, &ignored);
+    json_decref(response);
+    buf_fini(&claim);
+}
+
+static int take(const struct snapshot *snapshot, struct error *error)
+{
+    json_t *claim = NULL, *response = NULL;
+    struct buf path = BUF_INIT;
+    if (resource_get(snapshot->client, &model_kind_persistentvolumeclaim, snapshot->namespace_name,
+                     snapshot->claim, &claim, error) < 0)
+        return -1;
+    resource_path(&model_kind_persistentvolumeclaim, snapshot->namespace_name, NULL, &path);
+    int result = strcmp(field_text(claim, "status.phase"), "Bound") == 0
+                     ? 0
+                     : error_set(error, ERROR_INVALID,
+                                 "persistentvolumeclaim/%s has no data yet: its volume is created "
+                                 "when a pod first uses it",
+                                 snapshot->claim);
+    if (result == 0)
+        result = access_request(snapshot->client, "POST", buf_text(&path),
+                                describe(snapshot, claim), &response, error);
+    if (result == 0) {
+        result = wait(snapshot, error);
+        if (result < 0)
+            delete_snapshot(snapshot, buf_text(&path));
+    }
+    json_decref(response);
+    json_decref(claim);
+    buf_fini(&path);
+    return result;
+}
+
+static const struct cli_option options[] = {
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the PVC (default: default)"},
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait for the copy (default: " TIMEOUT_TEXT ")"},
+    {.name = NULL},
+};
+
+static int run_snapshot(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct snapshot snapshot = {.cli = cli, .namespace_name = resource_namespace(arguments)};
+    const char *timeout = cli_value(arguments, "timeout");
+    uint64_t timeout_ms = 0;
+    size_t count = cli_operands_count(arguments);
+    if (count < 1 || count > 2)
+        return cli_usage_error(cli, arguments, "specify a PVC and optionally a name for the copy");
+    if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, &error) < 0)
+        return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
+    snapshot.claim = cli_operand(arguments, 0);
+    if (strncmp(snapshot.claim, "pvc/", 4) == 0)
+        snapshot.claim += 4;
+    if (count == 2)
+        (void)snprintf(snapshot.name, sizeof(snapshot.name), "%s", cli_operand(arguments, 1));
+    else
+        generate_name(&snapshot);
+    if (cli_connect(cli, arguments, &snapshot.client, &error) < 0)
+        return cli_fail(cli, &error);
+    client_catch_signals(snapshot.client);
+    snapshot.until_ms = client_now_ms(snapshot.client) + timeout_ms;
+    if (take(&snapshot, &error) < 0)
+        return cli_fail(cli, &error);
+    (void)fprintf(cli->io.out, "persistentvolumeclaim/%s is a copy of %s\n", snapshot.name,
+                  snapshot.claim);
+    return CLI_OK;
+}
+
+const struct cli_command command_volume_snapshot = {
+    .name = "volume snapshot",
+    .synopsis = "PVC [NAME]",
+    .summary = "Copy the data of a PVC to a new PVC on the same node",
+    .description =
+        "The copy is an ordinary PVC: pods can mount it, and other PVCs can use it as their\n"
+        "dataSource. The default name contains the current time in UTC. Pods keep running, so\n"
+        "files that are being written are copied in whatever state they are in.",
+    .examples = "shoal volume snapshot data\n"
+                "shoal volume snapshot data-db-0 before-upgrade -n shop",
+    .options = options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_snapshot,
+};

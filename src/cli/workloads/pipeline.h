@@ -1,0 +1,12 @@
+/* The step table shared by `shoal pipeline` and `shoal describe`. */
+#ifndef SHOAL_CLI_WORKLOADS_PIPELINE_H
+#define SHOAL_CLI_WORKLOADS_PIPELINE_H
+
+#include <jansson.h>
+
+#include "cli_internal.h"
+
+/* Prints the status, duration and outputs of each step of a PipelineRun. `indent` may be NULL. */
+void pipeline_print_steps(const struct cli *cli, const json_t *run, const char *indent);
+
+#endif

@@ -1,0 +1,234 @@
+/* shoal rollout history and undo: operate on the revisions that a workload owns
+ * (model/object/revision.h). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/client.h"
+#include "client/patch.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/yaml_writer.h"
+#include "model/object/revision.h"
+#include "model/units/timestamp.h"
+#include "output/output.h"
+#include "output/table.h"
+
+static const struct cli_option history_options[] = {
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "revision", .value = "NUMBER", .help = "Print the pod template of this revision"},
+    {.name = NULL},
+};
+static const struct cli_option undo_options[] = {
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "to-revision",
+     .value = "NUMBER",
+     .help = "Revision to roll back to (default: the previous one)"},
+    {.name = NULL},
+};
+
+static bool is_owned(const json_t *revision, const char *uid)
+{
+    return field_find(field_at(revision, "metadata.ownerReferences"), "uid", uid) != NULL;
+}
+
+/* Returns a new array of the workload's revisions, oldest first. */
+static json_t *revisions_of(const json_t *all, const json_t *workload)
+{
+    json_t *revisions = json_array();
+    const char *uid = field_text(workload, "metadata.uid");
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *candidate = json_array_get(all, i);
+        size_t at = json_array_size(revisions);
+        if (!is_owned(candidate, uid))
+            continue;
+        while (at > 0 &&
+               model_revision_of(json_array_get(revisions, at - 1)) > model_revision_of(candidate))
+            at--;
+        (void)json_array_insert(revisions, at, candidate);
+    }
+    return revisions;
+}
+
+struct subject {
+    struct resources resources;
+    struct client *client;
+    json_t *revisions;
+};
+
+static void subject_fini(struct subject *subject)
+{
+    resources_fini(&subject->resources);
+    json_decref(subject->revisions);
+}
+
+static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
+                        struct subject *subject, struct error *error)
+{
+    const struct model_kind_info *kind = NULL;
+    json_t *workload = NULL, *all = NULL;
+    *subject = (struct subject){.client = NULL};
+    int result = resources_parse(arguments, &subject->resources, error);
+    if (result == 0)
+        kind = subject->resources.items[0].kind;
+    if (result == 0 && (subject->resources.count != 1 || subject->resources.items[0].name == NULL ||
+                        kind->revisions == NULL))
+        result = error_set(error, ERROR_INVALID, "specify one workload, such as deployment NAME");
+    if (result == 0)
+        result = cli_connect(cli, arguments, &subject->client, error);
+    if (result == 0)
+        result = resource_get(subject->client, kind, resource_namespace(arguments),
+                              subject->resources.items[0].name, &workload, error);
+    if (result == 0)
+        result = resource_list(subject->client, kind->revisions, resource_namespace(arguments),
+                               &all, error);
+    if (result == 0)
+        subject->revisions = revisions_of(all, workload);
+    json_decref(workload);
+    json_decref(all);
+    return result;
+}
+
+/* Finds revision `number`, or the previous revision if `number` is NULL. Returns NULL on error. */
+static const json_t *find(const json_t *revisions, const char *number, struct error *error)
+{
+    size_t count = json_array_size(revisions);
+    if (number == NULL && count < 2)
+        (void)error_set(error, ERROR_NOT_FOUND, "there is no earlier revision");
+    if (number == NULL)
+        return count < 2 ? NULL : json_array_get(revisions, count - 2);
+    for (size_t i = 0; i < count; i++)
+        if (model_revision_of(json_array_get(revisions, i)) == strtol(number, NULL, 10))
+            return json_array_get(revisions, i);
+    (void)error_set(error, ERROR_NOT_FOUND,
+                    "revision %s not found; `shoal rollout history` lists the available revisions",
+                    number);
+    return NULL;
+}
+
+/* ---- history */
+
+static void print_table(struct cli *cli, const json_t *revisions)
+{
+    static const char *const headers[] = {"REVISION", "AGE",    "PODS",
+                                          "ROLLOUT",  "IMAGES", "CHANGE-CAUSE"};
+    struct table table;
+    table_init(&table);
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(&table, headers[i]);
+    for (size_t i = 0; i < json_array_size(revisions); i++) {
+        const json_t *revision = json_array_get(revisions, i);
+        const json_t *annotations = field_at(revision, "metadata.annotations");
+        json_t *template = model_revision_template(revision);
+        const json_t *containers = field_at(template, "spec.containers");
+        const char *cause = json_string_value(json_object_get(annotations, MODEL_ANNOTATION_CAUSE));
+        const char *rollout =
+            json_string_value(json_object_get(annotations, MODEL_ANNOTATION_ROLLOUT));
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
+        struct buf images = BUF_INIT;
+        for (size_t k = 0; k < json_array_size(containers); k++)
+            buf_printf(&images, "%s%s", k > 0 ? "," : "",
+                       field_text(json_array_get(containers, k), "image"));
+        table_cell(&table, TONE_NONE, "%ld", model_revision_of(revision));
+        table_cell(&table, TONE_NONE, "%s",
+                   timestamp_format_age(field_text(revision, "metadata.creationTimestamp"),
+                                        cli->io.now_wall_ms(), age));
+        table_cell(&table, TONE_NONE, "%lld",
+                   (long long)field_number(revision, "status.replicas", 0));
+        table_cell(&table, rollout != NULL && strcmp(rollout, "failed") == 0 ? TONE_BAD : TONE_NONE,
+                   "%s", rollout != NULL ? rollout : "<none>");
+        table_cell(&table, TONE_NONE, "%s", buf_text(&images));
+        table_cell(&table, TONE_NONE, "%s", cause != NULL ? cause : "<none>");
+        buf_fini(&images);
+        json_decref(template);
+    }
+    table_print(&table, cli, true);
+    table_fini(&table);
+}
+
+static int print_template(struct cli *cli, const json_t *revision, struct error *error)
+{
+    struct buf text = BUF_INIT;
+    json_t *template = model_revision_template(revision);
+    int result = model_yaml_write(template, &text, error);
+    if (result == 0)
+        (void)fputs(buf_text(&text), cli->io.out);
+    json_decref(template);
+    buf_fini(&text);
+    return result;
+}
+
+static int run_history(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct subject subject;
+    const char *number = cli_value(arguments, "revision");
+    const json_t *revision = NULL;
+    int result = subject_read(cli, arguments, &subject, &error);
+    if (result == 0 && number == NULL)
+        print_table(cli, subject.revisions);
+    else if (result == 0)
+        revision = find(subject.revisions, number, &error);
+    if (revision != NULL)
+        result = print_template(cli, revision, &error);
+    else if (number != NULL)
+        result = -1;
+    subject_fini(&subject);
+    if (result < 0 && error.code == ERROR_INVALID)
+        return cli_usage_error(cli, arguments, "%s", error.message);
+    return result < 0 ? cli_fail(cli, &error) : CLI_OK;
+}
+
+/* ---- undo */
+
+static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct subject subject;
+    int code = CLI_OK;
+    const json_t *revision = NULL;
+    if (subject_read(cli, arguments, &subject, &error) == 0)
+        revision = find(subject.revisions, cli_value(arguments, "to-revision"), &error);
+    if (revision != NULL)
+        code = patch_all(cli, arguments, &subject.resources, NULL, PATCH_JSON,
+                         json_pack("[{s:s, s:s, s:o}]", "op", "replace", "path", "/spec/template",
+                                   "value", model_revision_template(revision)),
+                         "rolled back");
+    else if (error.code == ERROR_INVALID)
+        code = cli_usage_error(cli, arguments, "%s", error.message);
+    else
+        code = cli_fail(cli, &error);
+    subject_fini(&subject);
+    return code;
+}
+
+const struct cli_command command_rollout_history = {
+    .name = "rollout history",
+    .synopsis = "KIND NAME | KIND/NAME",
+    .summary = "List the revisions of a workload",
+    .description = "Revisions are listed oldest first. The workload's revisionHistoryLimit sets "
+                   "how many are kept.",
+    .examples = "shoal rollout history deployment web\n"
+                "shoal rollout history deploy/web --revision 3",
+    .options = history_options,
+    .operands = CLI_OPERANDS_KINDS,
+    .remote = true,
+    .run = run_history,
+};
+const struct cli_command command_rollout_undo = {
+    .name = "rollout undo",
+    .synopsis = "KIND NAME | KIND/NAME",
+    .summary = "Roll back to an earlier revision",
+    .description = "The pods are replaced in a rolling update, as for any other change.",
+    .examples = "shoal rollout undo deployment web\n"
+                "shoal rollout undo deploy/web --to-revision 3",
+    .options = undo_options,
+    .operands = CLI_OPERANDS_KINDS,
+    .remote = true,
+    .run = run_undo,
+};

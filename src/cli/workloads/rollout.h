@@ -1,0 +1,13 @@
+/* Waits for a rollout, for `rollout status` and `apply --wait`. */
+#ifndef SHOAL_CLI_WORKLOADS_ROLLOUT_H
+#define SHOAL_CLI_WORKLOADS_ROLLOUT_H
+
+#include "client/client.h"
+#include "client/resource.h"
+
+/* Prints the workload's progress until all its pods run the current template, or fails with
+ * ERROR_TIMEOUT. Without `wait`, prints the status once. */
+int rollout_follow(struct cli *cli, struct client *client, const struct resource *resource,
+                   const char *namespace_name, uint64_t timeout_ms, bool wait, struct error *error);
+
+#endif

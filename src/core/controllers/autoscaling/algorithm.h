@@ -1,0 +1,74 @@
+/* The algorithm of Kubernetes' HorizontalPodAutoscaler
+ * (https://kubernetes.io/docs/tasks/run-application/horizontal-pod-autoscale/). Each metric yields
+ * a proposed replica count, and the largest wins. The stabilization windows and rate limits of
+ * `behavior` then prevent flapping. Pure integer arithmetic. */
+#ifndef SHOAL_CONTROLLERS_AUTOSCALING_ALGORITHM_H
+#define SHOAL_CONTROLLERS_AUTOSCALING_ALGORITHM_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/time.h"
+
+/* How often autoscalers run and nodes report pod usage. */
+#define SCALING_STEP_MS 15000
+
+#define SCALING_POLICIES_MAX 8
+#define SCALING_METRICS_MAX  8
+/* Covers one hour, the longest window. */
+#define SCALING_PROPOSALS_MAX 240
+#define SCALING_CHANGES_MAX   64
+
+struct scaling_policy {
+    bool percent; /* `value` is a percentage rather than a number of pods. */
+    uint32_t value;
+    uint32_t period_seconds;
+};
+
+struct scaling_rules {
+    uint32_t window_seconds;
+    uint32_t tolerance_milli; /* Tolerated deviation from the target, in thousandths. */
+    bool disabled;
+    bool least; /* Select the policy that allows the smallest change rather than the largest. */
+    struct scaling_policy policies[SCALING_POLICIES_MAX];
+    size_t policies_count; /* 0 means no rate limit. */
+};
+
+struct scaling_spec {
+    uint32_t replicas_min, replicas_max;
+    struct scaling_rules up, down;
+};
+
+/* A workload's usage of one resource, in its smallest unit. */
+struct scaling_load {
+    uint64_t used;           /* Total over the measured pods. */
+    uint32_t measured_count; /* Ready pods with metrics. */
+    uint32_t missing_count;  /* Ready pods without metrics. */
+    uint32_t unready_count;  /* Pods that are not Ready, whose usage does not count. */
+    uint64_t target;         /* Per pod; greater than 0. */
+    uint64_t assumed;        /* Usage assumed for a pod without metrics when scaling down. */
+};
+
+struct scaling_history {
+    struct {
+        boot_ms_t boot_ms;
+        uint32_t replicas;
+    } proposals[SCALING_PROPOSALS_MAX]; /* A ring buffer. */
+    size_t proposals_count, proposals_next;
+    struct {
+        boot_ms_t boot_ms;
+        int64_t by;                 /* The change in replicas. */
+    } changes[SCALING_CHANGES_MAX]; /* A ring buffer. */
+    size_t changes_count, changes_next;
+};
+
+/* Returns the replica count that the load needs, or `current` if it is within the tolerance or
+ * unmeasured. */
+uint32_t scaling_propose(const struct scaling_load *load, uint32_t current,
+                         const struct scaling_spec *spec);
+/* Applies stabilization and rate limits to a proposal, and records any change in `history`. */
+uint32_t scaling_decide(struct scaling_history *history, const struct scaling_spec *spec,
+                        boot_ms_t now_boot_ms, uint32_t current, uint32_t proposal);
+
+#endif

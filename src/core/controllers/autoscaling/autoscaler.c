@@ -1,0 +1,318 @@
+/* The HorizontalPodAutoscaler controller. Each node reports its pods' usage to the autoscaler's
+ * coordinator, which decides the replica count (proto/placement.md 8). */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "control_internal.h"
+#include "metrics.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/scale_decision.h"
+#include "model/units/quantity.h"
+#include "objects/object_controller.h"
+#include "usage_cache.h"
+
+/* The decision also shows users the current metrics. It is rewritten for that purpose only this
+ * often, because every write goes to all nodes. */
+#define SHOW_AGAIN_MS 60000
+
+static const json_t *member(const json_t *json, const char *first, const char *second)
+{
+    return json_object_get(json_object_get(json, first), second);
+}
+
+static json_t *parse(struct bytes body)
+{
+    return model_stored_parse(body.data, body.size_bytes);
+}
+
+/* Formats the key of a `scaleTargetRef` or `describedObject`. Returns false if the reference is
+ * invalid. */
+static bool reference_key(const struct store_object *autoscaler, const json_t *reference,
+                          char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    const char *version = json_string_value(json_object_get(reference, "apiVersion"));
+    const struct model_kind_info *info = model_kind_find_api(
+        version != NULL ? version : "apps/v1", json_text(json_object_get(reference, "kind")));
+    struct model_key own, key;
+    if (info == NULL || !model_key_parse(autoscaler->key, &own) ||
+        !model_key_set(&key, info->kind, own.namespace_name,
+                       json_text(json_object_get(reference, "name"))))
+        return false;
+    (void)model_key_format(&key, ret_key);
+    return true;
+}
+
+/* Returns the referenced object, or NULL if it does not exist. */
+static const struct store_object *
+referred(const struct store *store, const struct store_object *autoscaler, const json_t *reference)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    return reference_key(autoscaler, reference, key) ? store_object(store, key) : NULL;
+}
+
+/* ---- reporting usage and request rates */
+
+struct reporter {
+    const struct reconcile_context *ctx;
+    const struct wire_usage *usage;
+};
+
+static void report(const struct reporter *reporter, uint64_t node, const struct wire_usage *usage)
+{
+    const struct reconcile_context *ctx = reporter->ctx;
+    if (usage->usages_count + usage->rates_count == 0)
+        return;
+    if (node == ctx->control->config.node)
+        autoscalers_record(&ctx->control->autoscalers, node, usage, ctx->view->now.boot_ms);
+    else
+        ctx->output->send_usage(ctx->output->context, node, usage);
+}
+
+static void report_usages(const struct reporter *reporter, uint64_t node,
+                          const struct store_object *target)
+{
+    struct wire_pod_usage part[WIRE_USAGE_USAGES_COUNT_MAX];
+    struct wire_usage usage = {.usages = part};
+    for (size_t i = 0; i < reporter->usage->usages_count; i++) {
+        const struct wire_pod_usage *use = &reporter->usage->usages[i];
+        const struct control_pod *pod = pod_find(reporter->ctx->control, use->pod_uid);
+        if (pod == NULL || memcmp(pod->workload->uid, target->uid, sizeof(target->uid)) != 0)
+            continue;
+        part[usage.usages_count++] = *use;
+        if (usage.usages_count == WIRE_USAGE_USAGES_COUNT_MAX) {
+            report(reporter, node, &usage);
+            usage.usages_count = 0;
+        }
+    }
+    report(reporter, node, &usage);
+}
+
+static void report_rates(const struct reporter *reporter, uint64_t node,
+                         const struct store_object *autoscaler, const json_t *metrics)
+{
+    struct wire_request_rate part[WIRE_USAGE_RATES_COUNT_MAX];
+    struct wire_usage usage = {.rates = part};
+    for (size_t i = 0; i < json_array_size(metrics) && i < WIRE_USAGE_RATES_COUNT_MAX; i++) {
+        const json_t *counted = member(json_array_get(metrics, i), "object", "describedObject");
+        const struct store_object *object =
+            counted != NULL ? referred(reporter->ctx->view->store, autoscaler, counted) : NULL;
+        for (size_t j = 0; j < reporter->usage->rates_count && object != NULL; j++) {
+            const struct wire_request_rate *rate = &reporter->usage->rates[j];
+            if (memcmp(rate->object_uid, object->uid, sizeof(object->uid)) != 0)
+                continue;
+            part[usage.rates_count++] = *rate;
+            break;
+        }
+    }
+    report(reporter, node, &usage);
+}
+
+static bool report_autoscaler(void *context, const struct store_object *object)
+{
+    const struct reporter *reporter = context;
+    const struct reconcile_context *ctx = reporter->ctx;
+    json_t *json = parse(object->body);
+    const struct store_object *target =
+        referred(ctx->view->store, object, member(json, "spec", "scaleTargetRef"));
+    if (target != NULL) {
+        uint64_t node = object_coordinator(ctx->view, object);
+        report_usages(reporter, node, target);
+        report_rates(reporter, node, object, member(json, "spec", "metrics"));
+    }
+    json_decref(json);
+    return true;
+}
+
+void control_report_usage(struct control *control, const struct control_view *view,
+                          const struct wire_usage *usage, const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct reporter reporter = {.ctx = &ctx, .usage = usage};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    autoscalers_expire(&control->autoscalers, view->now.boot_ms);
+    store_each_object(view->store,
+                      model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
+                      report_autoscaler, &reporter);
+}
+
+void control_usage_received(struct control *control, uint64_t node, const struct wire_usage *usage,
+                            boot_ms_t now_boot_ms)
+{
+    autoscalers_record(&control->autoscalers, node, usage, now_boot_ms);
+}
+
+/* ---- the autoscaler's spec */
+
+/* Kubernetes' defaults: scale up immediately by 4 pods or 100%, and down after five minutes. */
+static const struct scaling_rules rules_up = {
+    .tolerance_milli = 100,
+    .policies = {{.value = 4, .period_seconds = 15},
+                 {.percent = true, .value = 100, .period_seconds = 15}},
+    .policies_count = 2,
+};
+static const struct scaling_rules rules_down = {
+    .window_seconds = 300,
+    .tolerance_milli = 100,
+    .policies = {{.percent = true, .value = 100, .period_seconds = 15}},
+    .policies_count = 1,
+};
+
+static uint32_t number(const json_t *json, const char *key)
+{
+    return (uint32_t)json_integer_value(json_object_get(json, key));
+}
+
+static void take_rules(const json_t *json, struct scaling_rules *rules)
+{
+    const json_t *policies = json_object_get(json, "policies");
+    const char *choice = json_string_value(json_object_get(json, "selectPolicy"));
+    const char *tolerance = json_string_value(json_object_get(json, "tolerance"));
+    uint64_t milli = 0;
+    if (json_object_get(json, "stabilizationWindowSeconds") != NULL)
+        rules->window_seconds = number(json, "stabilizationWindowSeconds");
+    if (tolerance != NULL && model_quantity_parse_milli(tolerance, &milli) == MODEL_QUANTITY_OK)
+        rules->tolerance_milli = milli < 1000 ? (uint32_t)milli : 1000;
+    rules->least = choice != NULL && strcmp(choice, "Min") == 0;
+    rules->disabled = choice != NULL && strcmp(choice, "Disabled") == 0;
+    if (json_array_size(policies) == 0)
+        return;
+    rules->policies_count = 0;
+    for (size_t i = 0; i < json_array_size(policies) && i < SCALING_POLICIES_MAX; i++) {
+        const json_t *policy = json_array_get(policies, i);
+        const char *type = json_string_value(json_object_get(policy, "type"));
+        rules->policies[rules->policies_count++] =
+            (struct scaling_policy){.percent = type != NULL && strcmp(type, "Percent") == 0,
+                                    .value = number(policy, "value"),
+                                    .period_seconds = number(policy, "periodSeconds")};
+    }
+}
+
+static struct scaling_spec spec_of(const json_t *json)
+{
+    const json_t *spec = json_object_get(json, "spec");
+    struct scaling_spec scaling = {.replicas_min = number(spec, "minReplicas"),
+                                   .replicas_max = number(spec, "maxReplicas"),
+                                   .up = rules_up,
+                                   .down = rules_down};
+    if (scaling.replicas_min == 0)
+        scaling.replicas_min = 1;
+    take_rules(member(spec, "behavior", "scaleUp"), &scaling.up);
+    take_rules(member(spec, "behavior", "scaleDown"), &scaling.down);
+    return scaling;
+}
+
+/* ---- deciding */
+
+struct decision {
+    uint32_t replicas;
+    const char *reason;
+    json_t *metrics; /* The metrics as shown to users. */
+};
+
+/* Returns the largest replica count that any metric needs. An unknown metric prevents scaling
+ * down. */
+static uint32_t propose(const struct object_view *view, const json_t *metrics,
+                        const struct store_object *target, const struct model_workload *workload,
+                        const struct scaling_spec *scaling, uint32_t current,
+                        struct decision *decision)
+{
+    const struct metric_context ctx = {
+        .view = view, .target = target, .workload = workload, .replicas = current};
+    uint32_t most = 0;
+    for (size_t i = 0; i < json_array_size(metrics); i++) {
+        const json_t *metric = json_array_get(metrics, i);
+        const json_t *counted = member(metric, "object", "describedObject");
+        struct metric_value value;
+        if (counted != NULL)
+            metric_of_requests(&ctx, metric, referred(view->store, view->object, counted), &value);
+        else
+            metric_of_pods(&ctx, metric, &value);
+        uint32_t replicas =
+            value.load.target > 0 ? scaling_propose(&value.load, current, scaling) : current;
+        if (value.unknown != NULL)
+            decision->reason = value.unknown;
+        most = replicas > most ? replicas : most;
+        (void)json_array_append_new(decision->metrics, value.shown);
+    }
+    return most;
+}
+
+static bool is_to_be_written(const struct object_view *view, const struct store_object *before,
+                             const struct decision *decision, uint32_t current)
+{
+    if (before == NULL || decision->replicas != current)
+        return true;
+    json_t *json = parse(before->body);
+    bool same = json_equal(member(json, "spec", "currentMetrics"), decision->metrics) == 1;
+    json_decref(json);
+    wall_ms_t written_wall_ms = store_written_wall_ms(view->store, view->now, before->version.hlc);
+    return !same && written_wall_ms + SHOW_AGAIN_MS <= view->now.wall_ms;
+}
+
+static void write(const struct object_writer *writer, const struct model_key *target,
+                  const struct decision *decision)
+{
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    if (model_decision_name(target, name))
+        object_write(writer,
+                     json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:I, s:s, s:O}}", "apiVersion",
+                               "shoal.dev/v1", "kind", "ScaleDecision", "metadata", "name", name,
+                               "namespace", target->namespace_name, "spec", "replicas",
+                               (json_int_t)decision->replicas, "reason", decision->reason,
+                               "currentMetrics", decision->metrics),
+                     false);
+}
+
+static void decide(const struct object_view *view, const struct object_writer *writer,
+                   const json_t *json, const struct store_object *target,
+                   const struct model_workload *workload)
+{
+    char decision_key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_key_parse(target->key, &key) || !model_decision_key(target->key, decision_key))
+        return;
+    const struct store_object *before = store_object(view->store, decision_key);
+    const struct scaling_spec scaling = spec_of(json);
+    uint32_t current = model_decided_replicas(
+        before != NULL ? before->body : (struct bytes){.data = NULL}, workload->replicas);
+    struct decision decision = {.reason = "", .metrics = json_array()};
+    uint32_t proposal = propose(view, member(json, "spec", "metrics"), target, workload, &scaling,
+                                current, &decision);
+    struct scaling_history *history =
+        autoscalers_history(view->autoscalers, view->object->uid, view->now.boot_ms);
+    decision.replicas = scaling_decide(history, &scaling, view->now.boot_ms, current, proposal);
+    if (decision.reason[0] == '\0')
+        decision.reason = decision.replicas > current   ? "pod usage is above the target"
+                          : decision.replicas < current ? "pod usage is below the target"
+                                                        : "pod usage matches the target";
+    if (is_to_be_written(view, before, &decision, current))
+        write(writer, &key, &decision);
+    json_decref(decision.metrics);
+}
+
+static bool concerns(const struct object_view *view)
+{
+    return model_key_kind(view->object->key) == &model_kind_horizontalpodautoscaler;
+}
+
+/* A target that was scaled to 0 is not autoscaled. */
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    struct error error = ERROR_INIT;
+    struct model_workload workload;
+    json_t *json = parse(view->object->body);
+    const struct store_object *target =
+        referred(view->store, view->object, member(json, "spec", "scaleTargetRef"));
+    if (target != NULL && model_workload_decode(target->body, &workload, &error) == 0) {
+        if (workload.replicas > 0)
+            decide(view, writer, json, target, &workload);
+        model_workload_fini(&workload);
+    }
+    json_decref(json);
+    return view->now.boot_ms + SCALING_STEP_MS;
+}
+
+const struct object_controller object_controller_autoscaler = {.concerns = concerns,
+                                                               .reconcile = reconcile};

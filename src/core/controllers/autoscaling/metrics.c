@@ -1,0 +1,141 @@
+#include "metrics.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "control_internal.h"
+#include "model/units/quantity.h"
+#include "usage_cache.h"
+
+static uint64_t percent_of(const json_t *target)
+{
+    return (uint64_t)json_integer_value(json_object_get(target, "averageUtilization"));
+}
+
+/* ---- pod usage */
+
+struct counting {
+    const struct object_view *view;
+    bool is_memory;
+    struct scaling_load load;
+};
+
+static bool count_pod(void *context, const struct store_assignment_brief *assignment)
+{
+    struct counting *counting = context;
+    const struct pod_info pod_info = pod_info_of(assignment);
+    struct wire_pod_usage use;
+    if (pod_info_is_finished(&pod_info) || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return true;
+    if (!assignment->ready) {
+        counting->load.unready_count++;
+    } else if (!autoscalers_usage_of(counting->view->autoscalers, assignment->pod_uid,
+                                     counting->view->now.boot_ms, &use)) {
+        counting->load.missing_count++;
+    } else {
+        counting->load.measured_count++;
+        counting->load.used += counting->is_memory ? use.memory_kib : use.cpu_milli;
+    }
+    return true;
+}
+
+/* Returns the per-pod target in millicores or KiB; 0 if it is a percentage of a resource that is
+ * not requested. */
+static uint64_t target_of_pod(const json_t *target, bool is_memory, uint64_t requested)
+{
+    uint64_t amount = 0;
+    const char *value = json_string_value(json_object_get(target, "averageValue"));
+    if (value == NULL) {
+        amount = requested * percent_of(target) / 100;
+        return amount > 0 || requested == 0 ? amount : 1;
+    }
+    if (is_memory) {
+        (void)model_quantity_parse_whole(value, &amount);
+        amount >>= 10;
+    } else {
+        (void)model_quantity_parse_milli(value, &amount);
+    }
+    return amount > 0 ? amount : 1;
+}
+
+/* Returns an entry for status.currentMetrics. */
+static json_t *shown_resource(const char *name, const struct counting *counting, uint64_t requested)
+{
+    const struct scaling_load *load = &counting->load;
+    json_t *current = json_object();
+    char text[32];
+    if (load->measured_count > 0) {
+        uint64_t average = load->used / load->measured_count;
+        (void)snprintf(text, sizeof(text), "%" PRIu64 "%s", average,
+                       counting->is_memory ? "Ki" : "m");
+        (void)json_object_set_new(current, "averageValue", json_string(text));
+        if (requested > 0)
+            (void)json_object_set_new(current, "averageUtilization",
+                                      json_integer((json_int_t)(average * 100 / requested)));
+    }
+    return json_pack("{s:s, s:{s:s, s:o}}", "type", "Resource", "resource", "name", name, "current",
+                     current);
+}
+
+void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
+                    struct metric_value *ret_value)
+{
+    const json_t *resource = json_object_get(metric, "resource");
+    const struct model_workload *workload = ctx->workload;
+    const char *name = json_text(json_object_get(resource, "name"));
+    struct counting counting = {.view = ctx->view, .is_memory = strcmp(name, "memory") == 0};
+    struct scaling_load *load = &counting.load;
+    uint64_t requested =
+        counting.is_memory ? workload->requests.memory_bytes >> 10 : workload->requests.cpu_milli;
+    store_each_assignment_brief_of(ctx->view->store, ctx->target->uid, count_pod, &counting);
+    load->target =
+        target_of_pod(json_object_get(resource, "target"), counting.is_memory, requested);
+    load->assumed = load->target > requested ? load->target : requested;
+    *ret_value =
+        (struct metric_value){.load = *load, .shown = shown_resource(name, &counting, requested)};
+    if (load->target == 0)
+        ret_value->unknown = "the containers have no request for the target resource";
+    else if (load->measured_count == 0)
+        ret_value->unknown = "no pod metrics are available yet";
+}
+
+/* ---- requests */
+
+static json_t *shown_requests(const json_t *object, bool average, bool heard, uint64_t milli)
+{
+    json_t *current = json_object();
+    char text[32];
+    (void)snprintf(text, sizeof(text), "%" PRIu64 "m", milli);
+    if (heard)
+        (void)json_object_set_new(current, average ? "averageValue" : "value", json_string(text));
+    return json_pack("{s:s, s:{s:O, s:O, s:o}}", "type", "Object", "object", "metric",
+                     json_object_get(object, "metric"), "describedObject",
+                     json_object_get(object, "describedObject"), "current", current);
+}
+
+/* As in Kubernetes, a `value` target applies to the total request rate, so each pod is treated as
+ * receiving all requests. */
+void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
+                        const struct store_object *counted, struct metric_value *ret_value)
+{
+    const json_t *object = json_object_get(metric, "object");
+    const json_t *target = json_object_get(object, "target");
+    const char *average = json_string_value(json_object_get(target, "averageValue"));
+    const char *value = json_text(json_object_get(target, "value"));
+    uint64_t milli = 0, wanted = 0, pods = ctx->replicas > 0 ? ctx->replicas : 1;
+    bool heard = counted != NULL && autoscalers_rate_of(ctx->view->autoscalers, counted->uid,
+                                                        ctx->view->now.boot_ms, &milli);
+    (void)model_quantity_parse_milli(average != NULL ? average : value, &wanted);
+    *ret_value =
+        (struct metric_value){.load = {.used = average != NULL ? milli : milli * pods,
+                                       .measured_count = heard ? (uint32_t)pods : 0,
+                                       .target = wanted > 0 ? wanted : 1},
+                              .shown = shown_requests(object, average != NULL, heard,
+                                                      average != NULL ? milli / pods : milli)};
+    if (counted == NULL)
+        ret_value->unknown = "the metric's described object does not exist";
+    else if (!heard)
+        ret_value->unknown = "no node has reported a request rate yet";
+}

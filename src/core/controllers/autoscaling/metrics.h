@@ -1,0 +1,33 @@
+/* Evaluates an autoscaler's metrics, both as a load for the scaling algorithm (algorithm.h) and for
+ * display. */
+#ifndef SHOAL_CONTROLLERS_AUTOSCALING_METRICS_H
+#define SHOAL_CONTROLLERS_AUTOSCALING_METRICS_H
+
+#include <jansson.h>
+
+#include "algorithm.h"
+#include "model/decode/workload.h"
+#include "objects/object_controller.h"
+
+struct metric_context {
+    const struct object_view *view;
+    const struct store_object *target; /* The scaled workload. */
+    const struct model_workload *workload;
+    uint32_t replicas; /* The current replica count. */
+};
+
+struct metric_value {
+    struct scaling_load load; /* `load.target` is 0 if the load is unknown. */
+    const char *unknown;      /* Why the metric is unknown; NULL if it is known. */
+    json_t *shown;            /* An entry for status.currentMetrics; owned by the caller. */
+};
+
+/* Evaluates a "Resource" metric: the CPU or memory usage of the pods. */
+void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
+                    struct metric_value *ret_value);
+/* Evaluates an "Object" metric: the request rate that the ingress proxies forward for `counted`, an
+ * Ingress or a Service. `counted` is NULL if the object does not exist. */
+void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
+                        const struct store_object *counted, struct metric_value *ret_value);
+
+#endif

@@ -1,0 +1,200 @@
+#include "usage_cache.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+
+/* The longest stabilization window. */
+#define HISTORY_KEPT_MS 3600000
+
+struct usage_entry {
+    RB_ENTRY(usage_entry) by_pod;
+    struct wire_pod_usage use;
+    boot_ms_t received_boot_ms;
+};
+
+struct rate_entry {
+    RB_ENTRY(rate_entry) by_object;
+    struct wire_request_rate rate;
+    uint64_t node;
+    boot_ms_t received_boot_ms;
+};
+
+struct autoscaler_entry {
+    RB_ENTRY(autoscaler_entry) by_uid;
+    uint8_t uid[16];
+    boot_ms_t used_boot_ms;
+    struct scaling_history history;
+};
+
+static int compare_pods(const struct usage_entry *a, const struct usage_entry *b)
+{
+    return memcmp(a->use.pod_uid, b->use.pod_uid, sizeof(a->use.pod_uid));
+}
+
+static int compare_rates(const struct rate_entry *a, const struct rate_entry *b)
+{
+    int order = memcmp(a->rate.object_uid, b->rate.object_uid, sizeof(a->rate.object_uid));
+    return order != 0 ? order : a->node < b->node ? -1 : a->node > b->node;
+}
+
+static int compare_uids(const struct autoscaler_entry *a, const struct autoscaler_entry *b)
+{
+    return memcmp(a->uid, b->uid, sizeof(a->uid));
+}
+
+TREE_GENERATE(usages_by_pod, usage_entry, by_pod, compare_pods)
+TREE_GENERATE(rates_by_object, rate_entry, by_object, compare_rates)
+TREE_GENERATE(autoscalers_by_uid, autoscaler_entry, by_uid, compare_uids)
+
+static void usage_free(struct autoscalers *autoscalers, struct usage_entry *entry)
+{
+    RB_REMOVE(usages_by_pod, &autoscalers->usages, entry);
+    autoscalers->usages_count--;
+    mem_free(entry);
+}
+
+static void rate_free(struct autoscalers *autoscalers, struct rate_entry *entry)
+{
+    RB_REMOVE(rates_by_object, &autoscalers->rates, entry);
+    autoscalers->rates_count--;
+    mem_free(entry);
+}
+
+static void entry_free(struct autoscalers *autoscalers, struct autoscaler_entry *entry)
+{
+    RB_REMOVE(autoscalers_by_uid, &autoscalers->entries, entry);
+    mem_free(entry);
+}
+
+void autoscalers_fini(struct autoscalers *autoscalers)
+{
+    while (RB_ROOT(&autoscalers->usages) != NULL)
+        usage_free(autoscalers, RB_ROOT(&autoscalers->usages));
+    while (RB_ROOT(&autoscalers->rates) != NULL)
+        rate_free(autoscalers, RB_ROOT(&autoscalers->rates));
+    while (RB_ROOT(&autoscalers->entries) != NULL)
+        entry_free(autoscalers, RB_ROOT(&autoscalers->entries));
+}
+
+static void record_usage(struct autoscalers *autoscalers, const struct wire_pod_usage *use,
+                         boot_ms_t now_boot_ms)
+{
+    struct usage_entry probe = {.use = *use};
+    struct usage_entry *entry = RB_FIND(usages_by_pod, &autoscalers->usages, &probe);
+    if (entry == NULL && autoscalers->usages_count == USAGES_MAX)
+        return;
+    if (entry == NULL) {
+        entry = MEM_NEW(struct usage_entry);
+        entry->use = *use;
+        RB_INSERT(usages_by_pod, &autoscalers->usages, entry);
+        autoscalers->usages_count++;
+    }
+    entry->use =
+        (struct wire_pod_usage){.cpu_milli = use->cpu_milli, .memory_kib = use->memory_kib};
+    memcpy(entry->use.pod_uid, use->pod_uid, sizeof(entry->use.pod_uid));
+    entry->received_boot_ms = now_boot_ms;
+}
+
+static struct rate_entry rate_probe(const uint8_t object_uid[static 16], uint64_t node)
+{
+    struct rate_entry probe = {.node = node};
+    memcpy(probe.rate.object_uid, object_uid, sizeof(probe.rate.object_uid));
+    return probe;
+}
+
+static void record_rate(struct autoscalers *autoscalers, uint64_t node,
+                        const struct wire_request_rate *rate, boot_ms_t now_boot_ms)
+{
+    struct rate_entry probe = rate_probe(rate->object_uid, node);
+    struct rate_entry *entry = RB_FIND(rates_by_object, &autoscalers->rates, &probe);
+    if (entry == NULL && autoscalers->rates_count == RATES_MAX)
+        return;
+    if (entry == NULL) {
+        entry = MEM_NEW(struct rate_entry);
+        *entry = probe;
+        RB_INSERT(rates_by_object, &autoscalers->rates, entry);
+        autoscalers->rates_count++;
+    }
+    entry->rate.requests_milli = rate->requests_milli;
+    entry->received_boot_ms = now_boot_ms;
+}
+
+void autoscalers_record(struct autoscalers *autoscalers, uint64_t node,
+                        const struct wire_usage *usage, boot_ms_t now_boot_ms)
+{
+    for (size_t i = 0; i < usage->usages_count; i++)
+        record_usage(autoscalers, &usage->usages[i], now_boot_ms);
+    for (size_t i = 0; i < usage->rates_count; i++)
+        record_rate(autoscalers, node, &usage->rates[i], now_boot_ms);
+}
+
+bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
+                         boot_ms_t now_boot_ms, uint64_t *ret_requests_milli)
+{
+    /* Copy the head, which is one pointer, to drop const. */
+    struct rates_by_object rates = autoscalers->rates;
+    struct rate_entry probe = rate_probe(object_uid, 0);
+    struct rate_entry *entry = RB_NFIND(rates_by_object, &rates, &probe);
+    bool heard = false;
+    *ret_requests_milli = 0;
+    for (; entry != NULL && memcmp(entry->rate.object_uid, object_uid, 16) == 0;
+         entry = RB_NEXT(rates_by_object, &rates, entry)) {
+        if (entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
+            continue;
+        heard = true;
+        *ret_requests_milli += entry->rate.requests_milli;
+    }
+    return heard;
+}
+
+bool autoscalers_usage_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
+                          boot_ms_t now_boot_ms, struct wire_pod_usage *ret_usage)
+{
+    /* Copy the head to drop const; RB_FIND only reads. */
+    struct usages_by_pod usages = autoscalers->usages;
+    struct usage_entry probe = {.received_boot_ms = 0};
+    memcpy(probe.use.pod_uid, pod_uid, sizeof(probe.use.pod_uid));
+    const struct usage_entry *entry = RB_FIND(usages_by_pod, &usages, &probe);
+    if (entry == NULL || entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
+        return false;
+    *ret_usage = entry->use;
+    return true;
+}
+
+struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
+                                            const uint8_t uid[static 16], boot_ms_t now_boot_ms)
+{
+    struct autoscaler_entry probe = {.used_boot_ms = 0};
+    memcpy(probe.uid, uid, sizeof(probe.uid));
+    struct autoscaler_entry *entry = RB_FIND(autoscalers_by_uid, &autoscalers->entries, &probe);
+    if (entry == NULL) {
+        entry = MEM_NEW(struct autoscaler_entry);
+        memcpy(entry->uid, uid, sizeof(entry->uid));
+        RB_INSERT(autoscalers_by_uid, &autoscalers->entries, entry);
+    }
+    entry->used_boot_ms = now_boot_ms;
+    return &entry->history;
+}
+
+void autoscalers_expire(struct autoscalers *autoscalers, boot_ms_t now_boot_ms)
+{
+    struct usage_entry *use = NULL, *next_use = NULL;
+    struct rate_entry *rate = NULL, *next_rate = NULL;
+    struct autoscaler_entry *entry = NULL, *next = NULL;
+    for (use = RB_MIN(usages_by_pod, &autoscalers->usages); use != NULL; use = next_use) {
+        next_use = RB_NEXT(usages_by_pod, &autoscalers->usages, use);
+        if (use->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
+            usage_free(autoscalers, use);
+    }
+    for (rate = RB_MIN(rates_by_object, &autoscalers->rates); rate != NULL; rate = next_rate) {
+        next_rate = RB_NEXT(rates_by_object, &autoscalers->rates, rate);
+        if (rate->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
+            rate_free(autoscalers, rate);
+    }
+    for (entry = RB_MIN(autoscalers_by_uid, &autoscalers->entries); entry != NULL; entry = next) {
+        next = RB_NEXT(autoscalers_by_uid, &autoscalers->entries, entry);
+        if (entry->used_boot_ms + HISTORY_KEPT_MS < now_boot_ms)
+            entry_free(autoscalers, entry);
+    }
+}

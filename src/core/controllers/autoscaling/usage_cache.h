@@ -1,0 +1,49 @@
+/* Metrics and history for the autoscalers that this node coordinates: pod usage and request rates
+ * as reported by other nodes, and recent proposals and changes. Entries expire unless refreshed.
+ * Nothing is replicated, so a new coordinator starts empty (proto/placement.md 8). */
+#ifndef SHOAL_CONTROLLERS_AUTOSCALING_USAGE_CACHE_H
+#define SHOAL_CONTROLLERS_AUTOSCALING_USAGE_CACHE_H
+
+#include "algorithm.h"
+#include "base/tree.h"
+#include "wire/wire.h"
+
+/* Maximum number of pods with stored usage. Further reports are dropped. */
+#define USAGES_MAX 65536
+/* Maximum number of stored (object, node) request rates. */
+#define RATES_MAX 65536
+/* Tolerates the loss of two out of three datagrams. */
+#define USAGE_TTL_MS (3 * SCALING_STEP_MS)
+
+struct usage_entry;
+struct rate_entry;
+struct autoscaler_entry;
+RB_HEAD(usages_by_pod, usage_entry);
+RB_HEAD(rates_by_object, rate_entry);
+RB_HEAD(autoscalers_by_uid, autoscaler_entry);
+
+/* A zeroed struct is empty. */
+struct autoscalers {
+    struct usages_by_pod usages;
+    struct rates_by_object rates; /* Ordered by object, then by node. */
+    size_t usages_count, rates_count;
+    struct autoscalers_by_uid entries;
+};
+
+void autoscalers_fini(struct autoscalers *autoscalers);
+void autoscalers_record(struct autoscalers *autoscalers, uint64_t node,
+                        const struct wire_usage *usage, boot_ms_t now_boot_ms);
+/* Returns false if the pod's usage is unknown or has expired. */
+bool autoscalers_usage_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
+                          boot_ms_t now_boot_ms, struct wire_pod_usage *ret_usage);
+/* Sums the request rate of an Ingress or Service over all proxies, in thousandths of a request per
+ * second. Returns false if there is no recent report. */
+bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
+                         boot_ms_t now_boot_ms, uint64_t *ret_requests_milli);
+/* Returns the autoscaler's history, creating an empty one if necessary. */
+struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
+                                            const uint8_t uid[static 16], boot_ms_t now_boot_ms);
+/* Drops expired entries. O(entries). */
+void autoscalers_expire(struct autoscalers *autoscalers, boot_ms_t now_boot_ms);
+
+#endif

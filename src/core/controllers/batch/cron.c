@@ -1,0 +1,316 @@
+#include "cron.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/units/cron.h"
+#include "model/units/timestamp.h"
+
+#define MINUTE_DIGITS_MAX 10
+#define MINUTE_MS         60000
+/* Limits the look-ahead, so that a clock change is noticed. */
+#define AHEAD_MINUTES 10
+/* Active runs are polled, because their deletion raises no event. */
+#define ACTIVE_POLL_MS 10000
+/* How often a run that is due checks whether the majority is back. */
+#define MAJORITY_POLL_MS 1000
+
+/* ---- runs */
+
+/* An object that was created for a scheduled time. */
+struct scheduled_run {
+    char *key;
+    uint8_t uid[16];
+    uint64_t minute;
+    struct schedule_end end;
+};
+
+struct scheduled {
+    const struct schedule_kind *kind;
+    struct model_key key;
+    uint8_t uid[16];
+    const struct store *store;
+    struct scheduled_run *runs; /* Newest first. */
+    size_t runs_count, runs_capacity;
+    uint64_t last_minute; /* The last scheduled minute that had a run; 0 if none. */
+    wall_ms_t succeeded_wall_ms;
+    wall_ms_t now_wall_ms;
+    bool was_ahead; /* A wrong clock recorded a run in the future. */
+};
+
+/* Parses the minute from a name such as "nightly-29459520". Returns false for other names, such as
+ * those from `kubectl create job --from`. */
+static bool read_minute(const char *name, const char *owner, uint64_t *ret_minute)
+{
+    size_t length = strlen(owner), digits = 0;
+    if (strncmp(name, owner, length) != 0 || name[length] != '-')
+        return false;
+    name += length + 1;
+    *ret_minute = 0;
+    for (; name[digits] >= '0' && name[digits] <= '9' && digits < MINUTE_DIGITS_MAX; digits++)
+        *ret_minute = *ret_minute * 10 + (uint64_t)(name[digits] - '0');
+    return digits > 0 && name[digits] == '\0';
+}
+
+/* Returns `minute`, or 0 if it is in the future and would stall the schedule. */
+static uint64_t history_minute(struct scheduled *scheduled, uint64_t minute)
+{
+    bool is_future = hlc_is_future(minute * MINUTE_MS, scheduled->now_wall_ms);
+    scheduled->was_ahead = scheduled->was_ahead || is_future;
+    return is_future ? 0 : minute;
+}
+
+static void note_run(void *context, const char *text)
+{
+    struct scheduled *scheduled = context;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    struct scheduled_run run = {.end = {.state = SCHEDULE_ACTIVE}};
+    struct model_key key;
+    const struct store_object *object = store_object(scheduled->store, text);
+    if (object == NULL || !model_key_parse(text, &key) || key.kind != scheduled->kind->run_kind ||
+        !read_minute(key.name, scheduled->key.name, &run.minute) ||
+        model_owners_of(object->body, owners) == 0 ||
+        memcmp(owners[0].uid, scheduled->uid, sizeof(scheduled->uid)) != 0)
+        return;
+    run.minute = history_minute(scheduled, run.minute);
+    memcpy(run.uid, object->uid, sizeof(run.uid));
+    scheduled->kind->read_end(scheduled->store, &key, run.uid, &run.end);
+    run.key = mem_strdup(text);
+    MEM_GROW(scheduled->runs, scheduled->runs_count, scheduled->runs_capacity);
+    scheduled->runs[scheduled->runs_count++] = run;
+}
+
+static int compare_runs(const void *a, const void *b)
+{
+    const struct scheduled_run *x = a, *y = b;
+    return x->minute != y->minute ? (x->minute > y->minute ? -1 : 1) : strcmp(x->key, y->key);
+}
+
+static void forget_runs(struct scheduled *scheduled)
+{
+    for (size_t i = 0; i < scheduled->runs_count; i++)
+        mem_free(scheduled->runs[i].key);
+    scheduled->runs_count = 0;
+}
+
+static void find_runs(struct scheduled *scheduled, const struct object_writer *writer)
+{
+    forget_runs(scheduled);
+    object_each_owned(writer, note_run, scheduled);
+    if (scheduled->runs_count == 0)
+        return;
+    qsort(scheduled->runs, scheduled->runs_count, sizeof(scheduled->runs[0]), compare_runs);
+    if (scheduled->runs[0].minute > scheduled->last_minute)
+        scheduled->last_minute = scheduled->runs[0].minute;
+    for (size_t i = 0; i < scheduled->runs_count; i++) {
+        const struct schedule_end *end = &scheduled->runs[i].end;
+        if (end->state == SCHEDULE_SUCCEEDED && end->ended_wall_ms > scheduled->succeeded_wall_ms &&
+            !hlc_is_future(end->ended_wall_ms, scheduled->now_wall_ms))
+            scheduled->succeeded_wall_ms = end->ended_wall_ms;
+    }
+}
+
+static bool is_active(const struct scheduled *scheduled)
+{
+    for (size_t i = 0; i < scheduled->runs_count; i++)
+        if (scheduled->runs[i].end.state == SCHEDULE_ACTIVE)
+            return true;
+    return false;
+}
+
+/* ---- the progress object */
+
+static wall_ms_t time_in(const json_t *status, const char *key)
+{
+    const char *text = json_string_value(json_object_get(status, key));
+    wall_ms_t wall_ms = 0;
+    return text != NULL && timestamp_parse(text, &wall_ms) ? wall_ms : 0;
+}
+
+static void read_progress(struct scheduled *scheduled)
+{
+    struct model_key key = scheduled->key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    model_progress_key(&key, MODEL_KIND_CRONJOBPROGRESS, scheduled->uid);
+    const struct store_object *object =
+        store_object(scheduled->store, model_key_format(&key, text));
+    if (object == NULL)
+        return;
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    const json_t *status = json_object_get(json, "status");
+    scheduled->last_minute =
+        history_minute(scheduled, time_in(status, "lastScheduleTime") / MINUTE_MS);
+    scheduled->succeeded_wall_ms = time_in(status, "lastSuccessfulTime");
+    if (hlc_is_future(scheduled->succeeded_wall_ms, scheduled->now_wall_ms))
+        scheduled->succeeded_wall_ms = 0;
+    json_decref(json);
+}
+
+static void set_time(json_t *status, const char *key, wall_ms_t wall_ms)
+{
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    if (wall_ms > 0)
+        (void)json_object_set_new(status, key, json_string(timestamp_format(wall_ms, text)));
+}
+
+/* Writes the status that users see. */
+static void write_progress(const struct scheduled *scheduled, const struct object_writer *writer)
+{
+    const struct model_kind_info *created = model_kind_info(scheduled->kind->run_kind);
+    struct model_key progress = scheduled->key, key;
+    char uid[MODEL_UID_TEXT_BYTES];
+    if (scheduled->last_minute == 0)
+        return;
+    json_t *status = json_object(), *active = json_array();
+    model_progress_key(&progress, MODEL_KIND_CRONJOBPROGRESS, scheduled->uid);
+    for (size_t i = 0; i < scheduled->runs_count; i++)
+        if (scheduled->runs[i].end.state == SCHEDULE_ACTIVE &&
+            model_key_parse(scheduled->runs[i].key, &key))
+            (void)json_array_append_new(
+                active,
+                json_pack("{s:s, s:s, s:s, s:s, s:s}", "apiVersion", created->api_version, "kind",
+                          created->name, "name", key.name, "namespace", key.namespace_name, "uid",
+                          model_uid_format(scheduled->runs[i].uid, uid)));
+    if (json_array_size(active) > 0)
+        (void)json_object_set(status, "active", active);
+    json_decref(active);
+    set_time(status, "lastScheduleTime", scheduled->last_minute * MINUTE_MS);
+    set_time(status, "lastSuccessfulTime", scheduled->succeeded_wall_ms);
+    object_write(writer,
+                 json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "shoal.dev/v1", "kind",
+                           "CronJobProgress", "metadata", "name", progress.name, "namespace",
+                           progress.namespace_name, "status", status),
+                 false);
+}
+
+/* ---- starting runs */
+
+static void create_run(const struct scheduled *scheduled, const struct object_writer *writer,
+                       const json_t *object, uint64_t minute)
+{
+    char name[MODEL_NAME_CHARS_MAX + 1], time[TIMESTAMP_TEXT_BYTES_MAX];
+    struct error error = ERROR_INIT;
+    (void)snprintf(name, sizeof(name), "%.200s-%" PRIu64, scheduled->key.name, minute);
+    json_t *run =
+        scheduled->kind->build(object, name, timestamp_format(minute * MINUTE_MS, time), &error);
+    if (run != NULL)
+        object_write(writer, run, true);
+    else
+        object_report(writer, error.message);
+}
+
+/* Returns the latest due time that has had no run, or 0. Earlier missed times are skipped, as in
+ * Kubernetes. */
+static uint64_t due_minute(const struct object_view *view, const struct scheduled *scheduled,
+                           const struct model_schedule *schedule, const json_t *spec)
+{
+    const json_t *deadline = json_object_get(spec, "startingDeadlineSeconds");
+    uint64_t after = view->object->created_wall_ms / MINUTE_MS;
+    /* It is unknown what ran before the clock went wrong, so missed runs are skipped. */
+    if (hlc_is_future(view->object->created_wall_ms, view->now.wall_ms) || scheduled->was_ahead)
+        after = view->now.wall_ms / MINUTE_MS - 1;
+    if (scheduled->last_minute > after)
+        after = scheduled->last_minute;
+    uint64_t minute = model_schedule_last(schedule, after, view->now.wall_ms / MINUTE_MS);
+    if (deadline != NULL &&
+        minute * MINUTE_MS + (uint64_t)json_integer_value(deadline) * 1000 < view->now.wall_ms)
+        return 0;
+    return minute;
+}
+
+bool schedule_forbids(const json_t *object)
+{
+    return strcmp(field_text(object, "spec.concurrencyPolicy"), "Forbid") == 0;
+}
+
+static void start(struct scheduled *scheduled, const struct object_writer *writer,
+                  const json_t *object, uint64_t minute)
+{
+    bool replaces = strcmp(field_text(object, "spec.concurrencyPolicy"), "Replace") == 0;
+    if (schedule_forbids(object) && is_active(scheduled))
+        return;
+    for (size_t i = 0; i < scheduled->runs_count; i++)
+        if (replaces && scheduled->runs[i].end.state == SCHEDULE_ACTIVE)
+            object_delete(writer, scheduled->runs[i].key);
+    create_run(scheduled, writer, object, minute);
+    find_runs(scheduled, writer); /* If the write failed, this time is still due. */
+}
+
+/* Deletes the runs in `state`, except the newest `kept`. */
+static void delete_old(const struct scheduled *scheduled, const struct object_writer *writer,
+                       enum schedule_state state, const json_t *kept)
+{
+    json_int_t left = json_integer_value(kept);
+    for (size_t i = 0; i < scheduled->runs_count; i++)
+        if (scheduled->runs[i].end.state == state && left-- <= 0)
+            object_delete(writer, scheduled->runs[i].key);
+}
+
+/* ---- reconciliation */
+
+static boot_ms_t next_check(const struct scheduled *scheduled,
+                            const struct model_schedule *schedule, struct instant now)
+{
+    uint64_t minute = now.wall_ms / MINUTE_MS, until = minute + AHEAD_MINUTES;
+    uint64_t next = model_schedule_first(schedule, minute, until);
+    uint64_t wait_ms = (next > 0 ? next : until) * MINUTE_MS - now.wall_ms;
+    return now.boot_ms +
+           (is_active(scheduled) && wait_ms > ACTIVE_POLL_MS ? ACTIVE_POLL_MS : wait_ms);
+}
+
+static int read_schedule(const json_t *spec, struct model_schedule *ret_schedule,
+                         struct error *error)
+{
+    const char *text = json_string_value(json_object_get(spec, "schedule"));
+    const char *zone = json_string_value(json_object_get(spec, "timeZone"));
+    int result = model_schedule_parse(text != NULL ? text : "", ret_schedule, error);
+    return result == 0 ? model_schedule_set_zone(ret_schedule, zone != NULL ? zone : "", error)
+                       : result;
+}
+
+boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct object_view *view,
+                             const struct object_writer *writer)
+{
+    struct scheduled scheduled = {
+        .kind = kind, .store = view->store, .now_wall_ms = view->now.wall_ms};
+    struct model_schedule schedule;
+    struct error error = ERROR_INIT;
+    json_t *json = model_stored_parse(view->object->body.data, view->object->body.size_bytes);
+    const json_t *spec = json_object_get(json, "spec");
+    boot_ms_t next_boot_ms = BOOT_MS_NEVER;
+    if (json_object_get(spec, "schedule") == NULL) { /* The object runs only on demand. */
+        json_decref(json);
+        return BOOT_MS_NEVER;
+    }
+    if (!model_key_parse(view->object->key, &scheduled.key) ||
+        read_schedule(spec, &schedule, &error) < 0) {
+        object_report(writer, error.message); /* A newer version of Shoal may know the time zone. */
+    } else {
+        memcpy(scheduled.uid, view->object->uid, sizeof(scheduled.uid));
+        read_progress(&scheduled);
+        find_runs(&scheduled, writer);
+        uint64_t minute = json_is_true(json_object_get(spec, "suspend"))
+                              ? 0
+                              : due_minute(view, &scheduled, &schedule, spec);
+        bool waits =
+            minute > 0 && view->lacks_majority && kind->is_leased && schedule_forbids(json);
+        if (minute > 0 && !waits)
+            start(&scheduled, writer, json, minute);
+        delete_old(&scheduled, writer, SCHEDULE_SUCCEEDED,
+                   json_object_get(spec, kind->succeeded_limit));
+        delete_old(&scheduled, writer, SCHEDULE_FAILED, json_object_get(spec, kind->failed_limit));
+        write_progress(&scheduled, writer);
+        next_boot_ms = waits ? view->now.boot_ms + MAJORITY_POLL_MS
+                             : next_check(&scheduled, &schedule, view->now);
+    }
+    forget_runs(&scheduled);
+    mem_free(scheduled.runs);
+    json_decref(json);
+    return next_boot_ms;
+}

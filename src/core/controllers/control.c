@@ -1,0 +1,341 @@
+#include "controllers/control.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "scheduling/scheduling.h"
+
+/* Assignments of a workload change in bursts. Reconciling after each change would be quadratic. */
+#define ASSIGNMENTS_COALESCE_MS     5
+#define ASSIGNMENTS_COALESCE_MS_MAX 250
+/* Membership changes come in bursts, and pending slots are waiting anyway, so the delay grows with
+ * their number. At a microsecond per slot, reconciling takes at most 2% of the time, however often
+ * membership changes. */
+#define MEMBERS_COALESCE_MS     50
+#define MEMBERS_COALESCE_MS_MAX 5000
+#define MEMBERS_SLOTS_PER_MS    20
+/* A quarantined workload is polled, because it is not notified when the offending object is
+ * released or deleted. */
+#define FROZEN_RETRY_MS 5000
+
+struct control *control_new(const struct control_config *config)
+{
+    ASSERT(config->node != 0 && config->generation != 0);
+    struct control *control = MEM_NEW(struct control);
+    control->config = *config;
+    /* The allocator has its own copy. */
+    control->config.capacity = (struct wire_resources){.pods = 0};
+    control->allocator_changed = true;
+    prng_seed(&control->prng, config->seed);
+    place_allocator_init(&control->allocator, &config->capacity);
+    control->allocator.forbidden = config->forbidden;
+    (void)snprintf(control->allocator.userns_problem, sizeof(control->allocator.userns_problem),
+                   "%s", config->userns_problem != NULL ? config->userns_problem : "");
+    control->config.userns_problem = NULL;
+    control->balance.due_boot_ms = BOOT_MS_NEVER;
+    control->balance.members_changed = true;
+    RB_INIT(&control->workloads);
+    TAILQ_INIT(&control->idle);
+    TAILQ_INIT(&control->with_rules);
+    RB_INIT(&control->names);
+    RB_INIT(&control->due);
+    RB_INIT(&control->pods);
+    TAILQ_INIT(&control->waiting);
+    TAILQ_INIT(&control->queries);
+    TAILQ_INIT(&control->leases);
+    return control;
+}
+
+void control_free(struct control *control)
+{
+    if (control == NULL)
+        return;
+    struct control_workload *workload = NULL;
+    pods_free(control);
+    leases_free(control);
+    while ((workload = RB_ROOT(&control->workloads)) != NULL)
+        workload_free(control, workload);
+    volumes_fini(control);
+    tasks_fini(&control->tasks);
+    autoscalers_fini(&control->autoscalers);
+    mem_free(control->balance.known);
+    place_allocator_fini(&control->allocator);
+    mem_free(control);
+}
+
+/* ---- change notifications */
+
+void control_object_changed(struct control *control, const uint8_t workload_uid[static 16],
+                            const char *key, boot_ms_t now_boot_ms)
+{
+    workload_schedule(control, workload_ensure(control, workload_uid, key), now_boot_ms);
+}
+
+void control_name_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
+{
+    workloads_schedule_by_key(control, key, now_boot_ms);
+}
+
+/* Returns how long to batch assignment changes. Reconciling costs about a microsecond per slot, and
+ * each pod changes three times while starting, so large workloads wait longer to stay below 0.5% of
+ * the time. */
+static uint64_t coalesce_ms(const struct control_workload *workload)
+{
+    uint64_t ms = ASSIGNMENTS_COALESCE_MS + (workload->slots_count + workload->nodes_count) / 5;
+    return ms < ASSIGNMENTS_COALESCE_MS_MAX ? ms : ASSIGNMENTS_COALESCE_MS_MAX;
+}
+
+void control_assignments_changed(struct control *control, const uint8_t workload_uid[static 16],
+                                 boot_ms_t now_boot_ms)
+{
+    struct control_workload *workload = workload_find(control, workload_uid);
+    if (workload != NULL)
+        workload_schedule(control, workload, now_boot_ms + coalesce_ms(workload));
+}
+
+void control_submitted(struct control *control, const uint8_t workload_uid[static 16],
+                       boot_ms_t now_boot_ms)
+{
+    struct control_workload *workload = workload_find(control, workload_uid);
+    if (workload == NULL)
+        return;
+    workload->submitted_until_boot_ms = now_boot_ms + OFFER_SPAN_MS;
+    workload_schedule(control, workload, now_boot_ms);
+}
+
+void control_assignment_received(struct control *control, const struct wire_assignment *assignment,
+                                 boot_ms_t now_boot_ms)
+{
+    bool runs_to_completion = assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED ||
+                              assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+                              assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
+    if (!runs_to_completion && workload_find(control, assignment->slot.workload_uid) == NULL) {
+        char *key = mem_strndup((const char *)assignment->workload_key.data,
+                                assignment->workload_key.size_bytes);
+        (void)workload_ensure(control, assignment->slot.workload_uid, key);
+        mem_free(key);
+    }
+    control_assignments_changed(control, assignment->slot.workload_uid, now_boot_ms);
+}
+
+struct node_change {
+    struct control *control;
+    boot_ms_t now_boot_ms;
+};
+
+static void schedule_workload(void *context, const uint8_t workload_uid[static 16])
+{
+    const struct node_change *node_change = context;
+    struct control_workload *workload = workload_find(node_change->control, workload_uid);
+    if (workload != NULL)
+        workload_schedule(node_change->control, workload, node_change->now_boot_ms);
+}
+
+void control_node_changed(struct control *control, const struct store *store, uint64_t node,
+                          boot_ms_t now_boot_ms)
+{
+    struct node_change node_change = {.control = control, .now_boot_ms = now_boot_ms};
+    store_each_workload_of_node(store, node, schedule_workload, &node_change);
+}
+
+void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
+{
+    balance_members_changed(control, now_boot_ms);
+    uint64_t ms = workloads_unsettled_slots(control) / MEMBERS_SLOTS_PER_MS;
+    if (ms < MEMBERS_COALESCE_MS)
+        ms = MEMBERS_COALESCE_MS;
+    else if (ms > MEMBERS_COALESCE_MS_MAX)
+        ms = MEMBERS_COALESCE_MS_MAX;
+    workloads_schedule_unsettled(control, now_boot_ms + ms);
+}
+
+/* ---- requests from peers */
+
+struct occupancy {
+    const struct control_view *view;
+    const struct control_workload *workload;
+    uint64_t template_hash;
+    bool alone; /* No new pod may start next to an old one. */
+    bool taken;
+};
+
+static bool note_taken(void *context, const struct store_assignment_brief *assignment)
+{
+    struct occupancy *occupancy = context;
+    if (slot_is_released(occupancy->workload, assignment->state))
+        return true;
+    bool moves = assignment->wants_move ||
+                 pod_must_leave_node(occupancy->view, occupancy->workload->spec, assignment->node);
+    occupancy->taken =
+        occupancy->alone || (assignment->template_hash == occupancy->template_hash && !moves);
+    return !occupancy->taken;
+}
+
+/* Accepts, declines or ignores an offer. If it is ignored, the peer continues after
+ * OFFER_RETRY_MS. */
+static void handle_offer(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct wire_offer *offer)
+{
+    const struct control_view *view = ctx->view;
+    const struct control_member *self = member_of(view, ctx->control->config.node);
+    if (workload->deleted || !workload->spec_valid ||
+        workload->generation != offer->object_generation ||
+        offer->slot.ordinal >= workload->slots_count || self == NULL)
+        return;
+    /* A slot with an old pod is offered by its node when the new pod does not fit there. */
+    uint32_t surge, unavailable;
+    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
+                           &unavailable);
+    struct occupancy occupancy = {.view = view,
+                                  .workload = workload,
+                                  .template_hash = workload->template_hash,
+                                  .alone = surge == 0 || workload->spec->paused};
+    store_each_assignment_brief_of_slot(view->store, &offer->slot, note_taken, &occupancy);
+    char reason[PLACE_REASON_BYTES];
+    enum place_verdict verdict = place_explain(workload->spec, self->record, reason);
+    if (occupancy.taken || workload_awaits_predecessor(ctx, workload) ||
+        (offer->rebalance && !balance_accepts(ctx, workload)))
+        return;
+    struct volume_constraints place;
+    volume_constraints(view, workload->spec, offer->slot.ordinal, &place);
+    ctx->control->run_bytes += place.read_bytes + workload->attempt_bytes;
+    if (verdict == PLACE_ELIGIBLE && affinity_forbids(ctx->control, view, workload, reason))
+        decline_slot(ctx, workload, offer->slot.ordinal, reason, APART_HOLD_MS);
+    else if (verdict == PLACE_ELIGIBLE && volumes_allow(&place, self->record, reason))
+        (void)pod_assign_current(ctx, workload, offer->slot.ordinal,
+                                 &(struct assign_options){.decline_if_full = true});
+    else
+        decline_slot(ctx, workload, offer->slot.ordinal, reason, DECLINE_HOLD_MS);
+}
+
+void control_offered(struct control *control, const struct control_view *view,
+                     const struct wire_offer *offer, const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct control_workload *workload = workload_find(control, offer->slot.workload_uid);
+    if (workload == NULL || view->leaving || control->run_bytes > RUN_BYTES_MAX)
+        return;
+    size_t run_bytes = control->run_bytes;
+    store_enter(view->store, workload->key);
+    workload_refresh(&ctx, workload);
+    control->run_bytes = run_bytes; /* Do not charge the one-time decoding to later offers. */
+    handle_offer(&ctx, workload, offer);
+    workload_release_spec(control, workload);
+    store_leave(view->store);
+}
+
+bool control_evict(struct control *control, const struct control_view *view,
+                   const uint8_t pod_uid[static 16], uint32_t grace_ms,
+                   const struct control_output *output)
+{
+    static const char reason[] = "the pod was deleted";
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct control_pod *pod = pod_find(control, pod_uid);
+    if (pod == NULL)
+        return false;
+    if (grace_ms > 0 && pod->stopping)
+        effects_pod_stop(output->effects, pod->uid, grace_ms, reason);
+    else if (grace_ms > 0)
+        pod->grace_ms = grace_ms;
+    pod_disrupt(&ctx, pod, reason);
+    return true;
+}
+
+/* ---- main loop */
+
+/* Frees a deleted workload once none of its pods runs on any node. A newer workload of the same
+ * name may then start. */
+static void free_if_gone(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    bool known = workload->hlc != 0 || workload->frozen ||
+                 (!workload->deleted && workload->slots_allocated_count > 0);
+    if (known || workload_has_pods(workload) || workload_holder(ctx->view, workload) != 0)
+        return;
+    char *key = mem_strdup(workload->key);
+    affinity_notify_dependents(ctx, workload);
+    if (workload->deleted)
+        history_delete(ctx, workload);
+    workload_free(ctx->control, workload);
+    workloads_schedule_by_key(ctx->control, key, ctx->view->now.boot_ms + 1);
+    mem_free(key);
+}
+
+void control_run(struct control *control, const struct control_view *view,
+                 const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    if (control->capacity_freed) {
+        control->capacity_freed = false;
+        control->capacity_freed_boot_ms = view->now.boot_ms;
+        declines_retract(&ctx);
+        workloads_capacity_freed(control, view->now.boot_ms + ASSIGNMENTS_COALESCE_MS);
+    }
+    control->run_bytes = 0;
+    tasks_run(&ctx);
+    struct control_workload *workload = NULL;
+    while ((workload = workloads_next_due(control)) != NULL &&
+           workload->due_boot_ms <= view->now.boot_ms) {
+        workload_unschedule(control, workload);
+        store_enter(view->store, workload->key);
+        workload_reconcile(&ctx, workload);
+        store_leave(view->store);
+        if (workload->frozen)
+            workload_schedule(control, workload, view->now.boot_ms + FROZEN_RETRY_MS);
+        /* Defer work that is due now by a millisecond, so that this loop terminates. */
+        if (workload->due_boot_ms <= view->now.boot_ms) {
+            workload_unschedule(control, workload);
+            workload_schedule(control, workload, view->now.boot_ms + 1);
+        }
+        free_if_gone(&ctx, workload);
+        if (control->run_bytes > RUN_BYTES_MAX)
+            break;
+    }
+    balance_run(&ctx);
+    if (control->has_orphaned_leases)
+        leases_release_orphaned(&ctx);
+    pods_status_flush(&ctx);
+    control->run_bytes = 0;
+}
+
+bool control_has_work(const struct control *control, boot_ms_t now_boot_ms)
+{
+    return control->run_bytes > 0 || control->capacity_freed || control->allocator_changed ||
+           control->has_orphaned_leases || control->balance.members_changed ||
+           control_deadline(control) <= now_boot_ms;
+}
+
+boot_ms_t control_deadline(const struct control *control)
+{
+    const struct control_workload *workload = workloads_next_due(control);
+    boot_ms_t tasks_boot_ms = tasks_deadline(&control->tasks);
+    if (control->balance.due_boot_ms < tasks_boot_ms)
+        tasks_boot_ms = control->balance.due_boot_ms;
+    return workload == NULL || tasks_boot_ms < workload->due_boot_ms ? tasks_boot_ms
+                                                                     : workload->due_boot_ms;
+}
+
+void control_set_devices(struct control *control, const struct wire_resources *capacity)
+{
+    place_allocator_set_devices(&control->allocator, capacity);
+    control->allocator_changed = control->capacity_freed = true;
+}
+
+const struct place_allocator *control_allocator(const struct control *control)
+{
+    return &control->allocator;
+}
+
+uint64_t control_reconciles_count(const struct control *control)
+{
+    return control->reconciles_count;
+}
+
+void control_validate(const struct control *control, const struct control_view *view)
+{
+    place_allocator_validate(&control->allocator);
+    workloads_validate(control);
+    pods_validate(control, view);
+}

@@ -1,0 +1,602 @@
+/* Types and functions shared by the files of this module. */
+#ifndef SHOAL_CONTROLLERS_CONTROL_INTERNAL_H
+#define SHOAL_CONTROLLERS_CONTROL_INTERNAL_H
+
+#include <string.h>
+#include <sys/queue.h>
+
+#include "autoscaling/usage_cache.h"
+#include "base/prng.h"
+#include "base/tree.h"
+#include "controllers/control.h"
+#include "model/decode/workload.h"
+#include "objects/work_queue.h"
+#include "placement/eligibility.h"
+#include "placement/preference_list.h"
+#include "pods/run_once.h"
+#include "pods/unreachable.h"
+#include "scheduling/affinity.h"
+#include "store/assignments.h"
+#include "store/objects.h"
+#include "store/quarantine.h"
+#include "volumes/constraints.h"
+#include "workload/controller.h"
+
+/* The successor of rank r takes over a vacant slot after r times this delay. */
+#define SUCCESSOR_STEP_MS 300
+/* Extra delay for a successor that runs more replicas of the workload than the first successor
+ * does. All nodes learn of a node's death within a second. */
+#define SUCCESSOR_CROWDED_MS 1500
+/* Successors wait this long for a slot that was never assigned, because the node that accepted the
+ * write offers it first. */
+#define FIRST_PLACEMENT_WAIT_MS 1000
+/* Time for an intent to reach the other candidates: a LAN round trip plus the gossip fast path (20
+ * ms). */
+#define INTENT_ROUND_MS 100
+/* An unanswered offer goes to the next candidate after this time. */
+#define OFFER_RETRY_MS 300
+/* How long the node that accepted a write keeps offering its slots. */
+#define OFFER_SPAN_MS 10000
+/* The number of candidates that compete by load for a new slot and are notified of an assignment
+ * first. */
+#define TOP_CANDIDATES 4
+/* How long a decline is valid. Afterward the node is a candidate again. */
+#define DECLINE_HOLD_MS 15000
+/* Validity of a decline due to inter-pod rules. The conflicting pods may leave at any time. */
+#define APART_HOLD_MS 1000
+/* Validity of a decline by a node that could not start the pod. */
+#define REJECTED_HOLD_MS 600000
+/* Validity of a decline by a node that evicted the pod. A pod that filled a disk soon fills it
+ * again. */
+#define FAILED_HOLD_MS 60000
+/* The number of its own declines that this node can retract early. Each retraction is a
+ * broadcast. */
+#define DECLINES_REMEMBERED_MAX 64
+/* Maximum replicas per workload. A larger count is reported by `describe` and is not fatal. */
+#define SLOTS_MAX 10000
+/* The number of settled workloads whose decoded specs (about 500 bytes each) stay cached. Unsettled
+ * workloads always keep theirs, because decoding costs more than reconciling. */
+#define SPECS_IDLE_MAX 256
+
+/* Kept at 4 bytes, because there may be 100,000 slots. */
+struct control_slot {
+    uint16_t history; /* The version that the slot last ran; see `slot_history`. */
+    bool was_assigned;
+    bool history_persisted; /* The history entry is persisted. */
+};
+
+struct slot_history {
+    uint64_t generation;    /* 0 if unknown. */
+    uint64_t template_hash; /* 0 if the template need not be remembered. */
+};
+
+/* An outstanding offer. */
+struct control_offer {
+    boot_ms_t offered_boot_ms; /* BOOT_MS_NEVER if no offer is outstanding. */
+    uint64_t node;             /* 0 if no offer was ever sent. */
+    bool again;                /* The previous offer went to the same node. */
+};
+
+RB_HEAD(control_workload_pods, control_pod);
+
+/* Nodes that died soon after starting a pod of the workload (workload/node_death_backoff.c). */
+struct control_deaths {
+    uint32_t count;
+    bool is_pinned;         /* A volume pins the pod to its node, which shortens the pause. */
+    uint64_t template_hash; /* The deaths count only for this template. */
+    boot_ms_t noted_boot_ms;
+};
+
+struct control_workload {
+    uint32_t attempt_bytes; /* The cost of trying one pod on this node; see RUN_BYTES_MAX. */
+    uint16_t next_offered, next_healed; /* Slots at which interrupted passes continue. */
+    RB_ENTRY(control_workload) by_uid;
+    RB_ENTRY(control_workload) by_key;
+    RB_ENTRY(control_workload) by_due;
+    uint8_t uid[16];
+    char *key;
+    const struct controller *controller; /* The controller for the workload's kind. */
+    bool leased; /* New pods need a lease on their names, and no volume binds them to a node. */
+    struct control_workload_pods pods; /* Local pods, by UID. */
+    uint64_t hlc, writer;      /* The object version that `spec` was decoded from; 0 if none yet. */
+    wall_ms_t written_wall_ms; /* When that version was written. */
+    uint64_t generation;
+    bool deleted; /* The object no longer exists, so local pods are stopped. */
+    bool spec_valid;
+    bool frozen;   /* Quarantined: existing pods keep running and no new pod starts. */
+    bool rescaled; /* An autoscaler's decision for this workload has changed. */
+    /* Each slot has one pod of the current template. Idle until assignments change. */
+    bool settled;
+    /* At the last reconciliation, all pods ran the current template and were available. */
+    bool complete;
+    uint64_t template_hash;
+    struct model_pairs labels; /* The pod labels from the spec, in one allocation. */
+    uint64_t occupancy;        /* `workload_view.occupancy` at the last reconciliation. */
+    int32_t priority;          /* From the PriorityClass. */
+    bool preempts;             /* May preempt pods of lower priority. */
+    bool has_rules; /* The spec has required inter-pod rules and is never evicted from the cache. */
+    TAILQ_ENTRY(control_workload) with_rules;
+    /* NULL if invalid or evicted from the cache (see `workload_release_spec`). */
+    struct model_workload *spec;
+    TAILQ_ENTRY(control_workload) idle; /* Links `control.idle` while `is_idle` is set. */
+    bool is_idle;
+    struct control_run *run; /* Only for run-to-completion workloads. */
+    struct control_slot *slots;
+    uint32_t slots_count;
+    /* For a per-node workload, the number of nodes at the last reconciliation. */
+    uint32_t nodes_count;
+    uint32_t slots_allocated_count;  /* Allocated slots; never shrinks. */
+    boot_ms_t *vacant_since_boot_ms; /* One per allocated slot; NULL if no slot is vacant. */
+    struct slot_history *histories;
+    uint32_t histories_count, histories_capacity;
+    struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
+    boot_ms_t due_boot_ms;
+    boot_ms_t submitted_until_boot_ms; /* 0 if another node accepted the write. */
+    /* When `may_heal` became true. Successor delays count from this time. */
+    boot_ms_t heal_since_boot_ms;
+    struct control_deaths deaths;
+    uint32_t toleration_s;  /* How long pods wait for an unreachable node (pods/unreachable.h). */
+    struct once_state once; /* Only for a run-once Pod. */
+    /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
+    char *cron_lease;
+    bool runs_parallel; /* The Job's pods share `cron_lease`. */
+};
+
+struct control_pod {
+    RB_ENTRY(control_pod) by_uid;
+    RB_ENTRY(control_pod) of_workload;
+    struct control_workload *workload; /* A workload is not freed while it has pods. */
+    uint8_t uid[16];
+    uint32_t ordinal;
+    uint64_t grace_ms;
+    boot_ms_t intent_until_boot_ms; /* BOOT_MS_NEVER once the pod has started. */
+    /* The pod starts when this disk sequence number is reached, which makes its assignment and
+     * workload version durable. 0 if they already are. */
+    uint64_t sequence;
+    TAILQ_ENTRY(control_pod) waiting; /* Linked while `sequence` is not 0. */
+    bool stopping;
+    bool disrupted; /* Stopped by `pod_disrupt`. */
+    /* When the drain ends and the pod is stopped; BOOT_MS_NEVER if not draining. */
+    boot_ms_t drained_boot_ms;
+    bool finished;              /* Succeeded or failed permanently; holds no resources. */
+    boot_ms_t rejected_boot_ms; /* When the runtime rejected the pod; 0 if it has not. */
+    boot_ms_t finished_boot_ms;
+    /* When the slot was offered to another node (scheduling/rebalance.c); 0 if it was not. */
+    boot_ms_t offered_boot_ms;
+    boot_ms_t moves_after_boot_ms; /* 0 if the pod does not need to move
+                                      (scheduling/affinity_violations.c). */
+    bool preempts; /* The pod starts once its preemption victims are gone (scheduling/preemption.c).
+                    */
+    boot_ms_t preempts_until_boot_ms; /* 0 if the victims have not been stopped yet. */
+    bool replace; /* Assign the slot here again as soon as this pod is gone (stop-first rollout). */
+    struct control_lease *lease;     /* The lease on the pod's name; NULL if none was requested. */
+    struct control_lease *run_lease; /* The lease shared by the pods of a parallel Job, or NULL. */
+    struct once_pod once;
+};
+
+/* See pods/leases.c. */
+struct control_lease {
+    TAILQ_ENTRY(control_lease) link;
+    struct control_pod *pod; /* NULL if the pod is gone and the lease is to be released. */
+    uint8_t pod_uid[16];
+    char *name;
+    uint64_t ticket; /* Identifies the outstanding request; 0 if there is none. */
+    enum control_lease_outcome outcome;
+    uint64_t token;                 /* From the last grant; 0 if never granted. */
+    boot_ms_t until_boot_ms;        /* The pod may run until this time; 0 if it may not run. */
+    boot_ms_t sent_until_boot_ms;   /* The expiry last sent to the shim. */
+    boot_ms_t next_request_boot_ms; /* When to send the next request. */
+    boot_ms_t start_boot_ms;        /* The pod does not start before this time. */
+    bool shared;                    /* The holder is the Job, not the pod. */
+    uint64_t again_ms;              /* The retry delay; 0 unless the last request failed. */
+    char holder[64];                /* The node that holds the lease instead; may be truncated. */
+};
+
+struct control_decline {
+    uint8_t workload_uid[16];
+    uint32_t ordinal;
+    boot_ms_t until_boot_ms;
+};
+
+/* The number of recently joined nodes that are tracked for rebalancing (scheduling/rebalance.c). */
+#define NEWCOMERS_MAX 16
+struct newcomer {
+    uint64_t node;
+    boot_ms_t until_boot_ms;
+};
+/* A member's state, which changes with each restart, cordon and uncordon. */
+struct member_state {
+    uint64_t node, generation;
+    bool cordoned;
+};
+struct balance {
+    boot_ms_t due_boot_ms;      /* When this node next checks whether it has too many pods. */
+    uint8_t last_uid[16];       /* The last pod that was examined. */
+    struct member_state *known; /* The known members, sorted by ID. */
+    size_t known_count;
+    bool members_changed; /* Members changed since `known` was built. */
+    bool has_begun;       /* This node's startup period is over. */
+    struct newcomer newcomers[NEWCOMERS_MAX];
+    size_t newcomers_count; /* The total so far; `newcomers` is a ring buffer. */
+};
+
+RB_HEAD(control_workloads, control_workload);
+RB_HEAD(control_names, control_workload);
+RB_HEAD(control_due, control_workload);
+TAILQ_HEAD(control_idle, control_workload);
+TAILQ_HEAD(control_with_rules, control_workload);
+TAILQ_HEAD(control_waiting, control_pod);
+struct control_query;
+TAILQ_HEAD(control_queries, control_query);
+TAILQ_HEAD(control_leases, control_lease);
+RB_HEAD(control_pods, control_pod);
+
+/* Bytes of objects that one `control_run` may decode and write before it defers the rest
+ * (docs/adr/0059). Other work is charged as the number of bytes that would take as long. Each run
+ * handles at least one task and one workload, however large. */
+#define RUN_BYTES_MAX ((size_t)256 << 10)
+/* A workload whose vacant slots exceed that budget continues after this pause. */
+#define SLOTS_PAUSE_MS 100
+
+struct control {
+    /* Work done since the current run began or the last one ended; see RUN_BYTES_MAX. */
+    size_t run_bytes;
+    struct control_config config;
+    struct prng prng;
+    struct place_allocator allocator;
+    struct control_workloads workloads;
+    struct control_names names; /* The same workloads, by key and UID. */
+    struct control_due due;
+    /* Settled workloads with a cached spec, least recently reconciled first. */
+    struct control_idle idle;
+    size_t idle_count;
+    struct control_with_rules
+        with_rules; /* Workloads with required inter-pod rules (scheduling/affinity.h). */
+    struct control_pods pods;
+    size_t pods_count;
+    uint64_t pods_created_count;
+    uint64_t reconciles_count;
+    bool allocator_changed;
+    struct balance balance;
+    bool may_await;      /* Some workload tolerates, or used to tolerate, an unreachable node. */
+    bool has_priorities; /* Some workload has or had a nonzero priority. */
+    struct control_waiting waiting; /* Pods whose assignments are being persisted, in order. */
+    bool disk_missed;               /* Work was skipped because the disk is stuck. */
+    bool capacity_freed;            /* Resources were freed, so pending slots should be retried. */
+    /* When resources were last freed. Earlier declines by this node no longer apply. */
+    boot_ms_t capacity_freed_boot_ms;
+    struct control_queries queries; /* Requests to strong registers (volumes/binding.c). */
+    size_t queries_count;
+    uint64_t queries_sent_count;
+    struct control_leases leases;
+    bool has_orphaned_leases; /* Some lease may have lost its pod. */
+    uint64_t tickets_count;
+    struct object_tasks tasks;
+    struct autoscalers autoscalers;
+    struct control_decline declines[DECLINES_REMEMBERED_MAX];
+    size_t declines_count;
+    size_t declines_next; /* Index of the oldest entry once `declines` is full. */
+};
+
+static inline struct bytes text_bytes(const char *text)
+{
+    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
+}
+
+static inline bool is_text(struct bytes bytes, const char *text)
+{
+    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
+}
+
+struct candidates;
+
+/* The inputs and outputs of one reconciliation. */
+struct reconcile_context {
+    struct control *control;
+    const struct control_view *view;
+    const struct control_output *output;
+};
+
+/* A version of a workload, from which pods are created. */
+struct version {
+    uint64_t generation;
+    const struct model_workload *spec; /* Points to the workload's spec or to `decoded`. */
+    struct bytes body;                 /* Canonical JSON; valid until the store changes. */
+    struct model_workload decoded;     /* Owned. */
+};
+
+/* Options for assigning a slot to this node. */
+struct assign_options {
+    uint32_t rank; /* This node's position in the slot's preference list. */
+    bool round;    /* Publish an intent and wait for one round instead of starting immediately. */
+    bool decline_if_full; /* Publish a decline if the pod does not fit. */
+    bool stop_first;      /* The previous pod on this node was stopped for this one. */
+    bool preempts;        /* The pod does not fit until pods of lower priority have stopped. */
+    const uint64_t *notify_first; /* Nodes that are notified before all others. */
+    size_t notify_first_count;
+};
+
+/* ---- workload/workloads.c */
+struct control_workload *workload_find(const struct control *control, const uint8_t uid[static 16]);
+struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
+                                         const char *key);
+/* Returns true, and reschedules the workload, if a pass over its slots has used up its budget since
+ * `control.run_bytes` was `run_bytes_before`. */
+bool workload_must_pause(const struct reconcile_context *ctx, struct control_workload *workload,
+                         size_t run_bytes_before);
+void workload_free(struct control *control, struct control_workload *workload);
+/* Loads the newest version of the workload's object. If the spec is valid, it stays decoded until
+ * `workload_release_spec`. */
+void workload_refresh(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Ends the use of the spec after `workload_refresh`. A settled workload's spec stays cached until
+ * SPECS_IDLE_MAX other workloads have been reconciled. */
+void workload_release_spec(struct control *control, struct control_workload *workload);
+/* Returns a node that runs a pod of the workload or has not yet removed one; 0 if there is none. */
+uint64_t workload_holder(const struct control_view *view, const struct control_workload *workload);
+/* Like `workload_holder`, but for deleted workloads that had the same name. */
+uint64_t workload_predecessor_holder(const struct control *control, const struct control_view *view,
+                                     const struct control_workload *workload);
+/* Sets the slot count from the spec, which must be decoded. If the controller scales down in order,
+ * slots that still have pods are included. O(assignments of the workload). */
+void workload_update_slot_count(const struct reconcile_context *ctx,
+                                struct control_workload *workload);
+/* Allocates at least `count` slots. */
+void workload_allocate_slots(struct control_workload *workload, uint32_t count);
+/* Schedules a reconciliation no later than `boot_ms`. */
+void workload_schedule(struct control *control, struct control_workload *workload,
+                       boot_ms_t boot_ms);
+void workload_unschedule(struct control *control,
+                         /* Cancels the scheduled reconciliation. */
+                         struct control_workload *workload);
+struct control_workload *workloads_next_due(const struct control *control);
+/* Iterate over all workloads in key order. */
+struct control_workload *workloads_first(const struct control *control);
+struct control_workload *workloads_after(const struct control_workload *workload);
+/* Returns the total slots of the workloads that depend on membership. O(workloads). */
+uint64_t workloads_unsettled_slots(const struct control *control);
+/* Schedules the unsettled workloads, and those with inter-pod rules, which also depend on
+ * membership. */
+void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms);
+void workloads_schedule_by_key(struct control *control, const char *key, boot_ms_t boot_ms);
+/* Schedules the workloads that have a vacant slot, or local pods and pending work. */
+void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms);
+/* Asserts that idle workloads are settled, have a spec, and are within the limit. */
+void workloads_validate(const struct control *control);
+
+/* ---- workload/vacancies.c */
+/* Returns BOOT_MS_NEVER if the slot is assigned or has not been reconciled yet. */
+boot_ms_t slot_vacant_since(const struct control_workload *workload, uint32_t ordinal);
+void slot_set_vacant_since(struct control_workload *workload, uint32_t ordinal, boot_ms_t boot_ms);
+/* Resizes the array of vacancy times. The times of new slots are unknown. */
+void vacancies_resize(struct control_workload *workload, uint32_t slots_allocated_before);
+/* Returns true if any slot is vacant. Otherwise frees the array of vacancy times. */
+bool vacancies_trim(struct control_workload *workload);
+
+/* ---- workload/slot_history.c */
+struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal);
+void slot_set_history(struct control_workload *workload, uint32_t ordinal,
+                      struct slot_history history);
+/* Persists the version that the slot ran. Call this before releasing the local assignment. */
+void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
+                     const struct wire_assignment *assignment);
+/* Deletes the slot history of a deleted workload. */
+void history_delete(const struct reconcile_context *ctx, const struct control_workload *workload);
+
+/* ---- pods/disk_wait.c: waiting for this node's disk */
+void pod_await_disk(struct control *control, struct control_pod *pod, uint64_t sequence);
+void pod_forget_disk(struct control *control, struct control_pod *pod);
+/* Returns true if disk writes are not completing. Waiting workloads are reconciled when they
+ * resume. */
+bool disk_is_stuck(const struct reconcile_context *ctx);
+#define DISK_STUCK_REASON "the disk is full or slow"
+
+/* ---- pods/failed.c: failed pods that give up their slots */
+/* Returns true if an assignment in this state gives up its slot to another pod. */
+bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state);
+/* Removes failed local pods. The last one of each slot stays visible for a while. */
+void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- objects/work_queue.c */
+/* Runs the object controllers that are due, for at most OBJECTS_PER_RUN objects. */
+void tasks_run(const struct reconcile_context *ctx);
+/* Writes an object owned by `owner`, as `object_write` (objects/object_controller.h) does inside a
+ * controller. */
+void object_create_owned(const struct reconcile_context *ctx, const struct store_object *owner,
+                         json_t *document);
+/* Schedules the object's controllers no later than `boot_ms`. */
+void tasks_schedule(struct control *control, const char *key, boot_ms_t boot_ms);
+
+/* ---- batch/outcomes.c */
+/* Updates the outcomes of a run-to-completion workload from its assignments and progress object.
+ * Does nothing for other workloads. Call after `workload_refresh`. O(assignments of the
+ * workload). */
+void run_refresh(const struct control_view *view, struct control_workload *workload);
+void run_show(const struct control_workload *workload, struct workload_view *view);
+void run_free(struct control_workload *workload);
+/* Returns true if the cluster terminated the pod, as opposed to the pod exiting. */
+bool assignment_is_evicted(const struct wire_assignment *assignment);
+
+/* ---- kinds/rollout.c */
+
+/* Marks the Progressing condition, if present, as failed when the rollout has failed. */
+void rollout_status(const struct control_view *view, const struct control_workload *workload,
+                    json_t *status);
+
+/* ---- kinds/revisions.c */
+
+/* Returns true if the workload with `uid` owns the revision. An earlier workload of the same name
+ * may have left revisions behind. */
+bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object);
+/* Fills in the status of a revision object. Returns false for any other object. */
+bool revision_status(const struct control_view *view, const struct store_object *object,
+                     json_t *status);
+/* Sets status.revision if the workload keeps a revision history. */
+void revision_number(const struct control_view *view, const struct control_workload *workload,
+                     json_t *status);
+
+/* ---- workload/assignments.c */
+/* Builds a view of the workload's assignments. `spec` must outlive the view. O(assignments of the
+ * workload). */
+void workload_view_init(const struct control *control, const struct control_view *view,
+                        const struct control_workload *workload, const struct model_workload *spec,
+                        struct workload_view *ret_view);
+void workload_view_fini(struct workload_view *view);
+
+/* Returns true if pods with this spec must leave `node`. */
+bool pod_must_leave_node(const struct control_view *view, const struct model_workload *spec,
+                         uint64_t node);
+
+/* ---- status/pending_reason.c */
+/* Writes why `node` has no Ready pod of a per-node workload. `pod_info` describes the node's pod,
+ * if it has one. Returns `text`. */
+const char *why_node(const struct control *control, const struct control_view *view,
+                     const struct control_workload *workload, const struct pod_info *pod_info,
+                     uint64_t node, char *text, size_t text_bytes_max);
+
+/* Writes why the node has no pod for the slot. Returns false if the node would accept one. */
+bool why_not(const struct control_view *view, const struct control_workload *workload,
+             const struct model_workload *spec, const struct affinity *affinity,
+             const struct wire_slot *slot, const struct control_member *member,
+             char ret_reason[static PLACE_REASON_BYTES]);
+/* Returns the reason of the node's decline of the slot at the current generation; empty if there is
+ * no valid decline. */
+struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
+                          const struct wire_slot *slot, uint64_t node);
+/* Appends the node's name. */
+void why_name_node(const struct control_view *view, uint64_t node, struct buf *text);
+
+/* ---- workload/per_node.c: workloads with one pod on each eligible node */
+/* Sets the view's nodes, one per slot, and the index of `self` among them. */
+void per_node_init(const struct control_view *view, uint64_t self, struct workload_view *ret_view);
+/* Returns the node's slot, or `slots_count` if the node should have no pod. O(log n). */
+uint32_t per_node_slot(const struct workload_view *view, uint64_t node);
+/* Decides what happens to the local pod when this node is no longer eligible. A label mismatch or a
+ * NoExecute taint stops the pod; other taints do not. */
+void per_node_withdraw(const struct reconcile_context *ctx, const struct workload_view *view,
+                       struct slot_action *action);
+/* Fills this node's slot if it is vacant. No other node can take the slot, so the pod starts
+ * immediately, or the node declines and retries. */
+void per_node_fill(const struct reconcile_context *ctx, struct control_workload *workload,
+                   struct candidates *candidates, const struct slot_assignments *slot,
+                   const struct slot_action *action);
+
+/* ---- workload/assignment_order.c */
+struct pod_info pod_info_of(const struct store_assignment_brief *assignment);
+/* Returns true if `a` should keep the slot rather than `b`. The criteria are, in order: current
+ * template, Ready, earliest start, rank. */
+bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint64_t template_hash);
+bool pod_info_is_finished(const struct pod_info *pod_info);
+/* Reports that an autoscaler's decision for the workload with this key has changed. */
+void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms);
+/* Overrides the replica count in `spec` with an autoscaler's decision, if there is one. */
+void workload_apply_autoscaling(const struct store *store, const char *key,
+                                struct model_workload *spec);
+/* Returns true if the pod has been Ready for `min_ready_seconds`. Otherwise sets `ret_in_ms` to the
+ * remaining time, or to UINT64_MAX if waiting will not help. */
+bool pod_info_is_available(const struct pod_info *pod_info, uint32_t min_ready_seconds,
+                           wall_ms_t now_wall_ms, uint64_t *ret_in_ms);
+
+/* ---- pods/lifecycle.c */
+struct control_pod *pod_find(const struct control *control, const uint8_t uid[static 16]);
+struct control_pod *pod_new(struct control *control, struct control_workload *workload,
+                            const struct wire_assignment *assignment);
+/* Publishes the assignment. Returns the disk sequence number at which it is durable. */
+uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment *assignment,
+                     const uint64_t *notify_first, size_t notify_first_count);
+/* Copies the runtime's status report into the assignment. */
+void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *pod,
+                      struct wire_assignment *assignment, const struct wire_assignment *status);
+/* Releases the resources of a pod that succeeded or failed permanently. */
+void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod);
+/* Reserves resources and assigns the slot to a new local pod of `version`. The pod starts when it
+ * is due and its assignment is durable. Returns false, after declining if requested, if the pod
+ * does not fit or the disk is stuck. */
+bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
+                const struct version *version, uint32_t ordinal,
+                const struct assign_options *options);
+/* Like `pod_assign`, with the workload's current version. */
+bool pod_assign_current(const struct reconcile_context *ctx, struct control_workload *workload,
+                        uint32_t ordinal, const struct assign_options *options);
+void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
+               struct control_pod *pod);
+void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason,
+              bool replace);
+/* `pod_disrupt` stops a pod that is still wanted but was deleted, evicted or preempted. Its
+ * assignment gets this reason, which a Job's podFailurePolicy can match. */
+#define REASON_DISRUPTED "Disrupted"
+void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason);
+bool workload_has_pods(const struct control_workload *workload);
+void pods_status_flush(const struct reconcile_context *ctx);
+void pods_validate(const struct control *control, const struct control_view *view);
+void pods_free(struct control *control);
+/* Iterate over all local pods in UID order. The caller may free a pod while iterating. */
+struct control_pod *pods_first(const struct control *control);
+struct control_pod *pods_after(const struct control *control, const uint8_t uid[static 16]);
+/* Iterate over the local pods of one workload in UID order. */
+struct control_pod *workload_pods_first(const struct control_workload *workload);
+struct control_pod *workload_pods_after(const struct control_workload *workload,
+                                        const uint8_t uid[static 16]);
+
+/* ---- pods/leases.c: leases that keep two pods of one name from running at once */
+/* Returns true if the pod's leases allow it to start or keep running. */
+bool lease_allows(const struct reconcile_context *ctx, const struct control_pod *pod);
+/* Returns how long the pod may run before it must be stopped, unless its lease is renewed;
+ * UINT64_MAX if it has no lease. */
+uint64_t lease_spare_ms(const struct reconcile_context *ctx, const struct control_pod *pod);
+/* Restores the lease of a pod that was found running. */
+void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
+                 const struct wire_assignment *assignment);
+/* Sets whether the workload's new pods need a lease. `body` is its current version. */
+void leases_note_spec(const struct reconcile_context *ctx, struct control_workload *workload,
+                      struct bytes body);
+/* Detaches the leases of a pod that is no longer running. */
+void lease_detach(struct control *control, struct control_pod *pod);
+/* Acquires and renews leases for the workload's local pods, and stops pods whose leases are about
+ * to expire. */
+void leases_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Releases the leases of pods that are gone. O(leases). */
+void leases_release_orphaned(const struct reconcile_context *ctx);
+void leases_free(struct control *control);
+
+/* ---- pods/drain.c */
+/* Stops a terminating local pod once its clients have moved elsewhere. */
+void pod_drain(const struct reconcile_context *ctx, struct control_pod *pod,
+               struct wire_assignment *assignment);
+/* Stops the workload's pods whose drain time has expired. */
+void workload_end_drains(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- workload/node_death_backoff.c */
+/* Returns how many nodes died in a row, each soon after starting the current template. */
+uint32_t deaths_known(const struct control_workload *workload, boot_ms_t now_boot_ms);
+/* Returns the time until which no replacement pod of the current template is started. */
+boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t now_boot_ms);
+/* Checks whether a slot became vacant because its node died. O(assignments of the workload). */
+void deaths_note(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Records that a pod assigned to this node did not survive the node's restart. Returns true if the
+ * workload is paused. */
+bool deaths_note_own(const struct reconcile_context *ctx, struct control_workload *workload,
+                     const struct wire_assignment *assignment);
+
+/* ---- workload/reconcile.c */
+/* Returns true if a recreated Pod must wait until the old pod is gone or its node is dead, so that
+ * the two never run at once. */
+bool workload_awaits_predecessor(const struct reconcile_context *ctx,
+                                 const struct control_workload *workload);
+void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- workload/versions.c */
+/* Returns false if there is no valid current version. Free the result with `version_fini`. */
+bool version_current(const struct control_view *view, const struct control_workload *workload,
+                     struct version *ret_version);
+/* Finds the version with this generation and template hash. Returns false if it is not in the local
+ * history. */
+bool version_of(const struct control_view *view, const struct control_workload *workload,
+                uint64_t generation, uint64_t template_hash, struct version *ret_version);
+/* Finds the newest version with this template and at least this generation, from which to create a
+ * pod of an old template. A pod of the later version may have run here and lost the slot to a pod
+ * of the earlier one. */
+bool version_newest_of(const struct control_view *view, const struct control_workload *workload,
+                       uint64_t generation, uint64_t template_hash, struct version *ret_version);
+void version_fini(struct version *version);
+
+#endif

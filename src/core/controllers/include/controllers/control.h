@@ -1,0 +1,322 @@
+/* The controllers of one node. They compare objects (desired state) with assignments and members,
+ * and act for this node only: they assign or decline slots, start and stop pods, and offer other
+ * nodes the slots of writes that this node accepted. Performs no I/O. See proto/placement.md. */
+#ifndef SHOAL_CONTROLLERS_CONTROL_H
+#define SHOAL_CONTROLLERS_CONTROL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <jansson.h>
+
+#include "base/time.h"
+#include "effect/effects.h"
+#include "placement/allocator.h"
+#include "store/store.h"
+#include "wire/wire.h"
+
+struct control;
+
+struct control_config {
+    uint64_t node;
+    uint64_t generation;
+    uint64_t seed;
+    struct wire_resources capacity;
+    model_privileges_t forbidden; /* Privileges that no pod on this node may have. */
+    const char
+        *userns_problem; /* Why user namespaces are unavailable; NULL or "" if they work. Copied. */
+};
+
+/* A placement candidate: a member that is alive or suspect. */
+struct control_member {
+    uint64_t node;
+    const struct wire_member *record;
+    struct wire_resources allocated; /* Zero until known. Does not include devices. */
+};
+
+/* Since this schema version, a run-once Pod starts only with a permit (docs/adr/0067). */
+#define CONTROL_SCHEMA_PERMITS 10
+
+/* The membership state of any node, whether or not it is a candidate. */
+enum control_presence {
+    CONTROL_NODE_FORGOTTEN, /* Also used for a node that was never known. */
+    CONTROL_NODE_PRESENT,
+    CONTROL_NODE_UNREACHABLE,
+    CONTROL_NODE_REMOVED, /* The node left, was banned, or was reinstalled. */
+};
+struct control_node {
+    enum control_presence presence;
+    boot_ms_t since_boot_ms;
+    struct bytes name; /* Valid during the call; empty if unknown. */
+};
+
+/* The cluster state, valid for one call. */
+struct control_view {
+    struct instant now;
+    const struct store *store;
+    const struct control_member *members; /* Sorted by node ID; includes this node. */
+    size_t members_count;
+    /* The time at which the disk counts as stuck unless a write completes first; BOOT_MS_NEVER if
+     * no write is pending. */
+    boot_ms_t disk_late_boot_ms;
+    const char *pressure; /* Why this node accepts no new pods; NULL if it accepts them. */
+    /* True if the node has synchronized with a peer (or is alone), has adopted its running pods,
+     * and is not held back by the isolation guard. */
+    bool may_heal;
+    bool leaving;
+    /* Set by `control_plan`: PVCs that a controller would create count as new PVCs. */
+    bool is_plan;
+    bool repelled;        /* Some member may evict pods (see `place_has_no_execute_taint`). */
+    bool lacks_majority;  /* A majority of the voters has been unreachable for a few seconds. */
+    bool is_minority;     /* Fewer than half of the members are reachable. */
+    bool has_old_members; /* Some member starts run-once Pods without a permit (pods/run_once.c). */
+    /* Sequence numbers of the last write before this call and of the last persisted write. */
+    uint64_t disk_requested, disk_reached;
+    /* Looks up any node. If NULL, only `members` are known. */
+    struct control_node (*find_node)(void *context, uint64_t node);
+    /* Returns true if the pod may be receiving requests. If NULL, no pod is. */
+    bool (*has_clients)(void *context, const struct wire_assignment *assignment);
+    void *context;
+};
+
+/* An object that a controller writes. */
+struct control_write {
+    const char *key;
+    struct bytes body;            /* Canonical JSON; empty to delete the object. */
+    uint8_t uid[16];              /* Used if the object is new. */
+    wall_ms_t reinstated_wall_ms; /* See `struct store_request`. */
+};
+
+/* Leases on names, granted by a majority of the voters (proto/registers.md 5). */
+enum control_lease_verb { CONTROL_LEASE_ACQUIRE, CONTROL_LEASE_RENEW, CONTROL_LEASE_RELEASE };
+struct control_lease_request {
+    uint64_t ticket; /* Returned in the response; 0 if no response is wanted. */
+    enum control_lease_verb verb;
+    struct bytes name, holder;
+    uint64_t token; /* The token of the lease to renew or release. */
+    uint32_t duration_ms;
+};
+enum control_lease_outcome {
+    CONTROL_LEASE_UNDECIDED, /* No majority responded, or its decision is unknown. */
+    CONTROL_LEASE_GRANTED,
+    CONTROL_LEASE_TAKEN,
+};
+struct control_lease_response {
+    uint64_t ticket;
+    enum control_lease_outcome outcome;
+    uint64_t token;          /* Set if granted. */
+    boot_ms_t until_boot_ms; /* If granted, when the holder must consider the lease expired. */
+    struct bytes holder;     /* If taken, the name of the node whose pod holds the lease. */
+};
+
+/* Callbacks into the core, which stores records and sends them to peers. The core fills in `seq`,
+ * `node` and `node_generation`. */
+struct control_output {
+    void *context;
+    struct effects *effects;
+    /* Returns the disk sequence number at which the assignment is durable. */
+    uint64_t (*publish_assignment)(void *context, struct wire_assignment *assignment,
+                                   const uint64_t *notify_first, size_t notify_first_count);
+    /* Persists the version that the slot last ran here, for `control_restore_history`. NULL deletes
+     * the record. */
+    void (*persist_history)(void *context, const struct wire_slot *slot,
+                            const struct wire_assignment *history);
+    /* Returns false if the write is not possible now. The reason is traced. */
+    bool (*write_object)(void *context, const struct control_write *write);
+    /* Requests the object with this UID, or its tombstone, from `node` and a few other peers. */
+    void (*fetch_object)(void *context, const char *key, const uint8_t uid[static 16],
+                         uint64_t node);
+    /* Starts a compare-and-set on a strong register. `sequence` is that of the expected value, or 0
+     * for none. The response arrives later in `control_on_register_response`, with `number`. */
+    void (*write_register)(void *context, uint64_t number, const char *name, struct bytes value,
+                           uint64_t sequence);
+    /* The response arrives in `control_on_lease_response`, possibly before this call returns. */
+    void (*request_lease)(void *context, const struct control_lease_request *request);
+    /* Removes a terminating local pod from the endpoints on all nodes. Completion is reported later
+     * through `control_withdrawn`, and is not needed after `until_boot_ms`. */
+    void (*withdraw)(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms);
+    /* Calls `store_await_assignment` and notifies readers. */
+    void (*await_assignment)(void *context, uint64_t node, const uint8_t pod_uid[static 16],
+                             bool awaited);
+    void (*publish_decline)(void *context, struct wire_decline *decline);
+    void (*publish_status)(void *context, const struct wire_resources *allocated);
+    /* `usage` must fit into one message (see the limits of `struct wire_usage`). */
+    void (*send_usage)(void *context, uint64_t node, const struct wire_usage *usage);
+    void (*send_offers)(void *context, uint64_t node, const char *workload_key,
+                        const struct wire_offer *offers, size_t offers_count, bool again);
+};
+
+struct control *control_new(const struct control_config *config);
+void control_free(struct control *control);
+
+/* Takes the usage of this node's pods and the request rates of its proxy, every 15 s and in any
+ * number. Forwards what each autoscaler needs to its coordinator. O(autoscalers * (pods +
+ * rates)). */
+void control_report_usage(struct control *control, const struct control_view *view,
+                          const struct wire_usage *usage, const struct control_output *output);
+/* Records the usage that another node forwarded. */
+void control_usage_received(struct control *control, uint64_t node, const struct wire_usage *usage,
+                            boot_ms_t now_boot_ms);
+/* Reports that this node accepts pods again, so pending slots are retried. O(workloads). */
+void control_capacity_freed(struct control *control, boot_ms_t now_boot_ms);
+/* Marks a workload as changed. This is cheap; the next `control_run` does the work. */
+void control_object_changed(struct control *control, const uint8_t workload_uid[static 16],
+                            const char *key, boot_ms_t now_boot_ms);
+/* Marks an object of any kind as changed, for the object controllers (objects/object_controller.h).
+ * `here` means that this node accepted the write and acts immediately. O(dependents), or
+ * O(contents) for a deleted namespace. */
+void control_object_written(struct control *control, const struct store *store, const char *key,
+                            bool here, struct instant now);
+/* Returns true if any object names this one as its owner. O(log objects). */
+bool control_owns(const struct control *control, const char *key);
+/* Orphans the object's dependents, so that they outlive it. O(dependents). */
+void control_disown(struct control *control, const struct control_view *view, const char *owner_key,
+                    const uint8_t owner_uid[static 16], const struct control_output *output);
+/* Reports that all writes up to `sequence` are durable, so pods that waited for them may start.
+ * O(log workloads) per pod, and O(workloads) once after the disk was stuck. */
+void control_persisted(struct control *control, uint64_t sequence, boot_ms_t now_boot_ms);
+/* Reconciles every workload that ever had this key, because one may have lost the name.
+ * O(workloads). */
+void control_name_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
+void control_assignments_changed(struct control *control, const uint8_t workload_uid[static 16],
+                                 boot_ms_t now_boot_ms);
+/* Marks the workload of a peer's assignment as changed, and starts tracking it if it is new. A
+ * deleted workload is tracked until none of its pods is left on any node. */
+void control_assignment_received(struct control *control, const struct wire_assignment *assignment,
+                                 boot_ms_t now_boot_ms);
+/* Reports that the node's assignments became stale or valid again, or are about to be dropped.
+ * O(assignments of the node). */
+void control_node_changed(struct control *control, const struct store *store, uint64_t node,
+                          boot_ms_t now_boot_ms);
+/* Returns false if no workload has ever had pods that wait for an unreachable node. */
+bool control_may_await(const struct control *control);
+/* Decides which assignments of a node that just became unreachable keep their slots, so that
+ * readers never see them disappear. O(assignments of the node's workloads). */
+void control_node_lost(struct control *control, const struct control_view *view, uint64_t node,
+                       const struct control_output *output);
+/* Deletes a pod whose slot waits for its unreachable node: it is replaced now, and stopped if the
+ * node returns. Returns false if the deletion could not be recorded. */
+bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,
+                           const uint8_t pod_uid[static 16], const struct control_output *output);
+/* Returns the key of an active CronJob whose runs need a lease, valid until the store changes; NULL
+ * if there is none. O(CronJobs). */
+const char *control_leased_cronjob(const struct store *store);
+/* Reports a change of membership or of `may_heal`. Settled workloads are unaffected. The others are
+ * reconciled after 1 ms per 20 slots, at least 50 ms and at most 5 s. O(workloads). */
+void control_members_changed(struct control *control, boot_ms_t now_boot_ms);
+/* The result of `write_register`. */
+enum control_register_result {
+    CONTROL_REGISTER_UNDECIDED, /* No majority responded; the write may or may not have happened. */
+    CONTROL_REGISTER_WRITTEN,   /* `value` is the register's new value. */
+    CONTROL_REGISTER_CONFLICT,  /* The register already held `value`. */
+};
+struct control_register_response {
+    uint64_t number;
+    enum control_register_result kind;
+    struct bytes value;
+    uint64_t sequence;
+};
+void control_on_register_response(struct control *control,
+                                  const struct control_register_response *response,
+                                  boot_ms_t now_boot_ms);
+
+/* Reports that this node accepted the write, and therefore offers the slots to other nodes. */
+void control_submitted(struct control *control, const uint8_t workload_uid[static 16],
+                       boot_ms_t now_boot_ms);
+
+/* Handles a peer's offer of a slot by accepting or declining it immediately. */
+void control_offered(struct control *control, const struct control_view *view,
+                     const struct wire_offer *offer, const struct control_output *output);
+/* Stops a local pod, which leaves its slot vacant. A `grace_ms` of 0 selects the pod's own grace
+ * period. The grace period of a terminating pod can only be shortened. Returns false if there is no
+ * such pod. */
+bool control_evict(struct control *control, const struct control_view *view,
+                   const uint8_t pod_uid[static 16], uint32_t grace_ms,
+                   const struct control_output *output);
+
+/* The longest a terminating pod waits for all nodes to remove it from their endpoints. An agent
+ * that restarts under a steady stream of writes needs 7 s to catch up. */
+#define CONTROL_DRAIN_MS_MAX 10000
+/* Reports that all nodes have removed a local pod from their endpoints. Ignores unknown pods. */
+void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16],
+                       boot_ms_t now_boot_ms);
+
+/* Adopts a pod that was found running at startup. `assignment` comes from the pod's tag and
+ * `status` from the runtime. `last` is the persisted assignment, or NULL; it shows how long the pod
+ * has been Ready and whether it was terminating. */
+void control_adopt(struct control *control, const struct control_view *view,
+                   const struct wire_assignment *assignment, const struct wire_assignment *last,
+                   const struct wire_assignment *status, const struct control_output *output);
+/* Resumes a persisted assignment whose pod is not running. The slot is assigned again, and the pod
+ * starts after `wait_ms` unless a peer holds the slot by then. Finished pods are only published. */
+void control_resume(struct control *control, const struct control_view *view,
+                    const struct wire_assignment *assignment, uint64_t wait_ms,
+                    const struct control_output *output);
+/* Restores what `persist_history` wrote before this node restarted. */
+void control_restore_history(struct control *control, const struct control_view *view,
+                             const struct wire_assignment *history,
+                             const struct control_output *output);
+/* Applies a status report from the runtime, using the state, ready, ip, reason, message and
+ * containers fields of `status`. `rejected` means that the pod can never start here, so the slot
+ * goes to the next node. */
+void control_pod_status(struct control *control, const struct control_view *view,
+                        const struct wire_assignment *status, bool rejected,
+                        const struct control_output *output);
+
+/* Records a lease response for the next `control_run`. O(leases). */
+void control_on_lease_response(struct control *control,
+                               const struct control_lease_response *response,
+                               boot_ms_t now_boot_ms);
+
+/* Reconciles everything that is marked as changed or is due. */
+void control_run(struct control *control, const struct control_view *view,
+                 const struct control_output *output);
+/* Returns true if `control_run` would do anything. Cheap. */
+bool control_has_work(const struct control *control, boot_ms_t now_boot_ms);
+boot_ms_t control_deadline(const struct control *control);
+
+/* Reports that the node's devices have changed. */
+void control_set_devices(struct control *control, const struct wire_resources *capacity);
+const struct place_allocator *control_allocator(const struct control *control);
+/* Returns the number of workload reconciliations so far. */
+uint64_t control_reconciles_count(const struct control *control);
+/* Return the number of local pods, and the number of unfinished local pods plus the start permits
+ * that this node has yet to hand over. O(pods + workloads). */
+size_t control_pods_count(const struct control *control);
+size_t control_running(const struct control *control);
+/* Stops all pods, when the node leaves the cluster. */
+void control_stop_all(struct control *control, const struct control_view *view,
+                      const struct control_output *output);
+
+/* Writes why the slot has no Ready pod, or "" if it has one. Returns `text`. */
+const char *control_why(const struct control *control, const struct control_view *view,
+                        const uint8_t workload_uid[static 16], uint32_t ordinal, char *text,
+                        size_t text_bytes_max);
+
+/* Returns the data for `shoal why`: an array with one {slot, ready, reason, pod, node} per slot.
+ * The first entry also has each node's verdict, {nodes: [{name, fits, verdict}]}, and the next
+ * step, {next}. If `pod` is not NULL, that pod's entry has them instead. The caller owns the
+ * result. O(slots * members). */
+json_t *control_explain(struct control *control, const struct control_view *view,
+                        const uint8_t workload_uid[static 16], const struct wire_assignment *pod);
+
+/* Returns what writing the canonical `body` under `key` would do to pods, as an array of {slot,
+ * action, node, reason}. The actions are "starts", "stays", "is replaced", "stops" and "waits".
+ * Changes nothing. The caller owns the result. O(slots * members). */
+json_t *control_plan(struct control *control, const struct control_view *view, const char *key,
+                     struct bytes body);
+
+/* Returns the workload's `status` as JSON, or {} if the workload is unknown. The caller owns the
+ * result. O(assignments of the workload). */
+json_t *control_status(const struct control *control, const struct control_view *view,
+                       const uint8_t workload_uid[static 16]);
+
+/* Returns the workload version that the pod runs, as canonical JSON; empty if that version is no
+ * longer stored. Valid until the store changes. */
+struct bytes control_assignment_body(const struct control *control, const struct control_view *view,
+                                     const struct wire_assignment *assignment);
+
+void control_validate(const struct control *control, const struct control_view *view);
+
+#endif

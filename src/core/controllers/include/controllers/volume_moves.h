@@ -1,0 +1,19 @@
+/* Checks whether the pods that mount a PersistentVolumeClaim could follow its data to another
+ * node. */
+#ifndef SHOAL_CONTROLLERS_VOLUME_MOVES_H
+#define SHOAL_CONTROLLERS_VOLUME_MOVES_H
+
+#include "controllers/control.h"
+
+struct control_pvc_move {
+    const char *pvc_key;
+    uint64_t node;
+    void (*companion)(void *context, const char *pvc_key);
+    void *context;
+};
+
+/* See `core_pvc_can_move` (shoal/volume_moves.h). */
+bool control_pvc_can_move(const struct control *control, const struct control_view *view,
+                          const struct control_pvc_move *move, struct buf *why);
+
+#endif

@@ -1,0 +1,270 @@
+/* The controller for canaries with steps (model/object/canary.h). The first step begins when all
+ * pods behind the canary's Services are Ready. Each later step begins when the pause is over and
+ * all pods are Ready. A new pod template restarts the steps, unless the canary already receives all
+ * requests.
+ *
+ * The progress object lists the pods that were seen Ready. If one of them fails a probe or
+ * restarts, the canary is stopped with an annotation, as it is for too many errors. A node failure
+ * is not the new version's fault and does not stop the canary. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "control_internal.h"
+#include "model/decode/ingress.h"
+#include "model/decode/service.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "objects/object_controller.h"
+
+/* Pods are polled, because assignment changes do not trigger an Ingress. No probe runs more
+ * often. */
+#define POLL_MS 1000
+/* Limits the pods in a progress object, which all nodes store. This many suffice to detect a bad
+ * version. */
+#define WATCHED_PODS_MAX 64
+
+/* The current state of the pods behind a canary. */
+struct survey {
+    const json_t *watched_before; /* Pods listed in the progress object; NULL if there are none. */
+    json_t *watched;              /* The listed pods that still exist, plus newly Ready ones. */
+    uint64_t template_hash;       /* The template of the workload being visited. */
+    uint64_t version;             /* A hash of all templates. */
+    size_t pods_count, ready_count, new_count;
+    char failure[MODEL_NAME_CHARS_MAX + 64]; /* Empty if no pod failed. */
+};
+
+static json_t *parse(const struct store_object *object)
+{
+    if (object == NULL)
+        return NULL;
+    return model_stored_parse(object->body.data, object->body.size_bytes);
+}
+
+/* ---- pods */
+
+static json_int_t restarts_of(const struct wire_assignment *assignment)
+{
+    json_int_t count = 0;
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        count += assignment->containers[i].restarts;
+    return count;
+}
+
+/* Returns how the pod has failed since it was seen Ready, or NULL. The progress object may arrive
+ * before the assignment it refers to, so only a newer assignment counts. */
+static const char *failure_of(const struct wire_assignment *assignment, const json_t *seen)
+{
+    if (assignment->seq <= (uint64_t)field_number(seen, "sequence", 0))
+        return NULL;
+    if (restarts_of(assignment) > field_number(seen, "restarts", 0))
+        return "has restarted";
+    return assignment->ready ? NULL : "is no longer Ready";
+}
+
+static bool survey_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct survey *survey = context;
+    char uid[MODEL_UID_TEXT_BYTES], id[MODEL_UID_TEXT_BYTES + 24];
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
+        return true;
+    survey->pods_count++;
+    survey->ready_count += assignment->ready && assignment->template_hash == survey->template_hash;
+    /* After its node restarts, a pod must become Ready again. */
+    (void)snprintf(id, sizeof(id), "%s.%" PRIu64, model_uid_format(assignment->pod_uid, uid),
+                   assignment->node_generation);
+    json_t *seen = json_object_get(survey->watched_before, id);
+    if (seen != NULL) {
+        const char *failure = failure_of(assignment, seen);
+        if (failure != NULL)
+            (void)snprintf(survey->failure, sizeof(survey->failure), "pod %.*s %s",
+                           (int)assignment->pod_name.size_bytes,
+                           (const char *)assignment->pod_name.data, failure);
+        (void)json_object_set(survey->watched, id, seen);
+    } else if (assignment->ready && survey->pods_count <= WATCHED_PODS_MAX) {
+        survey->new_count++;
+        (void)json_object_set_new(survey->watched, id,
+                                  json_pack("{s:I, s:I}", "sequence", (json_int_t)assignment->seq,
+                                            "restarts", restarts_of(assignment)));
+    }
+    return true;
+}
+
+static void survey_workload(const struct object_view *view, const struct model_service *service,
+                            const struct control_workload *workload, struct survey *survey)
+{
+    struct model_key key;
+    if (workload->deleted || !model_pairs_contain(&workload->labels, &service->selector) ||
+        !model_key_parse(workload->key, &key) ||
+        strcmp(key.namespace_name, service->namespace_name) != 0)
+        return;
+    survey->template_hash = workload->template_hash;
+    survey->version = hash64_pair(survey->version, workload->template_hash);
+    store_each_assignment_of(view->store, workload->uid, survey_pod, survey);
+}
+
+/* Surveys the pods behind one Service. O(workloads). */
+static void survey_service(const struct object_view *view, const char *namespace_name,
+                           const char *name, struct survey *survey)
+{
+    struct error ignored = ERROR_INIT;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct model_service service;
+    if (!model_key_set(&key, MODEL_KIND_SERVICE, namespace_name, name))
+        return;
+    const struct store_object *object = store_object(view->store, model_key_format(&key, text));
+    if (object == NULL || model_service_decode(object->body, &service, &ignored) < 0)
+        return;
+    const struct control_workload *workload = workloads_first(view->control);
+    for (; workload != NULL && service.selector.count > 0; workload = workloads_after(workload))
+        survey_workload(view, &service, workload, survey);
+    model_service_fini(&service);
+}
+
+static void survey_ingress(const struct object_view *view, const struct model_ingress *ingress,
+                           struct survey *survey)
+{
+    json_t *visited = json_object();
+    for (size_t i = 0; i < ingress->routes_count; i++) {
+        const char *name = ingress->routes[i].service;
+        if (json_object_get(visited, name) == NULL)
+            survey_service(view, ingress->namespace_name, name, survey);
+        (void)json_object_set_new(visited, name, json_true());
+    }
+    json_decref(visited);
+    ASSERT(survey->ready_count <= survey->pods_count);
+}
+
+/* ---- steps */
+
+/* State for one reconciliation of a canary. */
+struct canary {
+    const struct object_view *view;
+    const struct object_writer *writer;
+    struct model_ingress ingress;
+    struct model_key progress_key;
+    json_t *progress; /* NULL before the first step. */
+    struct survey survey;
+};
+
+/* Returns the cluster's time. A node with a slow clock must not backdate a step, which would
+ * shorten its pause. */
+static wall_ms_t cluster_wall_ms(const struct object_view *view)
+{
+    wall_ms_t seen_wall_ms = hlc_wall_ms(store_hlc(view->store));
+    return seen_wall_ms > view->now.wall_ms && !hlc_is_future(seen_wall_ms, view->now.wall_ms)
+               ? seen_wall_ms
+               : view->now.wall_ms;
+}
+
+static void write_progress(const struct canary *canary, size_t step, wall_ms_t since_wall_ms)
+{
+    const struct model_canary_steps *steps = &canary->ingress.canary.steps;
+    ASSERT(step < steps->count);
+    json_t *status =
+        json_pack("{s:s, s:I, s:I, s:I, s:O}", "ingress", canary->ingress.name, "weight",
+                  (json_int_t)steps->items[step].weight, "since", (json_int_t)since_wall_ms,
+                  "version", (json_int_t)canary->survey.version, "pods", canary->survey.watched);
+    object_write(canary->writer,
+                 json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "shoal.dev/v1", "kind",
+                           "CanaryProgress", "metadata", "name", canary->progress_key.name,
+                           "namespace", canary->progress_key.namespace_name, "status", status),
+                 false);
+}
+
+static void delete_progress(const struct canary *canary)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (canary->progress != NULL)
+        object_delete(canary->writer, model_key_format(&canary->progress_key, text));
+}
+
+static void stop(const struct canary *canary)
+{
+    ASSERT(canary->survey.failure[0] != '\0');
+    json_t *json = parse(canary->view->object);
+    (void)json_object_set_new(field_at(json, "metadata.annotations"),
+                              MODEL_ANNOTATION_CANARY_STOPPED, json_string(canary->survey.failure));
+    object_change(canary->writer, json);
+}
+
+static bool all_ready(const struct survey *survey)
+{
+    return survey->pods_count > 0 && survey->ready_count == survey->pods_count;
+}
+
+static void advance(const struct canary *canary)
+{
+    const struct model_canary_steps *steps = &canary->ingress.canary.steps;
+    uint32_t weight = (uint32_t)field_number(canary->progress, "status.weight", 0);
+    wall_ms_t since_wall_ms = (wall_ms_t)field_number(canary->progress, "status.since", 0);
+    wall_ms_t now_wall_ms = cluster_wall_ms(canary->view);
+    size_t step = model_canary_step_at(steps, weight);
+    bool is_due =
+        step + 1 < steps->count && now_wall_ms >= since_wall_ms + steps->items[step].pause_ms;
+    /* The steps were edited, or a wrong clock set this step's start time. */
+    if (steps->items[step].weight != weight || hlc_is_future(since_wall_ms, now_wall_ms))
+        write_progress(canary, step, now_wall_ms);
+    else if (weight == canary->ingress.canary.weight_total)
+        return; /* The canary gets all requests, and the old version may have no pods left. */
+    else if (canary->survey.failure[0] != '\0')
+        stop(canary);
+    else if (is_due && all_ready(&canary->survey))
+        write_progress(canary, step + 1, now_wall_ms);
+    else if (canary->survey.new_count > 0)
+        write_progress(canary, step, since_wall_ms);
+}
+
+static void follow(struct canary *canary)
+{
+    struct survey *survey = &canary->survey;
+    survey->watched_before = field_at(canary->progress, "status.pods");
+    survey->watched = json_object();
+    survey_ingress(canary->view, &canary->ingress, survey);
+    if (canary->progress == NULL) {
+        if (all_ready(survey))
+            write_progress(canary, 0, cluster_wall_ms(canary->view));
+    } else if (survey->version == (uint64_t)field_number(canary->progress, "status.version", 0) ||
+               field_number(canary->progress, "status.weight", 0) ==
+                   canary->ingress.canary.weight_total) {
+        advance(canary);
+    } else {
+        delete_progress(canary);
+    }
+    json_decref(survey->watched);
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    struct canary canary = {.view = view, .writer = writer};
+    struct error ignored = ERROR_INIT;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_ingress_decode(view->object->body, &canary.ingress, &ignored) < 0)
+        return BOOT_MS_NEVER;
+    canary.progress_key =
+        model_canary_progress_key(canary.ingress.namespace_name, view->object->uid);
+    canary.progress =
+        parse(store_object(view->store, model_key_format(&canary.progress_key, text)));
+    bool runs = canary.ingress.canary.steps.count > 0 && canary.ingress.canary.stopped[0] == '\0';
+    if (runs)
+        follow(&canary);
+    else
+        delete_progress(&canary);
+    json_decref(canary.progress);
+    model_ingress_fini(&canary.ingress);
+    return runs ? view->now.boot_ms + POLL_MS : BOOT_MS_NEVER;
+}
+
+static bool concerns(const struct object_view *view)
+{
+    return model_key_kind(view->object->key) == &model_kind_ingress;
+}
+
+const struct object_controller object_controller_canary = {.concerns = concerns,
+                                                           .reconcile = reconcile};

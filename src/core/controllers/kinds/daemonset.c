@@ -1,0 +1,79 @@
+/* The DaemonSet controller: one pod on each eligible node. Each node is one slot. */
+#include "workload/controller.h"
+
+static uint32_t slots(const struct model_workload *spec)
+{
+    (void)spec;
+    return 1; /* Per node. */
+}
+
+/* Returns how many nodes may lack an available pod. Rounds up, as Kubernetes does for
+ * DaemonSets. */
+static uint64_t unavailable_max(const struct workload_view *workload)
+{
+    uint64_t count = model_int_or_percent_resolve(workload->spec->strategy.unavailable,
+                                                  workload->slots_count, true);
+    return count > 0 ? count : 1;
+}
+
+/* Each node decides only about its own pod, but all count in the same order, which limits how many
+ * pods are replaced at once. An old pod that is not serving is replaced immediately. */
+static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
+{
+    /* If nonzero, this many nodes may run both pods, and no node may be without one. */
+    const uint64_t surge =
+        model_int_or_percent_resolve(workload->spec->strategy.surge, workload->slots_count, true);
+    const uint64_t unavailable = surge > 0 ? 0 : unavailable_max(workload);
+    /* `place` is the position among the nodes that are not updated yet. */
+    uint64_t missing = 0, place = 0;
+    if (workload->spec->strategy.on_delete)
+        return BOOT_MS_NEVER;
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        missing += !workload->slots[i].serves;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        uint64_t before = place;
+        place += !slot->done || slot->running > 1;
+        if (slot->current)
+            continue;
+        actions[i].prune = slot_has_failed(slot);
+        actions[i].start_first = slot->serves && before < surge;
+        actions[i].stop_first = !slot->serves || missing < unavailable;
+        missing += slot->serves; /* Earlier slots stop first. */
+    }
+    return BOOT_MS_NEVER;
+}
+
+static void status(const struct workload_view *workload, json_t *status)
+{
+    const json_int_t desired = workload->slots_count;
+    json_int_t current = 0, ready = 0, updated = 0, available = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        current += slot->running > 0;
+        ready += slot->best.ready;
+        updated += slot->current;
+        available += slot->serves;
+    }
+    json_t *counts = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "observedGeneration",
+                               (json_int_t)workload->generation, "desiredNumberScheduled", desired,
+                               "currentNumberScheduled", current, "numberMisscheduled",
+                               (json_int_t)workload->misplaced_count, "numberReady", ready,
+                               "updatedNumberScheduled", updated, "numberAvailable", available,
+                               "numberUnavailable", desired - available);
+    (void)json_object_update(status, counts);
+    json_decref(counts);
+}
+
+static const char *const status_numbers[] = {"currentNumberScheduled", "desiredNumberScheduled",
+                                             "numberMisscheduled", "numberReady", NULL};
+
+const struct controller controller_daemonset = {
+    .status_numbers = status_numbers,
+    .kind = MODEL_KIND_DAEMONSET,
+    .per_node = true,
+    .slots = slots,
+    .decide = decide,
+    .name_pod = name_from_workload,
+    .status = status,
+};

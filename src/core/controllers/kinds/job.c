@@ -1,0 +1,432 @@
+/* The Job controller. Each completion is a slot, and `parallelism` slots run at a time, lowest
+ * first. A failed pod is retried with exponential backoff until the failures exceed backoffLimit.
+ *
+ * Progress is recorded in a JobProgress object. The pods of a finished Job stop only after that
+ * object records the result, so that all nodes agree on it. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "batch/index_ranges.h"
+#include "control_internal.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/units/timestamp.h"
+#include "objects/object_controller.h"
+
+/* Kubernetes' delay after a failure, which doubles each time. */
+#define RETRY_MS     10000
+#define RETRY_MS_MAX 360000
+
+/* Time for a just-written Job result to be readable here, after which the TTL applies. */
+#define RECORDED_MS 1000
+/* A pod counts as surplus only at this age, by which this node knows which other pods had
+ * finished. */
+#define SURPLUS_MS 3000
+
+#define RESULT_COMPLETE "Complete"
+
+/* The reasons and messages of the Failed condition. */
+static const struct {
+    const char *reason, *message;
+} failures[] = {
+    {"BackoffLimitExceeded", "Job has reached the specified backoff limit"},
+    {"DeadlineExceeded", "Job was active longer than specified deadline"},
+    {"FailedIndexes", "Job has failed indexes"},
+    {"MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes"},
+    {"PodFailurePolicy", "a pod failure matched a FailJob rule of podFailurePolicy"},
+};
+
+static uint32_t slots(const struct model_workload *spec)
+{
+    return spec->replicas;
+}
+
+/* Appends job-x8k2p, or job-3-x8k2p for an Indexed Job. */
+static void name_pod(const struct model_workload *spec, uint32_t ordinal,
+                     const uint8_t uid[static 16], struct buf *name)
+{
+    name_prefix(spec, spec->run.indexed ? 12 : 6, name);
+    if (spec->run.indexed)
+        buf_printf(name, "-%u", ordinal);
+    name_suffix(uid, name);
+}
+
+/* ---- Job state */
+
+struct run {
+    uint32_t succeeded, failures, failed_indexes;
+    const char *result; /* NULL until the Job has finished. */
+    boot_ms_t deadline_boot_ms;
+};
+
+static bool index_failed(const struct workload_view *workload, const struct slot_assignments *slot)
+{
+    const struct slot_outcome *outcome = &slot->outcome;
+    return !outcome->succeeded &&
+           (outcome->given_up || outcome->failures > workload->spec->run.retries_per_index);
+}
+
+static const char *result_of(const struct workload_view *workload, const struct run *run)
+{
+    const struct model_job *spec = &workload->spec->run;
+    bool complete = spec->any_completes ? run->succeeded > 0 && workload->pods.active == 0
+                                        : run->succeeded >= spec->completions;
+    if (complete)
+        return RESULT_COMPLETE;
+    if (workload->progress.given_up)
+        return "PodFailurePolicy";
+    if (run->failures + workload->pods.restarts > spec->retries)
+        return "BackoffLimitExceeded";
+    if (run->failed_indexes > spec->failed_indexes_max)
+        return "MaxFailedIndexesExceeded";
+    if (run->failed_indexes > 0 && run->succeeded + run->failed_indexes >= spec->completions)
+        return "FailedIndexes";
+    return run->deadline_boot_ms <= workload->now.boot_ms ? "DeadlineExceeded" : NULL;
+}
+
+static struct run run_of(const struct workload_view *workload)
+{
+    const struct run_progress *progress = &workload->progress;
+    uint64_t deadline_ms = (uint64_t)workload->spec->run.deadline_seconds * 1000;
+    struct run run = {.deadline_boot_ms = BOOT_MS_NEVER};
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        run.succeeded += workload->slots[i].outcome.succeeded;
+        run.failures += workload->slots[i].outcome.failures;
+        run.failed_indexes += index_failed(workload, &workload->slots[i]);
+    }
+    if (deadline_ms > 0 && progress->started_wall_ms > 0) {
+        wall_ms_t end_wall_ms = progress->started_wall_ms + deadline_ms;
+        run.deadline_boot_ms =
+            workload->now.boot_ms +
+            (end_wall_ms > workload->now.wall_ms ? end_wall_ms - workload->now.wall_ms : 0);
+    }
+    run.result = progress->result[0] != '\0' ? progress->result : result_of(workload, &run);
+    return run;
+}
+
+/* ---- desired actions */
+
+static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)
+{
+    return a < b ? a : b;
+}
+
+static boot_ms_t retry_at(const struct slot_outcome *outcome)
+{
+    uint64_t pause_ms = RETRY_MS;
+    uint32_t count = outcome->failures + outcome->ignored;
+    for (uint32_t i = 1; i < count && pause_ms < RETRY_MS_MAX; i++)
+        pause_ms *= 2;
+    if (count == 0)
+        return 0;
+    return outcome->failed_boot_ms + (pause_ms < RETRY_MS_MAX ? pause_ms : RETRY_MS_MAX);
+}
+
+static const char *why_stop(const struct workload_view *workload,
+                            const struct slot_assignments *slot, bool too_many)
+{
+    bool settled = slot->own.created_wall_ms + SURPLUS_MS <= workload->now.wall_ms;
+    if (!slot->own.present)
+        return NULL;
+    if (workload->progress.result[0] != '\0')
+        return "the Job has finished";
+    if (workload->spec->run.suspended)
+        return "the Job is suspended";
+    if (slot->outcome.succeeded)
+        return "another pod has completed this slot";
+    return too_many && settled ? "the Job exceeds its parallelism" : NULL;
+}
+
+static const char *why_idle(const struct workload_view *workload, const struct run *run,
+                            const struct slot_assignments *slot, bool too_many)
+{
+    const struct model_job *spec = &workload->spec->run;
+    if (run->result != NULL)
+        return "the Job has finished";
+    if (spec->suspended)
+        return "the Job is suspended";
+    if (slot->outcome.succeeded || (spec->any_completes && run->succeeded > 0))
+        return "the slot is complete";
+    if (index_failed(workload, slot))
+        return "the index has failed";
+    if (too_many)
+        return "the Job runs as many pods as its parallelism allows";
+    return retry_at(&slot->outcome) > workload->now.boot_ms ? "backing off after a failure" : NULL;
+}
+
+static bool is_finished(const struct workload_view *workload)
+{
+    return run_of(workload).result != NULL;
+}
+
+/* ---- gang scheduling */
+
+/* The pods of a gang start when all are assigned or finished. Until then each holds its resources,
+ * and releases them if the others do not fit; otherwise two partly placed gangs would deadlock. All
+ * nodes derive these phases from the Job's start time. */
+#define GANG_GATHER_MS          10000 /* Slots are assigned until this time. */
+#define GANG_START_MS_MAX       13000 /* Pods may start until this time. */
+#define GANG_HOLD_MS            15000 /* Assignments are released at this time. */
+#define GANG_PAUSE_MS           10000 /* Minimum pause; jitter of up to the same length is added. */
+#define GANG_CYCLE_MS(pause_ms) (GANG_HOLD_MS + (pause_ms))
+
+struct gang {
+    bool begun;               /* Some pod has started or succeeded. */
+    bool complete;            /* Every pod is assigned. */
+    uint64_t at_ms, pause_ms; /* Time into the current attempt, and length of the pause after it. */
+};
+
+static struct gang gang_of(const struct workload_view *workload)
+{
+    const char *name = workload->spec->name;
+    wall_ms_t started = workload->progress.started_wall_ms;
+    struct gang gang = {.complete = true,
+                        .pause_ms = GANG_PAUSE_MS + hash64(name, strlen(name), 0) % GANG_PAUSE_MS};
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        bool runs = slot->best.present && slot->best.state != WIRE_ASSIGNMENT_STATE_INTENT;
+        gang.begun = gang.begun || runs || slot->outcome.succeeded;
+        gang.complete = gang.complete && (slot->best.present || slot->outcome.succeeded);
+    }
+    if (started > 0 && workload->now.wall_ms > started)
+        gang.at_ms = (workload->now.wall_ms - started) % GANG_CYCLE_MS(gang.pause_ms);
+    return gang;
+}
+
+static bool may_start(const struct workload_view *workload)
+{
+    if (!workload->spec->run.gang)
+        return true;
+    const struct gang gang = gang_of(workload);
+    return gang.complete && (gang.begun || gang.at_ms < GANG_START_MS_MAX);
+}
+
+/* Applies the gang's current phase to `actions`. Returns when the next phase begins. */
+static boot_ms_t apply_gang_phase(const struct workload_view *workload, struct slot_action *actions)
+{
+    const struct gang gang = gang_of(workload);
+    const uint64_t ends_ms[] = {GANG_GATHER_MS, GANG_START_MS_MAX, GANG_HOLD_MS,
+                                GANG_CYCLE_MS(gang.pause_ms)};
+    size_t phase = 0;
+    while (gang.at_ms >= ends_ms[phase])
+        phase++;
+    if (gang.begun)
+        return BOOT_MS_NEVER;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        if (phase > 0)
+            actions[i].fill = SLOT_FILL_WAIT;
+        if (phase == 3 && actions[i].stop == NULL && workload->slots[i].own.present)
+            actions[i].stop = "not all pods of the gang could be scheduled";
+    }
+    return workload->now.boot_ms + ends_ms[phase] - gang.at_ms;
+}
+
+static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
+{
+    const struct model_job *spec = &workload->spec->run;
+    const struct run run = run_of(workload);
+    boot_ms_t next_boot_ms = run.result == NULL ? run.deadline_boot_ms : BOOT_MS_NEVER;
+    bool none = spec->suspended || run.result != NULL || (spec->any_completes && run.succeeded > 0);
+    uint32_t before = 0; /* The number of earlier unfinished slots. */
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        bool over = slot->outcome.succeeded || index_failed(workload, slot);
+        bool too_many = !over && before >= spec->parallelism;
+        boot_ms_t retry_boot_ms = retry_at(&slot->outcome);
+        bool pauses = retry_boot_ms > workload->now.boot_ms;
+        actions[i].idle = why_idle(workload, &run, slot, too_many);
+        actions[i].fill = actions[i].idle != NULL ? SLOT_FILL_WAIT : SLOT_FILL;
+        actions[i].stop = why_stop(workload, slot, too_many);
+        if (pauses && !over)
+            next_boot_ms = earlier(next_boot_ms, retry_boot_ms);
+        if (too_many && slot->own.present && actions[i].stop == NULL)
+            next_boot_ms = earlier(next_boot_ms, workload->now.boot_ms + SURPLUS_MS);
+        before += !over;
+    }
+    if (spec->gang && !none)
+        next_boot_ms = earlier(next_boot_ms, apply_gang_phase(workload, actions));
+    return next_boot_ms;
+}
+
+/* ---- status */
+
+static bool has_succeeded(const struct workload_view *workload, const struct slot_assignments *slot)
+{
+    (void)workload;
+    return slot->outcome.succeeded;
+}
+
+static void set_time(json_t *status, const char *key, wall_ms_t wall_ms)
+{
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    if (wall_ms > 0)
+        (void)json_object_set_new(status, key, json_string(timestamp_format(wall_ms, text)));
+}
+
+static void set_indexes(json_t *status, const char *key, const struct workload_view *workload,
+                        ranges_test is_in)
+{
+    struct buf indexes = BUF_INIT;
+    ranges_write(workload, is_in, &indexes);
+    (void)json_object_set_new(status, key, json_string(buf_text(&indexes)));
+    buf_fini(&indexes);
+}
+
+/* Kubernetes announces the end of a Job with the condition `early_type` first. Clients wait for
+ * either condition. */
+static void set_end(json_t *status, const struct run_progress *progress, const char *type,
+                    const char *early_type, const char *reason, const char *message)
+{
+    status_condition(status, type, true, reason, message);
+    status_condition(status, early_type, true, reason, message);
+    const json_t *conditions = json_object_get(status, "conditions");
+    for (size_t i = 0; i < json_array_size(conditions); i++)
+        set_time(json_array_get(conditions, i), "lastTransitionTime", progress->ended_wall_ms);
+}
+
+static void status(const struct workload_view *workload, json_t *status)
+{
+    const struct run run = run_of(workload);
+    const struct run_progress *progress = &workload->progress;
+    bool complete = strcmp(progress->result, RESULT_COMPLETE) == 0;
+    bool suspended = workload->spec->run.suspended && progress->result[0] == '\0';
+    json_t *counts = json_pack(
+        "{s:I, s:I, s:I, s:I, s:I, s:{}}", "active", (json_int_t)workload->pods.active, "ready",
+        (json_int_t)workload->pods.ready, "succeeded", (json_int_t)run.succeeded, "failed",
+        (json_int_t)run.failures, "terminating", (json_int_t)0, "uncountedTerminatedPods");
+    (void)json_object_update(status, counts);
+    json_decref(counts);
+    set_time(status, "startTime", progress->started_wall_ms);
+    if (complete)
+        set_time(status, "completionTime", progress->ended_wall_ms);
+    if (workload->spec->run.indexed)
+        set_indexes(status, "completedIndexes", workload, has_succeeded);
+    if (workload->spec->run.retries_per_index != UINT32_MAX)
+        set_indexes(status, "failedIndexes", workload, index_failed);
+    if (suspended)
+        status_condition(status, "Suspended", true, "JobSuspended", "Job suspended");
+    if (complete)
+        set_end(status, progress, "Complete", "SuccessCriteriaMet", "CompletionsReached",
+                "Reached expected number of succeeded pods");
+    for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++)
+        if (strcmp(progress->result, failures[i].reason) == 0)
+            set_end(status, progress, "Failed", "FailureTarget", failures[i].reason,
+                    failures[i].message);
+}
+
+const struct controller controller_job = {
+    .kind = MODEL_KIND_JOB,
+    .runs_to_completion = true,
+    .slots = slots,
+    .decide = decide,
+    .is_finished = is_finished,
+    .may_start = may_start,
+    .name_pod = name_pod,
+    .status = status,
+};
+
+/* ---- the progress object */
+
+static bool concerns(const struct object_view *view)
+{
+    return model_key_kind(view->object->key) == &model_kind_job;
+}
+
+static json_t *failures_of(const struct workload_view *workload)
+{
+    json_t *list = json_object();
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_outcome *outcome = &workload->slots[i].outcome;
+        char key[16];
+        (void)snprintf(key, sizeof(key), "%u", i);
+        if (outcome->failures > 0)
+            (void)json_object_set_new(list, key,
+                                      json_pack("[I, I, b]", (json_int_t)outcome->failures,
+                                                (json_int_t)outcome->failed_wall_ms,
+                                                outcome->given_up));
+    }
+    return list;
+}
+
+static json_t *document_of(const struct workload_view *workload, const struct run *run,
+                           const char *name)
+{
+    const struct run_progress *progress = &workload->progress;
+    wall_ms_t started = progress->started_wall_ms, ended = progress->ended_wall_ms;
+    struct buf succeeded = BUF_INIT;
+    if (workload->spec->run.suspended && run->result == NULL)
+        started = 0;
+    else if (started == 0)
+        started = workload->now.wall_ms;
+    if (run->result != NULL && ended == 0)
+        ended = workload->now.wall_ms;
+    ranges_write(workload, has_succeeded, &succeeded);
+    json_t *document =
+        json_pack("{s:s, s:s, s:{s:s, s:s}, s:I, s:I, s:s, s:s, s:o}", "apiVersion", "shoal.dev/v1",
+                  "kind", "JobProgress", "metadata", "name", name, "namespace",
+                  workload->spec->namespace_name, "started", (json_int_t)started, "ended",
+                  (json_int_t)ended, "result", run->result != NULL ? run->result : "", "succeeded",
+                  buf_text(&succeeded), "failures", failures_of(workload));
+    buf_fini(&succeeded);
+    return document;
+}
+
+/* Builds the headless Service through which a gang's pods find the first pod, even before they are
+ * Ready. */
+static json_t *service_of(const struct model_workload *spec)
+{
+    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:b, s:{s:s}}}", "apiVersion", "v1", "kind",
+                     "Service", "metadata", "name", spec->name, "namespace", spec->namespace_name,
+                     "spec", "clusterIP", "None", "publishNotReadyAddresses", 1, "selector",
+                     "batch.kubernetes.io/job-name", spec->name);
+}
+
+json_t *job_progress(const struct store *store, const struct model_key *job,
+                     const uint8_t uid[static 16])
+{
+    struct model_key key = *job;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, uid);
+    const struct store_object *object = store_object(store, model_key_format(&key, text));
+    return object == NULL ? NULL : model_stored_parse(object->body.data, object->body.size_bytes);
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    const struct workload_view *workload = view->workload;
+    if (workload == NULL)
+        return BOOT_MS_NEVER;
+    const struct run run = run_of(workload);
+    int64_t ttl_seconds = workload->spec->run.ttl_seconds;
+    wall_ms_t ended_wall_ms = workload->progress.ended_wall_ms;
+    if (ended_wall_ms == 0) {
+        struct model_key key;
+        if (!model_key_parse(view->object->key, &key))
+            return BOOT_MS_NEVER;
+        const struct model_key job = key;
+        model_progress_key(&key, MODEL_KIND_JOBPROGRESS, view->object->uid);
+        json_t *service = workload->spec->run.gang ? service_of(workload->spec) : NULL;
+        boot_ms_t now_boot_ms = view->now.boot_ms;
+        json_t *document = document_of(workload, &run, key.name);
+        if (run.result != NULL)
+            termination_write_last(view->store, view->object->uid,
+                                   strcmp(run.result, RESULT_COMPLETE) == 0, document);
+        if (workload->spec->run.has_results)
+            termination_write_all(view->store, &job, view->object->uid, document);
+        object_write(writer, document, false);
+        if (service != NULL)
+            object_write(writer, service, false);
+        return run.result != NULL && ttl_seconds >= 0 ? now_boot_ms + RECORDED_MS : BOOT_MS_NEVER;
+    }
+    if (ttl_seconds < 0)
+        return BOOT_MS_NEVER;
+    wall_ms_t over_wall_ms = ended_wall_ms + (uint64_t)ttl_seconds * 1000;
+    if (over_wall_ms > view->now.wall_ms)
+        return view->now.boot_ms + (over_wall_ms - view->now.wall_ms);
+    object_delete(writer, view->object->key);
+    return BOOT_MS_NEVER;
+}
+
+const struct object_controller object_controller_job = {.concerns = concerns,
+                                                        .reconcile = reconcile};

@@ -1,0 +1,25 @@
+/* The controller for standalone Pods: one slot, whose pod has the object's name. */
+#include "workload/controller.h"
+
+static uint32_t slots(const struct model_workload *spec)
+{
+    (void)spec;
+    return 1;
+}
+
+static void name_pod(const struct model_workload *spec, uint32_t ordinal,
+                     const uint8_t uid[static 16], struct buf *name)
+{
+    (void)ordinal, (void)uid;
+    buf_append_text(name, spec->name);
+}
+
+const struct controller controller_pod = {
+    .kind = MODEL_KIND_POD,
+    .has_stable_names = true,
+    .failed_keeps_slot = true,
+    .runs_once = true,
+    .slots = slots,
+    .decide = rolling_decide,
+    .name_pod = name_pod,
+};

@@ -1,0 +1,45 @@
+/* The controller for user-created ReplicaSets and ReplicationControllers. A template change affects
+ * only pods that are created later. */
+#include "workload/controller.h"
+
+static uint32_t slots(const struct model_workload *spec)
+{
+    return spec->replicas;
+}
+
+static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
+{
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        actions[i].start_first = workload->slots[i].best.moves;
+    return BOOT_MS_NEVER;
+}
+
+static void status(const struct workload_view *workload, json_t *status)
+{
+    const struct pod_counts *pods = &workload->pods;
+    json_t *counts = json_pack(
+        "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", (json_int_t)workload->generation,
+        "replicas", (json_int_t)pods->active, "fullyLabeledReplicas", (json_int_t)pods->active,
+        "readyReplicas", (json_int_t)pods->ready, "availableReplicas", (json_int_t)pods->available);
+    (void)json_object_update(status, counts);
+    json_decref(counts);
+}
+
+static const char *const status_numbers[] = {"replicas", NULL};
+
+const struct controller controller_replicaset = {
+    .kind = MODEL_KIND_REPLICASET,
+    .slots = slots,
+    .decide = decide,
+    .name_pod = name_from_workload,
+    .status = status,
+    .status_numbers = status_numbers,
+};
+const struct controller controller_replicationcontroller = {
+    .kind = MODEL_KIND_REPLICATIONCONTROLLER,
+    .slots = slots,
+    .decide = decide,
+    .name_pod = name_from_workload,
+    .status = status,
+    .status_numbers = status_numbers,
+};

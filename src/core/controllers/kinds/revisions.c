@@ -1,0 +1,370 @@
+/* Keeps the revision history of a workload: each new template becomes a small replicated object.
+ * The highest revision is the current template, and a rollback gives an old template a new
+ * revision, as in Kubernetes. `model_kind_info.revisions` enables this for a kind and selects how
+ * clients see the revisions: as ReplicaSets for Deployments, and otherwise as
+ * ControllerRevisions. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
+#include "model/object/revision.h"
+#include "objects/object_controller.h"
+
+/* Caps revisionHistoryLimit, because the store's size is limited. */
+#define REVISIONS_KEPT_MAX 50
+/* Revisions handled per reconciliation, including those that pods still run. */
+#define REVISIONS_MAX 100
+/* Retry interval while pods still run a revision beyond the limit. */
+#define TRIM_AGAIN_MS 30000
+
+struct revision {
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    char hash[MODEL_REVISION_HASH_BYTES];
+    long number;
+};
+
+struct revisions {
+    const struct store *store;
+    const struct model_kind_info *workload;
+    const uint8_t *owner_uid;
+    struct revision items[REVISIONS_MAX]; /* Newest first. */
+    size_t count;
+};
+
+static void copy_hash(const struct model_kind_info *workload, struct bytes revision,
+                      char hash[static MODEL_REVISION_HASH_BYTES])
+{
+    struct bytes labels = slice_member(slice_member(revision, "metadata"), "labels");
+    (void)slice_text(slice_member(labels, model_revision_label(workload)), hash,
+                     MODEL_REVISION_HASH_BYTES);
+}
+
+static json_t *parse(struct bytes body)
+{
+    return model_stored_parse(body.data, body.size_bytes);
+}
+
+bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(object->body, owners);
+    return count > 0 && memcmp(owners[0].uid, uid, 16) == 0;
+}
+
+static void note_revision(void *context, const char *key)
+{
+    struct revisions *revisions = context;
+    const struct store_object *object = store_object(revisions->store, key);
+    if (model_key_kind(key) != revisions->workload->revisions || object == NULL ||
+        !revision_is_of(revisions->owner_uid, object) || revisions->count == REVISIONS_MAX)
+        return;
+    struct revision revision = {.number = model_revision_of_body(object->body)};
+    (void)snprintf(revision.key, sizeof(revision.key), "%s", key);
+    copy_hash(revisions->workload, object->body, revision.hash);
+    size_t at = revisions->count++;
+    for (; at > 0 && revisions->items[at - 1].number < revision.number; at--)
+        revisions->items[at] = revisions->items[at - 1];
+    revisions->items[at] = revision;
+}
+
+/* ---- the images of a revision */
+
+struct images_search {
+    uint64_t template_hash;
+    wall_ms_t created_wall_ms;
+    struct buf text; /* From the oldest pod that reports all its images. */
+};
+
+static bool note_images(void *context, const struct wire_assignment *assignment)
+{
+    struct images_search *search = context;
+    if (assignment->template_hash != search->template_hash || assignment->containers_count == 0 ||
+        (search->text.size_bytes > 0 && assignment->created_wall_ms >= search->created_wall_ms))
+        return true;
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].image_id.size_bytes == 0)
+            return true;
+    buf_clear(&search->text);
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct wire_container_status *container = &assignment->containers[i];
+        buf_printf(&search->text, "%s%.*s=%.*s", i > 0 ? " " : "", (int)container->name.size_bytes,
+                   (const char *)container->name.data, (int)container->image_id.size_bytes,
+                   (const char *)container->image_id.data);
+    }
+    search->created_wall_ms = assignment->created_wall_ms;
+    return true;
+}
+
+/* Returns a new reference to an annotation of the revision with this hash, or NULL. */
+static json_t *annotation_of(const struct revisions *revisions, const char *hash, const char *name)
+{
+    json_t *found = NULL;
+    for (size_t i = 0; i < revisions->count && found == NULL; i++) {
+        if (strcmp(revisions->items[i].hash, hash) != 0)
+            continue;
+        struct bytes body = store_object(revisions->store, revisions->items[i].key)->body;
+        found = slice_parse(slice_annotation(body, name));
+    }
+    return found;
+}
+
+/* Returns the image IDs as first observed, so that a rollback restores the same images. */
+static json_t *images_of(const struct revisions *revisions, const struct model_workload *spec,
+                         const char *hash)
+{
+    json_t *images = annotation_of(revisions, hash, MODEL_ANNOTATION_IMAGES);
+    if (images != NULL)
+        return images;
+    struct images_search search = {.template_hash = spec->template_hash};
+    store_each_assignment_of(revisions->store, revisions->owner_uid, note_images, &search);
+    images = search.text.size_bytes > 0 ? json_string(buf_text(&search.text)) : NULL;
+    buf_fini(&search.text);
+    return images;
+}
+
+/* ---- the revision object */
+
+/* The revision being recorded. */
+struct subject {
+    const struct model_kind_info *kind;
+    json_t *workload;
+    const char *hash;
+    long number;
+};
+
+static json_t *with_hash(const struct subject *subject, const json_t *labels)
+{
+    json_t *copy = labels != NULL ? json_deep_copy(labels) : json_object();
+    (void)json_object_set_new(copy, model_revision_label(subject->kind),
+                              json_string(subject->hash));
+    return copy;
+}
+
+/* Includes the workload's annotations, because clients restore them from the revision on
+ * rollback. */
+static json_t *annotations_of(const struct subject *subject, json_t *images, json_t *rollout)
+{
+    static const char *const own[] = {MODEL_ANNOTATION_APPLIED, MODEL_ANNOTATION_UNDONE,
+                                      /* A client may copy these back to the workload. */
+                                      MODEL_ANNOTATION_IMAGES, MODEL_ANNOTATION_ROLLOUT};
+    json_t *annotations = json_deep_copy(field_at(subject->workload, "metadata.annotations"));
+    if (annotations == NULL)
+        annotations = json_object();
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+        (void)json_object_del(annotations, own[i]);
+    if (images != NULL)
+        (void)json_object_set_new(annotations, MODEL_ANNOTATION_IMAGES, images);
+    if (rollout != NULL)
+        (void)json_object_set_new(annotations, MODEL_ANNOTATION_ROLLOUT, rollout);
+    return annotations;
+}
+
+/* Fills in a ReplicaSet, which selects its pods by an additional hash label. */
+static void fill_replica_set(const struct subject *subject, json_t *document)
+{
+    const json_t *spec = json_object_get(subject->workload, "spec");
+    json_t *template = json_deep_copy(json_object_get(spec, "template"));
+    json_t *selector = json_deep_copy(json_object_get(spec, "selector"));
+    json_t *metadata = json_object_get(template, "metadata");
+    char number[24];
+    (void)snprintf(number, sizeof(number), "%ld", subject->number);
+    (void)json_object_set_new(field_at(document, "metadata.annotations"), MODEL_ANNOTATION_REVISION,
+                              json_string(number));
+    (void)json_object_set_new(metadata, "labels",
+                              with_hash(subject, json_object_get(metadata, "labels")));
+    (void)json_object_set_new(selector, "matchLabels",
+                              with_hash(subject, json_object_get(selector, "matchLabels")));
+    (void)json_object_set_new(
+        document, "spec",
+        json_pack("{s:I, s:o, s:o}", "minReadySeconds",
+                  json_integer_value(json_object_get(spec, "minReadySeconds")), "selector",
+                  selector, "template", template));
+}
+
+/* Fills in a ControllerRevision, whose `data` is a patch that restores the template. */
+static void fill_controller_revision(const struct subject *subject, json_t *document)
+{
+    json_t *template = json_deep_copy(field_at(subject->workload, "spec.template"));
+    (void)json_object_set_new(template, "$patch", json_string("replace"));
+    (void)json_object_set_new(document, "data",
+                              json_pack("{s:{s:o}}", "spec", "template", template));
+    (void)json_object_set_new(document, "revision", json_integer(subject->number));
+}
+
+/* Takes ownership of `images` and `rollout`. */
+static json_t *document_of(const struct subject *subject, const char *name, json_t *images,
+                           json_t *rollout)
+{
+    const json_t *labels = field_at(subject->workload, "spec.template.metadata.labels");
+    const struct model_kind_info *kind = subject->kind->revisions;
+    json_t *document =
+        json_pack("{s:s, s:s, s:{s:s, s:o, s:o, s:O}}", "apiVersion", kind->api_version, "kind",
+                  kind->name, "metadata", "name", name, "labels", with_hash(subject, labels),
+                  "annotations", annotations_of(subject, images, rollout), "namespace",
+                  field_at(subject->workload, "metadata.namespace"));
+    if (kind == &model_kind_replicaset)
+        fill_replica_set(subject, document);
+    else
+        fill_controller_revision(subject, document);
+    return document;
+}
+
+/* ---- the controller */
+
+static bool concerns(const struct object_view *view)
+{
+    const struct model_kind_info *kind = model_key_kind(view->object->key);
+    return kind != NULL && kind->revisions != NULL;
+}
+
+struct use {
+    const struct model_kind_info *workload;
+    const char *hash;
+    bool found;
+};
+
+static bool find_use(void *context, const struct store_assignment_brief *assignment)
+{
+    struct use *use = context;
+    char hash[MODEL_REVISION_HASH_BYTES];
+    use->found =
+        strcmp(model_revision_hash(use->workload, assignment->template_hash, hash), use->hash) == 0;
+    return !use->found;
+}
+
+/* Deletes old revisions beyond `limit` unless pods still run them. Returns false if any had to be
+ * kept for that reason. */
+static bool trim(const struct object_writer *writer, const struct revisions *revisions,
+                 const char *current_hash, uint32_t limit)
+{
+    uint32_t kept_count = 0;
+    bool all_done = true;
+    for (size_t i = 0; i < revisions->count; i++) {
+        struct use use = {.workload = revisions->workload, .hash = revisions->items[i].hash};
+        if (strcmp(use.hash, current_hash) == 0 || kept_count++ < limit)
+            continue;
+        store_each_assignment_brief_of(revisions->store, revisions->owner_uid, find_use, &use);
+        if (!use.found)
+            object_delete(writer, revisions->items[i].key);
+        all_done = all_done && !use.found;
+    }
+    return all_done;
+}
+
+static void record(const struct object_view *view, const struct object_writer *writer,
+                   const struct model_workload *spec, const struct revisions *revisions,
+                   const char *hash)
+{
+    long newest = revisions->count > 0 ? revisions->items[0].number : 0;
+    bool is_newest = revisions->count > 0 && strcmp(revisions->items[0].hash, hash) == 0;
+    struct subject subject = {.kind = revisions->workload,
+                              .workload = parse(view->object->body),
+                              .hash = hash,
+                              .number = is_newest ? newest : newest + 1};
+    struct buf name = BUF_INIT;
+    model_revision_name(subject.kind, spec->name, spec->template_hash, &name);
+    /* A restored revision loses its earlier rollout result. */
+    json_t *rollout = is_newest ? annotation_of(revisions, hash, MODEL_ANNOTATION_ROLLOUT) : NULL;
+    json_t *images = images_of(revisions, spec, hash);
+    object_write(writer, document_of(&subject, buf_text(&name), images, rollout), false);
+    json_decref(subject.workload);
+    buf_fini(&name);
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    struct error error = ERROR_INIT;
+    struct model_workload spec;
+    char hash[MODEL_REVISION_HASH_BYTES];
+    uint8_t uid[16];
+    if (model_workload_decode(view->object->body, &spec, &error) < 0)
+        return BOOT_MS_NEVER;
+    struct revisions *revisions = MEM_NEW(struct revisions);
+    /* The object is valid only until the first write. */
+    memcpy(uid, view->object->uid, sizeof(uid));
+    revisions->store = view->store;
+    revisions->workload = model_kind_info(spec.kind);
+    revisions->owner_uid = uid;
+    object_each_owned(writer, note_revision, revisions);
+    (void)model_revision_hash(revisions->workload, spec.template_hash, hash);
+    record(view, writer, &spec, revisions, hash);
+    uint32_t limit = spec.revision_history_limit;
+    bool done =
+        trim(writer, revisions, hash, limit < REVISIONS_KEPT_MAX ? limit : REVISIONS_KEPT_MAX);
+    mem_free(revisions);
+    model_workload_fini(&spec);
+    return done ? BOOT_MS_NEVER : view->now.boot_ms + TRIM_AGAIN_MS;
+}
+
+const struct object_controller object_controller_revisions = {.concerns = concerns,
+                                                              .reconcile = reconcile};
+
+/* ---- status */
+
+struct revision_use {
+    const struct model_kind_info *workload;
+    char hash[MODEL_REVISION_HASH_BYTES];
+    uint32_t min_ready_seconds;
+    wall_ms_t now_wall_ms;
+    json_int_t all, ready, available;
+};
+
+static bool count_pod(void *context, const struct store_assignment_brief *assignment)
+{
+    struct revision_use *use = context;
+    const struct pod_info pod_info = pod_info_of(assignment);
+    char hash[MODEL_REVISION_HASH_BYTES];
+    uint64_t in_ms;
+    if (strcmp(model_revision_hash(use->workload, assignment->template_hash, hash), use->hash) !=
+            0 ||
+        pod_info_is_finished(&pod_info) || pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return true;
+    use->all++;
+    use->ready += pod_info.ready;
+    use->available +=
+        pod_info_is_available(&pod_info, use->min_ready_seconds, use->now_wall_ms, &in_ms);
+    return true;
+}
+
+bool revision_status(const struct control_view *view, const struct store_object *object,
+                     json_t *status)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (object == NULL || !model_is_revision(object->key, object->body))
+        return false;
+    (void)model_owners_of(object->body, owners);
+    const struct model_kind_info *workload = model_key_kind(owners[0].key);
+    json_t *json = slice_parse(slice_member(slice_member(object->body, "spec"), "minReadySeconds"));
+    struct revision_use use = {.workload = workload,
+                               .now_wall_ms = view->now.wall_ms,
+                               .min_ready_seconds = (uint32_t)json_integer_value(json)};
+    copy_hash(workload, object->body, use.hash);
+    json_decref(json);
+    store_each_assignment_brief_of(view->store, owners[0].uid, count_pod, &use);
+    json_t *counts = json_pack("{s:I, s:I, s:I, s:I}", "replicas", use.all, "readyReplicas",
+                               use.ready, "availableReplicas", use.available, "observedGeneration",
+                               (json_int_t)object->generation);
+    (void)json_object_update(status, counts);
+    json_decref(counts);
+    return true;
+}
+
+void revision_number(const struct control_view *view, const struct control_workload *workload,
+                     json_t *status)
+{
+    struct model_key key, revision;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store_object *object = NULL;
+    if (model_key_parse(workload->key, &key) &&
+        model_revision_key(&key, workload->template_hash, &revision))
+        object = store_object(view->store, model_key_format(&revision, text));
+    if (object == NULL || !revision_is_of(workload->uid, object))
+        return;
+    (void)json_object_set_new(status, "revision",
+                              json_integer(model_revision_of_body(object->body)));
+}

@@ -1,0 +1,212 @@
+/* Records the result of each Deployment rollout: "complete" once all pods run the new template and
+ * are available, or "failed" after progressDeadlineSeconds without progress. The result is stored
+ * on the revision because it cannot be derived later: a fully rolled out Deployment may lack pods
+ * for other reasons.
+ *
+ * If an annotation requests it, a failed rollout is rolled back to the newest complete template.
+ * The status reports this until the template changes or the rollback annotation is removed. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/revision.h"
+#include "objects/object_controller.h"
+
+#define COMPLETE "complete"
+#define FAILED   "failed"
+
+static bool concerns(const struct object_view *view)
+{
+    const struct model_kind_info *kind = model_key_kind(view->object->key);
+    return kind != NULL && kind->revisions == &model_kind_replicaset;
+}
+
+static json_t *parse(const struct store_object *object)
+{
+    return model_stored_parse(object->body.data, object->body.size_bytes);
+}
+
+static const char *annotation(const json_t *object, const char *name)
+{
+    const char *text =
+        json_string_value(json_object_get(field_at(object, "metadata.annotations"), name));
+    return text != NULL ? text : "";
+}
+
+static void annotate(json_t *object, const char *name, const char *value)
+{
+    json_t *metadata = json_object_get(object, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    if (annotations == NULL) {
+        annotations = json_object();
+        (void)json_object_set_new(metadata, "annotations", annotations);
+    }
+    (void)json_object_set_new(annotations, name, json_string(value));
+}
+
+/* Returns the revision of the workload's current template, or NULL if there is none yet. */
+static const struct store_object *
+revision_now(const struct store *store, const struct store_object *workload, uint64_t template_hash)
+{
+    struct model_key key, revision;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_key_parse(workload->key, &key) ||
+        !model_revision_key(&key, template_hash, &revision))
+        return NULL;
+    const struct store_object *object = store_object(store, model_key_format(&revision, text));
+    return object != NULL && revision_is_of(workload->uid, object) ? object : NULL;
+}
+
+/* Returns when the Deployment was written or a pod of its template last became Ready, whichever is
+ * later. */
+static wall_ms_t progressed_wall_ms(const struct object_view *view)
+{
+    const struct workload_view *workload = view->workload;
+    wall_ms_t last_wall_ms =
+        store_written_wall_ms(view->store, view->now, view->object->version.hlc);
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct pod_info *pod_info = &workload->slots[i].best;
+        if (pod_info->present && pod_info->ready &&
+            pod_info->template_hash == workload->spec->template_hash &&
+            pod_info->ready_wall_ms > last_wall_ms)
+            last_wall_ms = pod_info->ready_wall_ms;
+    }
+    return last_wall_ms;
+}
+
+/* ---- automatic rollback */
+
+struct search {
+    const struct store *store;
+    const uint8_t *owner_uid;
+    long newest;
+    json_t *revision; /* The newest complete revision. */
+};
+
+static void find_complete(void *context, const char *key)
+{
+    struct search *search = context;
+    const struct store_object *object = store_object(search->store, key);
+    if (object == NULL || model_key_kind(key) != &model_kind_replicaset ||
+        !revision_is_of(search->owner_uid, object))
+        return;
+    json_t *revision = parse(object);
+    long number = model_revision_of(revision);
+    if (number > search->newest &&
+        strcmp(annotation(revision, MODEL_ANNOTATION_ROLLOUT), COMPLETE) == 0) {
+        json_decref(search->revision);
+        search->revision = json_incref(revision);
+        search->newest = number;
+    }
+    json_decref(revision);
+}
+
+/* Returns the Deployment with its newest complete template, annotated with that template's hash.
+ * Returns NULL if no rollback is requested or possible. */
+static json_t *undo(const struct object_view *view, const struct object_writer *writer, long failed)
+{
+    struct search search = {.store = view->store, .owner_uid = view->object->uid};
+    json_t *deployment = parse(view->object);
+    if (strcmp(annotation(deployment, MODEL_ANNOTATION_UNDO), "true") == 0)
+        object_each_owned(writer, find_complete, &search);
+    if (search.revision == NULL) {
+        json_decref(deployment);
+        return NULL;
+    }
+    char mark[160];
+    const char *hash =
+        json_string_value(json_object_get(field_at(search.revision, "metadata.labels"),
+                                          model_revision_label(&model_kind_deployment)));
+    (void)snprintf(mark, sizeof(mark),
+                   "%s revision %ld made no progress for %u s; rolled back to %ld",
+                   hash != NULL ? hash : "", failed,
+                   view->workload->spec->progress_deadline_seconds, search.newest);
+    annotate(deployment, MODEL_ANNOTATION_UNDONE, mark);
+    (void)json_object_set_new(json_object_get(deployment, "spec"), "template",
+                              model_revision_template(search.revision));
+    json_decref(search.revision);
+    return deployment;
+}
+
+/* ---- the controller */
+
+/* Returns the result to record now. Sets `ret_next_boot_ms` to when it may change. */
+static const char *result_of(const struct object_view *view, const char *before,
+                             boot_ms_t *ret_next_boot_ms)
+{
+    const struct workload_view *workload = view->workload;
+    wall_ms_t due_wall_ms =
+        progressed_wall_ms(view) + (wall_ms_t)workload->spec->progress_deadline_seconds * 1000;
+    if (rollout_complete(workload))
+        return COMPLETE;
+    if (before[0] != '\0' || workload->spec->paused)
+        return before;
+    if (due_wall_ms <= view->now.wall_ms)
+        return FAILED;
+    *ret_next_boot_ms = view->now.boot_ms + (due_wall_ms - view->now.wall_ms);
+    return before;
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    boot_ms_t next_boot_ms = BOOT_MS_NEVER;
+    if (view->workload == NULL)
+        return BOOT_MS_NEVER;
+    const struct store_object *object =
+        revision_now(view->store, view->object, view->workload->spec->template_hash);
+    if (object == NULL) /* The revision could not be written; the engine retries. */
+        return BOOT_MS_NEVER;
+    char before[sizeof(COMPLETE)];
+    (void)slice_text(slice_annotation(object->body, MODEL_ANNOTATION_ROLLOUT), before,
+                     sizeof(before));
+    const char *result = result_of(view, before, &next_boot_ms);
+    if (strcmp(result, before) != 0) {
+        json_t *revision = parse(object);
+        json_t *undone =
+            strcmp(result, FAILED) == 0 ? undo(view, writer, model_revision_of(revision)) : NULL;
+        annotate(revision, MODEL_ANNOTATION_ROLLOUT, result);
+        if (undone != NULL)
+            object_change(writer, undone);
+        object_change(writer, revision);
+    }
+    return next_boot_ms;
+}
+
+const struct object_controller object_controller_rollout = {.concerns = concerns,
+                                                            .reconcile = reconcile};
+
+/* ---- status */
+
+void rollout_status(const struct control_view *view, const struct control_workload *workload,
+                    json_t *status)
+{
+    json_t *progressing = field_find(json_object_get(status, "conditions"), "type", "Progressing");
+    if (progressing == NULL)
+        return; /* This kind has no rollouts that can fail. */
+    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const struct store_object *now =
+        object != NULL ? revision_now(view->store, object, workload->template_hash) : NULL;
+    if (now == NULL)
+        return;
+    json_t *undone = slice_parse(slice_annotation(object->body, MODEL_ANNOTATION_UNDONE));
+    json_t *result = slice_parse(slice_annotation(now->body, MODEL_ANNOTATION_ROLLOUT));
+    char hash[MODEL_REVISION_HASH_BYTES];
+    const char *mark = json_text(undone);
+    const char *message = NULL;
+    (void)model_revision_hash(&model_kind_deployment, workload->template_hash, hash);
+    if (strncmp(mark, hash, strlen(hash)) == 0 && mark[strlen(hash)] == ' ')
+        message = mark + strlen(hash) + 1;
+    else if (strcmp(json_text(result), FAILED) == 0)
+        message = "no new pod became Ready within progressDeadlineSeconds";
+    if (message != NULL) {
+        (void)json_object_set_new(progressing, "status", json_string("False"));
+        (void)json_object_set_new(progressing, "reason", json_string("ProgressDeadlineExceeded"));
+        (void)json_object_set_new(progressing, "message", json_string(message));
+    }
+    json_decref(result);
+    json_decref(undone);
+}

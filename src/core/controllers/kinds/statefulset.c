@@ -1,0 +1,175 @@
+/* The StatefulSet controller: pods with stable names (web-0, web-1, ...), numbered by slot. The
+ * engine ensures that two pods of one name never run at once (pods/leases.c). This file decides the
+ * order:
+ *
+ * - Scaling: a pod starts when all earlier pods serve. The highest surplus pod stops first, once
+ *   all remaining pods serve.
+ * - Rollout: from the last slot down to spec.updateStrategy.rollingUpdate.partition, with at most
+ *   maxUnavailable (default 1) pods missing.
+ *
+ * A pod that is not serving is replaced however many are missing, so that a new template repairs a
+ * set that cannot start. Kubernetes instead waits for the pod to be deleted. */
+#include "workload/controller.h"
+
+/* Higher ordinals would not fit into pod names (model/kinds/workloads/stateful_set.c). */
+#define ORDINALS_MAX 10000
+
+static uint32_t slots(const struct model_workload *spec)
+{
+    uint64_t count = (uint64_t)spec->first_ordinal + spec->replicas;
+    return count < ORDINALS_MAX ? (uint32_t)count : ORDINALS_MAX;
+}
+
+static bool wants(const struct model_workload *spec, uint32_t ordinal)
+{
+    return ordinal >= spec->first_ordinal && ordinal < slots(spec);
+}
+
+/* ---- order */
+
+/* Decides which slots may be filled. Returns true if all replicas serve. */
+static bool fill(const struct workload_view *workload, struct slot_action *actions)
+{
+    bool all_serve = true;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        bool wanted = wants(workload->spec, i);
+        if (!wanted || (workload->spec->in_order && !all_serve)) {
+            actions[i].fill = SLOT_FILL_WAIT;
+            actions[i].idle = wanted ? "waiting for earlier replicas to become Ready"
+                                     : "the StatefulSet has no such replica";
+        }
+        all_serve = all_serve && (!wanted || workload->slots[i].serves);
+    }
+    return all_serve;
+}
+
+static void scale_down(const struct workload_view *workload, bool all_serve,
+                       struct slot_action *actions)
+{
+    bool in_order = workload->spec->in_order;
+    bool may_stop = all_serve || !in_order;
+    for (uint32_t i = workload->slots_count; i > 0; i--) {
+        if (wants(workload->spec, i - 1) || workload->slots[i - 1].count == 0)
+            continue;
+        if (may_stop)
+            actions[i - 1].stop = "the workload was scaled down";
+        may_stop = may_stop && !in_order;
+    }
+}
+
+/* ---- rollout */
+
+struct rollout {
+    uint32_t unavailable_max;
+    uint32_t missing;  /* Replicas without a serving pod. */
+    uint32_t starting; /* Replicas whose current-template pod is not serving yet. */
+    /* Counts of the replicas visited so far that may be replaced now, serving and not serving. */
+    uint32_t stopping;
+    uint32_t renewed;
+};
+
+static struct rollout rollout_of(const struct workload_view *workload)
+{
+    uint64_t max = model_int_or_percent_resolve(workload->spec->strategy.unavailable,
+                                                workload->spec->replicas, false);
+    struct rollout rollout = {.unavailable_max = max > 0 ? (uint32_t)max : 1};
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        if (!wants(workload->spec, i))
+            continue;
+        rollout.missing += !slot->serves;
+        rollout.starting += slot->current && !slot->done;
+    }
+    return rollout;
+}
+
+/* Decides whether to replace one replica. Replicas below the partition or with the OnDelete
+ * strategy are replaced only if they must leave their node. */
+static void advance(const struct workload_view *workload, uint32_t ordinal, struct rollout *rollout,
+                    struct slot_action *action)
+{
+    const struct model_strategy *strategy = &workload->spec->strategy;
+    const struct slot_assignments *slot = &workload->slots[ordinal];
+    bool keeps = ordinal - workload->spec->first_ordinal < strategy->partition;
+    bool turn = slot->serves ? rollout->missing + rollout->stopping < rollout->unavailable_max
+                             : rollout->starting + rollout->renewed < rollout->unavailable_max;
+    bool ran_other =
+        slot->history_template != 0 && slot->history_template != workload->spec->template_hash;
+    if (action->fill == SLOT_FILL && ran_other && !strategy->on_delete && (keeps || !turn))
+        action->fill = SLOT_FILL_HISTORY;
+    if ((keeps || strategy->on_delete) && !slot->best.moves)
+        return;
+    action->stop_first = turn;
+    rollout->stopping += slot->serves;
+    rollout->renewed += !slot->serves;
+}
+
+static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
+{
+    struct rollout rollout = rollout_of(workload);
+    scale_down(workload, fill(workload, actions), actions);
+    for (uint32_t i = workload->slots_count; i > 0; i--)
+        if (wants(workload->spec, i - 1) && !workload->slots[i - 1].current)
+            advance(workload, i - 1, &rollout, &actions[i - 1]);
+    return BOOT_MS_NEVER;
+}
+
+/* ---- status */
+
+static void name_pod(const struct model_workload *spec, uint32_t ordinal,
+                     const uint8_t uid[static 16], struct buf *name)
+{
+    (void)uid;
+    buf_printf(name, "%s-%u", spec->name, ordinal);
+}
+
+/* Returns the template of the replicas that are not updated yet, or the current one if all are. */
+static uint64_t former_template(const struct workload_view *workload)
+{
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        if (wants(workload->spec, i) && slot->best.present && !slot->current)
+            return slot->best.template_hash;
+    }
+    return workload->spec->template_hash;
+}
+
+static json_t *revision_name(const struct model_workload *spec, uint64_t template_hash)
+{
+    struct buf name = BUF_INIT;
+    model_revision_name(&model_kind_statefulset, spec->name, template_hash, &name);
+    json_t *text = json_string(buf_text(&name));
+    buf_fini(&name);
+    return text;
+}
+
+static void status(const struct workload_view *workload, json_t *status)
+{
+    const struct pod_counts *pods = &workload->pods;
+    uint64_t former = former_template(workload);
+    bool complete = former == workload->spec->template_hash;
+    json_t *counts = json_pack(
+        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "observedGeneration",
+        (json_int_t)workload->generation, "replicas", (json_int_t)pods->active, "readyReplicas",
+        (json_int_t)pods->ready, "availableReplicas", (json_int_t)pods->available,
+        "currentReplicas", (json_int_t)(complete ? pods->updated : pods->active - pods->updated),
+        "updatedReplicas", (json_int_t)pods->updated, "collisionCount", (json_int_t)0,
+        "currentRevision", revision_name(workload->spec, former), "updateRevision",
+        revision_name(workload->spec, workload->spec->template_hash));
+    (void)json_object_update(status, counts);
+    json_decref(counts);
+}
+
+static const char *const status_numbers[] = {"replicas", "availableReplicas", NULL};
+
+const struct controller controller_statefulset = {
+    .kind = MODEL_KIND_STATEFULSET,
+    .has_stable_names = true,
+    .leased = true,
+    .slots = slots,
+    .wants = wants,
+    .decide = decide,
+    .name_pod = name_pod,
+    .status = status,
+    .status_numbers = status_numbers,
+};

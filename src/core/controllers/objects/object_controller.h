@@ -1,0 +1,96 @@
+/* The interface of object controllers: small pure functions that reconcile one object by writing
+ * others. They run when something relevant to the object changes, or at a time they request. The
+ * object's coordinator runs them immediately. Each further node in the preference list follows one
+ * second later, and finds nothing to do unless the coordinator is dead. A controller must therefore
+ * write only the difference between actual and desired state, and be idempotent.
+ *
+ * A controller writes only objects that it created, except for rollbacks. Their UIDs derive from
+ * the owner and the name, so two nodes that act at once create the same object. */
+#ifndef SHOAL_CONTROLLERS_OBJECTS_OBJECT_CONTROLLER_H
+#define SHOAL_CONTROLLERS_OBJECTS_OBJECT_CONTROLLER_H
+
+#include <jansson.h>
+
+#include "controllers/control.h"
+#include "store/objects.h"
+#include "workload/controller.h"
+
+/* `struct object_view` is the object being reconciled. It is valid until the first write. */
+struct autoscalers;
+struct object_view {
+    const struct store_object *object; /* The current version. */
+    const struct store *store;
+    const struct control *control; /* Gives access to other workloads; NULL in `concerns`. */
+    struct instant now;
+    bool lacks_majority;             /* As in `control_view`. */
+    struct autoscalers *autoscalers; /* This node's autoscaler data (autoscaling/usage_cache.h). */
+    /* The workload's assignments; NULL for per-node workloads and other objects. */
+    const struct workload_view *workload;
+};
+
+/* The handle through which a controller writes. Owned by the engine. */
+struct object_writer;
+/* Writes a dependent of this object. Takes ownership of `document`, which has no owner reference
+ * yet. An unchanged object is not written. With `never_again`, a deleted object is not
+ * recreated. */
+void object_write(const struct object_writer *writer, json_t *document, bool never_again);
+/* Writes an object without an owner, unless one with its name exists. The UID derives from the name
+ * alone, unless another object has that UID. */
+void object_write_once(const struct object_writer *writer, json_t *document);
+/* Returns true once the controller has used up its write budget. It should then return and ask to
+ * be called again. */
+bool object_writer_is_spent(const struct object_writer *writer);
+/* Logs a message about the object on this node. */
+void object_report(const struct object_writer *writer, const char *message);
+/* Adds or removes this object as an owner of the object with `key`. */
+void object_own(const struct object_writer *writer, const char *key, bool owns);
+/* Makes this node send the PipelineRun being reconciled to its MLflow server. */
+void object_track(const struct object_writer *writer);
+/* Submits a write unchanged. The controller runs again if the write fails. */
+void object_submit(const struct object_writer *writer, const struct control_write *write);
+void object_delete(const struct object_writer *writer, const char *key);
+/* Writes a new version of an existing object, whoever created it. Takes ownership of `document`,
+ * which is the complete object, derived from its canonical form. */
+void object_change(const struct object_writer *writer, json_t *document);
+/* Removes a finalizer from the object being reconciled, which may delete the object. */
+void object_release(const struct object_writer *writer, const char *finalizer);
+/* Visits the keys of the objects that have an owner of this name, including an earlier one. `visit`
+ * must not write. */
+void object_each_owned(const struct object_writer *writer,
+                       void (*visit)(void *context, const char *key), void *context);
+
+struct object_controller {
+    bool (*concerns)(const struct object_view *view);
+    /* Returns when to reconcile again if nothing changes, or BOOT_MS_NEVER. */
+    boot_ms_t (*reconcile)(const struct object_view *view, const struct object_writer *writer);
+};
+
+/* Returns a new reference to a Job's progress, or NULL if there is none yet. It has "started" and
+ * "ended" (ms), "result" ("" while running, "Complete", or the failure reason), and the last pod's
+ * "message" and "images". */
+json_t *job_progress(const struct store *store, const struct model_key *job,
+                     const uint8_t uid[static 16]);
+
+/* Like `job_progress`, but returns the status of a PipelineRun. */
+json_t *pipelinerun_progress(const struct store *store, const struct model_key *run,
+                             const uint8_t uid[static 16]);
+
+/* Adds "message" and "images" to a Job's progress (batch/termination_messages.c). */
+void termination_write_last(const struct store *store, const uint8_t workload_uid[static 16],
+                            bool succeeded, json_t *document);
+/* Adds "messages": the termination messages of all indexes that have succeeded so far. */
+void termination_write_all(const struct store *store, const struct model_key *job,
+                           const uint8_t uid[static 16], json_t *document);
+
+extern const struct object_controller object_controller_garbage, object_controller_revisions,
+    object_controller_autoscaler, object_controller_job, object_controller_cronjob,
+    object_controller_pipeline, object_controller_pipelinerun, object_controller_volumes,
+    object_controller_claim_templates, object_controller_rollout, object_controller_canary,
+    object_controller_duplicates;
+
+/* Visits the keys of the StatefulSets, existing or not, that could have created this PVC. "a-b-c-0"
+ * is template "a" of set "b-c", or template "a-b" of set "c". */
+void claim_templates_each_set(const char *pvc_key, void (*visit)(void *context, const char *key),
+                              void *context);
+
+#endif

@@ -1,0 +1,633 @@
+#include "work_queue.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/object/finalizers.h"
+#include "model/object/owner.h"
+#include "model/object/scale_decision.h"
+#include "model/object/volume.h"
+#include "model/validation/canonical.h"
+#include "owner_index.h"
+#include "scheduling/scheduling.h"
+
+/* Limits one call, so that deleting a namespace with thousands of objects does not stall the
+ * agent. */
+#define OBJECTS_PER_RUN 32
+/* Each further node in an object's preference list waits this much longer, and acts if the earlier
+ * ones are dead. */
+#define RANK_MS  1000
+#define RANK_MAX 10
+/* Retry delay after a failed write, because this node's clock is ahead or the store is full. */
+#define RETRY_MS 5000
+
+static const struct object_controller *const controllers[] = {
+    &object_controller_garbage,         &object_controller_revisions,
+    &object_controller_autoscaler,      &object_controller_job,
+    &object_controller_cronjob,         &object_controller_pipeline,
+    &object_controller_pipelinerun,     &object_controller_volumes,
+    &object_controller_claim_templates, &object_controller_rollout,
+    &object_controller_canary,          &object_controller_duplicates};
+#define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
+
+/* An object that is queued for reconciliation. */
+struct object_task {
+    RB_ENTRY(object_task) by_key;
+    RB_ENTRY(object_task) by_due;
+    const char *key;
+    boot_ms_t due_boot_ms;
+    bool waited; /* The delay for this node's rank has passed. */
+    char text[];
+};
+
+static int compare_keys(const struct object_task *a, const struct object_task *b)
+{
+    return strcmp(a->key, b->key);
+}
+
+static int compare_due(const struct object_task *a, const struct object_task *b)
+{
+    if (a->due_boot_ms != b->due_boot_ms)
+        return a->due_boot_ms < b->due_boot_ms ? -1 : 1;
+    return compare_keys(a, b);
+}
+
+TREE_GENERATE(tasks_by_key, object_task, by_key, compare_keys)
+TREE_GENERATE(tasks_by_due, object_task, by_due, compare_due)
+
+static void plan(struct object_tasks *tasks, struct object_task *task, boot_ms_t due_boot_ms,
+                 bool waited)
+{
+    RB_REMOVE(tasks_by_due, &tasks->by_due, task);
+    task->due_boot_ms = due_boot_ms;
+    task->waited = waited;
+    RB_INSERT(tasks_by_due, &tasks->by_due, task);
+}
+
+/* Queues an object. With `at_once`, this node does not wait for its turn. */
+static void task_due(struct object_tasks *tasks, const char *key, boot_ms_t due_boot_ms,
+                     bool at_once)
+{
+    struct object_task probe = {.key = key};
+    struct object_task *task = RB_FIND(tasks_by_key, &tasks->by_key, &probe);
+    if (task != NULL) {
+        plan(tasks, task, due_boot_ms < task->due_boot_ms ? due_boot_ms : task->due_boot_ms,
+             at_once || (task->waited && due_boot_ms >= task->due_boot_ms));
+        return;
+    }
+    size_t key_bytes = strlen(key) + 1;
+    task = mem_alloc(1, sizeof(*task) + key_bytes);
+    memcpy(task->text, key, key_bytes);
+    task->key = task->text;
+    task->due_boot_ms = due_boot_ms;
+    task->waited = at_once;
+    RB_INSERT(tasks_by_key, &tasks->by_key, task);
+    RB_INSERT(tasks_by_due, &tasks->by_due, task);
+}
+
+static void task_free(struct object_tasks *tasks, struct object_task *task)
+{
+    RB_REMOVE(tasks_by_key, &tasks->by_key, task);
+    RB_REMOVE(tasks_by_due, &tasks->by_due, task);
+    mem_free(task);
+}
+
+void tasks_fini(struct object_tasks *tasks)
+{
+    struct object_task *task = NULL;
+    while ((task = RB_ROOT(&tasks->by_key)) != NULL)
+        task_free(tasks, task);
+    owned_free(tasks);
+}
+
+boot_ms_t tasks_deadline(const struct object_tasks *tasks)
+{
+    struct tasks_by_due by_due = tasks->by_due;
+    const struct object_task *task = RB_MIN(tasks_by_due, &by_due);
+    return task == NULL ? BOOT_MS_NEVER : task->due_boot_ms;
+}
+
+/* ---- change tracking */
+
+struct marking {
+    struct control *control;
+    const struct store *store;
+    struct instant now;
+    bool here;
+};
+
+static void mark(const struct marking *marking, const struct store_object *object)
+{
+    const struct object_view view = {
+        .object = object, .store = marking->store, .now = marking->now};
+    for (size_t i = 0; i < CONTROLLERS_COUNT; i++)
+        if (controllers[i]->concerns(&view)) {
+            task_due(&marking->control->tasks, object->key, marking->now.boot_ms, marking->here);
+            return;
+        }
+}
+
+static bool mark_content(void *context, const struct store_object *object)
+{
+    mark(context, object);
+    return true;
+}
+
+static void mark_key(const struct marking *marking, const char *key)
+{
+    const struct store_object *object = store_object(marking->store, key);
+    store_enter(marking->store, key);
+    if (object != NULL)
+        mark(marking, object);
+    store_leave(marking->store);
+}
+
+static void mark_related(void *context, const char *child)
+{
+    mark_key(context, child);
+}
+
+/* Queues the contents of a namespace that was deleted and possibly recreated. */
+static void mark_contents(struct marking *marking, const char *namespace_name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (info->namespaced)
+            store_each_object(marking->store, model_key_prefix(info, namespace_name, prefix),
+                              mark_content, marking);
+    }
+}
+
+static void mark_owners(const struct marking *marking, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(object->body, owners);
+    for (size_t i = 0; i < count; i++)
+        mark_key(marking, owners[i].key);
+}
+
+/* Queues an object's owners (see batch/outcomes.c) and their owners. For example, a CronJob is
+ * reconciled when its Job's progress changes. */
+static void wake_owners(const struct marking *marking, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(object->body, owners);
+    for (size_t i = 0; i < count; i++) {
+        const struct store_object *owner = store_object(marking->store, owners[i].key);
+        control_assignments_changed(marking->control, owners[i].uid, marking->now.boot_ms);
+        if (owner != NULL)
+            mark_owners(marking, owner);
+    }
+}
+
+void control_object_written(struct control *control, const struct store *store, const char *key,
+                            bool here, struct instant now)
+{
+    struct marking marking = {.control = control, .store = store, .now = now, .here = here};
+    const struct store_object *object = store_object(store, key);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], target[MODEL_KEY_TEXT_BYTES_MAX];
+    size_t prefix_bytes = strlen(model_key_prefix(&model_kind_namespace, "", prefix));
+    const struct model_kind_info *kind = model_key_kind(key);
+    if (object == NULL) { /* A deleted object may have to be recreated. */
+        owned_each_owner(&control->tasks, key, mark_related, &marking);
+        claim_templates_each_set(key, mark_related, &marking);
+    }
+    owned_note(&control->tasks, key, object);
+    if (model_decision_target(key, target)) {
+        workloads_rescaled(control, target, now.boot_ms);
+        mark_key(&marking, target);
+    }
+    priorities_changed(control, key, now.boot_ms);
+    if (model_binding_volume_key(key, target))
+        mark_key(&marking, target);
+    if (kind != NULL && kind->affects_placement)
+        workloads_schedule_unsettled(control, now.boot_ms);
+    if (object != NULL) {
+        wake_owners(&marking, object);
+        mark(&marking, object);
+    }
+    if (store_last_deletion(store, key) == 0)
+        return;
+    owned_each(&control->tasks, key, mark_related, &marking);
+    if (strncmp(key, prefix, prefix_bytes) == 0)
+        mark_contents(&marking, key + prefix_bytes);
+}
+
+/* ---- choosing the coordinator */
+
+/* Dependents share their owner's preference list. A pipeline, its runs and their Jobs thus have one
+ * coordinator, and one step follows another without network traffic. */
+#define OWNERS_DEPTH_MAX 4
+
+static uint64_t preference_list_seed(const struct store *store, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    for (int depth = 0; depth < OWNERS_DEPTH_MAX && model_owners_of(object->body, owners) > 0;
+         depth++) {
+        const struct store_object *owner = store_object(store, owners[0].key);
+        if (owner == NULL || memcmp(owner->uid, owners[0].uid, sizeof(owner->uid)) != 0)
+            break;
+        object = owner;
+    }
+    return hash64(object->uid, sizeof(object->uid), 5);
+}
+
+/* Returns this node's position in the object's preference list. O(members). */
+static uint32_t rank_of(const struct reconcile_context *ctx, const struct store_object *object)
+{
+    uint64_t seed = preference_list_seed(ctx->view->store, object),
+             self = ctx->control->config.node;
+    uint64_t own = hash64_pair(seed, self);
+    uint32_t rank = 0;
+    for (size_t i = 0; i < ctx->view->members_count; i++)
+        rank += hash64_pair(seed, ctx->view->members[i].node) > own;
+    return rank < RANK_MAX ? rank : RANK_MAX;
+}
+
+uint64_t object_coordinator(const struct control_view *view, const struct store_object *object)
+{
+    uint64_t seed = preference_list_seed(view->store, object), first = 0;
+    for (size_t i = 0; i < view->members_count; i++)
+        if (first == 0 || hash64_pair(seed, view->members[i].node) > hash64_pair(seed, first))
+            first = view->members[i].node;
+    return first;
+}
+
+/* ---- writing */
+
+struct object_writer {
+    const struct reconcile_context *ctx;
+    struct model_key key; /* The object being reconciled. */
+    uint8_t uid[16];
+    size_t run_bytes_before; /* `control.run_bytes` when the controller was called. */
+    bool *failed;            /* Set when a write fails, so that the controller runs again. */
+    uint64_t hidden_count;   /* `store_hidden_count` before the controller read anything. */
+};
+
+/* A quarantined object looks absent to a controller, which then must not act on its conclusions. */
+static bool has_missed_objects(const struct object_writer *writer)
+{
+    return store_hidden_count(writer->ctx->view->store) != writer->hidden_count;
+}
+
+static void submit(const struct object_writer *writer, const struct control_write *write)
+{
+    const struct control_output *output = writer->ctx->output;
+    if (has_missed_objects(writer) || !output->write_object(output->context, write))
+        *writer->failed = true;
+}
+
+/* Derives a UID that is the same on all nodes and changes after each deletion. */
+static void generate_uid(const struct object_writer *writer, const char *key, uint64_t follows_hlc,
+                         uint8_t ret_uid[static 16])
+{
+    uint64_t seed = hash64(key, strlen(key), follows_hlc);
+    for (uint64_t half = 0; half < 2; half++) {
+        uint64_t hash = hash64(writer->uid, sizeof(writer->uid), hash64_pair(seed, half));
+        for (int i = 0; i < 8; i++)
+            ret_uid[half * 8 + (uint64_t)i] = (uint8_t)(hash >> (56 - 8 * i));
+    }
+    ret_uid[6] = (uint8_t)((ret_uid[6] & 0x0f) | 0x80); /* RFC 9562 5.8: version 8. */
+    ret_uid[8] = (uint8_t)((ret_uid[8] & 0x3f) | 0x80);
+}
+
+static bool is_own(const struct object_writer *writer, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(object->body, owners);
+    return count > 0 && memcmp(owners[0].uid, writer->uid, sizeof(writer->uid)) == 0;
+}
+
+/* Returns true for a revision of an earlier workload of the same name. If that workload's deletion
+ * was lost, nothing else would remove the revision. */
+static bool is_left_over(const struct object_writer *writer, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_key_kind(object->key) == model_kind_info(writer->key.kind)->revisions &&
+           model_owners_of(object->body, owners) > 0 &&
+           strcmp(owners[0].key, model_key_format(&writer->key, text)) == 0;
+}
+
+static void put(const struct object_writer *writer, const char *key, struct bytes body,
+                bool never_again)
+{
+    const struct reconcile_context *ctx = writer->ctx;
+    const struct store_object *current = store_object(ctx->view->store, key);
+    struct control_write write = {.key = key, .body = body};
+    generate_uid(writer, key, never_again ? 0 : store_last_deletion(ctx->view->store, key),
+                 write.uid);
+    if (current != NULL && !is_own(writer, current) && !is_left_over(writer, current))
+        object_report(writer, "cannot create a dependent: a user's object has the same name");
+    else if (current != NULL || !store_is_deleted(ctx->view->store, key, write.uid))
+        submit(writer, &write);
+}
+
+/* Returns the canonical body and sets `ret_key`, or reports the problem and returns NULL. Takes
+ * ownership of `document`. Free the result with `mem_free`. */
+static char *canonicalize(const struct object_writer *writer, json_t *document,
+                          char ret_key[static MODEL_KEY_TEXT_BYTES_MAX], size_t *ret_size_bytes)
+{
+    const json_t *metadata = json_object_get(document, "metadata");
+    const struct model_kind_info *info =
+        model_kind_find_api(field_text(document, "apiVersion"), field_text(document, "kind"));
+    struct model_key key;
+    char *body = NULL;
+    struct error error = ERROR_INIT;
+    if (info == NULL)
+        object_report(writer, "cannot build the object to be created");
+    else if (!model_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
+                            field_text(metadata, "name")))
+        object_report(writer, "cannot create a dependent: its name is too long");
+    else if (info->schema == NULL || info == model_kind_info(writer->key.kind)->revisions)
+        body =
+            model_dump_generated(document, ret_size_bytes); /* Built from canonical data already. */
+    else if (model_canonicalize(document, &body, ret_size_bytes, &error) < 0)
+        object_report(writer, error.message);
+    if (body != NULL) {
+        writer->ctx->control->run_bytes += *ret_size_bytes;
+        (void)model_key_format(&key, ret_key);
+    }
+    json_decref(document);
+    return body;
+}
+
+void object_write(const struct object_writer *writer, json_t *document, bool never_again)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    (void)json_object_set_new(json_object_get(document, "metadata"), "ownerReferences",
+                              json_pack("[o]", model_owner_reference(&writer->key, writer->uid)));
+    char *body = canonicalize(writer, document, key, &size_bytes);
+    if (body != NULL)
+        put(writer, key, (struct bytes){(const uint8_t *)body, size_bytes}, never_again);
+    mem_free(body);
+}
+
+void object_write_once(const struct object_writer *writer, json_t *document)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    char *body = canonicalize(writer, document, key, &size_bytes);
+    /* The UID derives from the name alone. If a node that does not know the object yet recreates
+     * it, it is the same object and keeps its data. */
+    struct object_writer nobody = *writer;
+    const struct store *store = writer->ctx->view->store;
+    uint8_t uid[16];
+    memset(nobody.uid, 0, sizeof(nobody.uid));
+    if (body != NULL && store_object(store, key) == NULL) {
+        /* A tenant can choose a key with the hash of another's, but not the writer's UID. */
+        generate_uid(&nobody, key, store_last_deletion(store, key), uid);
+        put(store_object_by_uid(store, uid) == NULL ? &nobody : writer, key,
+            (struct bytes){(const uint8_t *)body, size_bytes}, false);
+    }
+    mem_free(body);
+}
+
+void object_create_owned(const struct reconcile_context *ctx, const struct store_object *owner,
+                         json_t *document)
+{
+    bool failed = false;
+    struct object_writer writer = {
+        .ctx = ctx, .failed = &failed, .hidden_count = store_hidden_count(ctx->view->store)};
+    memcpy(writer.uid, owner->uid, sizeof(writer.uid));
+    if (model_key_parse(owner->key, &writer.key))
+        object_write(&writer, document, false);
+    else
+        json_decref(document);
+}
+
+bool object_writer_is_spent(const struct object_writer *writer)
+{
+    return writer->ctx->control->run_bytes - writer->run_bytes_before > RUN_BYTES_MAX;
+}
+
+void object_report(const struct object_writer *writer, const char *message)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (has_missed_objects(writer))
+        return;
+    effects_trace(writer->ctx->output->effects, "%s: %s", model_key_format(&writer->key, text),
+                  message);
+}
+
+void object_track(const struct object_writer *writer)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    effects_track(writer->ctx->output->effects, model_key_format(&writer->key, text));
+}
+
+void object_submit(const struct object_writer *writer, const struct control_write *write)
+{
+    submit(writer, write);
+}
+
+void object_delete(const struct object_writer *writer, const char *key)
+{
+    submit(writer, &(struct control_write){.key = key});
+}
+
+void object_change(const struct object_writer *writer, json_t *document)
+{
+    const json_t *metadata = json_object_get(document, "metadata");
+    const struct model_kind_info *info =
+        model_kind_find_api(field_text(document, "apiVersion"), field_text(document, "kind"));
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    bool named = info != NULL &&
+                 model_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
+                               field_text(metadata, "name"));
+    if (!named) {
+        object_report(writer, "the stored object has no kind or name");
+        json_decref(document);
+        return;
+    }
+    char *body = model_dump_generated(document, &size_bytes);
+    submit(writer, &(struct control_write){.key = model_key_format(&key, text),
+                                           .body = {(const uint8_t *)body, size_bytes}});
+    mem_free(body);
+    json_decref(document);
+}
+
+void object_own(const struct object_writer *writer, const char *key, bool owns)
+{
+    const struct store_object *object = store_object(writer->ctx->view->store, key);
+    struct buf body = BUF_INIT;
+    if (object == NULL)
+        return;
+    if (owns)
+        model_add_owner(object->body, &writer->key, writer->uid, &body);
+    else
+        model_remove_owner(object->body, writer->uid, &body);
+    submit(writer, &(struct control_write){.key = key, .body = {body.data, body.size_bytes}});
+    buf_fini(&body);
+}
+
+void object_each_owned(const struct object_writer *writer,
+                       void (*visit)(void *context, const char *key), void *context)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    owned_each(&writer->ctx->control->tasks, model_key_format(&writer->key, text), visit, context);
+}
+
+void object_release(const struct object_writer *writer, const char *finalizer)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store_object *object =
+        store_object(writer->ctx->view->store, model_key_format(&writer->key, text));
+    struct buf body = BUF_INIT;
+    if (object != NULL) {
+        model_deletion_release(object->body, finalizer, &body);
+        submit(writer, &(struct control_write){.key = text, .body = {body.data, body.size_bytes}});
+    }
+    buf_fini(&body);
+}
+
+static void note_one(void *context, const char *child)
+{
+    (void)child;
+    *(bool *)context = true;
+}
+
+bool control_owns(const struct control *control, const char *key)
+{
+    bool found = false;
+    owned_each(&control->tasks, key, note_one, &found);
+    return found;
+}
+
+struct children {
+    char **keys;
+    size_t count, capacity;
+};
+
+static void note_child(void *context, const char *child)
+{
+    struct children *children = context;
+    MEM_GROW(children->keys, children->count, children->capacity);
+    children->keys[children->count++] = mem_strdup(child);
+}
+
+void control_disown(struct control *control, const struct control_view *view, const char *owner_key,
+                    const uint8_t owner_uid[static 16], const struct control_output *output)
+{
+    struct children children = {.keys = NULL};
+    owned_each(&control->tasks, owner_key, note_child, &children);
+    for (size_t i = 0; i < children.count; i++) {
+        const struct store_object *object = store_object(view->store, children.keys[i]);
+        struct buf body = BUF_INIT;
+        if (object != NULL) {
+            model_remove_owner(object->body, owner_uid, &body);
+            (void)output->write_object(
+                output->context, &(struct control_write){.key = children.keys[i],
+                                                         .body = {body.data, body.size_bytes}});
+        }
+        buf_fini(&body);
+        mem_free(children.keys[i]);
+    }
+    mem_free(children.keys);
+}
+
+/* ---- running controllers */
+
+/* Returns a view to be freed with `workload_view_fini`, or NULL for per-node workloads and other
+ * objects. */
+static const struct workload_view *view_workload(const struct reconcile_context *ctx,
+                                                 const struct store_object *object,
+                                                 struct workload_view *ret_view)
+{
+    struct control_workload *workload = workload_find(ctx->control, object->uid);
+    if (workload == NULL || workload->controller->per_node)
+        return NULL;
+    workload_refresh(ctx, workload);
+    bool valid = workload->spec != NULL;
+    if (valid) {
+        run_refresh(ctx->view, workload);
+        workload_view_init(ctx->control, ctx->view, workload, workload->spec, ret_view);
+    }
+    return valid ? ret_view : NULL;
+}
+
+/* Releases the spec that `view_workload` decoded. */
+static void release_spec(const struct reconcile_context *ctx, const uint8_t uid[static 16])
+{
+    struct control_workload *workload = workload_find(ctx->control, uid);
+    if (workload != NULL)
+        workload_release_spec(ctx->control, workload);
+}
+
+static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key)
+{
+    boot_ms_t next_boot_ms = BOOT_MS_NEVER;
+    for (size_t i = 0; i < CONTROLLERS_COUNT; i++) {
+        bool failed = false;
+        struct object_writer writer = {
+            .ctx = ctx, .failed = &failed, .hidden_count = store_hidden_count(ctx->view->store)};
+        struct object_view view = {.object = store_object(ctx->view->store, key),
+                                   .store = ctx->view->store,
+                                   .control = ctx->control,
+                                   .now = ctx->view->now,
+                                   .lacks_majority = ctx->view->lacks_majority,
+                                   .autoscalers = &ctx->control->autoscalers};
+        if (view.object == NULL || !model_key_parse(key, &writer.key))
+            return BOOT_MS_NEVER;
+        bool runs_to_completion = model_deletion_of(view.object->body).marked;
+        if (!controllers[i]->concerns(&view) ||
+            (runs_to_completion && controllers[i] != &object_controller_garbage))
+            continue;
+        ctx->control->run_bytes += view.object->body.size_bytes;
+        memcpy(writer.uid, view.object->uid, sizeof(writer.uid));
+        struct workload_view workload = {.slots = NULL};
+        view.workload = view_workload(ctx, view.object, &workload);
+        writer.run_bytes_before = ctx->control->run_bytes;
+        boot_ms_t boot_ms = controllers[i]->reconcile(&view, &writer);
+        workload_view_fini(&workload);
+        release_spec(ctx, writer.uid);
+        if ((failed || has_missed_objects(&writer)) && boot_ms > ctx->view->now.boot_ms + RETRY_MS)
+            boot_ms = ctx->view->now.boot_ms + RETRY_MS;
+        next_boot_ms = boot_ms < next_boot_ms ? boot_ms : next_boot_ms;
+    }
+    return next_boot_ms;
+}
+
+void tasks_schedule(struct control *control, const char *key, boot_ms_t boot_ms)
+{
+    task_due(&control->tasks, key, boot_ms, false);
+}
+
+void tasks_run(const struct reconcile_context *ctx)
+{
+    struct object_tasks *tasks = &ctx->control->tasks;
+    boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    for (int i = 0; i < OBJECTS_PER_RUN && ctx->control->run_bytes <= RUN_BYTES_MAX &&
+                    tasks_deadline(tasks) <= now_boot_ms;
+         i++) {
+        struct object_task *task = RB_MIN(tasks_by_due, &tasks->by_due);
+        const struct store_object *object = store_object(ctx->view->store, task->key);
+        uint32_t rank = object != NULL && !task->waited ? rank_of(ctx, object) : 0;
+        if (object == NULL) {
+            task_free(tasks, task);
+        } else if (rank > 0) {
+            plan(tasks, task, now_boot_ms + (boot_ms_t)rank * RANK_MS, true);
+        } else if (!ctx->view->may_heal) {
+            /* This node's state may still be incomplete. */
+            plan(tasks, task, now_boot_ms + RANK_MS, true);
+        } else {
+            char key[MODEL_KEY_TEXT_BYTES_MAX];
+            (void)snprintf(key, sizeof(key), "%s", task->key);
+            task_free(tasks, task); /* The controller's writes may queue the object again. */
+            store_enter(ctx->view->store, key);
+            boot_ms_t next_boot_ms = reconcile(ctx, key);
+            store_leave(ctx->view->store);
+            if (next_boot_ms != BOOT_MS_NEVER)
+                task_due(tasks, key, next_boot_ms, false);
+        }
+    }
+}

@@ -1,0 +1,406 @@
+/* Leases for pods with stable names (StatefulSets). Two pods of one name must never run at once,
+ * even during a partition. Such a pod starts only after a majority of the voters grants this node a
+ * lease on its name (proto/registers.md 5), and stops before the lease expires.
+ *
+ * The lease is renewed every 3 s. After 9 s without a majority the pod is stopped. The shim, which
+ * runs even without the agent, kills it 1 s before another node can get the lease.
+ *
+ * The successor of a dead node assigns the slot as usual and reports that it is waiting for the
+ * lease. The lease of a stopped pod is released, so that the next pod starts immediately.
+ *
+ * A pod needs no lease if one of its PersistentVolumeClaims binds it to a node, because it cannot
+ * run elsewhere.
+ *
+ * The pods of a CronJob with concurrencyPolicy Forbid follow the same rules, with one lease per
+ * CronJob (docs/adr/0067). Parallel pods share that lease in the name of their Job, and each holds
+ * a second lease on its slot. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "batch/cron.h"
+#include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+
+/* A successor may start this long after a node dies. A shorter lease would survive only shorter
+ * partitions. */
+#define LEASE_MS 15000
+#define RENEW_MS 3000
+/* Lease time left when the pod is asked to stop, and when it is killed. */
+#define STOP_MS 6000
+#define KILL_MS 1000
+/* Retry delay for a lease that another pod holds. It is either released within milliseconds, as an
+ * old pod exits, or expires within seconds. */
+#define AGAIN_MS     50
+#define AGAIN_MS_MAX 1000
+
+/* ---- lease requests */
+
+static struct bytes bytes_of(const struct buf *text)
+{
+    return (struct bytes){text->data, text->size_bytes};
+}
+
+/* Returns "cronjobs/default/backup" for a Job that runs under a lease, else NULL. */
+static char *cron_lease_of(struct bytes body)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (model_owners_of(body, owners) == 0 || model_key_kind(owners[0].key) != &model_kind_cronjob)
+        return NULL;
+    json_t *json = model_stored_parse(body.data, body.size_bytes);
+    bool leased =
+        json_object_get(field_at(json, "metadata.annotations"), SCHEDULE_ANNOTATION_LEASED) != NULL;
+    struct buf name = BUF_INIT;
+    buf_printf(&name, "cronjobs%s", strchr(owners[0].key, '/'));
+    char *text = leased ? mem_strdup(buf_text(&name)) : NULL;
+    buf_fini(&name);
+    json_decref(json);
+    return text;
+}
+
+void leases_note_spec(const struct reconcile_context *ctx, struct control_workload *workload,
+                      struct bytes body)
+{
+    if (workload->controller->runs_to_completion && workload->cron_lease == NULL)
+        workload->cron_lease = cron_lease_of(body);
+    workload->runs_parallel = workload->cron_lease != NULL && workload->spec->run.parallelism > 1;
+    workload->leased =
+        workload->cron_lease != NULL ||
+        (workload->controller->leased && !volumes_pin_pod(ctx->view, workload->spec, 0));
+}
+
+/* Returns the lease name: "pods/default/web-0", "cronjobs/default/backup", or
+ * "cronjobs/default/backup/3" for a slot. */
+static char *name_of(const struct control_pod *pod, const struct wire_assignment *assignment,
+                     bool shared)
+{
+    const struct control_workload *workload = pod->workload;
+    const char *slash = strchr(workload->key, '/');
+    struct buf name = BUF_INIT;
+    ASSERT(slash != NULL);
+    if (workload->cron_lease == NULL) {
+        buf_append_text(&name, "pods");
+        buf_append(&name, slash, strcspn(slash + 1, "/") + 2);
+        buf_append(&name, assignment->pod_name.data, assignment->pod_name.size_bytes);
+    } else if (workload->runs_parallel && !shared) {
+        buf_printf(&name, "%s/%" PRIu32, workload->cron_lease, pod->ordinal);
+    } else {
+        buf_append_text(&name, workload->cron_lease);
+    }
+    char *text = mem_strdup(buf_text(&name));
+    buf_fini(&name);
+    return text;
+}
+
+static struct control_lease *lease_new(const struct reconcile_context *ctx, struct control_pod *pod,
+                                       const struct wire_assignment *assignment, bool shared)
+{
+    struct control_lease *lease = MEM_NEW(struct control_lease);
+    lease->pod = pod;
+    lease->shared = shared;
+    lease->name = name_of(pod, assignment, shared);
+    memcpy(lease->pod_uid, shared ? pod->workload->uid : pod->uid, sizeof(lease->pod_uid));
+    TAILQ_INSERT_TAIL(&ctx->control->leases, lease, link);
+    return lease;
+}
+
+static void leases_new(const struct reconcile_context *ctx, struct control_pod *pod,
+                       const struct wire_assignment *assignment)
+{
+    pod->lease = lease_new(ctx, pod, assignment, false);
+    if (pod->workload->runs_parallel)
+        pod->run_lease = lease_new(ctx, pod, assignment, true);
+}
+
+static void lease_free(struct control *control, struct control_lease *lease)
+{
+    TAILQ_REMOVE(&control->leases, lease, link);
+    mem_free(lease->name);
+    mem_free(lease);
+}
+
+void leases_free(struct control *control)
+{
+    while (!TAILQ_EMPTY(&control->leases))
+        lease_free(control, TAILQ_FIRST(&control->leases));
+}
+
+/* Sends a lease request. The holder ID starts with the node, so that others can report where the
+ * pod runs. It includes the pod UID, so that two pods of one name cannot run on the same node
+ * either. */
+static void send_request(const struct reconcile_context *ctx, struct control_lease *lease,
+                         enum control_lease_verb verb)
+{
+    struct buf holder = BUF_INIT;
+    if (lease->shared)
+        buf_append_text(&holder, "job/");
+    else
+        buf_printf(&holder, "%016" PRIx64 "/", ctx->control->config.node);
+    for (int i = 0; i < 16; i++)
+        buf_printf(&holder, "%02x", lease->pod_uid[i]);
+    const struct control_lease_request request = {
+        .ticket = verb == CONTROL_LEASE_RELEASE ? 0 : ++ctx->control->tickets_count,
+        .verb = verb,
+        .name = text_bytes(lease->name),
+        .holder = bytes_of(&holder),
+        .token = lease->token,
+        .duration_ms = LEASE_MS,
+    };
+    lease->ticket = request.ticket; /* Set first, because the response may be synchronous. */
+    ctx->output->request_lease(ctx->output->context, &request);
+    buf_fini(&holder);
+}
+
+static struct control_lease *find_by_ticket(struct control *control, uint64_t ticket)
+{
+    struct control_lease *lease = NULL;
+    TAILQ_FOREACH (lease, &control->leases, link)
+        if (lease->ticket == ticket)
+            return lease;
+    return NULL;
+}
+
+void control_on_lease_response(struct control *control,
+                               const struct control_lease_response *response, boot_ms_t now_boot_ms)
+{
+    struct control_lease *lease = find_by_ticket(control, response->ticket);
+    if (lease == NULL)
+        return;
+    lease->ticket = 0;
+    lease->outcome = response->outcome;
+    (void)snprintf(lease->holder, sizeof(lease->holder), "%.*s", (int)response->holder.size_bytes,
+                   (const char *)response->holder.data);
+    if (response->outcome == CONTROL_LEASE_GRANTED) {
+        /* The previous holder may have completed this work. Allow time for that update to
+         * arrive. */
+        if (lease->again_ms != 0 && lease->pod != NULL && lease->pod->workload->cron_lease != NULL)
+            lease->start_boot_ms = now_boot_ms + RENEW_MS;
+        lease->token = response->token;
+        lease->until_boot_ms = response->until_boot_ms;
+        lease->again_ms = 0;
+        lease->next_request_boot_ms = now_boot_ms + RENEW_MS;
+    } else {
+        lease->again_ms = lease->again_ms == 0 ? AGAIN_MS : lease->again_ms * 2;
+        if (lease->again_ms > AGAIN_MS_MAX)
+            lease->again_ms = AGAIN_MS_MAX;
+        lease->next_request_boot_ms = now_boot_ms + lease->again_ms;
+    }
+    if (lease->pod != NULL)
+        workload_schedule(control, lease->pod->workload, now_boot_ms);
+    else
+        control->has_orphaned_leases = true;
+}
+
+void lease_detach(struct control *control, struct control_pod *pod)
+{
+    if (pod->lease == NULL)
+        return;
+    if (pod->run_lease != NULL)
+        pod->run_lease->pod = NULL;
+    pod->lease->pod = NULL;
+    pod->lease = pod->run_lease = NULL;
+    control->has_orphaned_leases = true;
+}
+
+void leases_release_orphaned(const struct reconcile_context *ctx)
+{
+    struct control_lease *lease = TAILQ_FIRST(&ctx->control->leases);
+    ctx->control->has_orphaned_leases = false;
+    while (lease != NULL) {
+        struct control_lease *next = TAILQ_NEXT(lease, link);
+        if (lease->pod == NULL && lease->ticket == 0) { /* Otherwise wait for the response. */
+            if (lease->token != 0 && !lease->shared)    /* Other pods may rely on a shared lease. */
+                send_request(ctx, lease, CONTROL_LEASE_RELEASE);
+            lease_free(ctx->control, lease);
+        }
+        lease = next;
+    }
+}
+
+/* ---- pods */
+
+static boot_ms_t until_of(const struct control_pod *pod)
+{
+    const struct control_lease *run = pod->run_lease;
+    return run != NULL && run->until_boot_ms < pod->lease->until_boot_ms
+               ? run->until_boot_ms
+               : pod->lease->until_boot_ms;
+}
+
+bool lease_allows(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (pod->lease == NULL)
+        return !pod->workload->leased;
+    bool is_early = pod->intent_until_boot_ms != BOOT_MS_NEVER &&
+                    (now_boot_ms < pod->lease->start_boot_ms ||
+                     (pod->run_lease != NULL && now_boot_ms < pod->run_lease->start_boot_ms));
+    return !is_early && now_boot_ms + STOP_MS < until_of(pod);
+}
+
+uint64_t lease_spare_ms(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    if (pod->lease == NULL)
+        return UINT64_MAX;
+    boot_ms_t needed_boot_ms = ctx->view->now.boot_ms + STOP_MS;
+    return until_of(pod) > needed_boot_ms ? until_of(pod) - needed_boot_ms : 0;
+}
+
+/* Returns true if the pod was started with a lease. Its version may have needed one even if new
+ * pods, bound by their volumes, do not. */
+static bool was_leased(const struct reconcile_context *ctx, const struct control_pod *pod,
+                       const struct wire_assignment *assignment)
+{
+    struct version version = {.spec = NULL};
+    bool leased = pod->workload->leased;
+    if (!leased && pod->workload->controller->leased &&
+        version_of(ctx->view, pod->workload, assignment->object_generation,
+                   assignment->template_hash, &version))
+        leased = !volumes_pin_pod(ctx->view, version.spec, pod->ordinal);
+    version_fini(&version);
+    return leased;
+}
+
+/* Until the lease is renewed, only the shim knows how long an adopted pod may run. */
+void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
+                 const struct wire_assignment *assignment)
+{
+    if (pod->lease != NULL || !was_leased(ctx, pod, assignment))
+        return;
+    leases_new(ctx, pod, assignment);
+    pod->lease->until_boot_ms = pod->lease->sent_until_boot_ms = ctx->view->now.boot_ms + LEASE_MS;
+    if (pod->run_lease != NULL)
+        pod->run_lease->until_boot_ms = pod->lease->until_boot_ms;
+}
+
+/* Appends why the pod has not started. Appends nothing while the first response may still come
+ * soon. */
+static void put_reason(const struct control_lease *lease, const struct wire_assignment *assignment,
+                       struct buf *text)
+{
+    int chars = (int)assignment->pod_name.size_bytes;
+    const char *name = (const char *)assignment->pod_name.data;
+    if (lease->again_ms <= AGAIN_MS || lease->outcome == CONTROL_LEASE_GRANTED)
+        return;
+    if (lease->pod->workload->cron_lease != NULL) {
+        buf_printf(text, "the CronJob forbids concurrent runs, and %s (see shoal lease list)",
+                   lease->outcome == CONTROL_LEASE_UNDECIDED
+                       ? "no majority of the lease voters is reachable"
+                       : "another pod holds the lease");
+        return;
+    }
+    if (lease->outcome == CONTROL_LEASE_UNDECIDED) {
+        buf_printf(text,
+                   "%.*s may be running elsewhere: no majority of the lease voters is reachable "
+                   "(see shoal lease list)",
+                   chars, name);
+        return;
+    }
+    buf_printf(text,
+               "%.*s may still be running on %s: it starts here once it has stopped there, or %d s "
+               "after that node was last seen",
+               chars, name, lease->holder, LEASE_MS / 1000);
+}
+
+static void explain(const struct reconcile_context *ctx, const struct control_pod *pod,
+                    const struct wire_assignment *now)
+{
+    struct buf text = BUF_INIT;
+    if (pod->run_lease != NULL)
+        put_reason(pod->run_lease, now, &text);
+    if (text.size_bytes == 0)
+        put_reason(pod->lease, now, &text);
+    if (text.size_bytes > 0 && (text.size_bytes != now->message.size_bytes ||
+                                memcmp(text.data, now->message.data, text.size_bytes) != 0)) {
+        struct wire_assignment assignment = *now;
+        assignment.reason =
+            text_bytes(pod->workload->cron_lease != NULL ? "WaitingForLease" : "NameNotFree");
+        assignment.message = bytes_of(&text);
+        (void)pod_publish(ctx, &assignment, NULL, 0);
+    }
+    buf_fini(&text);
+}
+
+/* Stops the pod gracefully before the shim would kill it. */
+static void stop_before_expiry(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    boot_ms_t kill_boot_ms = until_of(pod) - KILL_MS;
+    boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    uint64_t left_ms = kill_boot_ms > now_boot_ms ? kill_boot_ms - now_boot_ms : 1;
+    if (pod->grace_ms > left_ms)
+        pod->grace_ms = left_ms;
+    pod_stop(
+        ctx, pod,
+        "no majority of the lease voters is reachable: a pod of the same name may start elsewhere",
+        false);
+}
+
+/* Acquires or renews the lease when that is due. */
+static void request_if_due(const struct reconcile_context *ctx, struct control_lease *lease,
+                           bool started)
+{
+    struct control_workload *workload = lease->pod->workload;
+    boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    /* Each pod that shares a lease gets a new token for it, so the old one cannot renew it. */
+    bool renews = lease->outcome == CONTROL_LEASE_GRANTED && !lease->shared;
+    bool is_due = lease->ticket == 0 && lease->next_request_boot_ms <= now_boot_ms;
+    if (is_due && !started && workload->cron_lease != NULL && ctx->view->lacks_majority) {
+        /* After a partition, this node first learns whether the others have completed the run. */
+        lease->outcome = CONTROL_LEASE_UNDECIDED;
+        lease->again_ms = AGAIN_MS_MAX;
+        lease->next_request_boot_ms = now_boot_ms + AGAIN_MS_MAX;
+    } else if (is_due) {
+        send_request(ctx, lease, renews ? CONTROL_LEASE_RENEW : CONTROL_LEASE_ACQUIRE);
+    }
+    if (lease->ticket == 0)
+        workload_schedule(ctx->control, workload, lease->next_request_boot_ms);
+}
+
+static void reconcile_pod(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    const struct wire_assignment *assignment =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    if (assignment == NULL)
+        return;
+    bool started = pod->intent_until_boot_ms == BOOT_MS_NEVER;
+    if (started) /* The pod may predate its workload's need for leases. */
+        lease_adopt(ctx, pod, assignment);
+    if (pod->lease == NULL)
+        leases_new(ctx, pod, assignment);
+    struct control_lease *lease = pod->lease;
+    if (pod->run_lease != NULL)
+        request_if_due(ctx, pod->run_lease, started);
+    /* The run's lease comes first, so that two runs cannot block each other. */
+    if (started || pod->run_lease == NULL || pod->run_lease->outcome == CONTROL_LEASE_GRANTED)
+        request_if_due(ctx, lease, started);
+    if (!started) {
+        explain(ctx, pod, assignment);
+        return;
+    }
+    if (lease->sent_until_boot_ms != until_of(pod))
+        effects_pod_until(ctx->output->effects, pod->uid, until_of(pod) - KILL_MS);
+    lease->sent_until_boot_ms = until_of(pod);
+    if (pod->stopping)
+        return; /* The lease is still renewed until the pod has exited. */
+    if (lease_allows(ctx, pod))
+        workload_schedule(ctx->control, pod->workload, until_of(pod) - STOP_MS);
+    else
+        stop_before_expiry(ctx, pod);
+}
+
+void leases_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    struct control_pod *pod = workload_pods_first(workload);
+    while (pod != NULL) {
+        uint8_t uid[16];
+        memcpy(uid, pod->uid, sizeof(uid));
+        bool begun = pod->intent_until_boot_ms == BOOT_MS_NEVER ||
+                     (pod->sequence == 0 && pod->intent_until_boot_ms <= ctx->view->now.boot_ms);
+        if (begun && !pod->finished && (workload->leased || pod->lease != NULL))
+            reconcile_pod(ctx, pod);
+        pod = workload_pods_after(workload, uid);
+    }
+}

@@ -1,0 +1,379 @@
+#include "run_once.h"
+
+#include "control_internal.h"
+#include "permits.h"
+#include "scheduling/scheduling.h"
+
+/* Retry delay after a rejected write, and polling interval for changes that raise no event. */
+#define RETRY_MS 1000
+/* How soon the holder checks whether its promise is on the disk. */
+#define DISK_POLL_MS 5
+/* The last writes of a node that left arrive within this time. */
+#define LEFT_MS 5000
+/* A partitioned node forgets all others after a day, and then no longer knows that it is in the
+ * minority. No verdict is therefore written about an absence older than this. */
+#define ABSENCE_MS_MAX (UINT64_C(12) * 3600 * 1000)
+
+/* ---- the local pod */
+
+void once_note_status(struct control_pod *pod, const struct wire_assignment *status)
+{
+    struct once_pod *once = &pod->once;
+    once->has_waited = once->has_waited || status->state == WIRE_ASSIGNMENT_STATE_WAITING;
+    once->has_run = once->has_run || status->state == WIRE_ASSIGNMENT_STATE_RUNNING ||
+                    status->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+                    status->state == WIRE_ASSIGNMENT_STATE_FAILED;
+    for (size_t i = 0; i < status->containers_count; i++)
+        once->has_run = once->has_run || status->containers[i].started_wall_ms != 0 ||
+                        status->containers[i].last_reason.size_bytes != 0;
+}
+
+/* Returns false only if it is certain that no container of the pod has started. */
+static bool may_have_run(const struct control_pod *pod)
+{
+    if (pod->intent_until_boot_ms != BOOT_MS_NEVER)
+        return false;
+    return !pod->once.is_permitted || !pod->once.has_waited || pod->once.has_run;
+}
+
+void once_note_gone(const struct control_pod *pod)
+{
+    if (pod->once.is_permitted && !may_have_run(pod))
+        pod->workload->once.is_returned = true;
+}
+
+static void requeue_after(const struct reconcile_context *ctx, struct control_workload *workload,
+                          uint64_t ms)
+{
+    workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + ms);
+}
+
+static bool has_verdict(const struct store *store, const struct control_workload *workload)
+{
+    json_t *verdict = verdict_read(store, workload, 0);
+    bool found = verdict != NULL;
+    json_decref(verdict);
+    return found;
+}
+
+static void explain_wait(const struct reconcile_context *ctx, const struct control_pod *pod,
+                         uint64_t holder)
+{
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    struct buf text = BUF_INIT;
+    buf_append_text(&text, "it must not run twice, so it waits for unreachable node ");
+    why_name_node(ctx->view, holder, &text);
+    buf_append_text(&text, " to confirm that it has not started there");
+    if (now != NULL && !is_text(now->message, buf_text(&text))) {
+        struct wire_assignment assignment = *now;
+        assignment.reason = text_bytes("WaitingForNode");
+        assignment.message = text_bytes(buf_text(&text));
+        (void)pod_publish(ctx, &assignment, NULL, 0);
+    }
+    buf_fini(&text);
+}
+
+/* Records the start. The pod then waits until its assignment, which is written next, is durable. */
+static void use_permit(const struct reconcile_context *ctx, struct control_pod *pod,
+                       struct permit *permit)
+{
+    permit->is_used = true;
+    memcpy(permit->pod_uid, pod->uid, sizeof(permit->pod_uid));
+    if (!permit_write(ctx, pod->workload, permit))
+        return;
+    struct wire_assignment assignment =
+        *store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    assignment.reason = assignment.message = text_bytes("");
+    pod->once.is_permitted = true;
+    pod_await_disk(ctx->control, pod, pod_publish(ctx, &assignment, NULL, 0));
+}
+
+bool once_may_start(const struct reconcile_context *ctx, struct control_workload *workload,
+                    struct control_pod *pod)
+{
+    if (!workload->once.applies || pod->once.is_permitted)
+        return true;
+    struct permit permit = permit_read(ctx->view->store, workload);
+    bool is_ours = permit.holder == ctx->control->config.node;
+    /* The Pod may come from an older agent, which never hands a permit over. */
+    bool needs_none = !permit.is_recorded && !is_ours && ctx->view->has_old_members;
+    if (is_ours && permit.is_recorded && permit.next == 0 && !permit.is_used)
+        use_permit(ctx, pod, &permit);
+    else if (!needs_none && member_of(ctx->view, permit.holder) == NULL)
+        explain_wait(ctx, pod, permit.holder);
+    permit_fini(&permit);
+    requeue_after(ctx, workload, RETRY_MS);
+    return needs_none;
+}
+
+/* ---- the holder of the permit */
+
+struct contenders {
+    uint64_t self;
+    struct pod_info started; /* A started pod; the local one if there are several. */
+    struct pod_info waiting; /* The best pod that has not started. */
+};
+
+static bool note_contender(void *context, const struct store_assignment_brief *assignment)
+{
+    struct contenders *contenders = context;
+    const struct pod_info pod_info = pod_info_of(assignment);
+    if (pod_info.state != WIRE_ASSIGNMENT_STATE_INTENT) {
+        if (!contenders->started.present || pod_info.node == contenders->self)
+            contenders->started = pod_info;
+    } else if (!pod_info.awaited &&
+               (!contenders->waiting.present ||
+                pod_info_is_better(&pod_info, &contenders->waiting, pod_info.template_hash))) {
+        contenders->waiting = pod_info;
+    }
+    return true;
+}
+
+static bool takes_permits(const struct control_member *member)
+{
+    return member != NULL && member->record->schema >= CONTROL_SCHEMA_PERMITS;
+}
+
+/* Returns the node that should get the unused permit, or 0 to keep it. */
+static uint64_t choose_next(const struct reconcile_context *ctx,
+                            const struct contenders *contenders)
+{
+    const struct control_view *view = ctx->view;
+    const struct control_member *self = member_of(view, contenders->self);
+    uint64_t node = contenders->waiting.node;
+    if (contenders->waiting.present)
+        return node != contenders->self && takes_permits(member_of(view, node)) ? node : 0;
+    bool is_drained = self != NULL && place_has_no_execute_taint(self->record);
+    for (size_t i = 0; i < view->members_count && is_drained; i++)
+        if (!place_has_no_execute_taint(view->members[i].record) &&
+            takes_permits(&view->members[i]))
+            return view->members[i].node;
+    return 0;
+}
+
+/* Completes a handover once the promise is durable. The next holder acts as soon as it learns of
+ * the handover, which may be before that is on this node's disk. The promise prevents this node
+ * from giving the permit to another node after a crash. */
+static void complete_handover(const struct reconcile_context *ctx,
+                              struct control_workload *workload, struct permit *permit)
+{
+    struct once_state *once = &workload->once;
+    /* `disk_requested` now includes the promise. */
+    bool is_counted = ctx->view->now.boot_ms > once->promised_boot_ms;
+    if (is_counted && once->promise_sequence == 0)
+        once->promise_sequence = ctx->view->disk_requested;
+    if (!is_counted || ctx->view->disk_reached < once->promise_sequence) {
+        requeue_after(ctx, workload, disk_is_stuck(ctx) ? RETRY_MS : DISK_POLL_MS);
+        return;
+    }
+    permit->holder = permit->next;
+    permit->next = 0;
+    if (!permit_write(ctx, workload, permit))
+        requeue_after(ctx, workload, RETRY_MS);
+}
+
+/* Returns the final status of the pod that used the local permit, or NULL if it has not
+ * finished. */
+static json_t *final_status(const struct reconcile_context *ctx, const struct permit *permit)
+{
+    const struct control_pod *pod = pod_find(ctx->control, permit->pod_uid);
+    const struct wire_assignment *assignment =
+        store_assignment(ctx->view->store, permit->holder, permit->pod_uid);
+    if (pod == NULL || assignment == NULL ||
+        (assignment->state == WIRE_ASSIGNMENT_STATE_INTENT && !pod->once.is_permitted))
+        return once_status_failed(ctx->view, permit->holder, "ContainerStatusUnknown",
+                                  "the node lost the pod, which may already have run");
+    bool is_stopped = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING && may_have_run(pod);
+    return pod->finished || is_stopped ? once_status_of_assignment(ctx->view, assignment) : NULL;
+}
+
+/* Returns true if `permit` has changed. */
+static bool advance(const struct reconcile_context *ctx, struct control_workload *workload,
+                    const struct contenders *contenders, struct permit *permit)
+{
+    if (permit->status != NULL)
+        return false;
+    if (permit->is_used && workload->once.is_returned) {
+        permit->is_used = false;
+        return true;
+    }
+    if (permit->is_used) {
+        permit->status = final_status(ctx, permit);
+        return permit->status != NULL;
+    }
+    workload->once.is_returned = false;
+    permit->next = choose_next(ctx, contenders);
+    workload->once.promised_boot_ms = ctx->view->now.boot_ms;
+    workload->once.promise_sequence = 0;
+    return permit->next != 0 || !permit->is_recorded;
+}
+
+static void reconcile_as_holder(const struct reconcile_context *ctx,
+                                struct control_workload *workload,
+                                const struct contenders *contenders, struct permit *permit)
+{
+    /* A node that lost its state first learns what it had recorded. */
+    bool is_informed = permit->is_recorded || ctx->view->may_heal ||
+                       workload->submitted_until_boot_ms > ctx->view->now.boot_ms;
+    if (permit->next != 0) {
+        complete_handover(ctx, workload, permit);
+    } else if (is_informed && (advance(ctx, workload, contenders, permit) || permit->is_stale)) {
+        if (!permit_write(ctx, workload, permit))
+            requeue_after(ctx, workload, RETRY_MS);
+        else if (!permit->is_used)
+            workload->once.is_returned = false;
+    }
+}
+
+/* Records a pod that started without a permit, because some agent runs an older version. */
+static void adopt(const struct reconcile_context *ctx, struct control_workload *workload,
+                  const struct pod_info *started, struct permit *permit)
+{
+    permit->holder = started->node;
+    permit->next = 0;
+    permit->is_used = true;
+    memcpy(permit->pod_uid, started->pod_uid, sizeof(permit->pod_uid));
+    if (!permit_write(ctx, workload, permit))
+        requeue_after(ctx, workload, RETRY_MS);
+}
+
+/* ---- the other nodes */
+
+/* Returns the final status of a pod whose node is gone. The pod may have finished without its node
+ * recording that. */
+static json_t *status_of_lost(const struct control_view *view, const struct pod_info *started,
+                              uint64_t holder, bool is_removed)
+{
+    const struct wire_assignment *assignment =
+        started->present && pod_info_is_finished(started)
+            ? store_assignment(view->store, started->node, started->pod_uid)
+            : NULL;
+    if (assignment != NULL)
+        return once_status_of_assignment(view, assignment);
+    return once_status_failed(view, holder, STORE_REASON_NODE_LOST,
+                              is_removed ? "the node was removed from the cluster"
+                                         : "the node did not return in time");
+}
+
+/* Fails the Pod if the permit's holder is gone. Only the coordinator writes the verdict, and only
+ * if it is not in a minority. */
+static void watch_holder(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct pod_info *started, const struct permit *permit)
+{
+    const struct control_view *view = ctx->view;
+    /* An older agent starts a pod without the permit. */
+    uint64_t holder = started->present && !permit->is_used ? started->node : permit->holder;
+    if (!permit->is_recorded && view->has_old_members)
+        return;
+    const struct control_node node = unreachable_find_node(view, holder);
+    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    bool is_removed = node.presence == CONTROL_NODE_REMOVED;
+    if (object == NULL || (!is_removed && node.presence != CONTROL_NODE_UNREACHABLE))
+        return;
+    boot_ms_t end_boot_ms =
+        is_removed ? node.since_boot_ms + LEFT_MS : unreachable_deadline(workload, &node);
+    if (view->now.boot_ms < end_boot_ms) {
+        workload_schedule(ctx->control, workload, end_boot_ms);
+        return;
+    }
+    if (view->now.boot_ms > end_boot_ms + ABSENCE_MS_MAX)
+        return;
+    requeue_after(ctx, workload, RETRY_MS);
+    if (!view->may_heal || view->is_minority ||
+        object_coordinator(view, object) != ctx->control->config.node)
+        return;
+    json_t *status = status_of_lost(view, started, holder, is_removed);
+    verdict_write(
+        ctx, workload, 0,
+        json_pack("{s:O, s:o}", "result", json_object_get(status, "phase"), "status", status));
+}
+
+bool once_awaits(const struct control_view *view, const struct control_workload *workload,
+                 uint64_t node)
+{
+    struct permit permit = permit_read(view->store, workload);
+    bool awaits = (permit.holder == node || (!permit.is_recorded && !view->has_old_members)) &&
+                  permit.status == NULL && !has_verdict(view->store, workload);
+    permit_fini(&permit);
+    return awaits;
+}
+
+/* ---- every node */
+
+/* Stops the local pods, except the one that used the permit (`kept_uid`, or NULL). */
+static void stop_others(const struct reconcile_context *ctx,
+                        const struct control_workload *workload, const uint8_t *kept_uid)
+{
+    struct control_pod *pod = workload_pods_first(workload);
+    while (pod != NULL) {
+        uint8_t uid[16];
+        memcpy(uid, pod->uid, sizeof(uid));
+        if (!pod->finished && (kept_uid == NULL || memcmp(kept_uid, uid, sizeof(uid)) != 0))
+            pod_stop(ctx, pod, "the Pod has already run or failed and will not run again", false);
+        pod = workload_pods_after(workload, uid);
+    }
+}
+
+/* Returns true if the pod with the permit may start or continue. */
+static bool is_live(const struct reconcile_context *ctx, const struct permit *permit)
+{
+    const struct control_pod *pod = pod_find(ctx->control, permit->pod_uid);
+    return permit->status == NULL && pod != NULL &&
+           (pod->once.is_permitted || pod->intent_until_boot_ms == BOOT_MS_NEVER);
+}
+
+bool once_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    const struct store *store = ctx->view->store;
+    struct contenders contenders = {.self = ctx->control->config.node};
+    struct permit permit = permit_read(store, workload);
+    bool is_given_up = permit.is_deleted || has_verdict(store, workload);
+    bool is_ours = permit.holder == contenders.self;
+    store_each_assignment_brief_of(store, workload->uid, note_contender, &contenders);
+    const struct pod_info *started = &contenders.started;
+    bool adopts = started->present && !permit.is_used &&
+                  (started->node == contenders.self || (is_ours && ctx->view->has_old_members));
+    if (!is_given_up && adopts)
+        adopt(ctx, workload, started, &permit);
+    else if (!is_given_up && is_ours)
+        reconcile_as_holder(ctx, workload, &contenders, &permit);
+    else if (!is_given_up && permit.status == NULL)
+        watch_holder(ctx, workload, started, &permit);
+    permit_fini(&permit);
+
+    permit = permit_read(store, workload); /* A write may have been rejected. */
+    workload->once.has_ended = is_given_up || permit.status != NULL;
+    workload->once.holds_unused =
+        !is_given_up && !permit.is_used && permit.holder == contenders.self;
+    bool is_closed = is_given_up || permit.is_used ||
+                     (!started->present && once_is_abandoned(ctx->view, &permit));
+    if (is_closed)
+        stop_others(ctx, workload, !is_given_up && is_live(ctx, &permit) ? permit.pod_uid : NULL);
+    permit_fini(&permit);
+    return is_closed;
+}
+
+void once_restrict_action(const struct reconcile_context *ctx, const struct slot_assignments *slot,
+                          bool is_closed, struct slot_action *action)
+{
+    const struct control_pod *pod =
+        slot->own.present ? pod_find(ctx->control, slot->own.pod_uid) : NULL;
+    if (!is_closed)
+        return;
+    action->fill = SLOT_FILL_WAIT;
+    action->start_first = false;
+    /* An edit replaces only a pod that is stuck before its start, for example with a wrong
+     * image. */
+    action->stop_first =
+        action->stop_first && pod != NULL && (slot->own.moves || !may_have_run(pod));
+}
+
+size_t once_permits_held(const struct control *control)
+{
+    size_t count = 0;
+    for (const struct control_workload *workload = workloads_first(control); workload != NULL;
+         workload = workloads_after(workload))
+        count += workload->once.holds_unused && !workload->deleted;
+    return count;
+}

@@ -1,0 +1,68 @@
+/* Run-once Pods: a Pod with restartPolicy Never is started at most once (docs/adr/0067).
+ *
+ * Slots are placed as usual, but a pod starts only on the node that holds the Pod's permit
+ * (permits.h). The node that created the Pod holds it first, and hands it to the node that the slot
+ * is assigned to. No majority is needed. A permit is never taken from its holder: if the holder
+ * stays unreachable, the Pod fails.
+ *
+ * Invariant: a node persists what it will do with the permit before doing it. */
+#ifndef SHOAL_CONTROLLERS_PODS_RUN_ONCE_H
+#define SHOAL_CONTROLLERS_PODS_RUN_ONCE_H
+
+#include "controllers/control.h"
+#include "workload/controller.h"
+
+struct reconcile_context;
+struct control_workload;
+struct control_pod;
+struct permit;
+
+struct once_state {
+    bool applies;
+    bool has_ended;
+    bool holds_unused; /* This node holds the permit, and no pod uses it. */
+    bool is_returned;  /* The local pod that used the permit is gone and never ran a container. */
+    boot_ms_t promised_boot_ms;
+    /* The disk sequence number at which the promise is durable; 0 if unknown. */
+    uint64_t promise_sequence;
+};
+
+struct once_pod {
+    bool is_permitted; /* This agent recorded the pod's start. */
+    bool has_waited;   /* The runtime reported that the pod cannot start yet. */
+    bool has_run;      /* One of the pod's containers has started. */
+};
+
+/* Hands the permit over, records the pod's end, and gives up on an unreachable holder. Returns true
+ * if no new pod may take the slot. */
+bool once_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Removes from the slot's desired action anything that would start the Pod again. */
+void once_restrict_action(const struct reconcile_context *ctx, const struct slot_assignments *slot,
+                          bool is_closed, struct slot_action *action);
+/* Returns true if the pod may start now. Otherwise schedules the workload for a retry. */
+bool once_may_start(const struct reconcile_context *ctx, struct control_workload *workload,
+                    struct control_pod *pod);
+/* Returns true if the slot waits for its pod on the unreachable `node`. */
+bool once_awaits(const struct control_view *view, const struct control_workload *workload,
+                 uint64_t node);
+void once_note_status(struct control_pod *pod, const struct wire_assignment *status);
+void once_note_gone(const struct control_pod *pod);
+/* Returns how many unused permits this node holds. O(workloads). */
+size_t once_permits_held(const struct control *control);
+
+/* ---- run_once_status.c */
+
+/* Marks the assignment of a pod that did not survive this node's restart as failed. */
+void once_fail_lost(struct wire_assignment *assignment);
+/* Returns true if the holder of the permit has been forgotten. The Pod then counts as failed. */
+bool once_is_abandoned(const struct control_view *view, const struct permit *permit);
+/* Both return a new final Pod status, with the additional member "nodeName". */
+json_t *once_status_of_assignment(const struct control_view *view,
+                                  const struct wire_assignment *assignment);
+json_t *once_status_failed(const struct control_view *view, uint64_t node, const char *reason,
+                           const char *message);
+/* Fills in `status` if the permit or verdict has more information than an assignment would. */
+void once_status(const struct control_view *view, const struct control_workload *workload,
+                 json_t *status);
+
+#endif

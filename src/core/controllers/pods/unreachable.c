@@ -1,0 +1,260 @@
+#include "unreachable.h"
+
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/object/owner.h"
+#include "permits.h"
+#include "scheduling/scheduling.h"
+
+/* Kubernetes' default tolerationSeconds for both taints. */
+#define ONCE_TOLERATION_S 300
+
+/* ---- toleration time */
+
+/* As in Kubernetes, the first toleration that matches the taint counts. */
+static const struct model_toleration *find_toleration(const struct model_workload *spec,
+                                                      const char *taint)
+{
+    for (size_t i = 0; i < spec->tolerations_count; i++)
+        if (model_toleration_matches(&spec->tolerations[i], taint, "", MODEL_TAINT_NO_EXECUTE))
+            return &spec->tolerations[i];
+    return NULL;
+}
+
+static uint32_t toleration_of(const struct control_workload *workload)
+{
+    const struct model_toleration *toleration =
+        find_toleration(workload->spec, "node.kubernetes.io/unreachable");
+    if (toleration == NULL)
+        toleration = find_toleration(workload->spec, "node.kubernetes.io/not-ready");
+    if (workload->controller->per_node) /* No other node could replace the pod. */
+        return 0;
+    if (toleration == NULL)
+        return workload->once.applies ? ONCE_TOLERATION_S : 0;
+    if (toleration->seconds <= 0)
+        return 0;
+    return toleration->seconds < TOLERATION_FOREVER ? (uint32_t)toleration->seconds
+                                                    : TOLERATION_FOREVER;
+}
+
+void unreachable_note_spec(struct control *control, struct control_workload *workload)
+{
+    workload->toleration_s = toleration_of(workload);
+    control->may_await = control->may_await || workload->toleration_s > 0;
+}
+
+bool control_may_await(const struct control *control)
+{
+    return control->may_await;
+}
+
+boot_ms_t unreachable_deadline(const struct control_workload *workload,
+                               const struct control_node *node)
+{
+    if (node->presence == CONTROL_NODE_REMOVED || node->presence == CONTROL_NODE_FORGOTTEN)
+        return 0;
+    return workload->toleration_s == TOLERATION_FOREVER
+               ? BOOT_MS_NEVER
+               : node->since_boot_ms + (boot_ms_t)workload->toleration_s * 1000;
+}
+
+struct control_node unreachable_find_node(const struct control_view *view, uint64_t node)
+{
+    const struct control_member *member = member_of(view, node);
+    if (view->find_node != NULL)
+        return view->find_node(view->context, node);
+    if (member == NULL)
+        return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN};
+    return (struct control_node){.presence = CONTROL_NODE_PRESENT, .name = member->record->name};
+}
+
+void unreachable_describe(const struct control_view *view, const struct control_workload *workload,
+                          uint64_t node, struct buf *text)
+{
+    buf_append_text(text, "waiting for unreachable node ");
+    why_name_node(view, node, text);
+    if (workload->toleration_s == TOLERATION_FOREVER)
+        buf_append_text(text, ", which the pod tolerates without a time limit");
+    else
+        buf_printf(text, "; the pod %s if the node does not return within %" PRIu32 " s",
+                   workload->once.applies ? "fails" : "is replaced", workload->toleration_s);
+    buf_append_text(text, "; to stop waiting, delete the pod or use shoal node ban");
+}
+
+/* ---- pods that were deleted while their node was unreachable */
+
+bool unreachable_was_deleted(const struct store *store, const struct control_workload *workload,
+                             uint32_t ordinal, const uint8_t pod_uid[static 16])
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    json_t *verdict = verdict_read(store, workload, ordinal);
+    bool deleted =
+        verdict != NULL && strcmp(field_text(verdict, "pod"), model_uid_format(pod_uid, uid)) == 0;
+    json_decref(verdict);
+    return deleted;
+}
+
+bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,
+                           const uint8_t pod_uid[static 16], const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    const struct wire_assignment *assignment = store_assignment(view->store, node, pod_uid);
+    struct control_workload *workload =
+        assignment != NULL ? workload_find(control, assignment->slot.workload_uid) : NULL;
+    char uid[MODEL_UID_TEXT_BYTES];
+    if (workload == NULL)
+        return false;
+    uint32_t ordinal = assignment->slot.ordinal;
+    verdict_write(
+        &ctx, workload, ordinal,
+        json_pack("{s:s, s:s}", "result", "Deleted", "pod", model_uid_format(pod_uid, uid)));
+    unreachable_reconcile(&ctx, workload);
+    return unreachable_was_deleted(view->store, workload, ordinal, pod_uid);
+}
+
+static void stop_deleted(const struct reconcile_context *ctx,
+                         const struct control_workload *workload)
+{
+    struct control_pod *pod = workload_pods_first(workload);
+    while (pod != NULL) {
+        uint8_t uid[16];
+        memcpy(uid, pod->uid, sizeof(uid));
+        if (!pod->stopping &&
+            unreachable_was_deleted(ctx->view->store, workload, pod->ordinal, uid))
+            pod_disrupt(ctx, pod, "the pod was deleted");
+        pod = workload_pods_after(workload, uid);
+    }
+}
+
+/* ---- awaited assignments */
+
+struct unreachable_pod {
+    struct pod_info pod_info;
+    uint32_t ordinal;
+};
+
+struct unreachable_pods {
+    struct unreachable_pod *items;
+    size_t count, capacity;
+    bool takes_all;
+};
+
+static bool note_unreachable(void *context, const struct store_assignment_brief *assignment)
+{
+    struct unreachable_pods *unreachable_pods = context;
+    if (unreachable_pods->takes_all || assignment->awaited) {
+        MEM_GROW(unreachable_pods->items, unreachable_pods->count, unreachable_pods->capacity);
+        unreachable_pods->items[unreachable_pods->count++] =
+            (struct unreachable_pod){pod_info_of(assignment), assignment->ordinal};
+    }
+    return true;
+}
+
+static bool note_started(void *context, const struct store_assignment_brief *assignment)
+{
+    bool *found = context;
+    *found = !assignment->awaited && assignment->state != WIRE_ASSIGNMENT_STATE_INTENT &&
+             assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+             assignment->state != WIRE_ASSIGNMENT_STATE_FAILED;
+    return !*found;
+}
+
+/* Returns false if the pod would be stopped even if its node were reachable. */
+static bool is_wanted(const struct reconcile_context *ctx, const struct control_workload *workload,
+                      const struct unreachable_pod *unreachable_pod)
+{
+    const struct controller *controller = workload->controller;
+    const struct model_workload *spec = workload->spec;
+    struct wire_slot slot = {.ordinal = unreachable_pod->ordinal};
+    bool is_replaced = false;
+    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_started, &is_replaced);
+    if (is_replaced || unreachable_pod->pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+        unreachable_was_deleted(ctx->view->store, workload, unreachable_pod->ordinal,
+                                unreachable_pod->pod_info.pod_uid))
+        return false;
+    if (spec == NULL) /* The spec is not decoded; the next reconciliation decides. */
+        return true;
+    bool is_rolled = unreachable_pod->pod_info.template_hash != workload->template_hash &&
+                     !controller->has_stable_names && !spec->strategy.recreate && !spec->paused;
+    return !is_rolled && !spec->terminating && unreachable_pod->ordinal < controller->slots(spec) &&
+           controller_wants(controller, spec, unreachable_pod->ordinal);
+}
+
+static bool is_awaited(const struct reconcile_context *ctx, struct control_workload *workload,
+                       const struct unreachable_pod *unreachable_pod)
+{
+    const struct control_node node =
+        unreachable_find_node(ctx->view, unreachable_pod->pod_info.node);
+    boot_ms_t end_boot_ms = unreachable_deadline(workload, &node);
+    if (workload->deleted || workload->toleration_s == 0 || end_boot_ms == 0 ||
+        !is_wanted(ctx, workload, unreachable_pod))
+        return false;
+    if (workload->once.applies)
+        return once_awaits(ctx->view, workload, unreachable_pod->pod_info.node);
+    if (end_boot_ms <= ctx->view->now.boot_ms)
+        return false;
+    workload_schedule(ctx->control, workload, end_boot_ms);
+    return true;
+}
+
+static void update_awaited(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    struct unreachable_pods unreachable_pods = {.takes_all = false};
+    store_each_assignment_brief_of(ctx->view->store, workload->uid, note_unreachable,
+                                   &unreachable_pods);
+    unreachable_pods.takes_all = true;
+    if (workload->toleration_s > 0)
+        store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_unreachable,
+                                             &unreachable_pods);
+    for (size_t i = 0; i < unreachable_pods.count; i++) {
+        const struct pod_info *pod_info = &unreachable_pods.items[i].pod_info;
+        bool awaited = is_awaited(ctx, workload, &unreachable_pods.items[i]);
+        if (awaited != pod_info->awaited)
+            ctx->output->await_assignment(ctx->output->context, pod_info->node, pod_info->pod_uid,
+                                          awaited);
+    }
+    mem_free(unreachable_pods.items);
+}
+
+void unreachable_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    if (!ctx->control->may_await)
+        return;
+    update_awaited(ctx, workload);
+    if (workload->toleration_s > 0)
+        stop_deleted(ctx, workload);
+}
+
+struct tolerant {
+    struct control *control;
+    struct control_workload **items;
+    size_t count, capacity;
+};
+
+static void note_tolerant(void *context, const uint8_t workload_uid[static 16])
+{
+    struct tolerant *tolerant = context;
+    struct control_workload *workload = workload_find(tolerant->control, workload_uid);
+    if (workload == NULL || workload->toleration_s == 0)
+        return;
+    for (size_t i = 0; i < tolerant->count; i++)
+        if (tolerant->items[i] == workload)
+            return;
+    MEM_GROW(tolerant->items, tolerant->count, tolerant->capacity);
+    tolerant->items[tolerant->count++] = workload;
+}
+
+void control_node_lost(struct control *control, const struct control_view *view, uint64_t node,
+                       const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct tolerant tolerant = {.control = control};
+    store_each_workload_of_node(view->store, node, note_tolerant, &tolerant);
+    for (size_t i = 0; i < tolerant.count; i++)
+        update_awaited(&ctx, tolerant.items[i]);
+    mem_free(tolerant.items);
+}

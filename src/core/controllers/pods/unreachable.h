@@ -1,0 +1,34 @@
+/* Pods that wait for an unreachable node (docs/adr/0067).
+ *
+ * The assignments of a dead node are normally stale, and their slots are filled within seconds. A
+ * run-once Pod, or a pod that tolerates node.kubernetes.io/unreachable or not-ready, is awaited
+ * instead: its assignment keeps the slot and is shown as not ready. Each node decides this
+ * independently, by its own clock. */
+#ifndef SHOAL_CONTROLLERS_PODS_UNREACHABLE_H
+#define SHOAL_CONTROLLERS_PODS_UNREACHABLE_H
+
+#include "controllers/control.h"
+
+struct reconcile_context;
+struct control_workload;
+
+#define TOLERATION_FOREVER UINT32_MAX
+
+/* Sets the workload's toleration time from its spec, which must be decoded. */
+void unreachable_note_spec(struct control *control, struct control_workload *workload);
+/* Starts and ends the waits of the workload's slots, and stops local pods that were deleted while
+ * this node was unreachable. O(assignments of the workload), or O(1) if no workload tolerates
+ * unreachable nodes. */
+void unreachable_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Returns when the workload stops waiting for the node; BOOT_MS_NEVER if it does not. */
+boot_ms_t unreachable_deadline(const struct control_workload *workload,
+                               const struct control_node *node);
+/* Returns true if a user deleted the slot's pod while its node was unreachable. */
+bool unreachable_was_deleted(const struct store *store, const struct control_workload *workload,
+                             uint32_t ordinal, const uint8_t pod_uid[static 16]);
+struct control_node unreachable_find_node(const struct control_view *view, uint64_t node);
+/* Appends a description of what a pod on the unreachable `node` is waiting for. */
+void unreachable_describe(const struct control_view *view, const struct control_workload *workload,
+                          uint64_t node, struct buf *text);
+
+#endif

@@ -1,0 +1,321 @@
+/* Moves pods that violate inter-pod rules, after a partition or because two nodes accepted
+ * conflicting pods at the same time. Each node checks only its own pods, and the younger of two
+ * conflicting pods leaves. A serving pod gets `moves` set in its assignment and then counts as
+ * outdated, so another node takes its slot before it stops (workload/replace_pods.c). If no node
+ * can, a pod that violates anti-affinity stops anyway, and any other pod stays.
+ *
+ * Later changes, such as to node labels, move nothing ("IgnoredDuringExecution"). An assignment
+ * records a hash of its node's labels, and a violation counts only while those are unchanged. */
+#include <string.h>
+
+#include "base/hash.h"
+#include "control_internal.h"
+#include "scheduling.h"
+
+/* A violation may resolve itself: surplus pods stop after a partition, and an affinity target may
+ * only be restarting. */
+#define REQUIRED_MOVE_DELAY_MS 2000
+#define OPTIONAL_MOVE_DELAY_MS 10000
+/* Retry delay if no node accepted the pod. */
+#define RETRY_MS 60000
+
+enum violation {
+    VIOLATION_NONE,
+    VIOLATION_ANTI_AFFINITY, /* Violates its own or another pod's podAntiAffinity. */
+    VIOLATION_AFFINITY,      /* Violates podAffinity. */
+    VIOLATION_SPREAD,        /* Violates topologySpreadConstraints. */
+};
+
+uint32_t node_labels_hash(const struct wire_member *member)
+{
+    uint64_t sum = 0; /* A sum is independent of label order. */
+    for (size_t i = 0; i < member->labels_count; i++)
+        sum += hash64_pair(
+            hash64(member->labels[i].name.data, member->labels[i].name.size_bytes, 1),
+            hash64(member->labels[i].value.data, member->labels[i].value.size_bytes, 2));
+    uint32_t site = (uint32_t)(sum ^ sum >> 32);
+    return site > 0 ? site : 1;
+}
+
+/* ---- detecting violations */
+
+struct check {
+    const struct reconcile_context *ctx;
+    const struct control_workload *workload;
+    const struct affinity_rule *rule;
+    const struct pod_info *own;
+    size_t member; /* This node's index in the view. */
+    bool found;
+};
+
+/* Returns true if `a` has seniority. A started pod precedes one that has not started. All nodes
+ * reach the same result, because a started assignment never reverts. */
+static bool is_older(const struct pod_info *a, const struct pod_info *b)
+{
+    bool a_started = a->state != WIRE_ASSIGNMENT_STATE_INTENT;
+    bool b_started = b->state != WIRE_ASSIGNMENT_STATE_INTENT;
+    if (a_started != b_started)
+        return a_started;
+    if (a->created_wall_ms != b->created_wall_ms)
+        return a->created_wall_ms < b->created_wall_ms;
+    return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) < 0;
+}
+
+static bool is_of_slot(const struct check *check, const struct wire_assignment *assignment)
+{
+    const struct wire_assignment *own =
+        store_assignment(check->ctx->view->store, check->own->node, check->own->pod_uid);
+    return own == NULL || (own->slot.ordinal == assignment->slot.ordinal &&
+                           memcmp(own->slot.workload_uid, assignment->slot.workload_uid, 16) == 0);
+}
+
+/* Returns true if the node's labels are unchanged and the pod is not about to be replaced. */
+static bool is_settled_there(const struct check *check, const struct wire_assignment *assignment,
+                             const struct control_member *member)
+{
+    const struct control_workload *other =
+        workload_find(check->ctx->control, assignment->slot.workload_uid);
+    return assignment->labels_hash == node_labels_hash(member->record) && other != NULL &&
+           assignment->template_hash == other->template_hash;
+}
+
+static bool find_older(void *context, const struct store_assignment_brief *brief)
+{
+    struct check *check = context;
+    const struct control_view *view = check->ctx->view;
+    const struct place_topology *topology = &check->rule->topology;
+    const struct pod_info other = pod_info_of(brief);
+    const struct control_member *member = member_of(view, brief->node);
+    if (member == NULL || memcmp(brief->pod_uid, check->own->pod_uid, 16) == 0 ||
+        other.state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return true;
+    size_t place = (size_t)(member - view->members);
+    bool together = topology->domains[place] == topology->domains[check->member];
+    bool has_peers = check->rule->counts_itself && place_topology_count(topology, place) > 1;
+    bool clashes = check->rule->rule->kind == MODEL_RULE_ANTI_AFFINITY;
+    if (together != clashes || topology->domains[place] == PLACE_NO_DOMAIN ||
+        (!is_older(&other, check->own) && (clashes || !has_peers)))
+        return true;
+    const struct wire_assignment *assignment =
+        store_assignment(view->store, brief->node, brief->pod_uid);
+    check->found = assignment != NULL && !is_of_slot(check, assignment) &&
+                   is_settled_there(check, assignment, member);
+    return !check->found;
+}
+
+static bool has_older(struct check *check)
+{
+    check->found = false;
+    affinity_each_assignment(check->ctx->control, check->ctx->view, check->workload, check->rule,
+                             find_older, check);
+    return check->found;
+}
+
+/* Only the workload's youngest pod in the domain moves, so that one moves at a time. */
+static bool is_youngest(const struct check *check, const struct workload_view *view)
+{
+    const struct place_topology *topology = &check->rule->topology;
+    for (uint32_t i = 0; i < view->slots_count; i++) {
+        const struct pod_info *other = &view->slots[i].best;
+        const struct control_member *member = member_of(check->ctx->view, other->node);
+        if (member != NULL &&
+            topology->domains[member - check->ctx->view->members] ==
+                topology->domains[check->member] &&
+            is_older(check->own, other))
+            return false;
+    }
+    return true;
+}
+
+static enum violation check_rule(struct check *check, const struct workload_view *view,
+                                 bool is_stable)
+{
+    struct affinity_rule *rule = NULL;
+    /* Drop const: only the rule's cached counts change. */
+    memcpy(&rule, &check->rule, sizeof(rule));
+    uint32_t pods_count = place_topology_count(&rule->topology, check->member);
+    uint32_t itself = rule->counts_itself && pods_count > 0;
+    if (!rule->rule->required)
+        return VIOLATION_NONE;
+    switch (rule->rule->kind) {
+    case MODEL_RULE_ANTI_AFFINITY:
+        return pods_count > itself && has_older(check) ? VIOLATION_ANTI_AFFINITY : VIOLATION_NONE;
+    case MODEL_RULE_AFFINITY:
+        return is_stable && pods_count == itself && rule->topology.pods_count > itself &&
+                       has_older(check)
+                   ? VIOLATION_AFFINITY
+                   : VIOLATION_NONE;
+    case MODEL_RULE_SPREAD:
+        break;
+    }
+    return is_stable && place_rule_is_broken(rule->rule, &rule->topology, check->member) &&
+                   is_youngest(check, view)
+               ? VIOLATION_SPREAD
+               : VIOLATION_NONE;
+}
+
+/* Returns the pod's worst violation. */
+static enum violation check_pod(const struct reconcile_context *ctx,
+                                const struct control_workload *workload,
+                                const struct affinity *affinity, const struct workload_view *view,
+                                const struct pod_info *own, bool is_stable)
+{
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    const struct wire_assignment *assignment =
+        store_assignment(ctx->view->store, own->node, own->pod_uid);
+    enum violation worst = VIOLATION_NONE;
+    if (self == NULL || assignment == NULL ||
+        assignment->labels_hash != node_labels_hash(self->record))
+        return VIOLATION_NONE;
+    struct check check = {.ctx = ctx,
+                          .workload = workload,
+                          .own = own,
+                          .member = (size_t)(self - ctx->view->members)};
+    for (size_t i = 0; i < affinity->count && worst != VIOLATION_ANTI_AFFINITY; i++) {
+        check.rule = &affinity->rules[i];
+        enum violation violation = check_rule(&check, view, is_stable);
+        worst = violation != VIOLATION_NONE ? violation : worst;
+    }
+    return worst;
+}
+
+/* ---- moving pods */
+
+void pod_mark_moves(const struct reconcile_context *ctx, const struct control_pod *pod, bool moves,
+                    uint64_t node)
+{
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    if (now == NULL || now->wants_move == moves)
+        return;
+    struct wire_assignment assignment = *now;
+    assignment.wants_move = moves;
+    pod_publish(ctx, &assignment, &node, node != 0);
+}
+
+/* Cancels a move. Also updates `own`, or the rest of this reconciliation would still offer the slot
+ * to other nodes (workload/replace_pods.c). */
+static void keep_pod(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     const struct control_pod *pod, struct pod_info *own)
+{
+    pod_mark_moves(ctx, pod, false, 0);
+    own->moves = pod_must_leave_node(ctx->view, workload->spec, own->node);
+}
+
+/* Returns true if a replacement may start before the old pod stops. */
+static bool allows_surge(const struct control_workload *workload)
+{
+    uint32_t surge, unavailable;
+    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
+                           &unavailable);
+    return surge > 0 && !workload->spec->paused && !workload->controller->has_stable_names &&
+           !workload->controller->runs_to_completion && !workload->controller->per_node;
+}
+
+/* Returns 0 if another node can take the slot now, and otherwise when one might. */
+static boot_ms_t others_reject_until(const struct reconcile_context *ctx,
+                                     const struct control_workload *workload,
+                                     struct candidates *candidates, uint32_t ordinal)
+{
+    struct preferences preferences = slot_preference_list(ctx, workload, candidates, ordinal);
+    boot_ms_t until_boot_ms = preferences.decline_expiry_boot_ms;
+    for (size_t i = 0; i < preferences.count; i++)
+        if (preferences.nodes[i].node != ctx->control->config.node)
+            until_boot_ms = 0;
+    preference_list_fini(&preferences);
+    return until_boot_ms;
+}
+
+static void resolve_violation(const struct reconcile_context *ctx,
+                              struct control_workload *workload, struct candidates *candidates,
+                              struct control_pod *pod, struct pod_info *own,
+                              enum violation violation)
+{
+    static const char reason[] = "podAntiAffinity: conflicts with an older pod";
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    bool must = violation == VIOLATION_ANTI_AFFINITY;
+    bool start_first = own->available && allows_surge(workload);
+    bool runs_to_end =
+        workload->controller->runs_to_completion && own->state != WIRE_ASSIGNMENT_STATE_INTENT;
+    if (pod->moves_after_boot_ms == 0)
+        pod->moves_after_boot_ms = now_boot_ms + (!must            ? OPTIONAL_MOVE_DELAY_MS
+                                                  : own->available ? REQUIRED_MOVE_DELAY_MS
+                                                                   : 0);
+    if (now_boot_ms < pod->moves_after_boot_ms) {
+        workload_schedule(ctx->control, workload, pod->moves_after_boot_ms);
+        return;
+    }
+    if (runs_to_end || (!must && !start_first))
+        return;
+    if (start_first && others_reject_until(ctx, workload, candidates, pod->ordinal) == 0) {
+        pod_mark_moves(ctx, pod, true, 0);
+    } else if (must) {
+        pod_stop(ctx, pod, reason, false);
+    } else {
+        keep_pod(ctx, workload, pod, own);
+        pod->moves_after_boot_ms = now_boot_ms + RETRY_MS;
+        workload_schedule(ctx->control, workload, pod->moves_after_boot_ms);
+    }
+}
+
+static bool is_stable(const struct workload_view *view)
+{
+    for (uint32_t i = 0; i < view->slots_count; i++)
+        if (view->slots[i].count != 1 || !view->slots[i].serves)
+            return false;
+    return true;
+}
+
+/* Cancels the moves of pods that no node accepted for rebalancing, and of old-template pods, which
+ * the rollout replaces in place. */
+static void settle_moves(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct workload_view *view)
+{
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        struct slot_assignments *slot = &view->slots[view->first + i];
+        struct control_pod *pod =
+            slot->own.present ? pod_find(ctx->control, slot->own.pod_uid) : NULL;
+        if (pod == NULL || pod->stopping)
+            continue;
+        bool stays = pod->offered_boot_ms != 0
+                         ? balance_timed_out(ctx, workload, pod, slot->running > 1)
+                         : slot->own.template_hash != workload->template_hash;
+        if (!stays)
+            continue;
+        pod->offered_boot_ms = 0;
+        keep_pod(ctx, workload, pod, &slot->own);
+    }
+}
+
+void pods_check_affinity(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct workload_view *view, struct candidates *candidates)
+{
+    bool has_own = false;
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        has_own = has_own || view->slots[view->first + i].own.present;
+    if (!has_own || ctx->view->leaving || !ctx->view->may_heal)
+        return;
+    settle_moves(ctx, workload, view);
+    if (!affinity_applies(ctx->control, ctx->view, workload))
+        return;
+    bool stable = is_stable(view);
+    candidates_find(ctx, workload, workload->spec, candidates);
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        struct slot_assignments *slot = &view->slots[view->first + i];
+        struct pod_info *own = &slot->own;
+        struct control_pod *pod = own->present ? pod_find(ctx->control, own->pod_uid) : NULL;
+        bool is_followed = own->moves && slot->running > 1; /* A replacement has started. */
+        if (pod == NULL || pod->stopping || pod_info_is_finished(own) || is_followed ||
+            pod->offered_boot_ms != 0 || own->template_hash != workload->template_hash ||
+            pod_must_leave_node(ctx->view, workload->spec, own->node))
+            continue;
+        enum violation violation =
+            check_pod(ctx, workload, &candidates->affinity, view, own, stable || own->moves);
+        if (violation != VIOLATION_NONE) {
+            resolve_violation(ctx, workload, candidates, pod, own, violation);
+        } else {
+            pod->moves_after_boot_ms = 0;
+            keep_pod(ctx, workload, pod, own);
+        }
+    }
+}

@@ -1,0 +1,166 @@
+/* Finds the candidate nodes for a workload and counts its replicas on each. Replicas are spread
+ * over nodes first, then over zones, then by load (proto/placement.md 1). */
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "scheduling.h"
+
+/* Scores for bin-packing workloads: a pod goes where its siblings are, then to the fullest node.
+ * One replica outweighs any load, and one preference point outweighs any number of replicas. */
+#define PACK_REPLICA    (INT64_C(1) << 21)
+#define PACK_PREFERENCE (INT64_C(1) << 38)
+
+/* Returns the zone's index, adding the zone if it is new. */
+static uint8_t zone_of(struct candidates *candidates, struct bytes zone)
+{
+    uint64_t hash = hash64(zone.data, zone.size_bytes, 1);
+    size_t number = 0;
+    while (number < candidates->zones_count && candidates->zone_hashes[number] != hash)
+        number++;
+    if (number == candidates->zones_count && number < ZONES_MAX)
+        candidates->zone_hashes[candidates->zones_count++] = hash;
+    return (uint8_t)number;
+}
+
+uint64_t member_load_ppm(const struct control_member *member, const struct model_requests *requests,
+                         uint64_t extra)
+{
+    const struct wire_resources *used = &member->allocated;
+    const struct wire_resources *capacity = &member->record->capacity;
+    const uint64_t pairs[][2] = {
+        {used->cpu_milli + extra * requests->cpu_milli, capacity->cpu_milli},
+        {used->memory_bytes + extra * requests->memory_bytes, capacity->memory_bytes},
+        {used->pods + extra, capacity->pods},
+    };
+    uint64_t worst_ppm = 0;
+    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+        uint64_t capacity_amount = pairs[i][1] ? pairs[i][1] : 1;
+        uint64_t ppm = (uint64_t)((unsigned __int128)pairs[i][0] * 1000000 / capacity_amount);
+        if (ppm > worst_ppm)
+            worst_ppm = ppm;
+    }
+    return worst_ppm;
+}
+
+static void add_members(const struct control_view *view, const struct model_workload *spec,
+                        bool avoided, struct candidates *candidates)
+{
+    for (size_t i = 0; i < view->members_count; i++) {
+        const struct wire_member *record = view->members[i].record;
+        if (place_avoided(spec, record) != avoided ||
+            place_eligible(spec, record) != PLACE_ELIGIBLE)
+            continue;
+        uint64_t cpu_milli = record->capacity.cpu_milli;
+        candidates->zones[candidates->count] = zone_of(candidates, record->zone);
+        candidates->members[candidates->count] = (uint32_t)i;
+        candidates->nodes[candidates->count++] =
+            (struct place_candidate){.node = view->members[i].node,
+                                     .weight = cpu_milli ? cpu_milli : 1,
+                                     .points = place_node_points(spec, record)};
+        if (spec->packs) /* Order by preference, then by highest load. */
+            candidates->nodes[candidates->count - 1].points =
+                candidates->nodes[candidates->count - 1].points * PACK_PREFERENCE +
+                (int64_t)member_load_ppm(&view->members[i], &spec->requests, 0);
+    }
+}
+
+struct replicas {
+    struct candidates *candidates;
+    uint64_t node; /* The node and ordinal of the last counted assignment. */
+    uint32_t ordinal;
+};
+
+/* Assignments are visited by slot and node, so two pods of one slot on one node count once. */
+static bool count_replica(void *context, const struct store_assignment_brief *assignment)
+{
+    struct replicas *replicas = context;
+    bool again = assignment->node == replicas->node && assignment->ordinal == replicas->ordinal;
+    if (again || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return true;
+    replicas->node = assignment->node;
+    replicas->ordinal = assignment->ordinal;
+    candidates_add_replica(replicas->candidates, assignment->node);
+    return true;
+}
+
+void candidates_find(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     const struct model_workload *spec, struct candidates *candidates)
+{
+    struct replicas replicas = {.candidates = candidates};
+    if (candidates->found)
+        return;
+    candidates->found = true;
+    candidates->packs = spec->packs;
+    candidates->nodes = MEM_NEW_ARRAY(struct place_candidate, ctx->view->members_count + 1);
+    candidates->zones = MEM_NEW_ARRAY(uint8_t, ctx->view->members_count + 1);
+    candidates->members = MEM_NEW_ARRAY(uint32_t, ctx->view->members_count + 1);
+    add_members(ctx->view, spec, false, candidates);
+    candidates->preferred_count = candidates->count;
+    add_members(ctx->view, spec, true, candidates);
+    store_each_assignment_brief_of(ctx->view->store, workload->uid, count_replica, &replicas);
+    affinity_find(ctx->control, ctx->view, workload, spec, &candidates->affinity);
+}
+
+/* Binary search. The preferred nodes and the others are each sorted by node ID. */
+static size_t find_node(const struct candidates *candidates, size_t low, size_t high, uint64_t node)
+{
+    size_t end = high;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (candidates->nodes[middle].node < node)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < end && candidates->nodes[low].node == node ? low : SIZE_MAX;
+}
+
+void candidates_add_replica(struct candidates *candidates, uint64_t node)
+{
+    size_t index = find_node(candidates, 0, candidates->preferred_count, node);
+    if (index == SIZE_MAX)
+        index = find_node(candidates, candidates->preferred_count, candidates->count, node);
+    if (index == SIZE_MAX)
+        return;
+    candidates->nodes[index].replicas++;
+    candidates->zone_replicas[candidates->zones[index]]++;
+    affinity_add(&candidates->affinity, candidates->members[index]);
+}
+
+bool candidates_allow_self(const struct reconcile_context *ctx,
+                           const struct control_workload *workload, struct candidates *candidates,
+                           uint32_t ordinal)
+{
+    const struct control *control = ctx->control;
+    bool allow = true;
+    if (TAILQ_EMPTY(&control->with_rules))
+        return true; /* Avoids computing the candidates. */
+    candidates_find(ctx, workload, workload->spec, candidates);
+    affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
+    for (size_t i = 0; i < candidates->count; i++)
+        if (candidates->nodes[i].node == control->config.node)
+            allow = affinity_allows(&candidates->affinity, candidates->members[i]);
+    affinity_restore(&candidates->affinity);
+    return allow;
+}
+
+struct place_candidate candidate_at(const struct candidates *candidates, size_t index)
+{
+    struct place_candidate candidate = candidates->nodes[index];
+    candidate.zone_replicas = candidates->zone_replicas[candidates->zones[index]];
+    int64_t points = affinity_points(&candidates->affinity, candidates->members[index]);
+    candidate.points +=
+        candidates->packs ? points * PACK_PREFERENCE + candidate.replicas * PACK_REPLICA : points;
+    return candidate;
+}
+
+void candidates_fini(struct candidates *candidates)
+{
+    mem_free(candidates->nodes);
+    mem_free(candidates->zones);
+    mem_free(candidates->members);
+    affinity_fini(&candidates->affinity);
+    *candidates = (struct candidates){.found = false};
+}

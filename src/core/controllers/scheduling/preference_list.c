@@ -1,0 +1,148 @@
+/* Builds a slot's preference list: the nodes that may run it, in the order they are tried
+ * (proto/placement.md). */
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "scheduling.h"
+
+const struct control_member *member_of(const struct control_view *view, uint64_t node)
+{
+    size_t low = 0;
+    size_t high = view->members_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (view->members[middle].node == node)
+            return &view->members[middle];
+        if (view->members[middle].node < node)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return NULL;
+}
+
+/* Nodes that declined the slot at the current generation. There are few, because nodes are tried in
+ * turn. */
+struct decliners {
+    const struct reconcile_context *ctx;
+    uint64_t generation;
+    uint64_t *nodes;
+    size_t count;
+    size_t capacity;
+    uint32_t rejections_count;
+    boot_ms_t first_until_boot_ms;
+};
+
+/* Returns true for a decline of this node that predates the last time it freed resources. */
+static bool is_outdated(const struct control *control, const struct wire_decline *decline,
+                        boot_ms_t until_boot_ms)
+{
+    return decline->node == control->config.node && !decline_is_rejection(decline) &&
+           until_boot_ms <= control->capacity_freed_boot_ms + decline->hold_ms;
+}
+
+static bool note_decliner(void *context, const struct wire_decline *decline,
+                          boot_ms_t until_boot_ms)
+{
+    struct decliners *decliners = context;
+    if (decline->object_generation != decliners->generation ||
+        is_outdated(decliners->ctx->control, decline, until_boot_ms))
+        return true;
+    MEM_GROW(decliners->nodes, decliners->count, decliners->capacity);
+    decliners->nodes[decliners->count++] = decline->node;
+    decliners->rejections_count += decline_is_rejection(decline);
+    if (until_boot_ms < decliners->first_until_boot_ms)
+        decliners->first_until_boot_ms = until_boot_ms;
+    return true;
+}
+
+static struct decliners decliners_of(const struct reconcile_context *ctx,
+                                     const struct control_workload *workload, uint32_t ordinal)
+{
+    struct decliners decliners = {
+        .ctx = ctx, .generation = workload->generation, .first_until_boot_ms = BOOT_MS_NEVER};
+    struct wire_slot slot = {.ordinal = ordinal};
+    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    store_each_decline_of_slot(ctx->view->store, ctx->view->now, &slot, note_decliner, &decliners);
+    return decliners;
+}
+
+static bool has_declined(const struct decliners *decliners, uint64_t node)
+{
+    for (size_t i = 0; i < decliners->count; i++)
+        if (decliners->nodes[i] == node)
+            return true;
+    return false;
+}
+
+bool slot_declined(const struct reconcile_context *ctx, const struct control_workload *workload,
+                   uint32_t ordinal, uint64_t node)
+{
+    struct decliners decliners = decliners_of(ctx, workload, ordinal);
+    bool declined = has_declined(&decliners, node);
+    mem_free(decliners.nodes);
+    return declined;
+}
+
+/* The cost of applying one affinity rule to one slot; see RUN_BYTES_MAX. */
+#define RULE_BYTES 16
+
+/* With `whole`, also includes nodes that declined or that inter-pod rules exclude. */
+static struct preferences build_preference_list(const struct reconcile_context *ctx,
+                                                const struct control_workload *workload,
+                                                const struct model_workload *spec,
+                                                struct candidates *candidates, uint32_t ordinal,
+                                                bool whole)
+{
+    struct preferences preferences = {.decline_expiry_boot_ms = BOOT_MS_NEVER};
+    if (candidates->count == 0)
+        return preferences;
+    struct decliners decliners = decliners_of(ctx, workload, ordinal);
+    struct volume_constraints place;
+    size_t preferred_count = 0;
+    volume_constraints(ctx->view, spec, ordinal, &place);
+    ctx->control->run_bytes += place.read_bytes + RULE_BYTES * candidates->affinity.count;
+    preferences.nodes = MEM_NEW_ARRAY(struct place_candidate, candidates->count);
+    preferences.decline_expiry_boot_ms = decliners.first_until_boot_ms;
+    preferences.rejections_count = decliners.rejections_count;
+    affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
+    for (size_t i = 0; i < candidates->count; i++) {
+        const struct control_member *member = &ctx->view->members[candidates->members[i]];
+        char reason[PLACE_REASON_BYTES];
+        if (!volumes_allow(&place, member->record, reason) ||
+            (!whole && (has_declined(&decliners, member->node) ||
+                        !affinity_allows(&candidates->affinity, candidates->members[i]))))
+            continue;
+        preferences.nodes[preferences.count++] = candidate_at(candidates, i);
+        preferred_count += i < candidates->preferred_count;
+    }
+    affinity_restore(&candidates->affinity);
+    place_sort_preference_list(workload->uid, ordinal, preferences.nodes, preferred_count);
+    place_sort_preference_list(workload->uid, ordinal, preferences.nodes + preferred_count,
+                               preferences.count - preferred_count);
+    mem_free(decliners.nodes);
+    return preferences;
+}
+
+struct preferences slot_preference_list(const struct reconcile_context *ctx,
+                                        const struct control_workload *workload,
+                                        struct candidates *candidates, uint32_t ordinal)
+{
+    candidates_find(ctx, workload, workload->spec, candidates);
+    return build_preference_list(ctx, workload, workload->spec, candidates, ordinal, false);
+}
+
+struct preferences slot_full_preference_list(const struct reconcile_context *ctx,
+                                             const struct control_workload *workload,
+                                             const struct model_workload *spec,
+                                             struct candidates *candidates, uint32_t ordinal)
+{
+    return build_preference_list(ctx, workload, spec, candidates, ordinal, true);
+}
+
+void preference_list_fini(struct preferences *preferences)
+{
+    mem_free(preferences->nodes);
+    *preferences = (struct preferences){.nodes = NULL};
+}

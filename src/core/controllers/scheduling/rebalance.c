@@ -1,0 +1,310 @@
+/* Rebalances pods onto nodes that join or return. A node whose load is above the mean hands over
+ * one pod at a time: it sets `moves` on the assignment and offers the slot to the new node, which
+ * accepts only while its own load stays below the mean. This limits the number of moves without a
+ * central count, and no pod moves twice. The new pod starts first.
+ *
+ * Only pods that can move without harm do so: those of Deployments that allow a surge, have no data
+ * in volumes, and lack the annotation `shoal.dev/rebalance: never`. A move never worsens the spread
+ * of replicas. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+
+#include "control_internal.h"
+#include "scheduling.h"
+
+/* Delay after a membership change, so that a restarted node can resume its own pods first. */
+#define BEGIN_MS 3000
+/* Interval between two pods that a node hands over. */
+#define STEP_MS 300
+/* How long a node counts as new. Later imbalances even out with the next rollouts. */
+#define SPAN_MS 30000
+/* Pods examined per step. Each costs at most one pass over all nodes. */
+#define PODS_PER_STEP_MAX 16
+/* If the other node does not accept within this time, it has enough pods. */
+#define RESPONSE_MS 1000
+/* If the new pod is not Ready within this time, the old one stays. */
+#define READY_MS 60000
+
+void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
+{
+    control->balance.members_changed = true;
+    if (control->balance.due_boot_ms > now_boot_ms + BEGIN_MS)
+        control->balance.due_boot_ms = now_boot_ms + BEGIN_MS;
+}
+
+/* ---- new nodes */
+
+static int compare_states(const void *left, const void *right)
+{
+    const struct member_state *a = left, *b = right;
+    if (a->node != b->node)
+        return a->node < b->node ? -1 : 1;
+    if (a->generation != b->generation)
+        return a->generation < b->generation ? -1 : 1;
+    return (int)a->cordoned - (int)b->cordoned;
+}
+
+static bool is_among(const struct member_state *states, size_t count,
+                     const struct member_state *member_state)
+{
+    return count > 0 &&
+           bsearch(member_state, states, count, sizeof(*member_state), compare_states) != NULL;
+}
+
+static void note_newcomer(const struct reconcile_context *ctx, uint64_t node)
+{
+    struct balance *balance = &ctx->control->balance;
+    balance->newcomers[balance->newcomers_count++ % NEWCOMERS_MAX] =
+        (struct newcomer){.node = node, .until_boot_ms = ctx->view->now.boot_ms + SPAN_MS};
+}
+
+/* Finds the new nodes. Nodes that are present at startup are not new. A node that disappeared or
+ * restarted is, because it may return at once without its pods, and so is an uncordoned node.
+ * Members are sorted by ID. */
+static void note_members(const struct reconcile_context *ctx)
+{
+    struct balance *balance = &ctx->control->balance;
+    const struct control_view *view = ctx->view;
+    struct member_state *states = mem_alloc(view->members_count + 1, sizeof(*states));
+    for (size_t i = 0; i < view->members_count; i++) {
+        const struct wire_member *record = view->members[i].record;
+        states[i] =
+            (struct member_state){view->members[i].node, record->generation, record->unschedulable};
+        if (balance->has_begun && !is_among(balance->known, balance->known_count, &states[i]))
+            note_newcomer(ctx, states[i].node);
+    }
+    for (size_t i = 0; i < balance->known_count; i++)
+        if (!is_among(states, view->members_count, &balance->known[i]))
+            note_newcomer(ctx, balance->known[i].node);
+    mem_free(balance->known);
+    balance->known = states;
+    balance->known_count = view->members_count;
+    balance->members_changed = false;
+}
+
+static bool is_new(const struct reconcile_context *ctx, uint64_t node)
+{
+    const struct balance *balance = &ctx->control->balance;
+    for (size_t i = 0; i < NEWCOMERS_MAX; i++)
+        if (balance->newcomers[i].node == node &&
+            balance->newcomers[i].until_boot_ms > ctx->view->now.boot_ms)
+            return true;
+    return false;
+}
+
+static bool any_is_new(const struct reconcile_context *ctx)
+{
+    for (size_t i = 0; i < ctx->view->members_count; i++)
+        if (is_new(ctx, ctx->view->members[i].node))
+            return true;
+    return false;
+}
+
+/* ---- load, in parts per million of capacity */
+
+enum dimension { CPU, MEMORY, PODS, DIMENSIONS_COUNT };
+
+static uint64_t amount_of(const struct wire_resources *resources, enum dimension dimension)
+{
+    return dimension == CPU      ? resources->cpu_milli
+           : dimension == MEMORY ? resources->memory_bytes
+                                 : resources->pods;
+}
+
+static uint64_t share_ppm(uint64_t used, uint64_t capacity)
+{
+    return capacity == 0 ? 1000000 : (uint64_t)((unsigned __int128)used * 1000000 / capacity);
+}
+
+/* Loads in the resource that is scarcest in the cluster. */
+struct loads {
+    enum dimension dimension;
+    uint64_t mean_ppm, own_ppm, least_ppm;
+    const struct control_member *self, *least; /* `least` is the least loaded new node, or NULL. */
+};
+
+/* Returns a member's allocated resources. For this node, the allocator is more current. */
+static struct wire_resources used_by(const struct reconcile_context *ctx,
+                                     const struct control_member *member)
+{
+    const struct place_allocator *allocator = &ctx->control->allocator;
+    if (member->node != ctx->control->config.node)
+        return member->allocated;
+    return (struct wire_resources){.cpu_milli = allocator->cpu_milli,
+                                   .memory_bytes = allocator->memory_bytes,
+                                   .pods = allocator->pods};
+}
+
+static void find_dimension(const struct reconcile_context *ctx, struct loads *loads)
+{
+    for (enum dimension i = 0; i < DIMENSIONS_COUNT; i++) {
+        uint64_t used = 0, capacity = 0;
+        for (size_t j = 0; j < ctx->view->members_count; j++) {
+            const struct control_member *member = &ctx->view->members[j];
+            const struct wire_resources resources = used_by(ctx, member);
+            used += amount_of(&resources, i);
+            capacity += amount_of(&member->record->capacity, i);
+        }
+        uint64_t mean_ppm = share_ppm(used, capacity);
+        if (i == 0 || mean_ppm > loads->mean_ppm) {
+            loads->dimension = i;
+            loads->mean_ppm = mean_ppm;
+        }
+    }
+}
+
+static struct loads loads_of(const struct reconcile_context *ctx)
+{
+    struct loads loads = {.self = member_of(ctx->view, ctx->control->config.node)};
+    find_dimension(ctx, &loads);
+    for (size_t i = 0; i < ctx->view->members_count; i++) {
+        const struct control_member *member = &ctx->view->members[i];
+        const struct wire_resources used = used_by(ctx, member);
+        uint64_t ppm = share_ppm(amount_of(&used, loads.dimension),
+                                 amount_of(&member->record->capacity, loads.dimension));
+        if (member == loads.self)
+            loads.own_ppm = ppm;
+        else if (!member->record->unschedulable && is_new(ctx, member->node) &&
+                 (loads.least == NULL || ppm < loads.least_ppm)) {
+            loads.least = member;
+            loads.least_ppm = ppm;
+        }
+    }
+    return loads;
+}
+
+static uint64_t pod_ppm(const struct loads *loads, const struct model_requests *requests,
+                        const struct control_member *member)
+{
+    const struct wire_resources pod = {
+        .cpu_milli = requests->cpu_milli, .memory_bytes = requests->memory_bytes, .pods = 1};
+    return share_ppm(amount_of(&pod, loads->dimension),
+                     amount_of(&member->record->capacity, loads->dimension));
+}
+
+/* ---- offering pods */
+
+static bool may_move(const struct control_workload *workload)
+{
+    const struct model_workload *spec = workload->spec;
+    uint32_t surge, unavailable;
+    model_strategy_resolve(&spec->strategy, spec->replicas, &surge, &unavailable);
+    return surge > 0 && !spec->paused && !spec->packs && !spec->no_rebalance && !spec->has_data &&
+           !workload->controller->has_stable_names && !workload->controller->runs_to_completion &&
+           !workload->controller->per_node;
+}
+
+static bool is_same_zone(const struct control_member *a, const struct control_member *b)
+{
+    const struct bytes zone = a->record->zone, other = b->record->zone;
+    return zone.size_bytes == other.size_bytes &&
+           (zone.size_bytes == 0 || memcmp(zone.data, other.data, zone.size_bytes) == 0);
+}
+
+/* Returns true if `node` is in the slot's preference list and is at least as good a place for the
+ * pod as this node. */
+static bool is_good_target(const struct reconcile_context *ctx, struct control_workload *workload,
+                           uint32_t ordinal, uint64_t node)
+{
+    struct candidates candidates = {.found = false};
+    struct preferences preferences = slot_preference_list(ctx, workload, &candidates, ordinal);
+    struct preferences whole =
+        slot_full_preference_list(ctx, workload, workload->spec, &candidates, ordinal);
+    const struct place_candidate *there = NULL, *here = NULL;
+    for (size_t i = 0; i < preferences.count; i++)
+        there = preferences.nodes[i].node == node ? &preferences.nodes[i] : there;
+    for (size_t i = 0; i < whole.count; i++)
+        here = whole.nodes[i].node == ctx->control->config.node ? &whole.nodes[i] : here;
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    const struct control_member *other = member_of(ctx->view, node);
+    bool same_zone = other != NULL && self != NULL && is_same_zone(self, other);
+    bool good = there != NULL && here != NULL && there->points >= here->points &&
+                there->replicas < here->replicas &&
+                (same_zone || there->zone_replicas < here->zone_replicas);
+    preference_list_fini(&preferences);
+    preference_list_fini(&whole);
+    candidates_fini(&candidates);
+    return good;
+}
+
+static bool offer_pod(const struct reconcile_context *ctx, struct control_pod *pod,
+                      const struct loads *loads)
+{
+    struct control_workload *workload = pod->workload;
+    const uint64_t node = loads->least->node;
+    const struct wire_assignment *assignment =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    if (pod->stopping || pod->finished || pod->offered_boot_ms != 0 || !workload->settled ||
+        assignment == NULL || !assignment->ready)
+        return false;
+    workload_refresh(ctx, workload);
+    bool offers = !workload->deleted && workload->spec_valid &&
+                  pod->ordinal < workload->slots_count && may_move(workload) &&
+                  loads->least_ppm + pod_ppm(loads, &workload->spec->requests, loads->least) <=
+                      loads->mean_ppm &&
+                  loads->least_ppm + pod_ppm(loads, &workload->spec->requests, loads->least) +
+                          pod_ppm(loads, &workload->spec->requests, loads->self) <=
+                      loads->own_ppm &&
+                  is_good_target(ctx, workload, pod->ordinal, node);
+    if (offers) {
+        pod->offered_boot_ms = ctx->view->now.boot_ms;
+        pod_mark_moves(ctx, pod, true, node);
+        offer_to(ctx, workload, pod->ordinal, node);
+        workload->settled = false;
+        workload_schedule(ctx->control, workload, pod->offered_boot_ms + RESPONSE_MS);
+    }
+    workload_release_spec(ctx->control, workload);
+    return offers;
+}
+
+void balance_run(const struct reconcile_context *ctx)
+{
+    struct control *control = ctx->control;
+    struct balance *balance = &control->balance;
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (balance->members_changed)
+        note_members(ctx);
+    if (balance->due_boot_ms > now_boot_ms)
+        return;
+    balance->has_begun = true;
+    balance->due_boot_ms = any_is_new(ctx) ? now_boot_ms + STEP_MS : BOOT_MS_NEVER;
+    if (!ctx->view->may_heal || ctx->view->leaving || ctx->view->members_count < 2)
+        return;
+    const struct loads loads = loads_of(ctx);
+    if (loads.self == NULL || loads.least == NULL || loads.own_ppm <= loads.mean_ppm ||
+        loads.least_ppm >= loads.mean_ppm)
+        return;
+    struct control_pod *pod = pods_after(control, balance->last_uid);
+    for (int i = 0; i < PODS_PER_STEP_MAX; i++, pod = pods_after(control, balance->last_uid)) {
+        if (pod == NULL)
+            pod = pods_first(control);
+        if (pod == NULL)
+            return;
+        memcpy(balance->last_uid, pod->uid, sizeof(balance->last_uid));
+        if (offer_pod(ctx, pod, &loads))
+            return;
+    }
+}
+
+/* ---- accepting pods */
+
+bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload)
+{
+    const struct loads loads = loads_of(ctx);
+    return loads.self != NULL &&
+           loads.own_ppm + pod_ppm(&loads, &workload->spec->requests, loads.self) <= loads.mean_ppm;
+}
+
+/* ---- timeouts */
+
+bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
+                       struct control_pod *pod, bool is_followed)
+{
+    boot_ms_t until_boot_ms = pod->offered_boot_ms + (is_followed ? READY_MS : RESPONSE_MS);
+    if (ctx->view->now.boot_ms >= until_boot_ms)
+        return true;
+    workload_schedule(ctx->control, workload, until_boot_ms);
+    return false;
+}

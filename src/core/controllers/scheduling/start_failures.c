@@ -1,0 +1,79 @@
+/* Handles pods that cannot start on this node, for example because of a missing command or host
+ * path. Such a pod keeps its slot and is retried here with backoff, because other nodes would most
+ * likely fail the same way. Occasionally the slot moves to a node that has not rejected it
+ * recently, in case that node has the image or the path. */
+#include "control_internal.h"
+#include "scheduling.h"
+
+/* Delay before the slot first moves; doubled for each node that rejected it recently. */
+#define MOVE_MS     30000
+#define MOVE_MS_MAX 600000
+
+void decline_with_message(const struct reconcile_context *ctx, struct control_workload *workload,
+                          uint32_t ordinal, struct bytes message, uint32_t hold_ms)
+{
+    size_t size_bytes = message.size_bytes;
+    if (size_bytes > WIRE_DECLINE_REASON_BYTES_MAX) {
+        size_bytes = WIRE_DECLINE_REASON_BYTES_MAX;
+        while (size_bytes > 0 && (message.data[size_bytes] & 0xc0) == 0x80)
+            size_bytes--;
+    }
+    struct buf reason = BUF_INIT;
+    buf_append(&reason, message.data, size_bytes);
+    decline_slot(ctx, workload, ordinal,
+                 size_bytes > 0 ? buf_text(&reason) : "the pod could not start", hold_ms);
+    buf_fini(&reason);
+}
+
+void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod,
+                    const struct wire_assignment *status, bool rejected)
+{
+    if (rejected && status->state == WIRE_ASSIGNMENT_STATE_RELEASED) {
+        decline_with_message(ctx, pod->workload, pod->ordinal, status->message, REJECTED_HOLD_MS);
+    } else if (rejected && pod->rejected_boot_ms == 0) {
+        pod->rejected_boot_ms = ctx->view->now.boot_ms;
+        workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms + MOVE_MS);
+    } else if (!rejected && status->state == WIRE_ASSIGNMENT_STATE_RUNNING) {
+        pod->rejected_boot_ms = 0;
+    }
+}
+
+static uint64_t pause_ms(uint32_t rejections_count)
+{
+    uint64_t ms = MOVE_MS;
+    for (uint32_t i = 0; i < rejections_count && ms < MOVE_MS_MAX; i++)
+        ms *= 2;
+    return ms < MOVE_MS_MAX ? ms : MOVE_MS_MAX;
+}
+
+static void move(const struct reconcile_context *ctx, struct control_workload *workload,
+                 struct control_pod *pod)
+{
+    const struct wire_assignment *assignment =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    decline_with_message(ctx, workload, pod->ordinal,
+                         assignment != NULL ? assignment->message : (struct bytes){.data = NULL},
+                         REJECTED_HOLD_MS);
+    pod_stop(ctx, pod, "the pod cannot start here; trying another node", false);
+}
+
+void rejection_move(const struct reconcile_context *ctx, struct control_workload *workload,
+                    struct candidates *candidates, const struct slot_assignments *slot)
+{
+    struct control_pod *pod =
+        slot->own.present && slot->count == 1 ? pod_find(ctx->control, slot->own.pod_uid) : NULL;
+    if (pod == NULL || pod->rejected_boot_ms == 0 || !ctx->view->may_heal || ctx->view->leaving)
+        return;
+    struct preferences preferences = slot_preference_list(ctx, workload, candidates, pod->ordinal);
+    boot_ms_t at_boot_ms = pod->rejected_boot_ms + pause_ms(preferences.rejections_count);
+    size_t others_count = 0;
+    for (size_t i = 0; i < preferences.count; i++)
+        others_count += preferences.nodes[i].node != ctx->control->config.node;
+    if (others_count == 0)
+        workload_schedule(ctx->control, workload, preferences.decline_expiry_boot_ms);
+    else if (ctx->view->now.boot_ms < at_boot_ms)
+        workload_schedule(ctx->control, workload, at_boot_ms);
+    else
+        move(ctx, workload, pod);
+    preference_list_fini(&preferences);
+}

@@ -1,0 +1,282 @@
+/* Explains where a slot's pod is or why it has none: each node's verdict in preference order, and
+ * what happens next. It uses only replicated state, so every node gives the same explanation. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "scheduling/scheduling.h"
+
+/* Maximum slots listed per workload. Slots without a Ready pod come first. */
+#define SLOTS_SHOWN_MAX 50
+
+struct verdict {
+    const struct control_member *member;
+    size_t rank;     /* Position in the preference list; SIZE_MAX if the node is not in it. */
+    bool holds, may; /* The node has the pod; the node would accept it. */
+    char text[PLACE_REASON_BYTES];
+};
+
+static int compare_verdicts(const void *left, const void *right)
+{
+    const struct verdict *a = left, *b = right;
+    if (a->holds != b->holds)
+        return a->holds ? -1 : 1;
+    if (a->may != b->may)
+        return a->may ? -1 : 1;
+    if (a->rank != b->rank)
+        return a->rank < b->rank ? -1 : 1;
+    return a->member->node < b->member->node ? -1 : a->member->node > b->member->node;
+}
+
+struct explanation {
+    const struct reconcile_context *ctx;
+    const struct control_workload *workload;
+    const struct model_workload *spec;
+    struct wire_slot slot;
+    struct pod_info pod_info;
+    struct verdict *verdicts;
+    size_t count;
+};
+
+static bool is_stopping(const struct pod_info *pod_info)
+{
+    return pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+}
+
+static void compute_verdict(struct explanation *explanation, struct candidates *candidates,
+                            const struct preferences *preferences, struct verdict *verdict)
+{
+    const struct control_view *view = explanation->ctx->view;
+    const struct pod_info *pod_info = &explanation->pod_info;
+    uint32_t replicas = 0;
+    verdict->rank = SIZE_MAX;
+    for (size_t i = 0; i < preferences->count; i++)
+        if (preferences->nodes[i].node == verdict->member->node) {
+            verdict->rank = i;
+            replicas = preferences->nodes[i].replicas;
+        }
+    verdict->holds = pod_info->present && pod_info->node == verdict->member->node;
+    verdict->may = !verdict->holds &&
+                   !why_not(view, explanation->workload, explanation->spec, &candidates->affinity,
+                            &explanation->slot, verdict->member, verdict->text);
+    if (verdict->holds)
+        (void)snprintf(verdict->text, sizeof(verdict->text), "%s",
+                       pod_info->ready   ? "runs the pod"
+                       : pod_info->moves ? "has the pod, which is moving to another node"
+                       : pod_info_is_finished(pod_info) ? "ran the pod to completion"
+                       : is_stopping(pod_info)          ? "has the pod, which is terminating"
+                                                        : "has the pod, which is not ready");
+    else if (verdict->may && replicas > 0)
+        (void)snprintf(verdict->text, sizeof(verdict->text),
+                       "can run the pod; already has %u of the workload's pods", replicas);
+    else if (verdict->may)
+        (void)snprintf(verdict->text, sizeof(verdict->text), "can run the pod");
+}
+
+/* Computes each node's verdict. The holder sorts first, then nodes that would accept, then the
+ * rest, each in preference order. */
+static void compute_verdicts(struct explanation *explanation)
+{
+    const struct control_view *view = explanation->ctx->view;
+    struct candidates candidates = {.found = false};
+    candidates_find(explanation->ctx, explanation->workload, explanation->spec, &candidates);
+    struct preferences preferences =
+        slot_full_preference_list(explanation->ctx, explanation->workload, explanation->spec,
+                                  &candidates, explanation->slot.ordinal);
+    explanation->verdicts = MEM_NEW_ARRAY(struct verdict, view->members_count + 1);
+    affinity_exclude_slot(view, explanation->workload, explanation->slot.ordinal,
+                          &candidates.affinity);
+    for (; explanation->count < view->members_count; explanation->count++) {
+        struct verdict *verdict = &explanation->verdicts[explanation->count];
+        verdict->member = &view->members[explanation->count];
+        compute_verdict(explanation, &candidates, &preferences, verdict);
+    }
+    affinity_restore(&candidates.affinity);
+    qsort(explanation->verdicts, explanation->count, sizeof(explanation->verdicts[0]),
+          compare_verdicts);
+    preference_list_fini(&preferences);
+    candidates_fini(&candidates);
+}
+
+/* ---- the next step */
+
+static const struct verdict *next_of(const struct explanation *explanation)
+{
+    for (size_t i = 0; i < explanation->count; i++)
+        if (explanation->verdicts[i].may)
+            return &explanation->verdicts[i];
+    return NULL;
+}
+
+static void describe_next(const struct explanation *explanation, struct buf *text)
+{
+    const struct control_view *view = explanation->ctx->view;
+    const struct pod_info *pod_info = &explanation->pod_info;
+    const struct verdict *next = next_of(explanation);
+    bool any_fits = false;
+    for (size_t i = 0; i < explanation->count; i++)
+        any_fits = any_fits || explanation->verdicts[i].rank != SIZE_MAX;
+    if (pod_info->present &&
+        (pod_info_is_finished(pod_info) || explanation->workload->controller->per_node)) {
+        buf_append_text(text, pod_info_is_finished(pod_info)
+                                  ? "nothing: the pod has finished"
+                                  : "nothing: each node has its own pod");
+    } else if (pod_info->present && is_stopping(pod_info) && !pod_info->moves) {
+        buf_append_text(text, "once the pod has terminated, a replacement starts");
+        if (next != NULL) {
+            buf_append_text(text, " on ");
+            why_name_node(view, next->member->node, text);
+        }
+    } else if (pod_info->present) {
+        buf_append_text(text, pod_info->moves
+                                  ? "a replacement starts on another node, then the pod stops on "
+                                  : "the pod stays; if it had to leave ");
+        why_name_node(view, pod_info->node, text);
+        if (!pod_info->moves && next != NULL) {
+            buf_append_text(text, ", it would start on ");
+            why_name_node(view, next->member->node, text);
+        } else if (!pod_info->moves) {
+            buf_append_text(text, ", no other node could run it now");
+        }
+    } else if (next != NULL) {
+        why_name_node(view, next->member->node, text);
+        buf_append_text(text, " will run the pod");
+    } else if (any_fits) {
+        buf_append_text(text, "the pod starts as soon as one of the reasons above is resolved");
+    } else {
+        buf_append_text(text, "the pod waits for a matching node or a changed spec");
+    }
+}
+
+/* ---- JSON output */
+
+static json_t *show_nodes(const struct explanation *explanation)
+{
+    json_t *nodes = json_array();
+    for (size_t i = 0; i < explanation->count; i++) {
+        const struct verdict *verdict = &explanation->verdicts[i];
+        struct buf name = BUF_INIT;
+        why_name_node(explanation->ctx->view, verdict->member->node, &name);
+        (void)json_array_append_new(nodes, json_pack("{s:s, s:b, s:s}", "name", buf_text(&name),
+                                                     "fits", verdict->may || verdict->holds,
+                                                     "verdict", verdict->text));
+        buf_fini(&name);
+    }
+    return nodes;
+}
+
+static void add_pod_info(const struct control_view *view, const struct pod_info *pod_info,
+                         json_t *slot)
+{
+    const struct wire_assignment *assignment =
+        store_assignment(view->store, pod_info->node, pod_info->pod_uid);
+    struct buf node = BUF_INIT;
+    if (assignment == NULL)
+        return;
+    (void)json_object_set_new(
+        slot, "pod",
+        json_stringn((const char *)assignment->pod_name.data, assignment->pod_name.size_bytes));
+    why_name_node(view, pod_info->node, &node);
+    (void)json_object_set_new(slot, "node", json_string(buf_text(&node)));
+    buf_fini(&node);
+}
+
+static json_t *show_slot(const struct reconcile_context *ctx,
+                         const struct control_workload *workload, const struct pod_info *pod_info,
+                         uint32_t ordinal)
+{
+    char why[512];
+    json_t *slot = json_pack(
+        "{s:I, s:b, s:s}", "slot", (json_int_t)ordinal, "ready",
+        pod_info->present && (pod_info->ready || pod_info_is_finished(pod_info)), "reason",
+        control_why(ctx->control, ctx->view, workload->uid, ordinal, why, sizeof(why)));
+    if (pod_info->present)
+        add_pod_info(ctx->view, pod_info, slot);
+    return slot;
+}
+
+static void explain_slot(const struct reconcile_context *ctx,
+                         const struct control_workload *workload, const struct model_workload *spec,
+                         const struct pod_info *pod_info, uint32_t ordinal, json_t *slot)
+{
+    struct explanation explanation = {.ctx = ctx,
+                                      .workload = workload,
+                                      .spec = spec,
+                                      .slot.ordinal = ordinal,
+                                      .pod_info = *pod_info};
+    struct buf next = BUF_INIT;
+    memcpy(explanation.slot.workload_uid, workload->uid, sizeof(workload->uid));
+    compute_verdicts(&explanation);
+    describe_next(&explanation, &next);
+    (void)json_object_set_new(slot, "nodes", show_nodes(&explanation));
+    (void)json_object_set_new(slot, "next", json_string(buf_text(&next)));
+    buf_fini(&next);
+    mem_free(explanation.verdicts);
+}
+
+static bool is_healthy(const struct pod_info *pod_info)
+{
+    return pod_info->present && (pod_info->ready || pod_info_is_finished(pod_info));
+}
+
+static json_t *show_idle(uint32_t ordinal, const char *why)
+{
+    return json_pack("{s:I, s:b, s:s}", "slot", (json_int_t)ordinal, "ready", false, "reason", why);
+}
+
+/* Lists the slots, with those that are not ready first. */
+static json_t *list_slots(const struct reconcile_context *ctx,
+                          const struct control_workload *workload,
+                          const struct model_workload *spec, const struct workload_view *view)
+{
+    json_t *slots = json_array();
+    struct slot_action *actions = controller_actions(workload->controller, view);
+    for (int healthy = 0; healthy < 2; healthy++)
+        for (uint32_t i = 0; i < view->slots_count && json_array_size(slots) < SLOTS_SHOWN_MAX;
+             i++) {
+            const struct pod_info *pod_info = &view->slots[i].best;
+            const char *idle = pod_info->present ? NULL : actions[i].idle;
+            if ((is_healthy(pod_info) || idle != NULL) != (healthy == 1))
+                continue;
+            json_t *slot = idle != NULL
+                               ? show_idle(i, idle)
+                               : show_slot(ctx, workload, pod_info, view->nodes != NULL ? 0 : i);
+            if (json_array_size(slots) == 0 && idle == NULL)
+                explain_slot(ctx, workload, spec, pod_info, view->nodes != NULL ? 0 : i, slot);
+            (void)json_array_append_new(slots, slot);
+        }
+    mem_free(actions);
+    return slots;
+}
+
+json_t *control_explain(struct control *control, const struct control_view *view,
+                        const uint8_t workload_uid[static 16], const struct wire_assignment *pod)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view};
+    const struct control_workload *workload = workload_find(control, workload_uid);
+    struct version version = {.spec = NULL};
+    struct workload_view workload_view;
+    json_t *slots = NULL;
+    if (workload == NULL || !version_current(view, workload, &version))
+        return json_array();
+    workload_view_init(control, view, workload, version.spec, &workload_view);
+    uint32_t ordinal = pod != NULL ? pod->slot.ordinal : 0;
+    if (pod == NULL) {
+        slots = list_slots(&ctx, workload, version.spec, &workload_view);
+    } else {
+        struct pod_info pod_info = {.present = true,
+                                    .ready = pod->ready,
+                                    .moves = pod->wants_move,
+                                    .state = pod->state,
+                                    .node = pod->node};
+        memcpy(pod_info.pod_uid, pod->pod_uid, sizeof(pod_info.pod_uid));
+        json_t *slot = show_slot(&ctx, workload, &pod_info, ordinal);
+        explain_slot(&ctx, workload, version.spec, &pod_info, ordinal, slot);
+        slots = json_pack("[o]", slot);
+    }
+    workload_view_fini(&workload_view);
+    version_fini(&version);
+    return slots;
+}

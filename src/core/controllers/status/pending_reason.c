@@ -1,0 +1,230 @@
+/* Explains why a slot has no Ready pod, using only replicated state. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "scheduling/scheduling.h"
+
+#define REASONS_MAX 8
+
+struct tally {
+    char reasons[REASONS_MAX][PLACE_REASON_BYTES];
+    uint32_t counts[REASONS_MAX];
+    size_t reasons_count;
+};
+
+static void tally_add(struct tally *tally, const char reason[static PLACE_REASON_BYTES])
+{
+    for (size_t i = 0; i < tally->reasons_count; i++)
+        if (strcmp(tally->reasons[i], reason) == 0) {
+            tally->counts[i]++;
+            return;
+        }
+    if (tally->reasons_count == REASONS_MAX)
+        return;
+    memcpy(tally->reasons[tally->reasons_count], reason, strlen(reason) + 1);
+    tally->counts[tally->reasons_count++] = 1;
+}
+
+struct search {
+    const struct control_workload *workload;
+    uint64_t template_hash;
+    struct pod_info best;
+    bool ready;
+};
+
+static bool find_best(void *context, const struct store_assignment_brief *assignment)
+{
+    struct search *search = context;
+    struct pod_info pod_info = pod_info_of(assignment);
+    if (slot_is_released(search->workload, assignment->state))
+        return true;
+    if (!search->best.present ||
+        pod_info_is_better(&pod_info, &search->best, search->template_hash))
+        search->best = pod_info;
+    search->ready = search->ready || assignment->ready;
+    return true;
+}
+
+struct decline_search {
+    const struct control_workload *workload;
+    uint64_t node;
+    struct bytes reason;
+};
+
+static bool find_decline(void *context, const struct wire_decline *decline, boot_ms_t until_boot_ms)
+{
+    struct decline_search *decline_search = context;
+    (void)until_boot_ms;
+    if (decline->node != decline_search->node ||
+        decline->object_generation != decline_search->workload->generation)
+        return true;
+    decline_search->reason = decline->reason;
+    return false;
+}
+
+struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
+                          const struct wire_slot *slot, uint64_t node)
+{
+    struct decline_search decline_search = {.workload = workload, .node = node};
+    store_each_decline_of_slot(view->store, view->now, slot, find_decline, &decline_search);
+    return decline_search.reason;
+}
+
+/* Checks the node's member record, then the pods that run there, then its own decline. */
+bool why_not(const struct control_view *view, const struct control_workload *workload,
+             const struct model_workload *spec, const struct affinity *affinity,
+             const struct wire_slot *slot, const struct control_member *member,
+             char ret_reason[static PLACE_REASON_BYTES])
+{
+    struct volume_constraints place;
+    volume_constraints(view, spec, slot->ordinal, &place);
+    if (place_explain(spec, member->record, ret_reason) != PLACE_ELIGIBLE ||
+        !volumes_allow(&place, member->record, ret_reason) ||
+        affinity_explain(affinity, (size_t)(member - view->members), ret_reason))
+        return true;
+    struct bytes reason = why_declined(view, workload, slot, member->node);
+    (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reason.size_bytes,
+                   (const char *)reason.data);
+    return reason.size_bytes > 0;
+}
+
+static void explain_member(const struct control_view *view, const struct control_workload *workload,
+                           const struct model_workload *spec, const struct affinity *affinity,
+                           const struct wire_slot *slot, const struct control_member *member,
+                           char ret_reason[static PLACE_REASON_BYTES])
+{
+    if (!why_not(view, workload, spec, affinity, slot, member, ret_reason))
+        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "has not responded yet");
+}
+
+static void describe_nodes(const struct control *control, const struct control_view *view,
+                           const struct control_workload *workload, const struct wire_slot *slot,
+                           struct tally *tally)
+{
+    struct version version;
+    struct affinity affinity;
+    if (!version_current(view, workload, &version))
+        return;
+    affinity_find(control, view, workload, version.spec, &affinity);
+    for (size_t i = 0; i < view->members_count; i++) {
+        char reason[PLACE_REASON_BYTES];
+        explain_member(view, workload, version.spec, &affinity, slot, &view->members[i], reason);
+        tally_add(tally, reason);
+    }
+    affinity_fini(&affinity);
+    version_fini(&version);
+}
+
+void why_name_node(const struct control_view *view, uint64_t node, struct buf *text)
+{
+    const struct bytes name = unreachable_find_node(view, node).name;
+    if (name.size_bytes > 0)
+        buf_append(text, name.data, name.size_bytes);
+    else
+        buf_printf(text, "node %016llx", (unsigned long long)node);
+}
+
+static void describe_assignment(const struct control_view *view, const struct pod_info *pod_info,
+                                struct buf *why)
+{
+    const struct wire_assignment *assignment =
+        store_assignment(view->store, pod_info->node, pod_info->pod_uid);
+    buf_printf(why, "%s on ", wire_assignment_state_name(pod_info->state));
+    why_name_node(view, pod_info->node, why);
+    if (assignment != NULL && assignment->message.size_bytes > 0)
+        buf_printf(why, ": %.*s", (int)assignment->message.size_bytes,
+                   (const char *)assignment->message.data);
+}
+
+static void describe_vacancy(const struct control *control, const struct control_view *view,
+                             const struct control_workload *workload, const struct wire_slot *slot,
+                             struct buf *why)
+{
+    struct tally tally = {.reasons_count = 0};
+    uint64_t node = workload_predecessor_holder(control, view, workload);
+    if (node != 0 && workload->controller->has_stable_names) {
+        buf_append_text(why, "the deleted pod of the same name is still terminating on ");
+        why_name_node(view, node, why);
+        return;
+    }
+    boot_ms_t pause_end_boot_ms = deaths_pause_end(workload, view->now.boot_ms);
+    if (pause_end_boot_ms > view->now.boot_ms) {
+        buf_printf(why,
+                   "back-off %llu s: %u nodes died in a row, each soon after starting a pod of "
+                   "this workload",
+                   (unsigned long long)(pause_end_boot_ms - view->now.boot_ms + 999) / 1000,
+                   deaths_known(workload, view->now.boot_ms));
+        return;
+    }
+    struct version version;
+    bool has_version = version_current(view, workload, &version);
+    bool by_volumes = has_version && volumes_why(view, version.spec, slot->ordinal, why);
+    if (has_version)
+        version_fini(&version);
+    if (by_volumes)
+        return;
+    describe_nodes(control, view, workload, slot, &tally);
+    buf_printf(why, "0/%zu nodes are available", view->members_count);
+    for (size_t i = 0; i < tally.reasons_count; i++) {
+        buf_printf(why, "%s %s", i == 0 ? ":" : ";", tally.reasons[i]);
+        if (tally.reasons_count > 1)
+            buf_printf(why, " (%u)", tally.counts[i]);
+    }
+    if (!view->may_heal)
+        buf_append_text(why, "; rescheduling is on hold until the other nodes respond");
+}
+
+const char *why_node(const struct control *control, const struct control_view *view,
+                     const struct control_workload *workload, const struct pod_info *pod_info,
+                     uint64_t node, char *text, size_t text_bytes_max)
+{
+    struct buf why = BUF_INIT;
+    struct wire_slot slot = {.ordinal = 0};
+    const struct control_member *member = member_of(view, node);
+    struct version version = {.spec = NULL};
+    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    if (pod_info->present) {
+        describe_assignment(view, pod_info, &why);
+    } else if (member != NULL && version_current(view, workload, &version)) {
+        char reason[PLACE_REASON_BYTES];
+        struct affinity affinity;
+        affinity_find(control, view, workload, version.spec, &affinity);
+        explain_member(view, workload, version.spec, &affinity, &slot, member, reason);
+        affinity_fini(&affinity);
+        why_name_node(view, node, &why);
+        buf_printf(&why, ": %s", reason);
+    }
+    version_fini(&version);
+    (void)snprintf(text, text_bytes_max, "%s", buf_text(&why));
+    buf_fini(&why);
+    return text;
+}
+
+const char *control_why(const struct control *control, const struct control_view *view,
+                        const uint8_t workload_uid[static 16], uint32_t ordinal, char *text,
+                        size_t text_bytes_max)
+{
+    struct buf why = BUF_INIT;
+    struct wire_slot slot = {.ordinal = ordinal};
+    const struct control_workload *workload = workload_find(control, workload_uid);
+    memcpy(slot.workload_uid, workload_uid, sizeof(slot.workload_uid));
+    if (workload != NULL && workload->frozen) {
+        buf_append_text(&why, "the workload is quarantined; see shoal quarantine list");
+    } else if (workload == NULL || !workload->spec_valid) {
+        buf_append_text(&why, "the workload is unknown on this node");
+    } else {
+        struct search search = {.workload = workload, .template_hash = workload->template_hash};
+        store_each_assignment_brief_of_slot(view->store, &slot, find_best, &search);
+        if (!search.best.present)
+            describe_vacancy(control, view, workload, &slot, &why);
+        else if (search.best.awaited)
+            unreachable_describe(view, workload, search.best.node, &why);
+        else if (!search.ready)
+            describe_assignment(view, &search.best, &why);
+    }
+    (void)snprintf(text, text_bytes_max, "%s", buf_text(&why));
+    buf_fini(&why);
+    return text;
+}

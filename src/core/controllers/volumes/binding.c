@@ -1,0 +1,434 @@
+/* Binds PersistentVolumeClaims. The first pod that uses a PVC binds it to its node through a strong
+ * register, and starts only after the register confirms this (proto/placement.md 11). The binding
+ * is then published as an object (model/object/volume.h). */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "constraints.h"
+#include "control_internal.h"
+#include "duplicates.h"
+#include "matching.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/object/volume.h"
+#include "model/validation/canonical.h"
+#include "objects/object_controller.h"
+#include "scheduling/scheduling.h"
+
+/* Maximum register requests that are outstanding or have an unread response. A voter accepts
+ * 256. */
+#define QUERIES_MAX 64
+/* Retry delay after an undecided response, and for pods that wait for another pod's request. */
+#define RETRY_MS 1000
+#define POLL_MS  50
+/* How often peers are queried for a PVC that only its register knows before the PVC counts as
+ * deleted. There is one query per second, and only while a majority of the voters is reachable. */
+#define FETCHES_MAX 10
+
+/* ---- register requests */
+
+#define VALUE_BYTES_MAX 512
+
+struct control_query {
+    TAILQ_ENTRY(control_query) link;
+    uint8_t subject_uid[16]; /* The PVC or the volume. */
+    uint64_t number;
+    uint8_t workload_uid[16]; /* The workload to reconcile when the response arrives. */
+    bool responded;
+    bool decided; /* `value` holds the register's value. */
+    char value[VALUE_BYTES_MAX];
+    size_t value_bytes;
+    uint64_t sequence; /* The sequence number of `value`. */
+    boot_ms_t responded_boot_ms;
+    boot_ms_t published_boot_ms; /* When the value was last published as an object; 0 if never. */
+    bool fetched;                /* Peers were queried for the PVC that the value names. */
+    uint32_t fetches_count;      /* Queries sent for earlier responses. */
+};
+
+static struct control_query *query_of(const struct control *control,
+                                      const uint8_t subject_uid[static 16])
+{
+    struct control_query *query = NULL;
+    TAILQ_FOREACH (query, &control->queries, link)
+        if (memcmp(query->subject_uid, subject_uid, sizeof(query->subject_uid)) == 0)
+            return query;
+    return NULL;
+}
+
+static void drop(struct control *control, struct control_query *query)
+{
+    if (query == NULL)
+        return;
+    TAILQ_REMOVE(&control->queries, query, link);
+    control->queries_count--;
+    mem_free(query);
+}
+
+void volumes_fini(struct control *control)
+{
+    while (!TAILQ_EMPTY(&control->queries))
+        drop(control, TAILQ_FIRST(&control->queries));
+}
+
+/* Writes `value` to the subject's register if the current value has this `sequence` (0 if the
+ * register is empty). Takes ownership of `value`. */
+static void send_query(const struct reconcile_context *ctx, const struct control_workload *workload,
+                       const struct store_object *subject, json_t *value, uint64_t sequence)
+{
+    struct control *control = ctx->control;
+    struct control_query *first = TAILQ_FIRST(&control->queries);
+    char name[MODEL_BINDING_REGISTER_BYTES];
+    size_t size_bytes = 0;
+    char *text = model_dump_generated(value, &size_bytes);
+    json_decref(value);
+    if (control->queries_count == QUERIES_MAX && first->responded)
+        drop(control, first);
+    if (control->queries_count < QUERIES_MAX) {
+        struct control_query *query = MEM_NEW(struct control_query);
+        memcpy(query->subject_uid, subject->uid, sizeof(query->subject_uid));
+        memcpy(query->workload_uid, workload->uid, sizeof(query->workload_uid));
+        query->number = ++control->queries_sent_count;
+        TAILQ_INSERT_TAIL(&control->queries, query, link);
+        control->queries_count++;
+        ctx->output->write_register(ctx->output->context, query->number,
+                                    model_binding_register(subject->key, name),
+                                    (struct bytes){(const uint8_t *)text, size_bytes}, sequence);
+    }
+    mem_free(text);
+}
+
+void control_on_register_response(struct control *control,
+                                  const struct control_register_response *response,
+                                  boot_ms_t now_boot_ms)
+{
+    struct control_query *query = NULL;
+    TAILQ_FOREACH (query, &control->queries, link) {
+        if (query->number != response->number || query->responded)
+            continue;
+        query->responded = true;
+        query->responded_boot_ms = now_boot_ms;
+        query->decided = response->kind != CONTROL_REGISTER_UNDECIDED &&
+                         response->value.size_bytes > 0 &&
+                         response->value.size_bytes <= sizeof(query->value);
+        query->sequence = response->sequence;
+        if (query->decided) {
+            query->value_bytes = response->value.size_bytes;
+            memcpy(query->value, response->value.data, response->value.size_bytes);
+        }
+        struct control_workload *workload = workload_find(control, query->workload_uid);
+        if (workload != NULL)
+            workload_schedule(control, workload, now_boot_ms);
+        return;
+    }
+}
+
+/* ---- binding */
+
+/* Publishes in the pod's assignment why it is not starting, unless the message is unchanged. */
+static void report_waiting(const struct reconcile_context *ctx, const struct control_pod *pod,
+                           const char *reason, const char *message)
+{
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    if (now == NULL || (now->message.size_bytes == strlen(message) &&
+                        memcmp(now->message.data, message, strlen(message)) == 0))
+        return;
+    struct wire_assignment pvc = *now;
+    pvc.reason = text_bytes(reason);
+    pvc.message = text_bytes(message);
+    pod_publish(ctx, &pvc, NULL, 0);
+}
+
+/* State for binding the PVCs of one pod. */
+struct binder {
+    const struct reconcile_context *ctx;
+    struct control_workload *workload;
+    const struct control_pod *pod;
+    boot_ms_t again_boot_ms; /* When to retry. */
+};
+
+/* Returns a new reference to the value of the subject's register, or NULL if it is not known yet.
+ * Writes `wanted` if the register is empty. Takes ownership of `wanted`. */
+static json_t *read_register(struct binder *binder, const struct store_object *subject,
+                             json_t *wanted)
+{
+    struct control *control = binder->ctx->control;
+    struct control_query *query = query_of(control, subject->uid);
+    boot_ms_t now_boot_ms = binder->ctx->view->now.boot_ms;
+    binder->again_boot_ms = now_boot_ms + POLL_MS;
+    if (query != NULL && query->decided) {
+        json_decref(wanted);
+        return model_stored_parse(query->value, query->value_bytes);
+    }
+    if (query != NULL && query->responded) {
+        report_waiting(binder->ctx, binder->pod, "VolumeBinding",
+                       "cannot bind the volume until a majority of the voters is reachable");
+        binder->again_boot_ms = query->responded_boot_ms + RETRY_MS;
+        if (now_boot_ms >= binder->again_boot_ms) {
+            drop(control, query);
+            query = NULL;
+        }
+    }
+    if (query == NULL)
+        send_query(binder->ctx, binder->workload, subject, wanted, 0);
+    else
+        json_decref(wanted);
+    return NULL;
+}
+
+/* Overwrites a register whose holder no longer has a right to it. */
+static void take_over(struct binder *binder, const struct store_object *subject, json_t *wanted)
+{
+    struct control_query *query = query_of(binder->ctx->control, subject->uid);
+    uint64_t sequence = query->sequence;
+    drop(binder->ctx->control, query);
+    send_query(binder->ctx, binder->workload, subject, wanted, sequence);
+}
+
+static void retry_later(struct binder *binder, const struct store_object *subject)
+{
+    drop(binder->ctx->control, query_of(binder->ctx->control, subject->uid));
+    binder->again_boot_ms = binder->ctx->view->now.boot_ms + RETRY_MS;
+}
+
+/* Returns true if the PVC named in a volume's register no longer needs the volume: it was deleted,
+ * has another volume, or is a duplicate of `taker`. The register of `taker` decides between
+ * duplicates. */
+static bool has_released(const struct control_view *view, const json_t *holder, const char *volume,
+                         const struct store_object *taker)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    uint8_t uid[16];
+    struct model_binding binding;
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, field_text(holder, "namespace"),
+                       field_text(holder, "name")) ||
+        !model_uid_parse(field_text(holder, "uid"), uid) ||
+        strcmp(model_key_format(&key, text), taker->key) == 0)
+        return true;
+    const struct store_object *pvc = store_object(view->store, text);
+    enum pvc_state state =
+        duplicates_pvc_state(view->store, text, uid, (wall_ms_t)field_number(holder, "created", 0));
+    bool is_current = pvc != NULL && memcmp(pvc->uid, uid, sizeof(uid)) == 0;
+    if (pvc == NULL || (!is_current && state != PVC_LIVE))
+        return state == PVC_DELETED;
+    return volumes_binding(view, pvc, &binding) && strcmp(binding.volume, volume) != 0;
+}
+
+/* Reserves an existing volume for exactly one PVC. Returns false if that is still pending or
+ * another PVC has the volume. */
+static bool reserve_pv(struct binder *binder, const struct store_object *pv,
+                       const struct store_object *pvc)
+{
+    struct model_key key, volume;
+    char uid[MODEL_UID_TEXT_BYTES];
+    (void)model_key_parse(pvc->key, &key);
+    (void)model_key_parse(pv->key, &volume);
+    json_t *wanted =
+        json_pack("{s:s, s:s, s:s, s:I}", "namespace", key.namespace_name, "name", key.name, "uid",
+                  model_uid_format(pvc->uid, uid), "created", (json_int_t)pvc->created_wall_ms);
+    json_t *holder = read_register(binder, pv, json_incref(wanted));
+    bool holds = holder != NULL && json_equal(holder, wanted);
+    if (holder != NULL && !holds && has_released(binder->ctx->view, holder, volume.name, pvc))
+        take_over(binder, pv, json_incref(wanted));
+    else if (holder != NULL && !holds)
+        retry_later(binder, pv); /* The other PVC's binding will arrive soon. */
+    json_decref(holder);
+    json_decref(wanted);
+    return holds;
+}
+
+static void publish_binding(const struct reconcile_context *ctx, const struct store_object *pvc,
+                            const struct model_binding *binding)
+{
+    char key_text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_binding_key(pvc->key, pvc->uid, key_text) || !model_key_parse(key_text, &key))
+        return;
+    object_create_owned(ctx, pvc,
+                        json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "shoal.dev/v1",
+                                  "kind", "VolumeBinding", "metadata", "name", key.name,
+                                  "namespace", key.namespace_name, "spec",
+                                  model_binding_encode(binding)));
+}
+
+/* Returns the value that this node proposes for the PVC's register. */
+static json_t *wanted_binding(const struct reconcile_context *ctx, const struct store_object *pvc,
+                              const struct store_object *pv)
+{
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    struct model_binding binding = {.claim_created_wall_ms = pvc->created_wall_ms,
+                                    .node = ctx->control->config.node};
+    struct model_key key;
+    memcpy(binding.claim_uid, pvc->uid, sizeof(binding.claim_uid));
+    binding.anywhere = pv != NULL && pv_is_remote(pv);
+    if (pv != NULL && model_key_parse(pv->key, &key))
+        memcpy(binding.volume, key.name, sizeof(binding.volume));
+    else
+        model_binding_volume_name(pvc->uid, binding.volume);
+    if (self != NULL)
+        (void)snprintf(binding.node_name, sizeof(binding.node_name), "%.*s",
+                       (int)self->record->name.size_bytes, (const char *)self->record->name.data);
+    return model_binding_encode(&binding);
+}
+
+/* Publishes the value of the PVC's register as an object. Returns false if the store is full. All
+ * pods of the PVC share the retry delay. */
+static bool publish_response(struct binder *binder, const struct store_object *pvc,
+                             const struct model_binding *binding)
+{
+    const struct reconcile_context *ctx = binder->ctx;
+    struct control_query *query = query_of(ctx->control, pvc->uid);
+    struct model_binding known;
+    boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (query->published_boot_ms == 0 || now_boot_ms >= query->published_boot_ms + RETRY_MS) {
+        query->published_boot_ms = now_boot_ms;
+        publish_binding(ctx, pvc, binding);
+    }
+    binder->again_boot_ms = query->published_boot_ms + RETRY_MS;
+    if (!volumes_binding(ctx->view, pvc, &known))
+        return false;
+    drop(ctx->control, query);
+    return true;
+}
+
+/* Makes the duplicate that the register names the current PVC, because it may have data. */
+static void reinstate(struct binder *binder, const struct store_object *pvc,
+                      const struct model_binding *binding)
+{
+    const struct reconcile_context *ctx = binder->ctx;
+    struct control_write write;
+    retry_later(binder, pvc);
+    if (duplicates_reinstate(ctx->view->store, pvc, binding, &write) &&
+        ctx->output->write_object(ctx->output->context, &write))
+        binder->again_boot_ms = ctx->view->now.boot_ms + POLL_MS;
+}
+
+/* Fetches a PVC that the register names but this node has never seen. Either the PVC or its
+ * deletion is in transit, or both are forgotten. Returns false once no peer has known either for
+ * long enough. */
+static bool seek_holder(struct binder *binder, const struct store_object *pvc,
+                        const struct model_binding *binding, const struct store_object *pv)
+{
+    const struct reconcile_context *ctx = binder->ctx;
+    struct control_query *query = query_of(ctx->control, pvc->uid);
+    uint32_t fetches_count = query->fetches_count + 1;
+    if (fetches_count > FETCHES_MAX && ctx->view->may_heal)
+        return false;
+    if (!query->fetched)
+        ctx->output->fetch_object(ctx->output->context, pvc->key, binding->claim_uid,
+                                  binding->node);
+    query->fetched = true;
+    if (ctx->view->now.boot_ms < query->responded_boot_ms + RETRY_MS)
+        return true;
+    drop(ctx->control, query);
+    send_query(ctx, binder->workload, pvc, wanted_binding(ctx, pvc, pv), 0);
+    query = query_of(ctx->control, pvc->uid);
+    if (query != NULL)
+        query->fetches_count = fetches_count;
+    return true;
+}
+
+/* Returns true if the PVC is bound, possibly to another node. */
+static bool bind_pvc(struct binder *binder, const struct store_object *pvc)
+{
+    const struct reconcile_context *ctx = binder->ctx;
+    struct model_binding binding;
+    struct pv_choice choice;
+    if (volumes_binding(ctx->view, pvc, &binding))
+        return true;
+    if (duplicates_find_bound(ctx->view->store, pvc, &binding)) {
+        reinstate(binder, pvc, &binding);
+        return false;
+    }
+    pv_choose(ctx->view, pvc, &choice);
+    if (choice.kind == PV_FOUND && !reserve_pv(binder, choice.object, pvc))
+        return false;
+    json_t *value = read_register(binder, pvc, wanted_binding(ctx, pvc, choice.object));
+    bool valid = value != NULL && model_binding_decode(value, &binding);
+    json_decref(value);
+    if (value == NULL)
+        return false;
+    if (valid && memcmp(binding.claim_uid, pvc->uid, sizeof(pvc->uid)) == 0) {
+        if (!publish_response(binder, pvc, &binding))
+            return false;
+        if (choice.object != NULL)
+            drop(ctx->control, query_of(ctx->control, choice.object->uid));
+        return true;
+    }
+    enum pvc_state state = valid
+                               ? duplicates_pvc_state(ctx->view->store, pvc->key, binding.claim_uid,
+                                                      binding.claim_created_wall_ms)
+                               : PVC_DELETED;
+    if (state == PVC_LIVE)
+        reinstate(binder, pvc, &binding);
+    else if (state == PVC_DELETED || !seek_holder(binder, pvc, &binding, choice.object))
+        take_over(binder, pvc, wanted_binding(ctx, pvc, choice.object));
+    return false;
+}
+
+struct predecessor {
+    uint64_t self;
+    bool found;
+};
+
+static bool note_terminating(void *context, const struct store_assignment_brief *pvc)
+{
+    struct predecessor *predecessor = context;
+    predecessor->found =
+        pvc->node != predecessor->self && pvc->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+    return !predecessor->found;
+}
+
+/* Returns true if, under the Recreate strategy, the slot has a terminating pod on another node,
+ * which may still be writing to a shared server. The agent handles pods on the same node
+ * (src/agent/volumes/write_conflicts.h). */
+static bool waits_for_predecessor(const struct reconcile_context *ctx,
+                                  const struct control_workload *workload,
+                                  const struct control_pod *pod, const struct model_workload *spec)
+{
+    struct predecessor predecessor = {.self = ctx->control->config.node};
+    struct wire_slot slot = {.ordinal = pod->ordinal};
+    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    if (spec->strategy.recreate)
+        store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_terminating,
+                                            &predecessor);
+    return predecessor.found;
+}
+
+bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
+                   struct control_pod *pod, const struct model_workload *spec)
+{
+    struct binder binder = {.ctx = ctx, .workload = workload, .pod = pod};
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    if (waits_for_predecessor(ctx, workload, pod, spec)) {
+        report_waiting(ctx, pod, "VolumeInUse",
+                       "the previous pod is still terminating on another node");
+        workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + RETRY_MS);
+        return false;
+    }
+    /* Bind in name order, so that two pods with the same PVCs do not get one each. */
+    for (size_t i = 0; i <= spec->claims_count && spec->claims_count > 0; i++) {
+        struct volume_constraints place;
+        struct model_binding binding;
+        char reason[PLACE_REASON_BYTES];
+        const struct store_object *pvc =
+            i < spec->claims_count ? volumes_pvc(ctx->view, spec, i, pod->ordinal) : NULL;
+        if (pvc != NULL && volumes_binding(ctx->view, pvc, &binding))
+            continue;
+        volume_constraints(ctx->view, spec, pod->ordinal, &place);
+        if (self != NULL && !volumes_allow(&place, self->record, reason)) {
+            pod_stop(ctx, pod, reason, false);
+            return false;
+        }
+        if (i == spec->claims_count)
+            break;
+        if (pvc == NULL || !bind_pvc(&binder, pvc)) {
+            workload_schedule(ctx->control, workload, binder.again_boot_ms);
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,254 @@
+/* Creates the PersistentVolumeClaims of a StatefulSet, one per replica and volumeClaimTemplate
+ * ("data-db-0"). They outlive their pod and the set, unless persistentVolumeClaimRetentionPolicy
+ * specifies:
+ *
+ * - whenDeleted: Delete. The set owns the PVCs, which are deleted after it
+ * (objects/garbage_collector.c).
+ * - whenScaled: Delete. The PVCs of a removed replica are deleted once its pod is gone. */
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/decode/workload.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "objects/object_controller.h"
+
+/* Maximum writes per reconciliation. A set may have thousands of replicas. */
+#define WRITES_MAX 64
+#define RECHECK_MS 500
+/* Users may supply PVCs with these names, and with data, in the same file as the set. Gossip does
+ * not preserve order, so those PVCs get this long to arrive before the controller creates its
+ * own. */
+#define USERS_FIRST_MS 200
+/* A longer wait means that the set was written on a node with a wrong clock, and is skipped. */
+#define USERS_FIRST_MS_MAX 1000
+/* Retry interval for a set whose namespace is deleted, because a new namespace may be in
+ * transit. */
+#define NAMESPACE_WAIT_MS 2000
+
+struct claim_sync {
+    const struct object_view *view;
+    const struct object_writer *writer;
+    struct model_workload spec;
+    json_t *json; /* The StatefulSet. */
+    uint8_t uid[16];
+    char (*keys)[MODEL_KEY_TEXT_BYTES_MAX]; /* Keys of unneeded PVCs; holds up to WRITES_MAX. */
+    size_t keys_count;
+    uint32_t writes_count;
+    boot_ms_t again_boot_ms;
+};
+
+static void requeue_after(struct claim_sync *claim_sync, uint64_t ms)
+{
+    claim_sync->again_boot_ms = claim_sync->view->now.boot_ms + ms;
+}
+
+static bool has_written_enough(const struct claim_sync *claim_sync)
+{
+    return claim_sync->writes_count >= WRITES_MAX || object_writer_is_spent(claim_sync->writer);
+}
+
+static const json_t *template_of(const struct claim_sync *claim_sync, const char *name)
+{
+    const json_t *templates = field_at(claim_sync->json, "spec.volumeClaimTemplates");
+    size_t i = 0;
+    while (strcmp(field_text(json_array_get(templates, i), "metadata.name"), name) != 0)
+        i++;
+    return json_array_get(templates, i);
+}
+
+static bool deletes(const struct claim_sync *claim_sync, const char *when)
+{
+    const json_t *policy = field_at(claim_sync->json, "spec.persistentVolumeClaimRetentionPolicy");
+    return strcmp(field_text(policy, when), "Delete") == 0;
+}
+
+/* ---- wanted replicas */
+
+/* Builds a PVC from its template. As in Kubernetes, the PVC gets the set's selector labels. */
+static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_claim_use *use,
+                      const struct model_key *key)
+{
+    json_t *pvc = json_deep_copy(template_of(claim_sync, use->name));
+    json_t *metadata = json_object_get(pvc, "metadata");
+    json_t *labels = json_object_get(metadata, "labels");
+    labels = labels != NULL ? json_incref(labels) : json_object();
+    (void)json_object_update(labels, field_at(claim_sync->json, "spec.selector.matchLabels"));
+    (void)json_object_set_new(metadata, "labels", labels);
+    (void)json_object_set_new(metadata, "name", json_string(key->name));
+    (void)json_object_set_new(metadata, "namespace", json_string(key->namespace_name));
+    return pvc;
+}
+
+static bool owns(const struct claim_sync *claim_sync, const struct store_object *pvc)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(pvc->body, owners);
+    for (size_t i = 0; i < count; i++)
+        if (memcmp(owners[i].uid, claim_sync->uid, sizeof(claim_sync->uid)) == 0)
+            return true;
+    return false;
+}
+
+/* Creates one replica's missing PVCs and updates their ownership. */
+static void ensure_pvcs(struct claim_sync *claim_sync, uint32_t ordinal, bool owned)
+{
+    for (size_t i = 0; i < claim_sync->spec.claims_count && !has_written_enough(claim_sync); i++) {
+        const struct model_claim_use *use = &claim_sync->spec.claims[i];
+        struct model_key key;
+        char text[MODEL_KEY_TEXT_BYTES_MAX];
+        if (!use->per_slot || !model_claim_of_slot(&claim_sync->spec, use, ordinal, &key))
+            continue;
+        const struct store_object *pvc =
+            store_object(claim_sync->view->store, model_key_format(&key, text));
+        if (pvc != NULL && owns(claim_sync, pvc) == owned)
+            continue;
+        if (pvc == NULL)
+            object_write_once(claim_sync->writer, pvc_of(claim_sync, use, &key));
+        else
+            object_own(claim_sync->writer, text, owned);
+        if (pvc == NULL && owned)
+            requeue_after(claim_sync, RECHECK_MS); /* The next pass adds the owner. */
+        claim_sync->writes_count++;
+    }
+}
+
+/* ---- removed replicas */
+
+static bool note_pod(void *context, const struct store_assignment_brief *pvc)
+{
+    const struct pod_info pod_info = pod_info_of(pvc);
+    *(bool *)context = !pod_info_is_finished(&pod_info);
+    return pod_info_is_finished(&pod_info);
+}
+
+static bool has_pod(const struct claim_sync *claim_sync, uint32_t ordinal)
+{
+    struct wire_slot slot = {.ordinal = ordinal};
+    bool found = false;
+    memcpy(slot.workload_uid, claim_sync->uid, sizeof(slot.workload_uid));
+    store_each_assignment_brief_of_slot(claim_sync->view->store, &slot, note_pod, &found);
+    return found;
+}
+
+/* Collects unneeded PVCs. A PVC without the set's labels belongs to the user and is skipped. */
+static bool note_surplus(void *context, const struct store_object *pvc)
+{
+    struct claim_sync *claim_sync = context;
+    const char *digits = strrchr(pvc->key, '-') + 1;
+    int64_t ordinal = 0;
+    if (!model_number_parse(digits, strlen(digits), &ordinal) || ordinal > UINT32_MAX ||
+        (digits[0] == '0' && digits[1] != '\0') ||
+        controller_wants(&controller_statefulset, &claim_sync->spec, (uint32_t)ordinal) ||
+        !model_selector_matches_object(&claim_sync->spec.selector, pvc->body))
+        return true;
+    if (has_pod(claim_sync, (uint32_t)ordinal))
+        requeue_after(claim_sync, RECHECK_MS);
+    else
+        memcpy(claim_sync->keys[claim_sync->keys_count++], pvc->key, strlen(pvc->key) + 1);
+    return claim_sync->keys_count < WRITES_MAX;
+}
+
+static void delete_unneeded(struct claim_sync *claim_sync)
+{
+    claim_sync->keys = mem_alloc(WRITES_MAX, sizeof(claim_sync->keys[0]));
+    for (size_t i = 0; i < claim_sync->spec.claims_count; i++) {
+        struct model_key key;
+        char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+        if (!claim_sync->spec.claims[i].per_slot || claim_sync->keys_count == WRITES_MAX ||
+            !model_claim_of_slot(&claim_sync->spec, &claim_sync->spec.claims[i], 0, &key))
+            continue;
+        (void)model_key_format(&key, prefix);
+        prefix[strlen(prefix) - 1] = '\0'; /* Leaves "...data-db-". */
+        store_each_object(claim_sync->view->store, prefix, note_surplus, claim_sync);
+    }
+    for (size_t i = 0; i < claim_sync->keys_count; i++)
+        object_delete(claim_sync->writer, claim_sync->keys[i]);
+    if (claim_sync->keys_count == WRITES_MAX)
+        requeue_after(claim_sync, RECHECK_MS);
+    mem_free(claim_sync->keys);
+}
+
+/* ---- the controller */
+
+static bool concerns(const struct object_view *view)
+{
+    return model_key_kind(view->object->key) == &model_kind_statefulset;
+}
+
+/* A PVC created after its namespace was deleted would never be collected
+ * (objects/garbage_collector.c). */
+static bool is_namespace_deleted(const struct claim_sync *claim_sync)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store *store = claim_sync->view->store;
+    return model_key_set(&key, MODEL_KIND_NAMESPACE, "", claim_sync->spec.namespace_name) &&
+           store_last_deletion(store, model_key_format(&key, text)) != 0 &&
+           store_object(store, text) == NULL;
+}
+
+static void sync_pvcs(struct claim_sync *claim_sync)
+{
+    const struct model_workload *spec = &claim_sync->spec;
+    bool owned = deletes(claim_sync, "whenDeleted"), clears = deletes(claim_sync, "whenScaled");
+    uint32_t end = controller_statefulset.slots(spec);
+    for (uint32_t i = spec->first_ordinal; i < end && !has_written_enough(claim_sync); i++)
+        ensure_pvcs(claim_sync, i, owned);
+    if (has_written_enough(claim_sync))
+        requeue_after(claim_sync, RECHECK_MS);
+    if (clears)
+        delete_unneeded(claim_sync);
+}
+
+static bool has_templates(const struct model_workload *spec)
+{
+    for (size_t i = 0; i < spec->claims_count; i++)
+        if (spec->claims[i].per_slot)
+            return true;
+    return false;
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    struct claim_sync claim_sync = {.view = view, .writer = writer, .again_boot_ms = BOOT_MS_NEVER};
+    struct error ignored = ERROR_INIT;
+    wall_ms_t begin_wall_ms = view->object->created_wall_ms + USERS_FIRST_MS;
+    if (model_workload_decode(view->object->body, &claim_sync.spec, &ignored) < 0)
+        return BOOT_MS_NEVER;
+    bool waits = view->now.wall_ms < begin_wall_ms &&
+                 begin_wall_ms - view->now.wall_ms <= USERS_FIRST_MS_MAX;
+    if (has_templates(&claim_sync.spec) && waits) {
+        requeue_after(&claim_sync, begin_wall_ms - view->now.wall_ms);
+    } else if (has_templates(&claim_sync.spec) && is_namespace_deleted(&claim_sync)) {
+        requeue_after(&claim_sync, NAMESPACE_WAIT_MS);
+    } else if (has_templates(&claim_sync.spec)) {
+        workload_apply_autoscaling(view->store, view->object->key, &claim_sync.spec);
+        memcpy(claim_sync.uid, view->object->uid, sizeof(claim_sync.uid));
+        claim_sync.json =
+            model_stored_parse(view->object->body.data, view->object->body.size_bytes);
+        sync_pvcs(&claim_sync);
+        json_decref(claim_sync.json);
+    }
+    model_workload_fini(&claim_sync.spec);
+    return claim_sync.again_boot_ms;
+}
+
+void claim_templates_each_set(const char *pvc_key, void (*visit)(void *context, const char *key),
+                              void *context)
+{
+    struct model_key pvc, set;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_key_kind(pvc_key) != &model_kind_persistentvolumeclaim ||
+        !model_key_parse(pvc_key, &pvc) || strrchr(pvc.name, '-') == NULL)
+        return;
+    *strrchr(pvc.name, '-') = '\0';
+    for (const char *at = strchr(pvc.name, '-'); at != NULL; at = strchr(at + 1, '-'))
+        if (model_key_set(&set, MODEL_KIND_STATEFULSET, pvc.namespace_name, at + 1))
+            visit(context, model_key_format(&set, text));
+}
+
+const struct object_controller object_controller_claim_templates = {.concerns = concerns,
+                                                                    .reconcile = reconcile};

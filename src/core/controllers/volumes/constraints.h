@@ -1,0 +1,55 @@
+/* Placement constraints from PersistentVolumeClaims, and the binding of PVCs. */
+#ifndef SHOAL_CONTROLLERS_VOLUMES_CONSTRAINTS_H
+#define SHOAL_CONTROLLERS_VOLUMES_CONSTRAINTS_H
+
+#include "base/buf.h"
+#include "controllers/control.h"
+#include "model/decode/workload.h"
+#include "model/object/volume.h"
+#include "store/objects.h"
+
+struct control_workload;
+struct control_pod;
+struct reconcile_context;
+
+/* Returns PVC number `index` of the slot's pod, or NULL if it does not exist. */
+const struct store_object *volumes_pvc(const struct control_view *view,
+                                       const struct model_workload *spec, size_t index,
+                                       uint32_t ordinal);
+/* Reads the PVC's binding. Returns false if it is not bound yet. */
+bool volumes_binding(const struct control_view *view, const struct store_object *pvc,
+                     struct model_binding *ret_binding);
+
+/* The placement constraints that follow from one pod's PVCs. */
+struct volume_constraints {
+    /* No node qualifies, for example because a PVC is missing or two are on different nodes. */
+    bool nowhere;
+    uint64_t node;       /* The node with the data of the bound PVCs; 0 if none is bound. */
+    uint64_t size_bytes; /* Size of the largest unbound PVC. */
+    /* A PersistentVolume that one of the PVCs uses or will get, or NULL. */
+    const struct store_object *pv;
+    size_t read_bytes; /* Size of the objects that were decoded. */
+    /* Why other nodes do not qualify; set with `nowhere` or `node`. */
+    char reason[PLACE_REASON_BYTES];
+};
+/* Computes the constraints for a slot's pod. O(PVCs * log objects). */
+void volume_constraints(const struct control_view *view, const struct model_workload *spec,
+                        uint32_t ordinal, struct volume_constraints *ret_place);
+/* Returns false, with a reason, if the pod cannot run on `member`. */
+bool volumes_allow(const struct volume_constraints *place, const struct wire_member *member,
+                   char reason[static PLACE_REASON_BYTES]);
+/* Returns true if a PVC pins the pod to one node or is not bound yet. */
+bool volumes_pin_pod(const struct control_view *view, const struct model_workload *spec,
+                     uint32_t ordinal);
+/* Returns true, and appends the reason, if the pod's PVCs rule out every node. */
+bool volumes_why(const struct control_view *view, const struct model_workload *spec,
+                 uint32_t ordinal, struct buf *why);
+
+/* ---- binding.c */
+/* Returns true if all of the pod's PVCs are bound and usable on this node. Otherwise starts binding
+ * them and schedules a retry, or stops the pod if a PVC is bound to another node. */
+bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
+                   struct control_pod *pod, const struct model_workload *spec);
+void volumes_fini(struct control *control);
+
+#endif

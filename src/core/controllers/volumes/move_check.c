@@ -1,0 +1,144 @@
+#include "controllers/volume_moves.h"
+
+#include <string.h>
+
+#include "constraints.h"
+#include "control_internal.h"
+#include "scheduling/scheduling.h"
+
+/* One slot of a workload. */
+struct mounter {
+    const struct control_workload *workload;
+    const struct model_workload *spec;
+    uint32_t ordinal;
+};
+
+static bool mounts(const struct control_view *view, const struct mounter *mounter, const char *key)
+{
+    for (size_t i = 0; i < mounter->spec->claims_count; i++) {
+        const struct store_object *pvc = volumes_pvc(view, mounter->spec, i, mounter->ordinal);
+        if (pvc != NULL && strcmp(pvc->key, key) == 0)
+            return true;
+    }
+    return false;
+}
+
+struct activity {
+    uint32_t ordinal;
+    bool found;
+};
+
+static bool find_unfinished(void *context, const struct store_assignment_brief *pvc)
+{
+    struct activity *activity = context;
+    const struct pod_info pod_info = pod_info_of(pvc);
+    activity->found = pvc->ordinal == activity->ordinal && !pod_info_is_finished(&pod_info);
+    return !activity->found;
+}
+
+/* Jobs and standalone Pods stay in the store after they finish, but no longer need the data. */
+static bool needs_data(const struct control_view *view, const struct mounter *mounter)
+{
+    struct activity activity = {.ordinal = mounter->ordinal};
+    const struct controller *controller = mounter->workload->controller;
+    if (!controller->runs_to_completion && mounter->spec->kind != MODEL_KIND_POD)
+        return controller_wants(controller, mounter->spec, mounter->ordinal);
+    store_each_assignment_brief_of(view->store, mounter->workload->uid, find_unfinished, &activity);
+    return activity.found;
+}
+
+static void report_companions(const struct control_view *view, const struct mounter *mounter,
+                              const struct control_pvc_move *move)
+{
+    for (size_t i = 0; i < mounter->spec->claims_count; i++) {
+        struct model_binding binding;
+        const struct store_object *pvc = volumes_pvc(view, mounter->spec, i, mounter->ordinal);
+        if (pvc != NULL && strcmp(pvc->key, move->pvc_key) != 0 &&
+            volumes_binding(view, pvc, &binding) && !binding.anywhere && binding.node != move->node)
+            move->companion(move->context, pvc->key);
+    }
+}
+
+static bool has_capacity(const struct model_workload *spec, const struct control_member *member,
+                         char ret_reason[static PLACE_REASON_BYTES])
+{
+    struct place_allocator allocator;
+    place_allocator_init(&allocator, &member->record->capacity);
+    allocator.pods = (uint32_t)member->allocated.pods;
+    allocator.cpu_milli = member->allocated.cpu_milli;
+    allocator.memory_bytes = member->allocated.memory_bytes;
+    allocator.ephemeral_bytes = member->allocated.ephemeral_bytes;
+    bool fits = place_allocator_fits(&allocator, spec, ret_reason);
+    place_allocator_fini(&allocator);
+    return fits;
+}
+
+static bool can_run(const struct control *control, const struct control_view *view,
+                    const struct mounter *mounter, const struct control_member *member,
+                    struct buf *why)
+{
+    char reason[PLACE_REASON_BYTES];
+    struct affinity affinity;
+    affinity_find(control, view, mounter->workload, mounter->spec, &affinity);
+    affinity_exclude_slot(view, mounter->workload, mounter->ordinal, &affinity);
+    bool can = place_explain(mounter->spec, member->record, reason) == PLACE_ELIGIBLE &&
+               !affinity_explain(&affinity, (size_t)(member - view->members), reason) &&
+               has_capacity(mounter->spec, member, reason);
+    affinity_restore(&affinity);
+    affinity_fini(&affinity);
+    if (!can) {
+        buf_printf(why, "the pod of %s/%s cannot run on ",
+                   model_key_kind(mounter->workload->key)->singular, mounter->spec->name);
+        why_name_node(view, member->node, why);
+        buf_printf(why, ": %s", reason);
+    }
+    return can;
+}
+
+static bool has_claim_templates(const struct model_workload *spec)
+{
+    for (size_t i = 0; i < spec->claims_count; i++)
+        if (spec->claims[i].per_slot)
+            return true;
+    return false;
+}
+
+/* Finds a slot of the workload whose pod mounts the PVC. */
+static bool find_slot(const struct control_view *view, const char *key, struct mounter *mounter)
+{
+    bool slots_differ =
+        has_claim_templates(mounter->spec) || mounter->workload->controller->runs_to_completion;
+    for (uint32_t i = 0; i < mounter->workload->slots_count && (i == 0 || slots_differ); i++) {
+        mounter->ordinal = i;
+        if (mounts(view, mounter, key) && needs_data(view, mounter))
+            return true;
+    }
+    return false;
+}
+
+bool control_pvc_can_move(const struct control *control, const struct control_view *view,
+                          const struct control_pvc_move *move, struct buf *why)
+{
+    const struct control_member *member = member_of(view, move->node);
+    struct model_key pvc, key;
+    bool can = true;
+    if (member == NULL || !model_key_parse(move->pvc_key, &pvc)) {
+        buf_append_text(why, "that node is down");
+        return false;
+    }
+    for (const struct control_workload *workload = workloads_first(control); workload != NULL;
+         workload = workloads_after(workload)) {
+        struct version version;
+        if (workload->deleted || !model_key_parse(workload->key, &key) ||
+            strcmp(key.namespace_name, pvc.namespace_name) != 0 ||
+            !version_current(view, workload, &version))
+            continue;
+        struct mounter mounter = {.workload = workload, .spec = version.spec};
+        if (find_slot(view, move->pvc_key, &mounter)) {
+            report_companions(view, &mounter, move);
+            can = can && can_run(control, view, &mounter, member, why);
+        }
+        version_fini(&version);
+    }
+    return can;
+}

@@ -1,0 +1,180 @@
+/* Summarizes the assignments of a workload's slots for its controller. */
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "scheduling/scheduling.h"
+
+struct collection {
+    const struct control_view *world;
+    struct workload_view *view;
+    const struct control_workload *workload;
+    uint64_t self;
+};
+
+static void note_own(struct slot_assignments *slot, const struct pod_info *pod_info,
+                     uint64_t template_hash)
+{
+    if (!slot->own.present || pod_info_is_better(pod_info, &slot->own, template_hash)) {
+        slot->own_other = slot->own;
+        slot->own = *pod_info;
+    } else {
+        slot->own_other = *pod_info;
+    }
+}
+
+static void note_node(uint64_t *node, uint64_t other)
+{
+    *node = *node == 0 || *node == other ? other : NODES_DIFFER;
+}
+
+static void note_idle(struct slot_assignments *slot, uint64_t generation)
+{
+    if (slot->idle_count == 0 || generation < slot->idle_first)
+        slot->idle_first = generation;
+    if (generation > slot->idle_last)
+        slot->idle_last = generation;
+    slot->idle_count++;
+}
+
+static void note_templates(struct slot_assignments *slot, const struct pod_info *pod_info,
+                           bool current, bool serves)
+{
+    bool stopping = pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+    slot->old = slot->old || !current;
+    if (serves && !current)
+        note_node(&slot->old_node, pod_info->node);
+    else if (!current && !stopping)
+        note_idle(slot, pod_info->object_generation);
+    if (!current || stopping)
+        return;
+    note_node(&slot->current_node, pod_info->node);
+    slot->current = true;
+    slot->stop_first = slot->stop_first || pod_info->stop_first;
+}
+
+static void note_assignment(const struct collection *collection, struct slot_assignments *slot,
+                            const struct pod_info *pod_info)
+{
+    uint64_t template_hash = collection->view->spec->template_hash;
+    bool stopping = pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+    bool current = pod_info->template_hash == template_hash && !pod_info->moves;
+    bool serves = pod_info->available || pod_info_is_finished(pod_info);
+    slot->count++;
+    slot->running += !stopping;
+    if (!slot->newest.present || pod_info->object_generation > slot->newest.object_generation)
+        slot->newest = *pod_info;
+    if (!slot->best.present || pod_info_is_better(pod_info, &slot->best, template_hash))
+        slot->best = *pod_info;
+    note_templates(slot, pod_info, current, serves);
+    slot->started = slot->started || (!stopping && pod_info->state != WIRE_ASSIGNMENT_STATE_INTENT);
+    slot->serves = slot->serves || serves;
+    slot->done = slot->done || (current && serves);
+    if (pod_info->node != collection->self)
+        return;
+    if (pod_info->object_generation > slot->own_newest)
+        slot->own_newest = pod_info->object_generation;
+    if (!stopping)
+        note_own(slot, pod_info, template_hash);
+}
+
+static void count_pod(const struct collection *collection, const struct pod_info *pod_info)
+{
+    struct pod_counts *pods = &collection->view->pods;
+    pods->succeeded += pod_info->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED;
+    if (pod_info_is_finished(pod_info) || pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return;
+    pods->active++;
+    pods->ready += pod_info->ready;
+    pods->available += pod_info->available;
+    pods->updated += pod_info->template_hash == collection->view->spec->template_hash;
+}
+
+bool pod_must_leave_node(const struct control_view *view, const struct model_workload *spec,
+                         uint64_t node)
+{
+    const struct control_member *holder = view->repelled ? member_of(view, node) : NULL;
+    return holder != NULL && place_evicts(spec, holder->record);
+}
+
+#define NO_SLOT UINT32_MAX
+
+static uint32_t slot_of(const struct collection *collection,
+                        const struct store_assignment_brief *assignment)
+{
+    const struct workload_view *view = collection->view;
+    if (view->nodes == NULL)
+        return assignment->ordinal < view->slots_count ? assignment->ordinal : NO_SLOT;
+    uint32_t slot = per_node_slot(view, assignment->node);
+    if (slot < view->slots_count)
+        return slot;
+    return assignment->node == collection->self ? view->first : NO_SLOT;
+}
+
+static bool collect(void *context, const struct store_assignment_brief *assignment)
+{
+    const struct collection *collection = context;
+    struct workload_view *view = collection->view;
+    struct pod_info pod_info = pod_info_of(assignment);
+    pod_info.moves =
+        pod_info.moves || pod_must_leave_node(collection->world, view->spec, assignment->node);
+    uint64_t in_ms;
+    pod_info.available =
+        pod_info_is_available(&pod_info, view->spec->min_ready_seconds, view->now.wall_ms, &in_ms);
+    if (in_ms != UINT64_MAX && view->now.boot_ms + in_ms < view->changes_boot_ms)
+        view->changes_boot_ms = view->now.boot_ms + in_ms;
+    count_pod(collection, &pod_info);
+    view->occupancy +=
+        hash64_pair(assignment->node, (uint64_t)assignment->ordinal << 1 |
+                                          (pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+                                           pod_info_is_finished(&pod_info)));
+    uint32_t slot = slot_of(collection, assignment);
+    view->misplaced_count += view->nodes != NULL && slot >= view->slots_count &&
+                             assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING;
+    if (slot != NO_SLOT && !slot_is_released(collection->workload, assignment->state))
+        note_assignment(collection, &view->slots[slot], &pod_info);
+    return true;
+}
+
+/* Stops counting an old pod as serving if it was stopped for the new one. The new pod's update may
+ * arrive first. */
+static void forget_stopped(struct slot_assignments *slot)
+{
+    if (slot->stop_first && slot->current && slot->current_node != NODES_DIFFER &&
+        slot->current_node == slot->old_node)
+        slot->serves = slot->done;
+}
+
+void workload_view_init(const struct control *control, const struct control_view *view,
+                        const struct control_workload *workload, const struct model_workload *spec,
+                        struct workload_view *ret_view)
+{
+    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    *ret_view = (struct workload_view){
+        .spec = spec,
+        .generation = object != NULL ? object->generation : 0,
+        .slots_count = workload->slots_count,
+        .now = view->now,
+        .changes_boot_ms = BOOT_MS_NEVER,
+    };
+    if (workload->controller->per_node)
+        per_node_init(view, control->config.node, ret_view);
+    ret_view->slots = MEM_NEW_ARRAY(struct slot_assignments, ret_view->slots_count + 1);
+    struct collection collection = {
+        .world = view, .view = ret_view, .workload = workload, .self = control->config.node};
+    store_each_assignment_brief_of(view->store, workload->uid, collect, &collection);
+    for (uint32_t i = 0; i < ret_view->slots_count; i++)
+        forget_stopped(&ret_view->slots[i]);
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        ret_view->slots[ret_view->first + i].history_template =
+            slot_history(workload, i).template_hash;
+    run_show(workload, ret_view);
+}
+
+void workload_view_fini(struct workload_view *view)
+{
+    mem_free(view->slots);
+    mem_free(view->nodes);
+    *view = (struct workload_view){.slots = NULL};
+}

@@ -1,0 +1,35 @@
+/* A cache of recently received messages. An update reaches each member about ten times
+ * (proto/gossip.md 8.2), and this cache skips the duplicates without decoding them. A miss only
+ * costs a decode. Hashes use a per-node seed, so a peer cannot force a collision.
+ *
+ * Invariant: memory is constant, and a skipped message has the same hash as one noted in the last
+ * `GOSSIP_HEARD_MS`. */
+#ifndef SHOAL_GOSSIP_DUPLICATE_CACHE_H
+#define SHOAL_GOSSIP_DUPLICATE_CACHE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/time.h"
+
+/* Longer than an update is retransmitted (11 rounds of 50 ms), and shorter than any expiry. */
+#define GOSSIP_HEARD_MS 3000
+/* Messages are looked up by this prefix, which holds a record's writer and version. Shorter
+ * messages are not cached. */
+#define GOSSIP_HEARD_BEGIN_BYTES 24
+
+struct gossip_heard;
+
+struct gossip_heard *gossip_heard_new(uint64_t seed);
+void gossip_heard_free(struct gossip_heard *heard); /* Accepts NULL. */
+
+/* Returns the size and key of the message at the start of `in` if it is cached, otherwise 0.
+ * O(size). */
+size_t gossip_heard_size(const struct gossip_heard *heard, struct instant now, struct bytes in,
+                         uint64_t *ret_key);
+/* Notes that `message` has been applied, so that duplicates can be skipped. O(size). */
+void gossip_heard_note(struct gossip_heard *heard, struct instant now, struct bytes message,
+                       uint64_t key);
+
+#endif

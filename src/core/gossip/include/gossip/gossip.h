@@ -1,0 +1,116 @@
+/* The gossip queue, which decides which updates to send, how often, and in what order
+ * (proto/gossip.md 8). It is pure: the caller supplies the time and chooses the targets.
+ *
+ * An update is one encoded message. It is piggybacked on other packets (`gossip_fill`) and sent in
+ * dedicated packets, and both count as transmissions. When `gossip_flush_due`, the caller does
+ * this:
+ *
+ *  for each of GOSSIP_FANOUT random live members:
+ *    put the result of gossip_hints into packet
+ *    while (gossip_fill(g, packet, DATAGRAM_BYTES_MAX, members, false) > 0)
+ *      send packet; clear packet
+ *  while (gossip_take_large(g, payload)):
+ *    stream payload to GOSSIP_FANOUT random live members
+ *  gossip_flushed(g, now, members) */
+#ifndef SHOAL_GOSSIP_H
+#define SHOAL_GOSSIP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/time.h"
+
+/* Each class is guaranteed half of every packet, so neither can starve the other. */
+enum gossip_class {
+    GOSSIP_SYSTEM, /* Membership. */
+    GOSSIP_STATE,  /* Objects, assignments and node status. */
+};
+#define GOSSIP_CLASS_COUNT 2
+
+#define GOSSIP_FANOUT          4
+#define GOSSIP_SMALL_BYTES_MAX 1100 /* Larger updates use a stream. */
+#define GOSSIP_PACKETS_MAX     8    /* Per target and flush. */
+
+struct gossip_config {
+    size_t updates_max; /* 0 means 8,192. */
+    size_t bytes_max;   /* Total message size; 0 means 16 MiB. */
+    /* Minimum interval between flushes of new updates; 0 means 10. The first after a pause waits a
+     * fifth of it. */
+    uint32_t coalesce_ms;
+    uint32_t round_gap_ms; /* Interval between retransmissions; 0 means 50. */
+};
+
+enum gossip_verdict {
+    GOSSIP_QUEUED,
+    /* The queue is full of higher-priority updates. Anti-entropy will deliver it. */
+    GOSSIP_DROPPED,
+};
+
+struct gossip;
+
+struct gossip *gossip_new(const struct gossip_config *config);
+void gossip_free(struct gossip *gossip); /* Accepts NULL. */
+
+/* The key and version of an update, sent in its place. */
+struct gossip_hint {
+    uint64_t key, high, low;
+};
+
+struct gossip_entry {
+    enum gossip_class class;
+    uint64_t key;
+    uint64_t variant;   /* 0 replaces all variants of the key. */
+    uint64_t origin;    /* The node that it came from, for fairness. */
+    uint64_t high, low; /* The version. */
+    bool may_hint;      /* A peer can request it by key. */
+    struct bytes message;
+};
+/* Queues a copy of an update, replacing any with the same (class, key, variant). When the queue is
+ * full, drops the most transmitted update, from the busiest origin. O(log n). */
+enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
+                                   const struct gossip_entry *entry);
+/* Notes a duplicate of the update from a peer. In a storm, it is then sent only as a hint. O(log
+ * n). */
+void gossip_heard_again(struct gossip *gossip, enum gossip_class class, uint64_t key);
+/* Drops all variants of an obsolete key. */
+void gossip_forget(struct gossip *gossip, enum gossip_class class, uint64_t key);
+void gossip_clear(struct gossip *gossip);
+
+/* Appends small updates to `packet`, up to a total of `packet_bytes_max`, and returns how many. The
+ * least transmitted go first, with origins sharing fairly and each class getting half of the space
+ * if it needs it. An update is dropped after `gossip_transmissions`. Unless `fresh_target` is set,
+ * the packet continues the previous one and repeats nothing. Appends nothing with fewer than two
+ * members. O(appended * log n), or O(n) when continuing. */
+size_t gossip_fill(struct gossip *gossip, struct buf *packet, size_t packet_bytes_max,
+                   size_t members_count, bool fresh_target);
+/* Starts a new target and returns up to `hints_max` hints for it, which exist only in a storm. Each
+ * counts as a transmission, and `gossip_fill` does not repeat it for this target. */
+size_t gossip_hints(struct gossip *gossip, struct gossip_hint *ret_hints, size_t hints_max,
+                    size_t members_count);
+/* Takes the next update that is too large for a datagram, or returns false. Stream it to
+ * `GOSSIP_FANOUT` members. */
+bool gossip_take_large(struct gossip *gossip, struct buf *ret_message);
+
+/* Returns true if queued updates are due to be sent. */
+bool gossip_flush_due(const struct gossip *gossip, struct instant now);
+/* Completes a flush. With fewer than two members, empties the queue, because a joining node gets
+ * everything through push-pull and anti-entropy. */
+void gossip_flushed(struct gossip *gossip, struct instant now, size_t members_count);
+boot_ms_t gossip_deadline(const struct gossip *gossip); /* `BOOT_MS_NEVER` if idle. */
+
+/* Returns how often each member sends a small update, including hints. At least `GOSSIP_FANOUT`. */
+uint32_t gossip_transmissions(enum gossip_class class, size_t members_count);
+/* Returns true in a storm: more than 100 state updates per second. */
+bool gossip_in_storm(const struct gossip *gossip, struct instant now);
+
+struct gossip_stats {
+    size_t updates_count[GOSSIP_CLASS_COUNT];
+    size_t bytes[GOSSIP_CLASS_COUNT];
+    uint64_t queued, superseded, sent, hinted, finished, dropped;
+};
+void gossip_stats(const struct gossip *gossip, struct gossip_stats *ret_stats);
+void gossip_validate(const struct gossip *gossip);
+
+#endif

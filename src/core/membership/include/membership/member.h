@@ -1,0 +1,215 @@
+/* Cluster membership and failure detection: SWIM with the Lifeguard extensions, as specified in
+ * proto/gossip.md.
+ *
+ * The table is pure and single-threaded. Each call supplies the time, randomness comes from the
+ * configured seed, and actions are returned in `struct member_output`.
+ *
+ * Call `member_table_new`, `member_restore` for each record on disk, and `member_start`. Then call
+ * `member_heard` for each authenticated packet or stream message, `member_receive` for each
+ * membership message in it, and `member_timer` by `member_deadline`. Report failures with
+ * `member_unreachable`, `member_stream_failed` and `member_watch_lost`. */
+#ifndef SHOAL_MEMBERSHIP_MEMBER_H
+#define SHOAL_MEMBERSHIP_MEMBER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/address.h"
+#include "base/intern.h"
+#include "base/time.h"
+#include "membership/output.h"
+#include "membership/status.h"
+#include "membership/timing.h"
+#include "seal/signer.h"
+#include "wire/wire.h"
+
+#define MEMBER_SEEDS_MAX        32
+#define MEMBER_ACCUSERS_MAX     8
+#define MEMBER_PICK_MAX         32
+#define MEMBER_MEMBERS_MAX      65536 /* The default for `members_max`. */
+#define MEMBER_LOCAL_HEALTH_MAX 8
+
+struct member_config {
+    /* The record to advertise, which is copied. Node, generation, name and address are required,
+     * and so is `public_key` with a signer. The table sets incarnation, status and signature. */
+    struct wire_member self;
+    struct signer signer;        /* If zeroed, records are neither signed nor verified. */
+    uint64_t seed;               /* Seeds all random choices. */
+    struct member_timing timing; /* For example, `member_timing_lan()`. */
+    struct address seeds[MEMBER_SEEDS_MAX];
+    size_t seeds_count;
+    size_t members_max; /* Includes this node. 0 means `MEMBER_MEMBERS_MAX`. */
+    /* Shares records with other tables in this process, and must outlive them. May be NULL. */
+    struct intern *shared;
+};
+
+/* How a message arrived. The response uses the same transport. */
+enum member_via {
+    MEMBER_VIA_DATAGRAM,
+    MEMBER_VIA_STREAM,
+};
+
+enum member_verdict {
+    MEMBER_OK,             /* Changed the table or got a response. */
+    MEMBER_DUPLICATE,      /* Already known. */
+    MEMBER_STALE,          /* Older than the known state. */
+    MEMBER_NOT_FOR_US,     /* A ping for another node, or an unsolicited response. */
+    MEMBER_UNKNOWN_NODE,   /* Names an unknown node, whose record has been requested. */
+    MEMBER_REJECTED,       /* Invalid: has an illegal status, or appears to come from this node. */
+    MEMBER_FULL,           /* `members_max` was reached. */
+    MEMBER_FORGED,         /* A record that its subject did not sign. */
+    MEMBER_NOT_MEMBERSHIP, /* Belongs to another module. */
+};
+#define MEMBER_VERDICT_COUNT 9
+
+struct member_table;
+
+/* Asserts that `config` is valid. Nothing is sent before `member_start`. */
+struct member_table *member_table_new(const struct member_config *config, struct instant now);
+void member_table_free(struct member_table *table); /* Accepts NULL. */
+
+/* Loads a record from disk before `member_start`. Unless it has left, the member starts as unknown
+ * and will be contacted. This node's own earlier record raises its generation. */
+void member_restore(struct member_table *table, const struct wire_member *record);
+/* Starts probing and joins through the seeds. Also rejoins after `member_leave`. */
+void member_start(struct member_table *table, struct instant now, struct member_output *output);
+/* Replaces the seed addresses after their names have been resolved again. */
+void member_set_seeds(struct member_table *table, struct instant now, const struct address *seeds,
+                      size_t seeds_count);
+
+/* Returns this node's record, valid until it changes. For simulations that start with a converged
+ * cluster. */
+struct record;
+const struct record *member_own_record(const struct member_table *table);
+/* Adds a record from a table with the same `shared` as an alive member, without copying. Call it
+ * after `member_start`. Does nothing if the member is known. O(n). */
+void member_import_record(struct member_table *table, struct instant now,
+                          const struct record *record);
+
+/* Notes that an authenticated packet or stream message arrived from `node` at `address`. O(log
+ * n). */
+void member_heard(struct member_table *table, struct instant now, uint64_t node,
+                  const struct address *address, enum member_via via, struct member_output *output);
+/* Handles a ping, ack, ping_request, nack, accuse, member, member_query or push_pull. O(log n), or
+ * O(n) for a push_pull or a new member. Only a new record costs a signature verification. After
+ * `MEMBER_FORGED`, the caller must drop the rest of the packet. */
+enum member_verdict member_receive(struct member_table *table, struct instant now,
+                                   uint64_t from_node, const struct address *from_address,
+                                   enum member_via via, const struct wire_message *message,
+                                   struct member_output *output);
+/* Reports an undeliverable datagram. `refused` means that the remote host reported a closed port
+ * (ICMP). Otherwise the local kernel failed to send it (EPERM, ENETUNREACH, ENOBUFS, ...). */
+void member_unreachable(struct member_table *table, struct instant now,
+                        const struct address *address, bool refused, struct member_output *output);
+/* Reports that a stream to `node` (0 for a seed) failed before its message was delivered. */
+void member_stream_failed(struct member_table *table, struct instant now, uint64_t node,
+                          const struct address *address, struct member_output *output);
+
+/* Reports that the connection requested by `MEMBER_WATCH` has closed, so the peer's agent may have
+ * exited. */
+void member_watch_lost(struct member_table *table, struct instant now, uint64_t node,
+                       struct member_output *output);
+
+/* Reports a datagram from `address` with this node's ID and a later boot. Anyone with the cluster
+ * key can forge one, so this process stops only if it has also seen the duplicate's record, signed
+ * with this node's key. */
+void member_duplicate_seen(struct member_table *table, struct instant now,
+                           const struct address *address, struct member_output *output);
+
+/* Returns true once this process has stopped because another one uses its node key. */
+bool member_is_displaced(const struct member_table *table);
+/* Returns true if the record is signed by its subject, or if `signer` verifies nothing. */
+bool member_record_is_authentic(const struct wire_member *record, const struct signer *signer);
+
+void member_timer(struct member_table *table, struct instant now, struct member_output *output);
+/* Returns when `member_timer` is due, or `BOOT_MS_NEVER` before `member_start`. O(1). */
+boot_ms_t member_deadline(const struct member_table *table);
+
+/* Announces to several peers, three times, that this node is leaving. `MEMBER_LEAVE_DONE`
+ * follows. */
+void member_leave(struct member_table *table, struct instant now, struct member_output *output);
+/* Updates this node's labels, taints, capacity, cordon, zone or address, raises its incarnation,
+ * and broadcasts the record. The node ID must not change. The generation, incarnation, status and
+ * signature in `record` are ignored. */
+void member_update_self(struct member_table *table, struct instant now,
+                        const struct wire_member *record, struct member_output *output);
+
+/* Marks a banned member as left, without a broadcast. Ignores this node and unknown nodes. The
+ * caller must drop the member's messages. */
+void member_expel(struct member_table *table, struct instant now, uint64_t node,
+                  struct member_output *output);
+/* Reverses `member_expel`: the member becomes unknown and is contacted. */
+void member_readmit(struct member_table *table, struct instant now, uint64_t node,
+                    struct member_output *output);
+
+/* ---- Reading. Pointers are valid until the next call that takes an output. */
+
+struct member_view {
+    uint64_t node;
+    const struct wire_member *record; /* Includes the generation and incarnation. */
+    enum member_status status;
+    bool self;
+    bool evictable;
+    boot_ms_t since_boot_ms;                /* When the status last changed. */
+    boot_ms_t last_heard_boot_ms;           /* 0 if never. */
+    uint32_t rtt_us;                        /* Smoothed; 0 if unknown. */
+    uint64_t accusers[MEMBER_ACCUSERS_MAX]; /* Set from suspicion until the member is evictable. */
+    size_t accusers_count;
+};
+
+/* Returns the number of members of any status, including this node. */
+size_t member_count(const struct member_table *table);
+/* Gets the member at `index` in node ID order. `index` must be below `member_count`. O(1). */
+void member_at(const struct member_table *table, size_t index, struct member_view *ret_view);
+/* Returns false if there is no such member. O(log n). */
+bool member_find(const struct member_table *table, uint64_t node, struct member_view *ret_view);
+/* Gets the member's advertised address. Returns false if there is no such member. O(log n). */
+bool member_address(const struct member_table *table, uint64_t node, struct address *ret_address);
+/* Returns the number of alive and suspect members, including this node unless it has left. This is
+ * N in the protocol's formulas. */
+size_t member_live_count(const struct member_table *table);
+uint64_t member_self(const struct member_table *table);
+/* Returns true if the member is alive or suspect. */
+bool member_is_live(const struct member_table *table, uint64_t node);
+/* Returns false for a node that is not in the table. */
+bool member_is_dead_or_left(const struct member_table *table, uint64_t node);
+/* Returns true if the member's assignments may be taken over: it has left, or its death is
+ * confirmed, the hold time has passed, and the isolation guard allows it (proto/gossip.md 7). */
+bool member_is_evictable(const struct member_table *table, uint64_t node);
+/* Returns true if another live member has the same name. */
+bool member_name_is_shared(const struct member_table *table, uint64_t node);
+/* Estimates the round-trip time between any two members from their network coordinates
+ * (proto/gossip.md 4.10). Returns false if either coordinate is unknown. */
+bool member_latency_us(const struct member_table *table, uint64_t a, uint64_t b,
+                       uint32_t *ret_latency_us);
+/* Returns the coordinate that this node advertises. */
+struct wire_coordinate member_coordinate(const struct member_table *table);
+/* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
+uint64_t member_gaps(const struct member_table *table);
+/* Returns true while the isolation guard pauses healing. */
+bool member_is_healing_paused(const struct member_table *table);
+
+/* Returns false to exclude an alive member. */
+typedef bool (*member_filter)(void *context, const struct member_view *view);
+/* Picks up to `count` (at most `MEMBER_PICK_MAX`) distinct alive peers at random, and returns how
+ * many. Skips `exclude` unless it is 0, and those that `filter` rejects unless it is NULL. O(count)
+ * on average. Advances the table's generator. */
+size_t member_pick(struct member_table *table, size_t count, uint64_t exclude, member_filter filter,
+                   void *context, struct member_view ret_views[static MEMBER_PICK_MAX]);
+
+struct member_stats {
+    uint64_t probes_sent, probes_failed, verifications, suspicions, refutations, deaths, restarts;
+    uint64_t push_pulls, stale_messages, conflicts, gaps, forgeries;
+    uint32_t local_health; /* From 0 (healthy) to `MEMBER_LOCAL_HEALTH_MAX`. */
+    /* These include this node. */
+    size_t unknown_count, alive_count, suspect_count, dead_count, left_count;
+    /* Equal on members that agree on the live members and their generations and incarnations. */
+    uint64_t view_hash;
+};
+void member_stats(const struct member_table *table, struct member_stats *ret_stats);
+
+/* Asserts every invariant. O(n log n). */
+void member_validate(const struct member_table *table);
+
+#endif

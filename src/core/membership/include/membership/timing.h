@@ -1,0 +1,34 @@
+/* Timing profiles of the membership protocol. proto/gossip.md 9 explains each value. */
+#ifndef SHOAL_MEMBERSHIP_TIMING_H
+#define SHOAL_MEMBERSHIP_TIMING_H
+
+#include <stdint.h>
+
+struct member_timing {
+    uint32_t period_ms; /* One probe round. */
+    /* Lower bound of the ping timeout, which is the smoothed RTT plus 4 deviations. */
+    uint32_t timeout_min_ms;
+    uint32_t timeout_max_ms;    /* Upper bound, also used before the first sample. */
+    uint32_t suspicion_min_ms;  /* Suspicion timeout with all confirmations, for up to 8 members. */
+    uint32_t suspicion_step_ms; /* Added for each doubling of the members above 8. */
+    uint32_t suspicion_max_factor; /* Multiplies the timeout when there are no confirmations. */
+    uint32_t evict_hold_ms;        /* Minimum time from the first missed ping to eviction. */
+    /* Replaces `evict_hold_ms` if the host is up but the agent's port is closed. */
+    uint32_t refused_hold_ms;
+    /* How long an unknown member is contacted before it is declared dead. */
+    uint32_t unknown_max_ms;
+    uint32_t seed_retry_ms;    /* Interval between join attempts while alone. */
+    uint32_t heal_interval_ms; /* Interval for retrying the seeds and two dead members. */
+    uint32_t push_pull_min_ms; /* Initial interval between exchanges caused by differing views. */
+    uint32_t push_pull_max_ms;
+    uint32_t guard_window_ms; /* Losing more than 55% of the members in this time is a mass loss. */
+    uint32_t guard_hold_ms;   /* How long a mass loss pauses healing. */
+    uint32_t dead_memory_ms;  /* How long dead and departed members are remembered. */
+};
+
+struct member_timing member_timing_lan(void);
+struct member_timing member_timing_wan(void);
+struct member_timing member_timing_local(void);
+struct member_timing member_timing_fast(void);
+
+#endif

@@ -1,0 +1,33 @@
+membership_inc = include_directories('include')
+membership_lib = static_library('membership', files(
+    'accusation.c',
+    'contact.c',
+    'inquiry.c',
+    'isolation_guard.c',
+    'output.c',
+    'probe.c',
+    'protocol_time.c',
+    'push_pull.c',
+    'receive.c',
+    'record.c',
+    'record_merge.c',
+    'record_query.c',
+    'relay.c',
+    'roster.c',
+    'self.c',
+    'send.c',
+    'status.c',
+    'suspect.c',
+    'suspicion_timeout.c',
+    'table.c',
+    'timing.c',
+    'transition.c',
+    'view.c',
+    'vivaldi.c',
+    'watch.c',
+  ),
+  include_directories: membership_inc, dependencies: [base_dep, effect_dep, wire_dep, seal_values_dep], c_args: core_args)
+membership_dep = declare_dependency(link_with: membership_lib, include_directories: membership_inc,
+  dependencies: [base_dep, wire_dep, seal_values_dep])
+# For tests of the parts.
+membership_private_dep = declare_dependency(include_directories: include_directories('.'), dependencies: membership_dep)

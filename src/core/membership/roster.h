@@ -1,0 +1,124 @@
+/* The member list: a dense array of small entries, indexed by node ID, address and name. The
+ * indexes are sorted arrays of slots, which cost 4 bytes per member instead of a tree's 32.
+ *
+ * An entry's slot is stable, but pointers to entries are valid only until the next `roster_add`.
+ * Invariant: each entry is in `by_id`, `by_address` and `by_name` once. `live` has exactly the
+ * alive and suspect peers, and `lost` the dead ones. */
+#ifndef SHOAL_MEMBERSHIP_ROSTER_H
+#define SHOAL_MEMBERSHIP_ROSTER_H
+
+#include "base/prng.h"
+#include "base/time.h"
+#include "membership/status.h"
+#include "record.h"
+#include "vivaldi.h"
+
+#define SLOT_NONE UINT32_MAX
+
+struct inquiry;
+
+/* State from direct contact with a member. It is allocated on first contact, which saves memory in
+ * very large clusters, and lasts as long as the entry. */
+struct peer {
+    struct inquiry *inquiry;     /* The open inquiry, or NULL. */
+    boot_ms_t heard_boot_ms;     /* When its last packet arrived; 0 if never. */
+    boot_ms_t responded_boot_ms; /* When it last acknowledged a ping; 0 if never. */
+    boot_ms_t contacted_ms;      /* Protocol time of the last contact or echo, for rate limiting. */
+    uint32_t srtt_us;            /* 0 before the first sample. */
+    uint32_t rttvar_us;
+    uint32_t samples_us[2];       /* The last two samples, for the median. */
+    struct coordinate coordinate; /* As last reported; `error` is 0 if unknown. */
+    uint8_t unacked;              /* Consecutive failed probes. */
+    bool knows_us; /* Its last ack had the same view, so it knows this node's generation. */
+};
+
+/* Only 32 bytes, because every member stores one per peer. */
+struct entry {
+    const struct record *record; /* NULL if the slot is free. */
+    struct peer *peer;           /* NULL before direct contact. */
+    boot_ms_t settled_ms;        /* Protocol time of the last status change. */
+    uint64_t since_boot_ms : 40; /* The same in boot time, for display (35 years). */
+    uint64_t status : 8;         /* enum member_status */
+    uint64_t flaps : 8;          /* Recent refutations (proto/gossip.md 4.7). */
+    uint64_t evictable : 1;
+    uint64_t needs_broadcast : 1; /* The record is new and has not been gossiped yet. */
+    uint64_t first_met : 1;       /* Has responded to this node in this run. */
+    uint64_t renewed : 1;         /* Is dead, but peers reported a newer record. */
+    uint64_t restarted : 1;       /* The newer record has a later generation. */
+};
+_Static_assert(sizeof(struct entry) == 32, "an entry must take 32 bytes");
+
+struct slots {
+    uint32_t *items;
+    size_t count;
+    size_t capacity;
+};
+
+struct roster {
+    struct intern *shared; /* Holds the records; may be NULL. */
+    struct entry *entries;
+    size_t slots_count; /* Used and free slots. */
+    size_t slots_capacity;
+    struct slots free_slots;
+    struct slots by_id;
+    struct slots by_address;
+    struct slots by_name;
+    struct slots live; /* Sorted by ID. */
+    struct slots lost; /* Sorted by ID. */
+    size_t count_of[MEMBER_STATUS_COUNT];
+    uint64_t view_hash; /* XOR of the live members' (node, generation, incarnation) hashes. */
+    uint32_t self;      /* This node's slot. */
+};
+
+void roster_init(struct roster *roster, struct intern *shared);
+void roster_fini(struct roster *roster);
+/* Adds a member with status unknown, taking ownership of `record`. O(n). */
+uint32_t roster_add(struct roster *roster, const struct record *record);
+void roster_remove(struct roster *roster, uint32_t slot);
+/* Replaces a member's record, taking ownership of `record`. */
+void roster_replace(struct roster *roster, uint32_t slot, const struct record *record);
+/* Also updates the sets, counts and view hash. O(n). */
+void roster_set_status(struct roster *roster, uint32_t slot, enum member_status status);
+
+struct entry *roster_at(struct roster *roster, uint32_t slot);
+/* Returns `SLOT_NONE` if absent. */
+uint32_t roster_find(const struct roster *roster, uint64_t node);
+/* Return the first position and the count of the matching entries in `by_address` or `by_name`. The
+ * count may be 0. */
+size_t roster_find_address(const struct roster *roster, const struct address *address,
+                           size_t *ret_count);
+size_t roster_find_name(const struct roster *roster, struct bytes name, size_t *ret_count);
+/* Returns another live member with the same name, possibly this node, or `SLOT_NONE`. Checks only
+ * the first few matches. */
+uint32_t roster_find_same_name(const struct roster *roster, uint32_t slot);
+size_t roster_live_count(const struct roster *roster); /* Includes this node while it is alive. */
+/* Returns the probe target for `round`: the live member that many places ahead in the ID ring. For
+ * a given round and view, each member is the target of exactly one other. Returns `SLOT_NONE` if
+ * there are no live peers. */
+uint32_t roster_target(const struct roster *roster, uint64_t round);
+/* `SLOT_NONE` if there is none. */
+uint32_t roster_random_lost(const struct roster *roster, struct prng *prng);
+void roster_validate(const struct roster *roster);
+
+static inline uint64_t entry_node(const struct entry *entry)
+{
+    return entry->record->value.node;
+}
+static inline struct inquiry *entry_inquiry(const struct entry *entry)
+{
+    return entry->peer != NULL ? entry->peer->inquiry : NULL;
+}
+/* Returns a copy of the peer state. Without direct contact, the member counts as heard when it
+ * became alive. */
+struct peer entry_peer_known(const struct entry *entry);
+/* Returns the peer state, creating it if needed. */
+struct peer *entry_peer(struct entry *entry);
+/* Frees the peer state. */
+void entry_forget_peer(struct entry *entry);
+/* Records that the status changed now. */
+void entry_settle(struct entry *entry, boot_ms_t now_ms, boot_ms_t now_boot_ms);
+
+/* Updates the smoothed RTT and its variance (Jacobson and Karels 1988). */
+void peer_rtt_sample(struct peer *peer, uint32_t rtt_us);
+
+#endif

@@ -1,0 +1,356 @@
+/* The member table's internal state and interfaces. Unless a name ends in `_boot_ms`, times are
+ * protocol time, which stops while this process is stalled (protocol_time.c). */
+#ifndef SHOAL_MEMBERSHIP_TABLE_H
+#define SHOAL_MEMBERSHIP_TABLE_H
+
+#include <bsd/sys/tree.h>
+
+#include "membership/member.h"
+#include "roster.h"
+#include "vivaldi.h"
+
+typedef uint64_t protocol_ms_t;
+#define PROTOCOL_MS_NEVER UINT64_MAX
+
+#define INCARNATION_MAX   4000000000u /* The wire limit (proto/gossip.toml). */
+#define CONFIRMATIONS_MAX 3           /* Lifeguard 4.2: K */
+#define INDIRECT_MAX      3           /* SWIM 4.1: k */
+#define RELAYS_MAX        64
+#define UNKNOWN_NODES_MAX 64
+#define GUARD_BUCKETS     30
+
+/* An inquiry is the check in progress on a member. Each entry has at most one. */
+enum inquiry_kind {
+    INQUIRY_PROBE,   /* The regular probe of an alive member. */
+    INQUIRY_CONTACT, /* Checks whether an unknown or dead member responds. */
+    INQUIRY_VERIFY,  /* Checks an alive member that peers have accused. */
+    INQUIRY_SUSPECT, /* Waits for the suspicion timeout. */
+    INQUIRY_DEAD,    /* Waits until a dead member is evictable. */
+};
+
+struct inquiry {
+    RB_ENTRY(inquiry) by_due;
+    protocol_ms_t due_ms;
+    uint64_t node; /* Breaks ties in `by_due`. */
+    uint32_t slot;
+    enum inquiry_kind kind;
+    uint32_t step;
+    uint32_t timeout_ms; /* The ping timeout when the inquiry started. */
+    uint32_t period_ms;
+    uint32_t seq_first, seq_last; /* Range of the pings sent. */
+    uint32_t seq_refused;         /* The last refused ping. */
+    uint32_t relay_seq;           /* The seq of the ping requests. */
+    uint64_t relay_challenge;
+    uint32_t pings_count;
+    uint32_t relays_count;
+    uint32_t nacks_count;
+    uint32_t attempts_count;
+    uint32_t refused_count; /* Refused pings of this node. */
+    protocol_ms_t started_ms;
+    protocol_ms_t ping_sent_ms;
+    uint32_t ping_sent_sub_us;
+    uint64_t ping_view;         /* The view hash in the last ping. */
+    protocol_ms_t evidence_ms;  /* When the first missed ping was sent. */
+    protocol_ms_t suspected_ms; /* Start of the suspicion timeout. */
+    protocol_ms_t deadline_ms;  /* End of the suspicion timeout. */
+    uint64_t voucher;           /* The peer that reported it alive, or 0. */
+    uint32_t window_min_ms;
+    uint32_t confirmations_wanted;
+    uint32_t observers_count; /* Possible observers, including this node. */
+    uint64_t accusers[MEMBER_ACCUSERS_MAX];
+    uint32_t accusers_count;
+    uint32_t refused_mask; /* Bit i is set if the pings of `accusers[i]` were refused. */
+    bool heard;            /* It has sent a packet since `started_ms`. */
+    bool own_failed;       /* This node's own check failed. */
+    bool refused;          /* Declared dead because its port is closed. */
+};
+RB_HEAD(member_inquiries, inquiry);
+RB_PROTOTYPE(member_inquiries, inquiry, by_due, inquiry_compare)
+
+/* A ping sent on behalf of another member. */
+struct relay {
+    protocol_ms_t due_ms; /* When to nack, and then to expire. `PROTOCOL_MS_NEVER` if free. */
+    uint64_t requester;
+    struct address requester_address;
+    uint64_t target;
+    uint32_t seq_theirs;
+    uint32_t seq_ours;
+    uint32_t timeout_ms;
+    bool nacked;
+};
+
+#define ACK_STATEMENT_BYTES 22
+/* Builds the statement that a member signs to prove an indirect ack (proto/gossip.md 4.3). No
+ * record has the same prefix. */
+void ack_statement(uint64_t subject, uint64_t challenge,
+                   uint8_t ret_statement[static ACK_STATEMENT_BYTES]);
+
+/* A node whose record has been requested, and the accusation that waits for it. */
+struct unknown_node {
+    uint64_t node; /* 0 if free. */
+    protocol_ms_t due_ms;
+    uint64_t query_node; /* The peer to query. */
+    struct address query_address;
+    uint32_t query_count;
+    bool accused;
+    struct wire_accuse accuse; /* Its lists are empty. */
+};
+
+/* The member that a connection watches. Zeroed if there is none. */
+struct watch {
+    uint64_t node;
+    uint64_t generation;
+    struct wire_address address;
+    bool lost; /* Reconnect at `again_ms` if it is still next in the ring. */
+    protocol_ms_t since_ms, again_ms, pause_ms;
+};
+
+struct guard {
+    uint32_t lost[GUARD_BUCKETS]; /* Deaths per time bucket; `bucket_number` is the newest. */
+    uint64_t bucket_number;
+    protocol_ms_t hold_until_ms; /* 0 unless healing is paused. */
+};
+
+struct member_table {
+    struct member_timing timing;
+    struct signer signer;
+    size_t members_max;
+    struct prng prng;
+    struct roster roster;
+    struct member_inquiries inquiries;
+    bool started;
+    bool left;
+
+    protocol_ms_t now_ms;
+    uint32_t now_sub_us;
+    boot_ms_t now_boot_ms;
+    wall_ms_t now_wall_ms;
+    uint64_t lost_ms;             /* How far protocol time is behind boot time. */
+    protocol_ms_t gap_ms;         /* When the last stall ended. */
+    protocol_ms_t muted_until_ms; /* No accusations until then, after a stall. */
+    uint32_t health;              /* Local health multiplier (Lifeguard 4.1). */
+
+    protocol_ms_t round_due_ms, round_end_ms; /* When the next round runs, and its latest start. */
+    uint64_t probes_count;
+    uint64_t round;         /* Selects the probe target (`roster_target`). */
+    uint64_t round_by_wall; /* The last round number from the wall clock. */
+    uint32_t retry_slot;    /* The member to probe again next round, or `SLOT_NONE`. */
+    uint64_t retry_node;
+    uint32_t seq;
+    struct relay relays[RELAYS_MAX];
+    protocol_ms_t relay_due_ms;
+    struct unknown_node unknown_nodes[UNKNOWN_NODES_MAX];
+    protocol_ms_t unknown_node_due_ms;
+
+    struct address seeds[MEMBER_SEEDS_MAX];
+    size_t seeds_count;
+    protocol_ms_t seed_due_ms;
+    uint32_t seed_tries_count;
+    protocol_ms_t heal_due_ms;
+    uint32_t heal_count;
+    size_t contacts_count; /* Open contact inquiries, for pacing. */
+
+    /* Since when peers have had another view, or `PROTOCOL_MS_NEVER`. */
+    protocol_ms_t differs_since_ms;
+    protocol_ms_t exchange_due_ms; /* The earliest time for the next exchange. */
+    uint32_t exchange_gap_ms;
+    uint64_t reply_to;  /* A push_pull sender whose record is awaited, or 0. */
+    uint64_t sync_with; /* Gets a `MEMBER_SYNC_WITH` once it is alive; 0 if none. */
+
+    protocol_ms_t leave_due_ms;
+    uint32_t leave_rounds_count;
+    protocol_ms_t
+        duplicate_due_ms; /* Deadline for a suspected duplicate of this node to respond. */
+    bool displaced;       /* This process stopped because of a duplicate. */
+    uint64_t duplicate_generation;
+    bool duplicate_signed; /* A signed record of this node at another address was seen. */
+
+    struct watch watch;
+    struct guard guard;
+    struct coordinate_state coordinate;
+    struct member_stats stats;
+    struct buf scratch;
+};
+
+/* ---- protocol_time.c */
+/* Advances protocol time and detects stalls. Every public entry point calls this first. */
+void clock_enter(struct member_table *table, struct instant now);
+bool clock_is_muted(const struct member_table *table);
+/* Allows accusations again if the acknowledged ping was sent after the stall. */
+void clock_unmute(struct member_table *table, protocol_ms_t ping_sent_ms);
+uint32_t clock_period_ms(const struct member_table *table); /* Scaled by local health. */
+uint32_t clock_timeout_ms(const struct member_table *table, const struct entry *entry);
+void clock_health(struct member_table *table, int32_t change);
+protocol_ms_t clock_due(const struct member_table *table); /* The earliest of all timers. */
+protocol_ms_t clock_earlier(protocol_ms_t a, protocol_ms_t b);
+
+/* ---- inquiry.c */
+struct inquiry *inquiry_open(struct member_table *table, uint32_t slot, enum inquiry_kind kind);
+void inquiry_close(struct member_table *table, uint32_t slot); /* Does nothing if none is open. */
+void inquiry_due(struct member_table *table, struct inquiry *inquiry, protocol_ms_t due_ms);
+/* Changes the inquiry's kind and resets its step. Keeps the accusers and evidence. */
+void inquiry_become(struct member_table *table, struct inquiry *inquiry, enum inquiry_kind kind);
+/* Adds an accuser. Returns false if it is already known or the list is full. */
+bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused);
+void inquiry_run(struct member_table *table, struct inquiry *inquiry, struct member_output *output);
+
+/* ---- suspicion_timeout.c */
+/* Returns the suspicion timeout with `confirmations` of `wanted` (Lifeguard 4.2). */
+uint32_t window_ms(uint32_t min_ms, uint32_t max_ms, uint32_t confirmations, uint32_t wanted);
+uint32_t window_min_ms(const struct member_timing *timing, size_t live_count);
+uint32_t window_confirmations_wanted(size_t live_count);
+
+/* ---- transition.c */
+void change_alive(struct member_table *table, uint32_t slot, enum member_change change,
+                  struct member_output *output);
+/* Marks a dead member alive under its newer record. */
+void change_revived(struct member_table *table, uint32_t slot, struct member_output *output);
+void change_suspect(struct member_table *table, uint32_t slot, enum member_change change,
+                    struct member_output *output);
+void change_dead(struct member_table *table, uint32_t slot, enum member_change change,
+                 struct member_output *output);
+void change_left(struct member_table *table, uint32_t slot, enum member_change change,
+                 struct member_output *output);
+void change_unknown(struct member_table *table, uint32_t slot, struct member_output *output);
+/* Removes a dead or departed member. */
+void change_forget(struct member_table *table, uint32_t slot, struct member_output *output);
+
+/* ---- probe.c */
+void probe_round(struct member_table *table, struct member_output *output);
+void probe_woken(struct member_table *table);
+void probe_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output);
+/* Verifies some of the members that have been silent for a period. */
+void probe_silent_members(struct member_table *table, struct member_output *output);
+uint32_t entry_flaps(const struct member_table *table, const struct entry *entry);
+
+/* ---- relay.c */
+enum member_verdict relay_request(struct member_table *table, uint64_t from_node,
+                                  const struct address *from_address,
+                                  const struct wire_ping_request *request,
+                                  struct member_output *output);
+/* Forwards an ack for a relayed ping. Returns false for any other ack. */
+bool relay_ack(struct member_table *table, uint64_t node, const struct wire_ack *ack,
+               struct member_output *output);
+void relay_run(struct member_table *table, struct member_output *output);
+
+/* ---- suspect.c */
+void verify_open(struct member_table *table, uint32_t slot, struct member_output *output);
+void verify_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output);
+/* Marks the member suspect after this node's probe or verification failed. */
+void suspect_enter(struct member_table *table, struct inquiry *inquiry, enum member_change change,
+                   struct member_output *output);
+void suspect_step(struct member_table *table, struct inquiry *inquiry,
+                  struct member_output *output);
+/* Recomputes the suspicion timeout after a new accuser. */
+void suspect_update_deadline(struct member_table *table, struct inquiry *inquiry,
+                             struct member_output *output);
+void dead_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output);
+void suspect_spread(struct member_table *table, const struct inquiry *inquiry, uint32_t index,
+                    struct member_output *output);
+/* Handles a refused ping. */
+void refused_ping(struct member_table *table, uint32_t slot, struct member_output *output);
+
+/* ---- contact.c */
+void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher);
+/* Contacts an unknown or dead member now, instead of at its next retry. */
+void contact_now(struct member_table *table, uint32_t slot, uint64_t voucher, bool is_new);
+void contact_step(struct member_table *table, struct inquiry *inquiry,
+                  struct member_output *output);
+void heal_run(struct member_table *table, struct member_output *output);
+/* Returns when `heal_run` needs a wakeup. With nothing to heal it needs none, and runs along with a
+ * probe. */
+protocol_ms_t heal_deadline(const struct member_table *table);
+void seeds_run(struct member_table *table, struct member_output *output);
+
+/* ---- accusation.c */
+enum member_verdict accuse_receive(struct member_table *table, uint64_t from_node,
+                                   const struct address *from_address,
+                                   const struct wire_accuse *accuse, struct member_output *output);
+/* Appends an accusation if the member is suspect, dead, left or being verified. Returns whether it
+ * did. */
+bool accuse_put(struct member_table *table, uint32_t slot, struct buf *buf);
+
+/* ---- record_query.c */
+void unknown_node_note(struct member_table *table, uint64_t node, uint64_t query_node,
+                       const struct address *query_address, const struct wire_accuse *accuse,
+                       uint32_t delay_ms);
+/* Ends the query for a node whose current record is `known`. Returns true and the pending
+ * accusation, if there is one. Keeps waiting if the accusation cites a newer record. */
+bool unknown_node_met(struct member_table *table, const struct wire_member *known,
+                      struct wire_accuse *ret_accuse);
+void unknown_node_run(struct member_table *table, struct member_output *output);
+
+/* ---- record_merge.c */
+enum member_verdict record_receive(struct member_table *table, uint64_t from_node,
+                                   const struct address *from_address, enum member_via via,
+                                   const struct wire_member *value, struct member_output *output);
+
+/* ---- self.c */
+enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
+                                 const struct address *from_address,
+                                 const struct wire_accuse *accuse, struct member_output *output);
+enum member_verdict self_record(struct member_table *table, uint64_t from_node,
+                                const struct address *from_address, const struct wire_member *value,
+                                struct member_output *output);
+/* Signs `value` and makes it this node's record. */
+void self_replace(struct member_table *table, const struct wire_member *value);
+/* Handles a message that was sent under this node's ID. */
+enum member_verdict self_duplicate(struct member_table *table, const struct address *from_address,
+                                   const struct wire_message *message,
+                                   struct member_output *output);
+void self_run(struct member_table *table, struct member_output *output);
+
+/* ---- push_pull.c */
+void exchange_start(struct member_table *table, uint64_t node, const struct address *address,
+                    struct member_output *output);
+enum member_verdict exchange_receive(struct member_table *table, uint64_t from_node,
+                                     const struct address *from_address,
+                                     const struct wire_push_pull *push_pull,
+                                     struct member_output *output);
+/* Responds to the pending push_pull of `node`, now that its record has arrived. */
+void exchange_met(struct member_table *table, uint64_t node, struct member_output *output);
+/* Compares a peer's view hash with the local one. */
+void exchange_compare(struct member_table *table, uint32_t slot, uint64_t view,
+                      struct member_output *output);
+
+/* ---- watch.c */
+/* Ensures that the next member in the ring is watched. */
+void watch_run(struct member_table *table, struct member_output *output);
+
+/* ---- isolation_guard.c */
+void guard_death(struct member_table *table, struct member_output *output);
+void guard_return(struct member_table *table, protocol_ms_t died_ms);
+void guard_run(struct member_table *table, struct member_output *output);
+/* Returns when to retry an eviction, or 0 if it is allowed now. */
+protocol_ms_t guard_blocks_until(const struct member_table *table);
+
+/* ---- send.c */
+const struct wire_member *self_value(struct member_table *table);
+/* Returns the cleared scratch buffer, valid until the next call. */
+struct buf *send_begin(struct member_table *table);
+void send_put_self(struct member_table *table, struct buf *buf);
+/* Uses a stream if the message does not fit in a datagram. */
+void send_message(struct member_table *table, uint64_t node, const struct address *address,
+                  enum member_via via, const struct buf *buf, bool may_piggyback,
+                  struct member_output *output);
+void send_to(struct member_table *table, uint32_t slot, enum member_via via, const struct buf *buf,
+             bool may_piggyback, struct member_output *output);
+/* Sends an inquiry's next ping. */
+void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_via via,
+               struct member_output *output);
+void send_ping_requests(struct member_table *table, struct inquiry *inquiry,
+                        struct member_output *output);
+/* Sends a member's record and any accusation of it. */
+void send_record(struct member_table *table, uint32_t slot, uint64_t node,
+                 const struct address *address, enum member_via via, struct member_output *output);
+void spread_record(struct member_table *table, uint32_t slot, struct member_output *output);
+
+/* ---- output.c */
+struct member_output_item *output_add(struct member_output *output, enum member_output_kind kind,
+                                      uint64_t node);
+void output_payload(struct member_output *output, struct member_output_item *item,
+                    struct bytes payload);
+void output_trace(struct member_output *output, enum member_output_kind kind, uint64_t node,
+                  const char *format, ...) __attribute__((format(printf, 4, 5)));
+
+#endif

@@ -1,0 +1,288 @@
+#include "placement/allocator.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "model/admission/pod_security.h"
+#include "shortage.h"
+
+struct place_entry {
+    RB_ENTRY(place_entry) link;
+    uint8_t pod_uid[16];
+    uint64_t cpu_milli, memory_bytes, ephemeral_bytes;
+    uint64_t devices[PLACE_DEVICES_MAX];
+    struct model_host_port *host_ports; /* Owned, including each `host_ip`. */
+    size_t host_ports_count;
+};
+
+static int compare_entries(const struct place_entry *a, const struct place_entry *b)
+{
+    return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid));
+}
+
+TREE_GENERATE(place_entries, place_entry, link, compare_entries)
+
+static void entry_free(struct place_entry *entry)
+{
+    for (size_t i = 0; i < entry->host_ports_count; i++) {
+        char *host_ip = NULL;
+        memcpy(&host_ip, &entry->host_ports[i].host_ip, sizeof(host_ip));
+        mem_free(host_ip);
+    }
+    mem_free(entry->host_ports);
+    mem_free(entry);
+}
+
+void place_allocator_init(struct place_allocator *allocator, const struct wire_resources *capacity)
+{
+    *allocator = (struct place_allocator){.capacity = *capacity};
+    RB_INIT(&allocator->entries);
+    allocator->capacity.devices = NULL;
+    allocator->capacity.devices_count = 0;
+    allocator->capacity.unknown = (struct bytes){.data = NULL};
+    place_allocator_set_devices(allocator, capacity);
+}
+
+void place_allocator_set_devices(struct place_allocator *allocator,
+                                 const struct wire_resources *capacity)
+{
+    ASSERT(capacity->devices_count <= PLACE_DEVICES_MAX);
+    for (size_t i = 0; i < allocator->devices_count; i++)
+        allocator->devices[i].capacity = 0;
+    for (size_t i = 0; i < capacity->devices_count; i++) {
+        char name[PLACE_DEVICE_NAME_MAX];
+        size_t at = 0;
+        (void)snprintf(name, sizeof(name), "%.*s", (int)capacity->devices[i].name.size_bytes,
+                       (const char *)capacity->devices[i].name.data);
+        while (at < allocator->devices_count && strcmp(allocator->devices[at].name, name) != 0)
+            at++;
+        if (at == PLACE_DEVICES_MAX) /* The table is full of device kinds that have disappeared. */
+            return;
+        if (at == allocator->devices_count)
+            (void)snprintf(allocator->devices[allocator->devices_count++].name, sizeof(name), "%s",
+                           name);
+        allocator->devices[at].capacity = capacity->devices[i].count;
+    }
+}
+
+void place_allocator_fini(struct place_allocator *allocator)
+{
+    struct place_entry *entry = RB_MIN(place_entries, &allocator->entries);
+    while (entry != NULL) {
+        struct place_entry *next = RB_NEXT(place_entries, &allocator->entries, entry);
+        RB_REMOVE(place_entries, &allocator->entries, entry);
+        entry_free(entry);
+        entry = next;
+    }
+}
+
+static struct place_entry *find(const struct place_allocator *allocator,
+                                const uint8_t pod_uid[static 16])
+{
+    struct place_entry key;
+    struct place_entries *entries = NULL;
+    const struct place_entries *const_entries = &allocator->entries;
+    memcpy(&entries, &const_entries, sizeof(entries)); /* RB_FIND only reads. */
+    memcpy(key.pod_uid, pod_uid, sizeof(key.pod_uid));
+    return RB_FIND(place_entries, entries, &key);
+}
+
+static const struct place_device *device_of(const struct place_allocator *allocator,
+                                            const char *name)
+{
+    for (size_t i = 0; i < allocator->devices_count; i++)
+        if (strcmp(allocator->devices[i].name, name) == 0)
+            return &allocator->devices[i];
+    return NULL;
+}
+
+static bool ports_taken(const struct place_allocator *allocator,
+                        const struct model_workload *workload, char *reason)
+{
+    struct place_entry *entry = NULL;
+    struct place_allocator *mutable = NULL;
+    memcpy(&mutable, &allocator, sizeof(mutable)); /* RB_FOREACH only reads. */
+    RB_FOREACH (entry, place_entries, &mutable->entries) {
+        for (size_t i = 0; i < entry->host_ports_count; i++)
+            for (size_t j = 0; j < workload->host_ports_count; j++)
+                if (model_host_port_conflicts(&entry->host_ports[i], &workload->host_ports[j])) {
+                    (void)snprintf(reason, PLACE_REASON_BYTES, "host port %u is in use",
+                                   workload->host_ports[j].port);
+                    return true;
+                }
+    }
+    return false;
+}
+
+bool place_allocator_fits(const struct place_allocator *allocator,
+                          const struct model_workload *workload,
+                          char reason[static PLACE_REASON_BYTES])
+{
+    const struct model_requests *requests = &workload->requests;
+    const struct wire_resources *capacity = &allocator->capacity;
+    model_privileges_t rejected = workload->privileges & allocator->forbidden;
+    if (rejected != 0) {
+        (void)snprintf(reason, PLACE_REASON_BYTES, "the node forbids %s (agent --forbid)",
+                       model_privilege_name(rejected));
+        return false;
+    }
+    if (workload->user_namespace && allocator->userns_problem[0] != '\0') {
+        (void)snprintf(reason, PLACE_REASON_BYTES, "cannot use hostUsers: false: %.130s",
+                       allocator->userns_problem);
+        return false;
+    }
+    if (is_short_of("pods", AMOUNT_COUNT, 1, allocator->pods, capacity->pods, reason) ||
+        is_short_of("cpu", AMOUNT_MILLI, requests->cpu_milli, allocator->cpu_milli,
+                    capacity->cpu_milli, reason) ||
+        is_short_of("memory", AMOUNT_BYTES, requests->memory_bytes, allocator->memory_bytes,
+                    capacity->memory_bytes, reason) ||
+        is_short_of("ephemeral storage", AMOUNT_BYTES, requests->ephemeral_bytes,
+                    allocator->ephemeral_bytes, capacity->ephemeral_bytes, reason))
+        return false;
+    for (size_t i = 0; i < requests->extended_count; i++) {
+        const struct place_device *device = device_of(allocator, requests->extended[i].name);
+        if (is_short_of(requests->extended[i].name, AMOUNT_COUNT, requests->extended[i].count,
+                        device ? device->used : 0, device ? device->capacity : 0, reason))
+            return false;
+    }
+    return !ports_taken(allocator, workload, reason);
+}
+
+static void reserve(struct place_allocator *allocator, struct place_entry *entry,
+                    const struct model_workload *workload)
+{
+    const struct model_requests *requests = &workload->requests;
+    entry->cpu_milli = requests->cpu_milli;
+    entry->memory_bytes = requests->memory_bytes;
+    entry->ephemeral_bytes = requests->ephemeral_bytes;
+    allocator->pods++;
+    allocator->cpu_milli += entry->cpu_milli;
+    allocator->memory_bytes += entry->memory_bytes;
+    allocator->ephemeral_bytes += entry->ephemeral_bytes;
+    for (size_t i = 0; i < allocator->devices_count; i++)
+        for (size_t j = 0; j < requests->extended_count; j++)
+            if (strcmp(allocator->devices[i].name, requests->extended[j].name) == 0) {
+                entry->devices[i] = requests->extended[j].count;
+                allocator->devices[i].used += entry->devices[i];
+            }
+    entry->host_ports = MEM_NEW_ARRAY(struct model_host_port, workload->host_ports_count);
+    for (size_t i = 0; i < workload->host_ports_count; i++) {
+        entry->host_ports[i] = workload->host_ports[i];
+        entry->host_ports[i].host_ip = mem_strdup(workload->host_ports[i].host_ip);
+        entry->host_ports_count++;
+    }
+    RB_INSERT(place_entries, &allocator->entries, entry);
+}
+
+bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
+                           const struct model_workload *workload, bool force,
+                           char reason[static PLACE_REASON_BYTES])
+{
+    reason[0] = '\0';
+    if (find(allocator, pod_uid) != NULL)
+        return true;
+    if (!place_allocator_fits(allocator, workload, reason) && !force)
+        return false;
+    struct place_entry *entry = MEM_NEW(struct place_entry);
+    memcpy(entry->pod_uid, pod_uid, sizeof(entry->pod_uid));
+    reserve(allocator, entry, workload);
+    return true;
+}
+
+void place_allocator_release(struct place_allocator *allocator, const uint8_t pod_uid[static 16])
+{
+    struct place_entry *entry = find(allocator, pod_uid);
+    if (entry == NULL)
+        return;
+    allocator->pods--;
+    allocator->cpu_milli -= entry->cpu_milli;
+    allocator->memory_bytes -= entry->memory_bytes;
+    allocator->ephemeral_bytes -= entry->ephemeral_bytes;
+    for (size_t i = 0; i < allocator->devices_count; i++)
+        allocator->devices[i].used -= entry->devices[i];
+    RB_REMOVE(place_entries, &allocator->entries, entry);
+    entry_free(entry);
+}
+
+bool place_allocator_holds(const struct place_allocator *allocator,
+                           const uint8_t pod_uid[static 16])
+{
+    return find(allocator, pod_uid) != NULL;
+}
+
+static bool shares_ports(const struct place_entry *a, const struct place_entry *b)
+{
+    for (size_t i = 0; i < a->host_ports_count; i++)
+        for (size_t j = 0; j < b->host_ports_count; j++)
+            if (model_host_port_conflicts(&a->host_ports[i], &b->host_ports[j]))
+                return true;
+    return false;
+}
+
+bool place_allocator_is_clear(const struct place_allocator *allocator,
+                              const uint8_t pod_uid[static 16])
+{
+    const struct place_entry *own = find(allocator, pod_uid);
+    const struct wire_resources *capacity = &allocator->capacity;
+    struct place_entry *entry = NULL;
+    struct place_allocator *mutable = NULL;
+    memcpy(&mutable, &allocator, sizeof(mutable)); /* RB_FOREACH only reads. */
+    if (own == NULL || allocator->pods > capacity->pods ||
+        allocator->cpu_milli > capacity->cpu_milli ||
+        allocator->memory_bytes > capacity->memory_bytes ||
+        allocator->ephemeral_bytes > capacity->ephemeral_bytes)
+        return false;
+    for (size_t i = 0; i < allocator->devices_count; i++)
+        if (allocator->devices[i].used > allocator->devices[i].capacity)
+            return false;
+    RB_FOREACH (entry, place_entries, &mutable->entries)
+        if (entry != own && shares_ports(own, entry))
+            return false;
+    return true;
+}
+
+void place_allocator_validate(const struct place_allocator *allocator)
+{
+    uint64_t cpu_milli = 0;
+    uint64_t memory_bytes = 0;
+    uint64_t ephemeral_bytes = 0;
+    uint32_t pods = 0;
+    struct place_entry *entry = NULL;
+    struct place_allocator *mutable = NULL;
+    memcpy(&mutable, &allocator, sizeof(mutable)); /* RB_FOREACH only reads. */
+    RB_FOREACH (entry, place_entries, &mutable->entries) {
+        cpu_milli += entry->cpu_milli;
+        memory_bytes += entry->memory_bytes;
+        ephemeral_bytes += entry->ephemeral_bytes;
+        pods++;
+    }
+    ASSERT(cpu_milli == allocator->cpu_milli);
+    ASSERT(memory_bytes == allocator->memory_bytes);
+    ASSERT(ephemeral_bytes == allocator->ephemeral_bytes);
+    ASSERT(pods == allocator->pods);
+}
+
+void place_allocator_allocated(const struct place_allocator *allocator,
+                               struct wire_resources *ret_allocated,
+                               struct wire_device_count devices_out[static PLACE_DEVICES_MAX])
+{
+    *ret_allocated = (struct wire_resources){
+        .cpu_milli = allocator->cpu_milli,
+        .memory_bytes = allocator->memory_bytes,
+        .ephemeral_bytes = allocator->ephemeral_bytes,
+        .pods = allocator->pods,
+        .devices = devices_out,
+    };
+    for (size_t i = 0; i < allocator->devices_count; i++) {
+        if (allocator->devices[i].used == 0)
+            continue;
+        devices_out[ret_allocated->devices_count++] = (struct wire_device_count){
+            .name = {.data = (const uint8_t *)allocator->devices[i].name,
+                     .size_bytes = strlen(allocator->devices[i].name)},
+            .count = (uint32_t)allocator->devices[i].used,
+        };
+    }
+}

@@ -1,0 +1,241 @@
+#include "placement/eligibility.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "shortage.h"
+
+#define TAINT_TEXT_BYTES_MAX 320
+
+static bool bytes_equal_text(struct bytes bytes, const char *text)
+{
+    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
+}
+
+static bool selector_matches(const struct model_pairs *selector, const struct wire_member *member)
+{
+    for (size_t i = 0; i < selector->count; i++) {
+        bool found = false;
+        for (size_t j = 0; j < member->labels_count && !found; j++)
+            found = bytes_equal_text(member->labels[j].name, selector->items[i].key) &&
+                    bytes_equal_text(member->labels[j].value, selector->items[i].value);
+        if (!found)
+            return false;
+    }
+    return true;
+}
+
+static bool requirement_holds(const struct model_node_requirement *requirement,
+                              const struct wire_member *member)
+{
+    const struct bytes *value = NULL;
+    int64_t number = 0;
+    for (size_t i = 0; i < member->labels_count && value == NULL; i++)
+        if (bytes_equal_text(member->labels[i].name, requirement->key))
+            value = &member->labels[i].value;
+    bool listed = false;
+    for (size_t i = 0; i < requirement->values_count && value != NULL; i++)
+        listed = listed || bytes_equal_text(*value, requirement->values[i]);
+    switch (requirement->operator) {
+    case MODEL_NODE_IN:
+        return listed;
+    case MODEL_NODE_NOT_IN:
+        return !listed;
+    case MODEL_NODE_EXISTS:
+        return value != NULL;
+    case MODEL_NODE_DOES_NOT_EXIST:
+        return value == NULL;
+    case MODEL_NODE_GREATER:
+    case MODEL_NODE_LESS:
+        break;
+    }
+    return value != NULL &&
+           model_number_parse((const char *)value->data, value->size_bytes, &number) &&
+           (requirement->operator== MODEL_NODE_GREATER ? number > requirement->number
+                                                       : number<requirement->number);
+}
+
+static bool all_hold(const struct model_node_term *term, const struct wire_member *member)
+{
+    size_t held_count = 0;
+    while (held_count < term->requirements_count &&
+           requirement_holds(&term->requirements[held_count], member))
+        held_count++;
+    return held_count == term->requirements_count;
+}
+
+static bool affinity_matches(const struct model_workload *workload,
+                             const struct wire_member *member)
+{
+    for (size_t i = 0; i < workload->node_terms_count; i++)
+        if (workload->node_terms[i].requirements_count > 0 &&
+            all_hold(&workload->node_terms[i], member))
+            return true;
+    return workload->node_terms_count == 0;
+}
+
+bool place_matches_node(const struct model_workload *workload, const struct wire_member *member)
+{
+    return selector_matches(&workload->node_selector, member) && affinity_matches(workload, member);
+}
+
+/* Unlike a required term, an empty preferred term matches every node (Kubernetes:
+ * PreferredSchedulingTerm). */
+int64_t place_node_points(const struct model_workload *workload, const struct wire_member *member)
+{
+    int64_t points = 0;
+    for (size_t i = 0; i < workload->node_preferences_count; i++)
+        if (all_hold(&workload->node_preferences[i].term, member))
+            points += workload->node_preferences[i].weight;
+    return points;
+}
+
+static void copy_text(struct bytes bytes, char text[static TAINT_TEXT_BYTES_MAX])
+{
+    size_t size_bytes =
+        bytes.size_bytes < TAINT_TEXT_BYTES_MAX ? bytes.size_bytes : TAINT_TEXT_BYTES_MAX - 1;
+    if (size_bytes > 0)
+        memcpy(text, bytes.data, size_bytes);
+    text[size_bytes] = '\0';
+}
+
+static enum model_taint_effect effect_of(struct bytes effect)
+{
+    if (bytes_equal_text(effect, "PreferNoSchedule"))
+        return MODEL_TAINT_PREFER_NO_SCHEDULE;
+    if (bytes_equal_text(effect, "NoExecute"))
+        return MODEL_TAINT_NO_EXECUTE;
+    return MODEL_TAINT_NO_SCHEDULE; /* An unknown effect keeps pods away. */
+}
+
+static bool tolerates(const struct model_workload *workload, const char *key, const char *value,
+                      enum model_taint_effect effect)
+{
+    for (size_t i = 0; i < workload->tolerations_count; i++)
+        if (model_toleration_matches(&workload->tolerations[i], key, value, effect))
+            return strcmp(key, PLACE_TAINT_LEAVING) != 0;
+    return false;
+}
+
+static bool tolerated(const struct model_workload *workload, const struct wire_taint *taint)
+{
+    char key[TAINT_TEXT_BYTES_MAX] = "";
+    char value[TAINT_TEXT_BYTES_MAX] = "";
+    copy_text(taint->name, key);
+    copy_text(taint->value, value);
+    return tolerates(workload, key, value, effect_of(taint->effect));
+}
+
+/* Returns true if the requests exceed the node's total capacity. `reason` may be NULL. */
+static bool is_too_small(const struct model_requests *requests,
+                         const struct wire_resources *capacity, char *reason)
+{
+    if (is_short_of("pods", AMOUNT_COUNT, 1, 0, capacity->pods, reason) ||
+        is_short_of("cpu", AMOUNT_MILLI, requests->cpu_milli, 0, capacity->cpu_milli, reason) ||
+        is_short_of("memory", AMOUNT_BYTES, requests->memory_bytes, 0, capacity->memory_bytes,
+                    reason) ||
+        is_short_of("ephemeral storage", AMOUNT_BYTES, requests->ephemeral_bytes, 0,
+                    capacity->ephemeral_bytes, reason))
+        return true;
+    for (size_t i = 0; i < requests->extended_count; i++) {
+        uint64_t count = 0;
+        for (size_t j = 0; j < capacity->devices_count; j++)
+            if (bytes_equal_text(capacity->devices[j].name, requests->extended[i].name))
+                count = capacity->devices[j].count;
+        if (is_short_of(requests->extended[i].name, AMOUNT_COUNT, requests->extended[i].count, 0,
+                        count, reason))
+            return true;
+    }
+    return false;
+}
+
+enum place_verdict place_eligible(const struct model_workload *workload,
+                                  const struct wire_member *member)
+{
+    if (workload->node_name[0] != '\0' && !bytes_equal_text(member->name, workload->node_name))
+        return PLACE_OTHER_NODE_NAMED;
+    if (member->unschedulable &&
+        !tolerates(workload, "node.kubernetes.io/unschedulable", "", MODEL_TAINT_NO_SCHEDULE))
+        return PLACE_CORDONED;
+    if (!selector_matches(&workload->node_selector, member))
+        return PLACE_SELECTOR;
+    if (!affinity_matches(workload, member))
+        return PLACE_AFFINITY;
+    for (size_t i = 0; i < member->taints_count; i++)
+        if (effect_of(member->taints[i].effect) != MODEL_TAINT_PREFER_NO_SCHEDULE &&
+            !tolerated(workload, &member->taints[i]))
+            return PLACE_TAINT;
+    return is_too_small(&workload->requests, &member->capacity, NULL) ? PLACE_TOO_SMALL
+                                                                      : PLACE_ELIGIBLE;
+}
+
+bool place_is_tainted(const struct model_workload *workload, const struct wire_member *member)
+{
+    if (member->unschedulable &&
+        !tolerates(workload, "node.kubernetes.io/unschedulable", "", MODEL_TAINT_NO_SCHEDULE))
+        return true;
+    for (size_t i = 0; i < member->taints_count; i++)
+        if (effect_of(member->taints[i].effect) != MODEL_TAINT_PREFER_NO_SCHEDULE &&
+            !tolerated(workload, &member->taints[i]))
+            return true;
+    return false;
+}
+
+bool place_has_no_execute_taint(const struct wire_member *member)
+{
+    for (size_t i = 0; i < member->taints_count; i++)
+        if (effect_of(member->taints[i].effect) == MODEL_TAINT_NO_EXECUTE)
+            return true;
+    return false;
+}
+
+bool place_evicts(const struct model_workload *workload, const struct wire_member *member)
+{
+    for (size_t i = 0; i < member->taints_count; i++)
+        if (effect_of(member->taints[i].effect) == MODEL_TAINT_NO_EXECUTE &&
+            !tolerated(workload, &member->taints[i]))
+            return true;
+    return false;
+}
+
+bool place_avoided(const struct model_workload *workload, const struct wire_member *member)
+{
+    for (size_t i = 0; i < member->taints_count; i++)
+        if (effect_of(member->taints[i].effect) == MODEL_TAINT_PREFER_NO_SCHEDULE &&
+            !tolerated(workload, &member->taints[i]))
+            return true;
+    return false;
+}
+
+static const char *verdict_text(enum place_verdict verdict)
+{
+    switch (verdict) {
+    case PLACE_ELIGIBLE:
+        return "eligible";
+    case PLACE_OTHER_NODE_NAMED:
+        return "spec.nodeName names another node";
+    case PLACE_CORDONED:
+        return "the node is cordoned";
+    case PLACE_SELECTOR:
+        return "the node's labels do not match spec.nodeSelector";
+    case PLACE_AFFINITY:
+        return "the node's labels do not match spec.affinity.nodeAffinity";
+    case PLACE_TAINT:
+        return "the node has a taint that the pod does not tolerate";
+    case PLACE_TOO_SMALL:
+        return "the node is too small";
+    }
+    UNREACHABLE();
+}
+
+enum place_verdict place_explain(const struct model_workload *workload,
+                                 const struct wire_member *member,
+                                 char reason[static PLACE_REASON_BYTES])
+{
+    enum place_verdict verdict = place_eligible(workload, member);
+    (void)snprintf(reason, PLACE_REASON_BYTES, "%s", verdict_text(verdict));
+    if (verdict == PLACE_TOO_SMALL)
+        (void)is_too_small(&workload->requests, &member->capacity, reason);
+    return verdict;
+}

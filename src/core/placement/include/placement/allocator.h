@@ -1,0 +1,78 @@
+/* The allocator records the resources and host ports that this node's pods have reserved. It is the
+ * sole authority for admission: no pod starts without an entry, so the node is never overcommitted.
+ * Invariant: for every resource, the sum of the entries is at most the capacity at the time of
+ * admission. */
+#ifndef SHOAL_PLACEMENT_ALLOCATOR_H
+#define SHOAL_PLACEMENT_ALLOCATOR_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/tree.h"
+#include "model/decode/workload.h"
+#include "wire/wire.h"
+
+#define PLACE_DEVICES_MAX     32
+#define PLACE_DEVICE_NAME_MAX 318
+#define PLACE_REASON_BYTES    161
+/* The prefix of every reason that reports insufficient capacity. */
+#define PLACE_SHORTAGE_PREFIX "not enough "
+
+struct place_entry;
+RB_HEAD(place_entries, place_entry);
+
+struct place_device {
+    char name[PLACE_DEVICE_NAME_MAX];
+    uint64_t capacity;
+    uint64_t used;
+};
+
+struct place_allocator {
+    struct wire_resources capacity; /* Without devices, which are in `devices`. */
+    model_privileges_t forbidden;   /* Privileges that no pod on this node may have. */
+    /* Why user namespaces (hostUsers: false) are unavailable; "" if they work. */
+    char userns_problem[PLACE_REASON_BYTES];
+    uint64_t cpu_milli, memory_bytes, ephemeral_bytes;
+    uint32_t pods;
+    struct place_device devices[PLACE_DEVICES_MAX];
+    size_t devices_count;
+    struct place_entries entries;
+};
+
+void place_allocator_init(struct place_allocator *allocator, const struct wire_resources *capacity);
+/* Replaces the node's device capacity. Existing reservations stay, and device kinds that
+ * disappeared remain with a capacity of 0. */
+void place_allocator_set_devices(struct place_allocator *allocator,
+                                 const struct wire_resources *capacity);
+void place_allocator_fini(struct place_allocator *allocator);
+
+/* Returns true if a pod of the workload would be admitted now. Otherwise sets `reason`. */
+bool place_allocator_fits(const struct place_allocator *allocator,
+                          const struct model_workload *workload,
+                          char reason[static PLACE_REASON_BYTES]);
+/* Reserves the workload's requests for a pod. If a resource is short, reserves nothing, returns
+ * false, and writes the requested and free amounts to `reason`. With `force`, as for an adopted
+ * pod, it always succeeds. Returns true without a change if the pod already has a reservation.
+ * O(log n + devices + ports). */
+bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
+                           const struct model_workload *workload, bool force,
+                           char reason[static PLACE_REASON_BYTES]);
+/* Releases the pod's reservation, if it has one. */
+void place_allocator_release(struct place_allocator *allocator, const uint8_t pod_uid[static 16]);
+bool place_allocator_holds(const struct place_allocator *allocator,
+                           const uint8_t pod_uid[static 16]);
+/* Returns true if all reservations fit and no other pod has this pod's host ports, so that a pod
+ * admitted with `force` may start. O(pods * ports). */
+bool place_allocator_is_clear(const struct place_allocator *allocator,
+                              const uint8_t pod_uid[static 16]);
+/* Asserts that the totals match the entries. */
+void place_allocator_validate(const struct place_allocator *allocator);
+
+/* Returns the reserved resources, for the node status. The devices point into `devices_out` and the
+ * allocator. */
+void place_allocator_allocated(const struct place_allocator *allocator,
+                               struct wire_resources *ret_allocated,
+                               struct wire_device_count devices_out[static PLACE_DEVICES_MAX]);
+
+#endif

@@ -1,0 +1,54 @@
+/* Decides whether a node may run a workload's pods at all, regardless of its current load. */
+#ifndef SHOAL_PLACEMENT_ELIGIBILITY_H
+#define SHOAL_PLACEMENT_ELIGIBILITY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "model/decode/workload.h"
+#include "placement/allocator.h"
+#include "wire/wire.h"
+
+/* The taint of a node that is leaving the cluster. No toleration matches it, because a pod that
+ * stayed would be stopped shortly afterward anyway. */
+#define PLACE_TAINT_LEAVING "shoal.dev/leaving"
+
+enum place_verdict {
+    PLACE_ELIGIBLE,
+    PLACE_OTHER_NODE_NAMED, /* spec.nodeName names another node. */
+    PLACE_CORDONED,         /* Cordoned, and node.kubernetes.io/unschedulable is not tolerated. */
+    PLACE_SELECTOR,         /* The node's labels do not match nodeSelector. */
+    PLACE_AFFINITY,         /* The node's labels do not match nodeAffinity. */
+    PLACE_TAINT,            /* A NoSchedule or NoExecute taint is not tolerated. */
+    PLACE_TOO_SMALL,        /* The pod would not fit even on the empty node. */
+};
+
+/* Expects the well-known labels kubernetes.io/hostname, kubernetes.io/os, kubernetes.io/arch and
+ * topology.kubernetes.io/zone in the member record, where the agent puts them. */
+enum place_verdict place_eligible(const struct model_workload *workload,
+                                  const struct wire_member *member);
+
+/* Like `place_eligible`, and also writes the reason for `describe`, such as "the node is
+ * cordoned". */
+enum place_verdict place_explain(const struct model_workload *workload,
+                                 const struct wire_member *member,
+                                 char reason[static PLACE_REASON_BYTES]);
+
+/* Returns true if the node has a NoExecute taint. Cheap. */
+bool place_has_no_execute_taint(const struct wire_member *member);
+/* Returns true if the node has a NoExecute taint that the workload does not tolerate. */
+bool place_evicts(const struct model_workload *workload, const struct wire_member *member);
+
+/* Returns true if the node's labels match nodeSelector and the required nodeAffinity. */
+bool place_matches_node(const struct model_workload *workload, const struct wire_member *member);
+/* Returns true if the pod does not tolerate the node's cordon or one of its NoSchedule or NoExecute
+ * taints. */
+bool place_is_tainted(const struct model_workload *workload, const struct wire_member *member);
+/* Returns the total weight of the preferred nodeAffinity terms that the node matches. */
+int64_t place_node_points(const struct model_workload *workload, const struct wire_member *member);
+
+/* Returns true if a PreferNoSchedule taint is not tolerated. Such nodes come last in a preference
+ * list. */
+bool place_avoided(const struct model_workload *workload, const struct wire_member *member);
+
+#endif

@@ -1,0 +1,33 @@
+/* Chooses the pods to preempt on a node so that a pod of higher priority fits. */
+#ifndef SHOAL_PLACEMENT_PREEMPTION_H
+#define SHOAL_PLACEMENT_PREEMPTION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define PLACE_AMOUNTS_MAX 16
+
+struct place_occupant {
+    uint8_t pod_uid[16];
+    uint64_t amounts[PLACE_AMOUNTS_MAX]; /* One amount per resource, in the caller's order. */
+    int32_t priority;
+    uint64_t created_wall_ms;
+    bool is_victim; /* Output: the pod is a victim. */
+};
+
+/* The cost of a preemption. Fields are compared in order, and lower is better. */
+struct place_cost {
+    int32_t highest_priority; /* Among the victims. */
+    uint32_t count;
+};
+bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b);
+
+/* Marks as few victims as necessary among the pods below `priority`. As in Kubernetes,
+ * higher-priority pods are spared first, then older ones. Returns false if the pod would not fit
+ * even after preempting them all. Reorders `occupants`. O(n log n + n * amounts). */
+bool place_choose_victims(const uint64_t *capacity, const uint64_t *requested, size_t amounts_count,
+                          int32_t priority, struct place_occupant *occupants, size_t count,
+                          struct place_cost *ret_cost);
+
+#endif

@@ -1,0 +1,12 @@
+placement_inc = include_directories('include')
+placement_lib = static_library('placement', files(
+    'allocator.c',
+    'eligibility.c',
+    'preemption.c',
+    'preference_list.c',
+    'shortage.c',
+    'topology.c',
+  ),
+  include_directories: placement_inc, dependencies: [base_dep, wire_dep, model_dep], c_args: core_args)
+placement_dep = declare_dependency(link_with: placement_lib, include_directories: placement_inc,
+  dependencies: [base_dep, wire_dep, model_dep])

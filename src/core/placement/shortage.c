@@ -1,0 +1,50 @@
+#include "shortage.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "model/units/display.h"
+#include "model/units/quantity.h"
+
+_Static_assert(MODEL_QUANTITY_TEXT_BYTES_MAX == MODEL_AMOUNT_TEXT_BYTES_MAX, "one buffer for both");
+
+static void format(enum amount_unit unit, uint64_t value, bool exact,
+                   char text[static MODEL_AMOUNT_TEXT_BYTES_MAX])
+{
+    if (unit == AMOUNT_MILLI)
+        (void)model_quantity_format_milli(value, text);
+    else if (unit == AMOUNT_BYTES && !exact)
+        (void)model_amount_bytes(value, text);
+    else
+        (void)snprintf(text, MODEL_AMOUNT_TEXT_BYTES_MAX, "%" PRIu64, value);
+}
+
+bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested, uint64_t used,
+                 uint64_t capacity, char *reason)
+{
+    char requested_text[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    char free_text[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    char capacity_text[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    uint64_t free = used <= capacity ? capacity - used : 0;
+    if (requested == 0 || requested <= free)
+        return false;
+    if (reason == NULL)
+        return true;
+    format(unit, requested, false, requested_text);
+    format(unit, free, false, free_text);
+    /* Use exact numbers if rounding would make both amounts read the same. */
+    bool exact = strcmp(requested_text, free_text) == 0;
+    format(unit, requested, exact, requested_text);
+    format(unit, free, exact, free_text);
+    format(unit, capacity, exact, capacity_text);
+    if (requested > capacity)
+        (void)snprintf(reason, PLACE_REASON_BYTES,
+                       PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, the node has %s", resource,
+                       requested_text, capacity_text);
+    else
+        (void)snprintf(reason, PLACE_REASON_BYTES,
+                       PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, %s of %s free", resource,
+                       requested_text, free_text, capacity_text);
+    return true;
+}

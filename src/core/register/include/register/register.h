@@ -1,0 +1,189 @@
+/* Linearizable registers and leases (proto/registers.md). Each key is one CASPaxos instance
+ * (Rystsov 2018, arXiv 1802.07000) over a roster of voters, which only its own quorum can change.
+ *
+ * The module is pure and single-threaded. Each call supplies the time, and randomness comes from
+ * the configured seed. Actions go through `struct register_output`, whose callbacks must not
+ * reenter the module.
+ *
+ * Call `registers_new`, `registers_restore` for each record on disk, and `registers_start`. Then
+ * call `registers_receive`, `registers_submit`, `registers_persisted` and `registers_reset` in any
+ * order, and `registers_timer` by `registers_deadline`. */
+#ifndef SHOAL_REGISTER_H
+#define SHOAL_REGISTER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/limit.h"
+#include "base/time.h"
+#include "register/roster.h"
+#include "wire/wire.h"
+
+#define REGISTERS_MAX_DEFAULT       16384
+#define REGISTER_KEY_BYTES_MAX      WIRE_REGISTER_RECORD_KEY_BYTES_MAX
+#define REGISTER_BODY_BYTES_MAX     WIRE_REGISTER_VALUE_BODY_BYTES_MAX
+#define REGISTER_HOLDER_BYTES_MAX   WIRE_LEASE_HOLDER_BYTES_MAX
+#define REGISTER_OPERATIONS_MAX     256
+#define REGISTER_LEASE_MS_MIN       1000
+#define REGISTER_LEASE_MS_MAX       600000
+#define REGISTER_TIMEOUT_MS_DEFAULT 5000
+/* A register that is never written. Reading it checks that a quorum responds. */
+#define REGISTER_PROBE_KEY "probe"
+
+struct registers_config {
+    uint64_t node;
+    uint64_t seed;        /* Seeds all random choices. Must differ for each run. */
+    size_t registers_max; /* Per pool on an acceptor; 0 means `REGISTERS_MAX_DEFAULT`. */
+};
+
+/* Each pool has its own limit, so that Leases cannot use up the registers that workloads need. */
+enum register_pool {
+    REGISTER_POOL_LEASES, /* API Lease objects, with the prefix "leases/". */
+    REGISTER_POOL_SYSTEM, /* All other keys. */
+};
+#define REGISTER_POOLS_COUNT 2
+enum register_pool register_pool_of(struct bytes key);
+
+enum register_verb {
+    REGISTER_READ,
+    REGISTER_WRITE,   /* Takes a nonempty `body`. With `check_sequence`, a compare-and-set. */
+    REGISTER_ACQUIRE, /* Takes `holder` and `duration_ms`. */
+    REGISTER_RENEW,   /* Takes `token`. */
+    REGISTER_RELEASE, /* Takes `token`. The holder must stop relying on the lease first. */
+    /* Renews if `holder` and `duration_ms` match, otherwise acquires. An empty `holder` releases.
+     * Conflicts if there is no lease. */
+    REGISTER_REPLACE,
+    REGISTER_DELETE, /* Also releases a lease. Conflicts if there is no value. */
+    /* Lists keys with the prefix `key`, which may be empty. Not linearizable as a whole. */
+    REGISTER_LIST,
+};
+
+struct register_request {
+    uint64_t id; /* Nonzero; returned in the result. */
+    enum register_verb verb;
+    /* 1 to `REGISTER_KEY_BYTES_MAX` bytes of UTF-8, not starting with "roster#". */
+    struct bytes key;
+    struct bytes body;
+    struct bytes holder;
+    uint64_t token;
+    uint32_t duration_ms; /* From `REGISTER_LEASE_MS_MIN` to `REGISTER_LEASE_MS_MAX`. */
+    bool check_sequence;  /* Conflict unless the value's sequence is `sequence` (0 for no value). */
+    uint64_t sequence;
+    uint32_t timeout_ms; /* 0 means `REGISTER_TIMEOUT_MS_DEFAULT`. */
+};
+
+enum register_outcome {
+    REGISTER_DONE,
+    REGISTER_CONFLICT,    /* The precondition failed. `value` is the current value. */
+    REGISTER_UNKNOWN,     /* The operation may have taken effect, or may still do so. */
+    REGISTER_UNAVAILABLE, /* No quorum responded in time. The operation had no effect. */
+    REGISTER_LIMIT,       /* Too many local operations, or too many registers on the voters. */
+    REGISTER_INVALID,     /* A request field is out of range. */
+};
+#define REGISTER_OUTCOMES_COUNT 6
+const char *register_outcome_name(enum register_outcome outcome);
+
+/* Valid during the callback. */
+struct register_result {
+    uint64_t id;
+    enum register_outcome outcome;
+    bool has_value; /* False if the register has no value or it is unknown. */
+    struct wire_register_value value;
+    uint64_t age_ms; /* A lower bound on the value's age. */
+    /* After an acquire or renew, the holder may rely on the lease until then. */
+    boot_ms_t holds_until_boot_ms;
+    const struct wire_register_record
+        *records; /* The result of `REGISTER_LIST` in key order, without roster keys. */
+    size_t records_count;
+    const char *text; /* The error message; "" on success. */
+};
+
+/* A register on this voter that may be deleted, because it is not an active lease. Valid during the
+ * callback. */
+struct register_idle {
+    struct bytes key;
+    const struct wire_register_value *value;
+    uint64_t age_ms; /* Time since the value was written, or its lease expired or was released. */
+    bool crowded;    /* Its pool is more than half full. */
+};
+
+struct register_output {
+    void *context;
+    /* Sends one or more complete messages. */
+    void (*send)(void *context, uint64_t node, struct bytes payload);
+    /* Writes a key, or deletes it if `payload` is empty. Returns an increasing sequence number,
+     * which `registers_persisted` later confirms. */
+    uint64_t (*persist)(void *context, struct bytes key, struct bytes payload);
+    void (*reply)(void *context, const struct register_result *result);
+    /* Reports a new roster to broadcast. `foreign` means that a separately founded cluster's roster
+     * replaced this one and earlier writes are lost, so users must be warned (proto/registers.md
+     * 4.5). */
+    void (*roster_changed)(void *context, const struct register_roster *roster, bool foreign);
+    /* Returns a random live peer, or 0 if there is none. */
+    uint64_t (*peer)(void *context);
+    /* Returns the members in node ID order, valid until the next call. */
+    const struct register_member *(*members)(void *context, size_t *ret_count);
+    /* Returns true to delete the register if it still has this value (proto/registers.md 6.5). If
+     * NULL, nothing is deleted. */
+    bool (*is_obsolete)(void *context, const struct register_idle *idle);
+};
+
+struct registers;
+
+struct registers *registers_new(const struct registers_config *config);
+void registers_free(struct registers *registers); /* Accepts NULL. */
+/* Loads a record from disk. Returns false if it is malformed or breaks an invariant. */
+bool registers_restore(struct registers *registers, struct instant now, struct bytes key,
+                       struct bytes payload);
+/* If `alone` is set and no roster was restored, creates a roster of this node. */
+void registers_start(struct registers *registers, struct instant now, bool alone,
+                     struct register_output *output);
+
+/* Handles a register message from an authenticated peer. Returns false if it is invalid or of
+ * another type. O(log n), but O(size) for a page and O(operations) for a new roster. */
+bool registers_receive(struct registers *registers, struct instant now, uint64_t from,
+                       const struct wire_message *message, struct register_output *output);
+/* Starts an operation. `reply` is always called, possibly before this returns. */
+void registers_submit(struct registers *registers, struct instant now,
+                      const struct register_request *request, struct register_output *output);
+void registers_persisted(struct registers *registers, struct instant now, uint64_t sequence,
+                         struct register_output *output);
+/* Does any work that is due. It is cheap enough to call after every event, so that background
+ * checks need no wakeups. O(operations). */
+void registers_timer(struct registers *registers, struct instant now,
+                     struct register_output *output);
+/* Returns the latest time to call `registers_timer`, or `BOOT_MS_NEVER` before
+ * `registers_start`. */
+boot_ms_t registers_deadline(const struct registers *registers);
+/* Makes this node the only voter, with the data that it has, after an operator declared the others
+ * lost (proto/registers.md 4.6). */
+void registers_reset(struct registers *registers, struct instant now,
+                     struct register_output *output);
+
+/* Makes the next registers_timer check whether the roster should change, unless that is due within
+ * a second anyway. */
+void registers_review_roster(struct registers *registers, struct instant now);
+
+const struct register_roster *registers_roster(const struct registers *registers);
+
+struct registers_stats {
+    uint64_t records, operations, waiting; /* Current counts. */
+    uint64_t done, conflicts, unknown, unavailable, rejections, rosters;
+};
+void registers_stats(const struct registers *registers, struct registers_stats *ret_stats);
+/* Sets `LIMIT_REGISTERS`, `LIMIT_LEASES` and `LIMIT_NAMESPACE_REGISTERS`. Only voters hold
+ * registers. O(n). */
+void registers_measure_limits(const struct registers *registers, struct limits *limits);
+/* Asserts every invariant. O(n). */
+void registers_validate(const struct registers *registers);
+
+/* ---- Leases (proto/registers.md 5). */
+
+/* Returns the age at which another node may take over a lease. */
+uint64_t lease_expired_ms(uint32_t duration_ms);
+/* Returns how long the holder may rely on a lease, counted from the start of its request. */
+uint64_t lease_held_ms(uint32_t duration_ms);
+
+#endif

@@ -1,0 +1,17 @@
+register_inc = include_directories('include')
+register_lib = static_library('register',
+  files(
+    'acceptor.c',
+    'change.c',
+    'collector.c',
+    'listing.c',
+    'proposer.c',
+    'records.c',
+    'register.c',
+    'result.c',
+    'roster.c',
+    'roster_driver.c',
+  ),
+  include_directories: register_inc, dependencies: [base_dep, wire_dep], c_args: core_args)
+register_dep = declare_dependency(link_with: register_lib, include_directories: register_inc,
+  dependencies: [base_dep, wire_dep])

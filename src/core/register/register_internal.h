@@ -1,0 +1,320 @@
+/* Internal state and interfaces of the register module. */
+#ifndef SHOAL_REGISTER_INTERNAL_H
+#define SHOAL_REGISTER_INTERNAL_H
+
+#include "base/prng.h"
+#include "base/tree.h"
+#include "register/register.h"
+
+/* The limit on an encoded value, including fields from newer versions. */
+#define VALUE_BYTES_MAX 1024
+/* Responses that may wait for the disk. Further requests are dropped like lost packets. */
+#define WAITING_MAX 4096
+/* The size limit of one list page. */
+#define PAGE_BYTES_MAX 65536
+/* The first round timeout, which covers a WAN round trip and two slow fsyncs. Retries wait
+ * longer. */
+#define ROUND_MS     500
+#define ROUND_MS_MAX 4000
+/* Randomized exponential backoff after a conflict, so that one competing proposer can finish both
+ * rounds. */
+#define BACKOFF_MS     10
+#define BACKOFF_MS_MAX 640
+/* How often the driver checks the roster. A change requires the same plan twice in a row. */
+#define DRIVER_PERIOD_MS 1000
+#define DRIVER_CHECK_MS  5000  /* The interval while no change is needed. */
+#define DRIVER_IDLE_MS   60000 /* The interval on a node that does not vote. */
+/* A joint roster that takes longer reverts to the old voters. */
+#define JOINT_MS_MAX 60000
+#define COPIES_MAX   16
+/* How often a random member is queried for its roster, without and with a known roster. */
+#define QUERY_FAST_MS 500
+#define QUERY_SLOW_MS 10000
+/* Background checks run along with other wakeups, such as probes, unless they are this late. */
+#define TIMER_SLACK_MS 3000
+/* If no node has a roster after this time, because all were started as joiners, the first live node
+ * creates one. */
+#define BOOTSTRAP_MS 30000
+/* An epoch's ballot counters start at epoch << `EPOCH_SHIFT` (proto/registers.md 3.1). */
+#define EPOCH_SHIFT 40
+
+struct ballot {
+    uint64_t counter, node; /* A counter of 0 means no ballot. */
+};
+
+static inline int ballot_compare(const struct ballot *a, const struct ballot *b)
+{
+    if (a->counter != b->counter)
+        return a->counter < b->counter ? -1 : 1;
+    return a->node < b->node ? -1 : a->node > b->node;
+}
+
+static inline struct ballot ballot_of(const struct wire_ballot *wire)
+{
+    return (struct ballot){.counter = wire->counter, .node = wire->node};
+}
+
+static inline struct wire_ballot ballot_to_wire(const struct ballot *ballot)
+{
+    return (struct wire_ballot){.counter = ballot->counter, .node = ballot->node};
+}
+
+/* A value with neither a body nor a lease records a deletion (proto/registers.md 6.1). */
+static inline bool is_tombstone(const struct wire_register_value *value)
+{
+    return !value->has_lease && value->body.size_bytes == 0;
+}
+
+/* An acceptor's state for one register. Invariant: `accepted` <= `promised`, and `value_bytes` > 0
+ * exactly if a value was accepted. */
+struct record {
+    RB_ENTRY(record) link;
+    struct bytes key; /* Owned. */
+    struct ballot promised, accepted;
+    uint8_t *value; /* The encoded `wire_register_value`; owned. */
+    size_t value_bytes;
+    boot_ms_t since_boot_ms; /* When this value was first accepted, or this process started. */
+    uint64_t sequence;       /* The persist sequence of its last write. */
+};
+RB_HEAD(records, record);
+
+struct waiting {
+    uint64_t sequence; /* The write that must be on disk before sending. */
+    uint64_t to;
+    struct bytes payload; /* Owned. */
+};
+
+/* ---- proposer.c */
+enum internal_verb {
+    VERB_COPY = REGISTER_LIST + 1, /* Commits the newest value to a joint quorum. */
+    VERB_DECIDE,                   /* Decides the next roster, given in `body`. */
+    VERB_KEYS,                     /* `REGISTER_LIST` for the driver, without roster keys. */
+    /* `REGISTER_DELETE` for the collector. `sequence` and `token` identify the value. */
+    VERB_EXPIRE,
+    VERB_COLLECT, /* Commits a tombstone to every voter, and then frees it. */
+};
+
+enum phase {
+    PHASE_WAITING, /* Waiting for a roster, or backing off after a conflict. */
+    PHASE_READING, /* Reading without a ballot. */
+    PHASE_PREPARING,
+    PHASE_ACCEPTING,
+    PHASE_LISTING,
+};
+
+struct listing;
+
+struct operation {
+    uint64_t id; /* Identifies it in messages and in the values that it writes. */
+    uint64_t request;
+    int verb;                       /* enum register_verb or enum internal_verb */
+    struct bytes key, body, holder; /* Owned. */
+    uint64_t token;
+    uint32_t duration_ms;
+    bool check_sequence;
+    uint64_t sequence;
+
+    boot_ms_t start_boot_ms, give_up_boot_ms, due_boot_ms;
+    uint32_t attempts;
+    enum phase phase;
+    bool read_failed;       /* The read without a ballot was inconclusive. */
+    bool has_floor;         /* An acceptor may have freed the key before. */
+    bool full;              /* An acceptor is at its limit. */
+    bool uncertain;         /* It has proposed its own value, which may have been accepted. */
+    uint64_t base_sequence; /* The sequence of the value that it tried to replace, or 0. */
+
+    /* State of the current attempt. */
+    uint64_t epoch;
+    struct ballot ballot;
+    struct register_quorum quorum;
+    uint32_t responded, rejected, roster_sent;
+    uint32_t uniform;       /* The targets whose accepted ballot is `best`. */
+    uint32_t responses_max; /* The most responses in any attempt, for the error message. */
+    struct ballot best;
+    uint8_t value[VALUE_BYTES_MAX]; /* The value of `best`, and then the value to propose. */
+    size_t value_bytes;
+    uint64_t age_ms;
+    enum register_outcome outcome; /* The outcome to report once it is accepted. */
+    struct listing *listing;
+};
+
+/* ---- roster_driver.c */
+enum driver_phase { DRIVER_IDLE, DRIVER_LISTING, DRIVER_COPYING, DRIVER_DECIDING };
+
+struct driver {
+    boot_ms_t due_boot_ms;
+    bool idle; /* The last check found nothing to do. */
+    enum driver_phase phase;
+    uint64_t epoch; /* The epoch being worked on. */
+    boot_ms_t joint_since_boot_ms;
+    uint64_t planned[ROSTER_VOTERS_MAX]; /* The previous check's plan. */
+    size_t planned_count;
+    struct bytes *keys; /* Owned. */
+    size_t keys_count, keys_capacity, keys_next;
+    size_t copies; /* Copies in progress. */
+    bool failed;
+};
+
+/* ---- collector.c */
+struct collector {
+    boot_ms_t due_boot_ms;
+    struct bytes cursor;     /* The last key of the current pass; owned. Empty between passes. */
+    size_t operations_count; /* Copies in progress. */
+};
+
+struct registers {
+    struct registers_config config;
+    struct prng prng;
+    struct instant now;
+    struct register_output *output; /* Set during a call. */
+    struct wire_arena arena;
+    struct buf inbox; /* Messages to this node. */
+    bool started;
+
+    struct register_roster roster;
+    uint64_t roster_sequence;
+    bool roster_notified; /* `roster_changed` has been called for it. */
+    bool roster_foreign;
+    boot_ms_t start_boot_ms;
+    boot_ms_t query_due_boot_ms;
+
+    struct records records;
+    size_t records_count, pool_counts[REGISTER_POOLS_COUNT];
+    uint64_t floor; /* A key without a record counts as promised up to this counter. */
+    struct waiting *waiting;
+    size_t waiting_count, waiting_capacity;
+    uint64_t persisted_sequence;
+
+    struct operation *operations[REGISTER_OPERATIONS_MAX];
+    size_t operations_count;
+    uint64_t counter_seen; /* The largest ballot counter seen or issued. */
+    struct driver driver;
+    struct collector collector;
+    struct registers_stats stats;
+};
+
+static inline bool bytes_equal(struct bytes a, struct bytes b)
+{
+    return a.size_bytes == b.size_bytes &&
+           (a.size_bytes == 0 || __builtin_memcmp(a.data, b.data, a.size_bytes) == 0);
+}
+struct bytes bytes_copy(struct bytes bytes);
+void bytes_free(struct bytes bytes);
+int bytes_compare(struct bytes a, struct bytes b);
+
+/* ---- register.c */
+/* A message to this node waits in the inbox until the call ends. */
+void send_now(struct registers *registers, uint64_t to, const struct buf *payload);
+void send_when_persisted(struct registers *registers, uint64_t to, uint64_t sequence,
+                         struct buf *payload);
+void note_counter(struct registers *registers, uint64_t counter);
+
+/* ---- acceptor.c */
+void acceptor_prepare(struct registers *registers, uint64_t from,
+                      const struct wire_register_prepare *prepare);
+void acceptor_accept(struct registers *registers, uint64_t from,
+                     const struct wire_register_accept *accept);
+void acceptor_list(struct registers *registers, uint64_t from,
+                   const struct wire_register_list *list);
+void acceptor_forget(struct registers *registers, const struct wire_register_forget *forget);
+
+/* ---- records.c */
+bool is_roster_key(struct bytes key);
+struct record *acceptor_find(struct registers *registers, struct bytes key);
+/* Returns the first record after `key`, or NULL. */
+struct record *acceptor_after(struct registers *registers, struct bytes key);
+struct record *acceptor_next(struct record *record);
+struct record *acceptor_add(struct registers *registers, struct bytes key);
+/* Return true if the key's pool has capacity, and if its namespace is within its share. */
+bool records_have_capacity(const struct registers *registers, struct bytes key);
+bool records_within_share(struct registers *registers, struct bytes key);
+/* The result points into the record and the arena. */
+struct wire_register_record record_to_wire(const struct record *record, struct wire_arena *arena);
+void record_set_value(struct record *record, const struct wire_register_value *value);
+void record_persist(struct registers *registers, struct record *record);
+/* Raises the floor to the record's promise, and deletes the record. */
+void record_forget(struct registers *registers, struct record *record);
+void records_set_floor(struct registers *registers, uint64_t floor);
+/* Deletes either the keys that decide rosters, or all other keys. */
+void records_erase(struct registers *registers, bool roster_keys);
+bool records_restore(struct registers *registers, struct bytes payload);
+void records_free(struct registers *registers);
+void records_validate(const struct registers *registers);
+
+/* ---- collector.c */
+/* Frees the key's tombstone now if possible. Otherwise a later pass does. */
+void collector_collect(struct registers *registers, struct bytes key);
+/* Handles the completion of a `VERB_EXPIRE` or `VERB_COLLECT`. */
+void collector_done(struct registers *registers, const struct operation *operation,
+                    enum register_outcome outcome);
+void collector_timer(struct registers *registers);
+boot_ms_t collector_deadline(const struct registers *registers);
+
+/* ---- change.c: computes an operation's effect on the current value */
+enum change {
+    CHANGE_WRITE,    /* Write `ret_value`. */
+    CHANGE_NOTHING,  /* No change is needed. */
+    CHANGE_CONFLICT, /* The precondition failed. */
+    CHANGE_BALLOT,   /* Retry with a larger ballot, so that the token increases. */
+};
+/* `seen` may be a tombstone, or NULL if there is no value. */
+enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
+                          uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
+                          struct wire_register_value *ret_value);
+
+/* ---- proposer.c */
+/* Copies `key` and `body`. Returns NULL at the limit. */
+struct operation *operation_new(struct registers *registers, int verb, struct bytes key,
+                                struct bytes body, uint32_t timeout_ms);
+void operation_begin(struct registers *registers, struct operation *operation);
+/* Reports the outcome to the requester, driver or collector, and frees the operation. */
+void operation_finish(struct registers *registers, struct operation *operation,
+                      enum register_outcome outcome);
+void operation_free(struct operation *operation);
+struct operation *operation_find(struct registers *registers, uint64_t id);
+/* Sends the current phase's request to `target`, optionally preceded by the roster. */
+void operation_send(struct registers *registers, struct operation *operation, uint64_t target,
+                    bool with_roster);
+void proposer_promise(struct registers *registers, uint64_t from,
+                      const struct wire_register_promise *promise);
+void proposer_accepted(struct registers *registers, uint64_t from,
+                       const struct wire_register_accepted *accepted);
+void proposer_rejected(struct registers *registers, uint64_t from,
+                       const struct wire_register_reject *reject);
+void proposer_timer(struct registers *registers);
+void proposer_restart(struct registers *registers); /* Call after a roster change. */
+
+/* ---- result.c */
+void report(struct registers *registers, const struct operation *operation,
+            enum register_outcome outcome);
+
+/* ---- listing.c */
+void listing_free(struct listing *listing); /* Accepts NULL. */
+/* Starts listing from the first key. */
+void listing_begin(struct operation *operation);
+void listing_put_request(const struct operation *operation, uint64_t target, struct buf *payload);
+void listing_page(struct registers *registers, uint64_t from,
+                  const struct wire_register_page *page);
+size_t listing_count(const struct listing *listing);
+/* Fills `listing_count` records in key order. They point into the listing. */
+void listing_records(struct registers *registers, struct listing *listing,
+                     struct wire_register_record *ret_records);
+
+/* ---- roster_driver.c */
+void roster_adopt(struct registers *registers, const struct register_roster *roster);
+void roster_bootstrap(struct registers *registers);
+void roster_reset(struct registers *registers);
+void roster_take_query(struct registers *registers, uint64_t from,
+                       const struct wire_roster_query *query);
+void roster_timer(struct registers *registers);
+boot_ms_t roster_deadline(const struct registers *registers);
+/* Returns true once the roster is on disk, after which it may be sent to peers. */
+bool roster_is_durable(const struct registers *registers);
+void roster_notify(struct registers *registers);
+void roster_put(const struct register_roster *roster, struct buf *payload);
+/* Handles the completion of one of the driver's operations. */
+void driver_done(struct registers *registers, const struct operation *operation,
+                 enum register_outcome outcome);
+void driver_clear(struct driver *driver);
+
+#endif

@@ -1,0 +1,320 @@
+/* Computes the endpoints of one Service: the pods that it selects, and its manual addresses. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "services_internal.h"
+#include "store/assignments.h"
+
+/* Costs in units of SERVICES_NAMESPACE_BUDGET. An endpoint also costs one for each port. */
+#define SERVICE_COST  16
+#define PORT_COST     16
+#define ENDPOINT_COST 8
+/* Bounds on the kernel's buckets for one address and port (node/network/service_rules.c). */
+#define BUCKETS_PER_ENDPOINT 32
+#define BUCKETS_MAX          1024
+
+struct gathering {
+    const struct entry *entry;
+    const struct workload *workload;
+    struct arena *arena;
+    struct service_endpoint *endpoints;
+    size_t count, capacity;
+    size_t cost; /* The work so far. Gathering stops when it exceeds the whole budget. */
+    const struct pod_template
+        *pod_template; /* The last pod's template, for which `ports` is cached. */
+    const uint16_t *ports;
+    bool any_endpoints, any_slice; /* Whether users wrote Endpoints, and EndpointSlices. */
+};
+
+uint32_t services_ip_of(const struct wire_assignment *assignment)
+{
+    uint32_t ip = 0;
+    if (assignment->state < WIRE_ASSIGNMENT_STATE_STARTING ||
+        assignment->state > WIRE_ASSIGNMENT_STATE_STOPPING)
+        return 0;
+    for (size_t i = 12; i < 16 && assignment->ip.size_bytes == 16; i++)
+        ip = ip << 8 | assignment->ip.data[i];
+    return ip;
+}
+
+/* Returns false if the Service cannot fit into any budget. */
+static bool charge(struct gathering *gathering, size_t cost)
+{
+    gathering->cost += cost;
+    return gathering->cost <= SERVICES_NAMESPACE_BUDGET;
+}
+
+static const uint16_t *ports_of(struct gathering *gathering,
+                                const struct pod_template *pod_template)
+{
+    const struct model_service *spec = &gathering->entry->spec;
+    if (gathering->pod_template == pod_template)
+        return gathering->ports;
+    uint16_t *ports = arena_alloc(gathering->arena, spec->ports_count + 1, sizeof(ports[0]));
+    (void)charge(gathering, spec->ports_count * pod_template->spec.ports_count / 8);
+    gathering->pod_template = pod_template;
+    gathering->ports = ports;
+    for (size_t i = 0; i < spec->ports_count; i++) {
+        const struct model_service_port *port = &spec->ports[i];
+        ports[i] = port->target_port;
+        for (size_t j = 0; port->target_name[0] != '\0' && j < pod_template->spec.ports_count; j++)
+            if (pod_template->spec.ports[j].protocol == port->protocol &&
+                strcmp(pod_template->spec.ports[j].name, port->target_name) == 0)
+                ports[i] = pod_template->spec.ports[j].port;
+    }
+    return ports;
+}
+
+static const char *text_of(struct gathering *gathering, struct bytes text)
+{
+    return (const char *)arena_copy(gathering->arena, text.data, text.size_bytes).data;
+}
+
+static const char *hostname_of(struct gathering *gathering, const struct pod_template *pod_template,
+                               const char *pod_name, uint32_t ordinal)
+{
+    char numbered[MODEL_NAME_CHARS_MAX + 12];
+    if (strcmp(pod_template->spec.subdomain, gathering->entry->name) != 0)
+        return "";
+    const char *hostname = pod_template->spec.hostname;
+    if (hostname[0] == '\0' && pod_template->spec.host_prefix[0] != '\0') {
+        (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, pod_template->spec.host_prefix,
+                       ordinal);
+        hostname = numbered;
+    }
+    return hostname[0] == '\0'
+               ? pod_name
+               : text_of(gathering, (struct bytes){(const uint8_t *)hostname, strlen(hostname)});
+}
+
+static bool visit(void *context, const struct wire_assignment *assignment)
+{
+    struct gathering *gathering = context;
+    const struct pod_template *pod_template =
+        services_template(gathering->workload, assignment->template_hash);
+    uint32_t ip = services_ip_of(assignment);
+    if (ip == 0 || pod_template == NULL ||
+        !services_pod_selected(gathering->entry, pod_template, assignment))
+        return true;
+    if (!charge(gathering, ENDPOINT_COST + gathering->entry->spec.ports_count))
+        return false;
+    MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
+    struct service_endpoint *endpoint = &gathering->endpoints[gathering->count++];
+    *endpoint = (struct service_endpoint){
+        .node = assignment->node,
+        .ip = ip,
+        .pod_name = text_of(gathering, assignment->pod_name),
+        .node_name = "",
+        .serving = assignment->ready || assignment->ready_wall_ms != 0,
+        .terminating = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING,
+        .ports = ports_of(gathering, pod_template)};
+    memcpy(endpoint->pod_uid, assignment->pod_uid, sizeof(endpoint->pod_uid));
+    endpoint->hostname =
+        hostname_of(gathering, pod_template, endpoint->pod_name, assignment->slot.ordinal);
+    endpoint->ready =
+        (endpoint->serving && !endpoint->terminating) || gathering->entry->spec.publish_not_ready;
+    return true;
+}
+
+/* ---- manual endpoints */
+
+static const char *keep_text(struct gathering *gathering, const char *text)
+{
+    return text[0] == '\0'
+               ? ""
+               : text_of(gathering, (struct bytes){(const uint8_t *)text, strlen(text)});
+}
+
+/* Ports are matched by name, as in Kubernetes. */
+static const uint16_t *manual_ports(struct gathering *gathering,
+                                    const struct model_endpoint_group *group)
+{
+    const struct model_service *spec = &gathering->entry->spec;
+    uint16_t *ports = arena_alloc(gathering->arena, spec->ports_count + 1, sizeof(ports[0]));
+    for (size_t i = 0; i < spec->ports_count; i++)
+        for (size_t j = 0; j < group->ports_count && ports[i] == 0; j++)
+            if (group->ports[j].protocol == spec->ports[i].protocol &&
+                strcmp(group->ports[j].name, spec->ports[i].name) == 0)
+                ports[i] = group->ports[j].port;
+    return ports;
+}
+
+static void add_group(struct gathering *gathering, const struct model_endpoint_group *group)
+{
+    size_t ports_count = gathering->entry->spec.ports_count;
+    if (!charge(gathering, (group->endpoints_count + 1) * (ENDPOINT_COST + ports_count) +
+                               ports_count * group->ports_count / 8))
+        return;
+    const uint16_t *ports = manual_ports(gathering, group);
+    for (size_t i = 0; i < group->endpoints_count; i++) {
+        const struct model_endpoint *manual = &group->endpoints[i];
+        MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
+        struct service_endpoint *endpoint = &gathering->endpoints[gathering->count++];
+        *endpoint = (struct service_endpoint){.ip = manual->ip,
+                                              .pod_name = "",
+                                              .hostname = keep_text(gathering, manual->hostname),
+                                              .node_name = keep_text(gathering, manual->node_name),
+                                              .serving = manual->serving,
+                                              .terminating = manual->terminating,
+                                              .ready = manual->ready ||
+                                                       gathering->entry->spec.publish_not_ready,
+                                              .ports = ports};
+        /* The synthetic UID sorts by address and distinguishes different ports. */
+        for (size_t j = 0; j < 4; j++)
+            endpoint->pod_uid[j] = (uint8_t)(manual->ip >> (24 - 8 * j));
+        uint64_t hash = hash64(ports, ports_count * sizeof(ports[0]), 0);
+        memcpy(endpoint->pod_uid + 8, &hash, sizeof(hash));
+    }
+}
+
+static void add_manual(void *context, const struct manual *manual)
+{
+    struct gathering *gathering = context;
+    gathering->any_endpoints |= manual->is_endpoints;
+    gathering->any_slice |= !manual->is_endpoints;
+    for (size_t i = 0; i < manual->spec.groups_count; i++)
+        add_group(gathering, &manual->spec.groups[i]);
+}
+
+/* Removes duplicates from the sorted endpoints. An address may be in both an Endpoints object and a
+ * slice. */
+static void drop_repeated(struct gathering *gathering)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < gathering->count; i++)
+        if (kept == 0 || memcmp(gathering->endpoints[kept - 1].pod_uid,
+                                gathering->endpoints[i].pod_uid, 16) != 0)
+            gathering->endpoints[kept++] = gathering->endpoints[i];
+    gathering->count = kept;
+}
+
+/* ---- all endpoints */
+
+/* Falls back to terminating pods if none is ready, because a new pod's update may arrive after its
+ * predecessor's. */
+static void keep_serving(struct gathering *gathering)
+{
+    for (size_t i = 0; i < gathering->count; i++)
+        if (gathering->endpoints[i].ready)
+            return;
+    for (size_t i = 0; i < gathering->count; i++)
+        gathering->endpoints[i].ready = gathering->endpoints[i].serving;
+}
+
+/* Of duplicate addresses, the ready one sorts first. */
+static int compare(const void *a, const void *b)
+{
+    const struct service_endpoint *x = a, *y = b;
+    int order = memcmp(x->pod_uid, y->pod_uid, sizeof(x->pod_uid));
+    if (order == 0)
+        order = (int)y->ready - (int)x->ready;
+    return order != 0 ? order : strcmp(x->hostname, y->hostname);
+}
+
+static bool is_same(const struct service_endpoint *a, const struct service_endpoint *b,
+                    size_t ports_count)
+{
+    return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0 && a->node == b->node &&
+           a->ip == b->ip && a->serving == b->serving && a->terminating == b->terminating &&
+           a->ready == b->ready && strcmp(a->pod_name, b->pod_name) == 0 &&
+           strcmp(a->hostname, b->hostname) == 0 && strcmp(a->node_name, b->node_name) == 0 &&
+           memcmp(a->ports, b->ports, ports_count * sizeof(a->ports[0])) == 0;
+}
+
+static bool are_same(const struct service *service, const struct service_endpoint *endpoints,
+                     size_t count)
+{
+    if (service->endpoints_count != count)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (!is_same(&service->endpoints[i], &endpoints[i], service->spec->ports_count))
+            return false;
+    return true;
+}
+
+static void gather(const struct services *services, const struct services_source *source,
+                   struct gathering *gathering)
+{
+    const struct entry *entry = gathering->entry;
+    for (size_t i = 0; i < services->workloads_count && entry->spec.selector.count > 0; i++) {
+        const struct workload *workload = &services->workloads[i];
+        bool selected = false;
+        for (size_t j = 0; j < workload->templates_count && !selected; j++)
+            selected = services_template_selected(entry, &workload->templates[j]);
+        if (!selected || strcmp(workload->namespace_name, entry->namespace_name) != 0)
+            continue;
+        gathering->workload = workload;
+        store_each_assignment_of(source->store, workload->uid, visit, gathering);
+    }
+    services_each_manual(services, entry, add_manual, gathering);
+}
+
+/* Returns the cost of the Service's rules in the kernel. */
+static size_t rules_cost(const struct model_service *spec, size_t endpoints_count)
+{
+    size_t buckets =
+        endpoints_count > 1 ? BUCKETS_PER_ENDPOINT * (endpoints_count - 1) : endpoints_count;
+    size_t cost = 0;
+    for (size_t i = 0; i < spec->ports_count; i++) {
+        size_t frontends = (size_t)(spec->cluster_ip != 0) + (spec->ports[i].node_port != 0) +
+                           (spec->type == MODEL_SERVICE_LOAD_BALANCER);
+        cost += PORT_COST + frontends * (buckets < BUCKETS_MAX ? buckets : BUCKETS_MAX);
+    }
+    return cost;
+}
+
+static void settle_budget(struct services *services, struct entry *entry,
+                          struct gathering *gathering, size_t allowance)
+{
+    /* Without an allowance nothing was read. A demand of 1 triggers a read once there is one. */
+    entry->reading_cost = allowance > 0 ? SERVICE_COST + gathering->cost : 1;
+    entry->demand =
+        entry->reading_cost + (allowance > 0 ? rules_cost(&entry->spec, gathering->count) : 0);
+    services->work_bytes += gathering->cost * SERVICES_STEP_BYTES / 64;
+    bool over_budget = entry->demand > allowance;
+    if (over_budget)
+        gathering->count = 0;
+    if (over_budget == entry->value.over_budget)
+        return;
+    entry->value.over_budget = over_budget;
+    services->addresses_stale = true;
+    services_touch(services, entry);
+}
+
+void services_read_endpoints(struct services *services, const struct services_source *source,
+                             struct entry *entry, size_t allowance)
+{
+    struct arena arena;
+    struct gathering gathering = {.entry = entry, .arena = &arena};
+    arena_init(&arena, SIZE_MAX); /* Bounded by the budget. */
+    if (allowance > 0)
+        gather(services, source, &gathering);
+    settle_budget(services, entry, &gathering, allowance);
+    keep_serving(&gathering);
+    if (gathering.count > 1)
+        qsort(gathering.endpoints, gathering.count, sizeof(gathering.endpoints[0]), compare);
+    drop_repeated(&gathering);
+    bool generates_slices =
+        entry->spec.type != MODEL_SERVICE_EXTERNAL_NAME &&
+        (entry->spec.selector.count > 0 || (gathering.any_endpoints && !gathering.any_slice));
+    if (are_same(&entry->value, gathering.endpoints, gathering.count) &&
+        entry->value.generates_slices == generates_slices) {
+        arena_fini(&arena);
+    } else {
+        struct service_endpoint *endpoints =
+            arena_alloc(&arena, gathering.count + 1, sizeof(endpoints[0]));
+        if (gathering.count > 0)
+            memcpy(endpoints, gathering.endpoints, gathering.count * sizeof(endpoints[0]));
+        arena_fini(&entry->endpoints);
+        entry->endpoints = arena;
+        entry->value.endpoints = endpoints;
+        entry->value.endpoints_count = gathering.count;
+        entry->value.generates_slices = generates_slices;
+        services_touch(services, entry);
+    }
+    mem_free(gathering.endpoints);
+}

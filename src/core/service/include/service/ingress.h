@@ -1,0 +1,45 @@
+/* Decides which namespace owns each Ingress host, and which Ingresses fit their namespace's budget
+ * (docs/adr/0056). Both derive from the stored objects alone, so all nodes agree.
+ *
+ * A host belongs to the namespace of the oldest Ingress that has a route for it. A wildcard and ""
+ * (rules without a host) count as separate hosts. Ingresses of other controllers are ignored. */
+#ifndef SHOAL_SERVICE_INGRESS_H
+#define SHOAL_SERVICE_INGRESS_H
+
+#include "model/decode/ingress.h"
+#include "service/service.h"
+
+/* The budget of a namespace. It is filled with the oldest Ingresses first. */
+#define INGRESS_ROUTES_MAX       4096
+#define INGRESS_CERTIFICATES_MAX 512
+/* Counts the objects and the strings of their expanded routes. */
+#define INGRESS_BYTES_MAX ((size_t)3 << 20)
+
+/* Returns the namespace that owns exactly this host, or NULL. O(log n). */
+const char *services_host_owner(const struct services *services, const char *host);
+/* Returns true if the Ingress with this key is for Shoal and within the budget. O(log n). */
+bool services_ingress_is_admitted(const struct services *services, const char *key);
+/* Returns true if a namespace other than this one has an Ingress. O(n). */
+bool services_others_have_ingresses(const struct services *services, const char *namespace_name);
+
+/* Visits the problems that keep the Ingress from being served as written. `reason` is an Event
+ * reason. */
+typedef void ingress_problem_visit(void *context, const char *reason, const char *message);
+void services_each_ingress_problem(const struct services *services, const char *key,
+                                   ingress_problem_visit *visit, void *context);
+
+/* Visits the keys of the Ingresses whose problems have changed since `revision`. Returns the
+ * revision for the next call; start with 0. O(n) if any has changed. */
+uint64_t services_each_changed_ingress(const struct services *services, uint64_t revision,
+                                       void (*visit)(void *context, const char *key),
+                                       void *context);
+
+/* Checks an Ingress for Shoal that is about to be written under `key` as `size_bytes` of JSON.
+ * Returns false and appends the reason if it adds a host of another namespace, adds an annotation
+ * that is not enforced, or exceeds the budget. Anything already in the stored version is accepted,
+ * so that it can be edited. */
+bool services_ingress_allows(const struct services *services, const char *key,
+                             const struct model_ingress *ingress, size_t size_bytes,
+                             struct buf *reason);
+
+#endif

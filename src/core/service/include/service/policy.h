@@ -1,0 +1,63 @@
+/*
+ * The cluster's NetworkPolicies, compiled to addresses and ports for the pods of one node. Pure.
+ *
+ * Only the first packet of a connection is checked; responses always pass. Nodes (probes, the
+ * ingress proxy) can always connect to pods, and pods to the node that they run on (DNS).
+ *
+ * Each namespace is compiled on its own, within a budget. If that fails, the namespace is isolated:
+ * its pods on this node neither open nor accept connections. See docs/adr/0057.
+ */
+#ifndef SHOAL_SERVICE_POLICY_H
+#define SHOAL_SERVICE_POLICY_H
+
+#include "base/ranges.h"
+#include "model/decode/network_policy.h"
+#include "service/service.h"
+
+/* A set index that means no restriction. */
+#define POLICY_ANY UINT32_MAX
+
+/* Allows connections with some peers on some ports. Both are indexes into `policy_result.sets`. */
+struct policy_grant {
+    uint32_t peers;
+    uint32_t ports; /* POLICY_ANY means all ports of all protocols. */
+    enum model_protocol protocol;
+};
+
+/* Pods that accept (MODEL_POLICY_INGRESS) or open only the connections that a grant allows. */
+struct policy_rule {
+    enum model_policy_direction direction;
+    struct number_set pods;
+    const struct policy_grant *grants;
+    size_t grants_count;
+};
+
+/* A namespace that has policies and local pods. */
+struct policy_namespace {
+    const char *name;
+    struct number_set pods; /* The pods on this node. */
+    const struct policy_rule *rules;
+    size_t rules_count;
+    /* NULL, or why all of `pods` must be isolated. There are no rules in that case. */
+    const char *problem;
+    const char *policy_name; /* The policy with the problem, or else the namespace's first. */
+};
+
+struct policy_result {
+    /* The cluster has a policy, so a new pod must wait until its rules are known. */
+    bool active;
+    const struct policy_namespace *namespaces;
+    size_t namespaces_count;
+    const struct number_set *sets; /* None of the sets is empty. */
+    size_t sets_count;
+    struct number_set pods; /* All local pods that were considered. */
+    /* The highest usage of a namespace's or the node's budget; 100 if a namespace is isolated for
+     * exceeding it. */
+    uint32_t budget_percent;
+};
+
+/* Returns a number that increases when the result may have changed; 0 if there never was a
+ * policy. */
+uint64_t services_policies_revision(const struct services *services);
+
+#endif

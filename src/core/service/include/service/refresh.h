@@ -1,0 +1,59 @@
+/* Keeps the Service table in sync with the store. Changes are marked cheaply as they arrive and
+ * processed on demand, so a node without readers does no work. */
+#ifndef SHOAL_SERVICE_REFRESH_H
+#define SHOAL_SERVICE_REFRESH_H
+
+#include "base/arena.h"
+#include "service/policy.h"
+#include "service/service.h"
+#include "service/tenant_request.h"
+#include "store/store.h"
+
+struct services *services_new(void);
+void services_free(struct services *services); /* Accepts NULL. */
+
+/* Marks an object as changed. Ignores irrelevant kinds. */
+void services_object_changed(struct services *services, const char *key);
+/* Marks a workload as changed, because its pod labels may differ. */
+void services_workload_changed(struct services *services, const uint8_t uid[static 16]);
+/* Marks a workload's assignments, or their validity, as changed. */
+void services_assignments_changed(struct services *services, const uint8_t workload_uid[static 16]);
+/* Marks all workloads that have assignments on `node`. O(assignments of the node). */
+void services_node_changed(struct services *services, const struct store *store, uint64_t node);
+
+struct services_source {
+    const struct store *store;
+    /* Returns the workload version that the pod runs, as canonical JSON; empty if unknown. */
+    struct bytes (*assignment_body)(void *context, const struct wire_assignment *assignment);
+    void *context;
+    uint16_t ingress_ports[2]; /* Host ports; 0 for none. */
+    struct service_agent_ports agent_ports;
+};
+/* Returns true if there are unprocessed changes. */
+bool services_stale(const struct services *services);
+/* Processes at most `steps_max` objects and workloads. Returns true if no changes remain. */
+bool services_refresh(struct services *services, const struct services_source *source,
+                      size_t steps_max);
+
+/* Compiles the NetworkPolicies for the pods of `node` into `arena`. Call after `services_refresh`
+ * has completed. A policy that does not decode isolates its namespace. O(pods of the cluster), plus
+ * a fixed work budget. */
+struct policy_result services_compile_policies(const struct services *services,
+                                               const struct services_source *source, uint64_t node,
+                                               struct arena *arena);
+
+/* Returns NULL if the request may connect to `to`, or else the reason. A Service address is
+ * replaced by that of an endpoint, which the caller must connect to directly. Call after
+ * `services_refresh` has completed. O(pods + the size of the two namespaces' policies). */
+const char *services_route_request(const struct services *services, const struct store *store,
+                                   const struct tenant_request *request, struct address *to);
+
+/* Returns true if a Service selects the pod, so that it may be receiving requests. Also returns
+ * true while relevant changes are unprocessed. */
+bool services_may_route_to(const struct services *services,
+                           const struct wire_assignment *assignment);
+
+/* Asserts the invariants. O(n^2). */
+void services_validate(const struct services *services);
+
+#endif

@@ -1,0 +1,172 @@
+#include "ingress_table.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "model/kind.h"
+#include "store/objects.h"
+
+/* Decoding this much JSON takes about as long as any other step of a refresh. */
+#define STEP_BYTES 2048
+/* The cost of a route or TLS host in the proxy's table, excluding its strings. */
+#define ENTRY_BYTES 96
+
+struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_t size_bytes)
+{
+    size_t hosts_bytes = 0;
+    for (size_t i = 0; i < ingress->routes_count; i++) {
+        const struct model_ingress_route *route = &ingress->routes[i];
+        size_bytes += ENTRY_BYTES + strlen(route->host) + strlen(route->path) +
+                      strlen(route->replacement) + strlen(route->service) + strlen(route->port);
+    }
+    for (size_t i = 0; i < ingress->hosts_count; i++)
+        hosts_bytes += ENTRY_BYTES + strlen(ingress->hosts[i].name);
+    for (size_t i = 0; i < ingress->certificates_count; i++) {
+        size_t count = ingress->certificates[i].hosts_count;
+        size_bytes += count > 0 ? count * ENTRY_BYTES : hosts_bytes;
+    }
+    return (struct ingress_usage){ingress->routes_count > 0 ? ingress->routes_count : 1,
+                                  ingress->certificates_count, size_bytes};
+}
+
+/* ---- records */
+
+static const char *keep(struct ingress_record *record, const char *text)
+{
+    size_t size_bytes = strlen(text) + 1;
+    return memcpy(arena_alloc(&record->arena, 1, size_bytes), text, size_bytes);
+}
+
+static struct ingress_record *record_new(const struct store_object *object)
+{
+    struct ingress_record *record = MEM_NEW(struct ingress_record);
+    struct model_ingress ingress;
+    struct model_key key;
+    struct error ignored = ERROR_INIT;
+    arena_init(&record->arena, 0);
+    record->key = keep(record, object->key);
+    record->version_hlc = object->version.hlc;
+    record->version_node = object->version.node;
+    record->created_wall_ms = object->created_wall_ms;
+    record->is_valid = model_key_parse(object->key, &key) &&
+                       model_ingress_decode(object->body, &ingress, &ignored) == 0;
+    if (!record->is_valid)
+        return record;
+    record->namespace_name = keep(record, key.namespace_name);
+    record->class_name = keep(record, ingress.class_name);
+    record->unenforced = keep(record, ingress.unenforced);
+    record->usage = ingress_usage_of(&ingress, object->body.size_bytes);
+    record->hosts_count = ingress.hosts_count;
+    record->hosts = arena_alloc(&record->arena, ingress.hosts_count + 1, sizeof(record->hosts[0]));
+    for (size_t i = 0; i < ingress.hosts_count; i++)
+        record->hosts[i] = (struct model_ingress_host){keep(record, ingress.hosts[i].name),
+                                                       ingress.hosts[i].is_fallback};
+    model_ingress_fini(&ingress);
+    return record;
+}
+
+static void record_free(struct ingress_record *record)
+{
+    arena_fini(&record->arena);
+    mem_free(record);
+}
+
+void ingress_table_fini(struct ingress_table *table)
+{
+    for (size_t i = 0; i < table->records_count; i++)
+        record_free(table->records[i]);
+    mem_free(table->records);
+    mem_free(table->owners);
+}
+
+static int compare_key(const void *key, const void *element)
+{
+    return strcmp(key, (*(const struct ingress_record *const *)element)->key);
+}
+
+const struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key)
+{
+    if (table->records_count == 0)
+        return NULL;
+    struct ingress_record **found =
+        bsearch(key, table->records, table->records_count, sizeof(table->records[0]), compare_key);
+    return found != NULL ? *found : NULL;
+}
+
+/* ---- following the store */
+
+/* Walks the store and the old records side by side; both are in key order. */
+struct merge {
+    const struct ingress_table *old;
+    size_t next, steps;
+    struct ingress_record **records;
+    size_t count, capacity;
+    bool is_complete;
+};
+
+static bool merge_object(void *context, const struct store_object *object)
+{
+    struct merge *merge = context;
+    struct ingress_record *record = NULL;
+    while (merge->next < merge->old->records_count && record == NULL &&
+           strcmp(merge->old->records[merge->next]->key, object->key) <= 0) {
+        record = merge->old->records[merge->next++];
+        if (strcmp(record->key, object->key) != 0 || record->version_hlc != object->version.hlc ||
+            record->version_node != object->version.node) {
+            record_free(record);
+            record = NULL;
+        }
+    }
+    if (record == NULL && merge->steps == 0) {
+        merge->is_complete = false;
+        return true;
+    }
+    if (record == NULL) {
+        size_t cost = 1 + object->body.size_bytes / STEP_BYTES;
+        merge->steps -= cost < merge->steps ? cost : merge->steps;
+        record = record_new(object);
+    }
+    MEM_GROW(merge->records, merge->count, merge->capacity);
+    merge->records[merge->count++] = record;
+    return true;
+}
+
+static bool is_served(const struct store *store, const char *class_name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (class_name[0] == '\0' || !model_key_set(&key, MODEL_KIND_INGRESSCLASS, "", class_name))
+        return true;
+    const struct store_object *object = store_object(store, model_key_format(&key, text));
+    return object == NULL || model_ingress_class_served(object->body);
+}
+
+bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct merge merge = {.old = table, .steps = *steps, .is_complete = true};
+    const struct ingress_record *last = NULL;
+    table->owners_count = 0;
+    store_each_object(store, model_key_prefix(&model_kind_ingress, NULL, prefix), merge_object,
+                      &merge);
+    while (merge.next < table->records_count)
+        record_free(table->records[merge.next++]);
+    mem_free(table->records);
+    table->records = merge.records;
+    table->records_count = merge.count;
+    *steps = merge.steps;
+    if (!merge.is_complete)
+        return false;
+    for (size_t i = 0; i < table->records_count; i++) {
+        struct ingress_record *record = table->records[i];
+        if (!record->is_valid)
+            continue;
+        /* Adjacent records usually have the same class, and each lookup parses it. */
+        bool same = last != NULL && strcmp(last->class_name, record->class_name) == 0;
+        record->is_served = same ? last->is_served : is_served(store, record->class_name);
+        last = record;
+    }
+    ingress_table_settle(table);
+    return true;
+}

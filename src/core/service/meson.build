@@ -1,0 +1,26 @@
+service_inc = include_directories('include')
+service_lib = static_library('service',
+  files(
+    'address_allocation.c',
+    'address_conflicts.c',
+    'endpoints.c',
+    'explain.c',
+    'ingress_owners.c',
+    'ingress_ports.c',
+    'ingress_table.c',
+    'limits.c',
+    'manual_endpoints.c',
+    'pod_index.c',
+    'pod_templates.c',
+    'policies.c',
+    'policy_budget.c',
+    'policy_compiler.c',
+    'refresh.c',
+    'table.c',
+    'tenant_request.c',
+  ),
+  include_directories: service_inc, dependencies: [base_dep, effect_dep, wire_dep, model_dep, store_dep])
+service_dep = declare_dependency(link_with: service_lib, include_directories: service_inc,
+  dependencies: [base_dep, effect_dep, wire_dep, model_dep, store_dep])
+# What shells see: the values, not how they are made.
+service_values_dep = declare_dependency(include_directories: service_inc, dependencies: [base_dep, model_dep])

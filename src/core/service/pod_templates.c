@@ -1,0 +1,266 @@
+/* Tracks the labels, ports and names of each workload's pods, per pod template. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "services_internal.h"
+#include "store/assignments.h"
+
+uint64_t services_filter(const struct model_pair *pair)
+{
+    return hash64_pair(hash64(pair->key, strlen(pair->key), 0),
+                       hash64(pair->value, strlen(pair->value), 0));
+}
+
+static bool is_label(const char *label, const char *key)
+{
+    return label != NULL && strcmp(label, key) == 0;
+}
+
+/* Returns true if the selector uses a label whose value differs for each pod. */
+static bool selects_single_pods(const struct entry *entry, const struct pod_template *pod_template)
+{
+    const struct model_pairs *selector = &entry->spec.selector;
+    for (size_t i = 0; i < selector->count; i++)
+        if (is_label(pod_template->spec.name_label, selector->items[i].key) ||
+            is_label(pod_template->spec.index_label, selector->items[i].key))
+            return true;
+    return false;
+}
+
+/* Returns true if the selector's remaining labels match the template. */
+static bool others_match(const struct entry *entry, const struct pod_template *pod_template)
+{
+    const struct model_pairs *selector = &entry->spec.selector;
+    for (size_t i = 0; i < selector->count; i++) {
+        const struct model_pair *pair = &selector->items[i];
+        const char *value = model_pairs_get(&pod_template->spec.labels, pair->key);
+        if (!is_label(pod_template->spec.name_label, pair->key) &&
+            !is_label(pod_template->spec.index_label, pair->key) &&
+            (value == NULL || strcmp(value, pair->value) != 0))
+            return false;
+    }
+    return true;
+}
+
+bool services_pod_selected(const struct entry *entry, const struct pod_template *pod_template,
+                           const struct wire_assignment *assignment)
+{
+    const struct model_pairs *selector = &entry->spec.selector;
+    char index[12];
+    (void)snprintf(index, sizeof(index), "%u", assignment->slot.ordinal);
+    for (size_t i = 0; i < selector->count; i++) {
+        const struct model_pair *pair = &selector->items[i];
+        if (is_label(pod_template->spec.name_label, pair->key) &&
+            (strlen(pair->value) != assignment->pod_name.size_bytes ||
+             memcmp(pair->value, assignment->pod_name.data, assignment->pod_name.size_bytes) != 0))
+            return false;
+        if (is_label(pod_template->spec.index_label, pair->key) && strcmp(pair->value, index) != 0)
+            return false;
+    }
+    return services_template_selected(entry, pod_template);
+}
+
+bool services_template_selected(const struct entry *entry, const struct pod_template *pod_template)
+{
+    if (entry->spec.selector.count == 0 || pod_template->is_deleted)
+        return false;
+    if (selects_single_pods(entry, pod_template))
+        return others_match(entry, pod_template);
+    for (size_t i = 0; i < pod_template->spec.labels.count; i++)
+        if (pod_template->filters[i] == entry->filter)
+            return model_pairs_contain(&pod_template->spec.labels, &entry->spec.selector);
+    return false;
+}
+
+struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
+                                   size_t *ret_place)
+{
+    size_t low = 0, high = services->workloads_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        int order = memcmp(services->workloads[middle].uid, uid, 16);
+        if (order == 0) {
+            *ret_place = middle;
+            return &services->workloads[middle];
+        }
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *ret_place = low;
+    return NULL;
+}
+
+static struct pod_template *find_template(const struct workload *workload, uint64_t template_hash)
+{
+    for (size_t i = 0; i < workload->templates_count; i++)
+        if (workload->templates[i].template_hash == template_hash)
+            return &workload->templates[i];
+    return NULL;
+}
+
+const struct pod_template *services_template(const struct workload *workload,
+                                             uint64_t template_hash)
+{
+    return find_template(workload, template_hash);
+}
+
+bool services_may_route_to(const struct services *services,
+                           const struct wire_assignment *assignment)
+{
+    size_t i;
+    bool found;
+    const struct workload *workload =
+        services_workload(services, assignment->slot.workload_uid, &i);
+    const struct pod_template *pod_template =
+        workload != NULL ? services_template(workload, assignment->template_hash) : NULL;
+    if (services->all || services->keys_count > 0)
+        return true;
+    if (pod_template == NULL)
+        return services->dirty_count > 0;
+    for (i = services_index_of(services, workload->namespace_name, "", &found);
+         i < services->entries_count &&
+         strcmp(services->entries[i]->namespace_name, workload->namespace_name) == 0;
+         i++)
+        if (services_pod_selected(services->entries[i], pod_template, assignment))
+            return true;
+    return false;
+}
+
+static void mark_selecting(struct services *services, const struct workload *workload)
+{
+    bool found;
+    size_t i = services_index_of(services, workload->namespace_name, "", &found);
+    for (; i < services->entries_count &&
+           strcmp(services->entries[i]->namespace_name, workload->namespace_name) == 0;
+         i++)
+        for (size_t j = 0; j < workload->templates_count; j++)
+            if (services_template_selected(services->entries[i], &workload->templates[j])) {
+                services_mark_entry(services, services->entries[i]);
+                break;
+            }
+}
+
+/* ---- reloading a workload */
+
+struct reading {
+    struct services *services;
+    const struct services_source *source;
+    struct workload *workload; /* NULL if not known yet. */
+    size_t place;
+    bool reload; /* The templates may have changed. */
+};
+
+/* Extracts the namespace from a key such as "deployments.apps/default/web". */
+static char *namespace_of(struct bytes key)
+{
+    const uint8_t *end = key.data + key.size_bytes;
+    const uint8_t *begin = memchr(key.data, '/', key.size_bytes);
+    begin = begin != NULL ? begin + 1 : end;
+    const uint8_t *slash = memchr(begin, '/', (size_t)(end - begin));
+    return mem_strndup((const char *)begin, (size_t)((slash != NULL ? slash : end) - begin));
+}
+
+static void add_workload(struct reading *reading, const struct wire_assignment *assignment)
+{
+    struct services *services = reading->services;
+    MEM_GROW(services->workloads, services->workloads_count, services->workloads_capacity);
+    struct workload *workload = &services->workloads[reading->place];
+    memmove(workload + 1, workload,
+            (services->workloads_count - reading->place) * sizeof(*workload));
+    services->workloads_count++;
+    *workload = (struct workload){.namespace_name = namespace_of(assignment->workload_key)};
+    memcpy(workload->uid, assignment->slot.workload_uid, sizeof(workload->uid));
+    reading->workload = workload;
+}
+
+/* Returns false if the pod's version is not available. Until it is, the pod is not an endpoint. */
+static bool read_template(const struct reading *reading, const struct wire_assignment *assignment,
+                          struct pod_template *ret_template)
+{
+    struct error ignored = ERROR_INIT;
+    struct pod_template pod_template = {.template_hash = assignment->template_hash};
+    struct bytes body = reading->source->assignment_body(reading->source->context, assignment);
+    reading->services->work_bytes += body.size_bytes;
+    if (body.size_bytes == 0 || model_pod_template_decode(body, &pod_template.spec, &ignored) < 0)
+        return false;
+    pod_template.filters = MEM_NEW_ARRAY(uint64_t, pod_template.spec.labels.count + 1);
+    for (size_t i = 0; i < pod_template.spec.labels.count; i++)
+        pod_template.filters[i] = services_filter(&pod_template.spec.labels.items[i]);
+    *ret_template = pod_template;
+    return true;
+}
+
+static void free_template(struct pod_template *pod_template)
+{
+    model_pod_template_fini(&pod_template->spec);
+    mem_free(pod_template->filters);
+}
+
+static bool visit(void *context, const struct wire_assignment *assignment)
+{
+    struct reading *reading = context;
+    struct pod_template read;
+    if (reading->workload == NULL)
+        add_workload(reading, assignment);
+    struct workload *workload = reading->workload;
+    struct pod_template *pod_template = find_template(workload, assignment->template_hash);
+    if (pod_template == NULL || (reading->reload && !pod_template->used)) {
+        bool known = read_template(reading, assignment, &read);
+        if (pod_template != NULL)
+            pod_template->is_deleted = !known;
+        if (known && pod_template != NULL) {
+            free_template(pod_template);
+            *pod_template = read;
+        } else if (known) {
+            MEM_GROW(workload->templates, workload->templates_count, workload->templates_capacity);
+            pod_template = &workload->templates[workload->templates_count++];
+            *pod_template = read;
+        }
+    }
+    if (pod_template != NULL)
+        pod_template->used = true;
+    return true;
+}
+
+static void drop_unused(struct workload *workload)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < workload->templates_count; i++) {
+        struct pod_template pod_template = workload->templates[i];
+        if (pod_template.used) {
+            pod_template.used = false;
+            workload->templates[kept++] = pod_template;
+            continue;
+        }
+        free_template(&pod_template);
+    }
+    workload->templates_count = kept;
+}
+
+void services_read_workload(struct services *services, const struct services_source *source,
+                            const uint8_t uid[static 16])
+{
+    struct reading reading = {.services = services, .source = source};
+    reading.workload = services_workload(services, uid, &reading.place);
+    if (reading.workload != NULL && reading.workload->changed) {
+        mark_selecting(services, reading.workload);
+        reading.reload = true;
+        reading.workload->changed = false;
+    }
+    store_each_assignment_of(source->store, uid, visit, &reading);
+    if (reading.workload == NULL)
+        return;
+    mark_selecting(services, reading.workload); /* Includes templates that no pod runs anymore. */
+    drop_unused(reading.workload);
+    if (reading.workload->templates_count > 0)
+        return;
+    mem_free(reading.workload->templates);
+    mem_free(reading.workload->namespace_name);
+    services->workloads_count--;
+    memmove(&services->workloads[reading.place], &services->workloads[reading.place + 1],
+            (services->workloads_count - reading.place) * sizeof(services->workloads[0]));
+}

@@ -1,0 +1,49 @@
+/* Compiles the NetworkPolicies of one namespace within a budget. Used by policy_budget.c. */
+#ifndef SHOAL_SERVICE_POLICY_COMPILER_H
+#define SHOAL_SERVICE_POLICY_COMPILER_H
+
+#include "pod_index.h"
+
+enum policy_resource {
+    POLICY_STEPS,    /* Work on the event loop. A step is about one string comparison. */
+    POLICY_RULES,    /* Kernel rules, one per grant. */
+    POLICY_SETS,     /* Distinct sets of more than one range. */
+    POLICY_ELEMENTS, /* The ranges in those sets. */
+    POLICY_RESOURCES,
+};
+
+/* Invariant: once `exhausted` is set, nothing more is produced, and all loops end early. */
+struct policy_compiler {
+    struct pod_index *index;
+    struct arena *arena; /* Holds the results. */
+    size_t budget[POLICY_RESOURCES];
+    enum policy_resource exhausted; /* POLICY_RESOURCES if no resource is exhausted. */
+    /* Shared by all namespaces. `shared` lists the sets of more than one range. */
+    struct number_set *sets;
+    size_t sets_count, sets_capacity;
+    struct shared_set {
+        uint64_t hash;
+        uint32_t index;
+    } * shared;
+    size_t shared_count, shared_capacity;
+    struct number_range *scratch; /* The set under construction. */
+    size_t scratch_count, scratch_capacity;
+};
+
+/* A group with pods on this node, and what it has been granted so far in one direction. */
+struct policy_target {
+    const struct pod_group *group;
+    struct number_set pods;
+    bool selected;   /* Selected by the policy being compiled. */
+    bool has_policy; /* Selected by any policy. */
+    struct policy_grant *grants;
+    size_t grants_count, grants_capacity;
+};
+
+/* Adds what `policy` grants to the targets that it selects. They must belong to `space`. */
+void policy_compile(struct policy_compiler *compiler, struct pod_namespace *space,
+                    const struct model_network_policy *policy,
+                    enum model_policy_direction direction, struct policy_target *targets,
+                    size_t targets_count);
+
+#endif

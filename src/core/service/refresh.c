@@ -1,0 +1,324 @@
+/* Tracks changed objects and workloads, and processes them in small steps. */
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "model/kind.h"
+#include "services_internal.h"
+#include "store/assignments.h"
+#include "store/objects.h"
+#include "store/quarantine.h"
+
+/* ---- marking */
+
+/* The kinds, other than workloads, that affect Services and NetworkPolicies. */
+static const enum model_kind kinds[] = {MODEL_KIND_SERVICE, MODEL_KIND_ENDPOINTS,
+                                        MODEL_KIND_ENDPOINTSLICE, MODEL_KIND_NETWORKPOLICY};
+#define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
+
+static bool concerns(const struct services *services, const struct model_kind_info *info)
+{
+    return info == &model_kind_service || info == &model_kind_networkpolicy ||
+           (services->entries_count > 0 &&
+            (info == &model_kind_endpoints || info == &model_kind_endpointslice));
+}
+
+/* Returns true if no Service or policy needs to know about pods. */
+static bool is_idle(const struct services *services)
+{
+    return services->entries_count == 0 && services->policies_count == 0;
+}
+
+static void forget_dirty(struct services *services)
+{
+    for (size_t i = 0; i < services->keys_count; i++)
+        mem_free(services->keys[i]);
+    services->keys_count = services->dirty_count = 0;
+}
+
+static void mark_all(struct services *services)
+{
+    services->all = true;
+    forget_dirty(services);
+}
+
+static void mark_key(struct services *services, const char *key)
+{
+    for (size_t i = services->keys_count; i > 0; i--)
+        if (strcmp(services->keys[i - 1], key) == 0)
+            return;
+    MEM_GROW(services->keys, services->keys_count, services->keys_capacity);
+    services->keys[services->keys_count++] = mem_strdup(key);
+}
+
+void services_object_changed(struct services *services, const char *key)
+{
+    const struct model_kind_info *info = model_key_kind(key);
+    services->ingresses_stale |= info == &model_kind_ingress || info == &model_kind_ingressclass;
+    services->policies_stale |= info == &model_kind_namespace && services->policies_count > 0;
+    if (services->all || !concerns(services, info))
+        return;
+    /* Pods are not tracked before the first Service or policy, nor manual endpoints before the
+     * first Service. The first one therefore triggers a full scan. */
+    if (is_idle(services) || (info == &model_kind_service && services->entries_count == 0) ||
+        services->keys_count >= SERVICES_DIRTY_MAX)
+        mark_all(services);
+    else
+        mark_key(services, key);
+}
+
+static void mark_workload(struct services *services, const uint8_t uid[static 16])
+{
+    size_t low = 0, high = services->dirty_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        int order = memcmp(services->dirty[middle].uid, uid, 16);
+        if (order == 0)
+            return;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    MEM_GROW(services->dirty, services->dirty_count, services->dirty_capacity);
+    memmove(&services->dirty[low + 1], &services->dirty[low],
+            (services->dirty_count - low) * sizeof(services->dirty[0]));
+    memcpy(services->dirty[low].uid, uid, 16);
+    services->dirty_count++;
+}
+
+void services_assignments_changed(struct services *services, const uint8_t workload_uid[static 16])
+{
+    if (services->all || is_idle(services))
+        return;
+    if (services->dirty_count >= SERVICES_DIRTY_MAX)
+        mark_all(services);
+    else
+        mark_workload(services, workload_uid);
+}
+
+void services_workload_changed(struct services *services, const uint8_t uid[static 16])
+{
+    size_t place;
+    struct workload *workload = services_workload(services, uid, &place);
+    if (workload != NULL)
+        workload->changed = true;
+    services_assignments_changed(services, uid);
+}
+
+static void mark_assignments(void *context, const uint8_t workload_uid[static 16])
+{
+    services_assignments_changed(context, workload_uid);
+}
+
+void services_node_changed(struct services *services, const struct store *store, uint64_t node)
+{
+    if (!services->all && !is_idle(services))
+        store_each_workload_of_node(store, node, mark_assignments, services);
+}
+
+bool services_stale(const struct services *services)
+{
+    return services->all || services->keys_count > 0 || services->dirty_count > 0 ||
+           services->stale_count > 0 || services->addresses_stale || services->ingresses_stale ||
+           services->policies_stale;
+}
+
+/* ---- processing */
+
+static void add_key(struct services *services, const char *key)
+{
+    MEM_GROW(services->keys, services->keys_count, services->keys_capacity);
+    services->keys[services->keys_count++] = mem_strdup(key);
+}
+
+static bool add_object(void *context, const struct store_object *object)
+{
+    add_key(context, object->key);
+    return true;
+}
+
+static void add_workload(void *context, const uint8_t workload_uid[static 16])
+{
+    mark_workload(context, workload_uid);
+}
+
+struct everyone {
+    struct services *services;
+    const struct store *store;
+};
+
+static bool add_node(void *context, uint64_t node, uint64_t generation)
+{
+    struct everyone *everyone = context;
+    (void)generation;
+    store_each_workload_of_node(everyone->store, node, add_workload, everyone->services);
+    return true;
+}
+
+/* Queues every relevant object and every known Service. Workloads are scanned only if there is such
+ * an object. */
+static void expand_all(struct services *services, const struct store *store)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct everyone everyone = {services, store};
+    for (size_t i = 0; i < services->entries_count; i++) {
+        struct model_key key;
+        (void)model_key_set(&key, MODEL_KIND_SERVICE, services->entries[i]->namespace_name,
+                            services->entries[i]->name);
+        add_key(services, model_key_format(&key, text));
+    }
+    for (size_t i = 0; i < services->manual_count; i++)
+        add_key(services, services->manual[i].key);
+    for (size_t i = 0; i < services->policies_count; i++)
+        add_key(services, services->policies[i].key);
+    for (size_t i = 0; i < KINDS_COUNT; i++)
+        store_each_raw_object_after(store, model_key_prefix(model_kind_info(kinds[i]), NULL, text),
+                                    "", add_object, services);
+    for (size_t i = 0; i < services->workloads_count; i++)
+        mark_workload(services, services->workloads[i].uid);
+    if (services->keys_count > 0)
+        store_each_node(store, add_node, &everyone);
+    services->all = false;
+}
+
+static void read_service(struct services *services, const struct model_key *key,
+                         const struct store_object *object)
+{
+    struct model_service spec;
+    struct error ignored = ERROR_INIT;
+    bool found;
+    size_t place = services_index_of(services, key->namespace_name, key->name, &found);
+    if (object != NULL) {
+        uint64_t hash = hash64(object->body.data, object->body.size_bytes,
+                               hash64(object->uid, sizeof(object->uid), object->created_wall_ms));
+        if (found && services->entries[place]->body_hash == hash)
+            return;
+        services->work_bytes += object->body.size_bytes;
+        if (model_service_decode(object->body, &spec, &ignored) == 0) {
+            services_put(services, &spec, object->uid, object->created_wall_ms)->body_hash = hash;
+            return;
+        }
+    }
+    if (found)
+        services_remove(services, place);
+}
+
+/* A quarantined policy gets a body that does not decode, which isolates its namespace. */
+static struct bytes policy_body(const struct store *store, const char *key)
+{
+    const struct store_object *object = store_object(store, key);
+    if (store_quarantined_object(store, key) != NULL)
+        return (struct bytes){(const uint8_t *)"?", 1};
+    return object != NULL ? object->body : (struct bytes){.data = NULL};
+}
+
+static void read_object(struct services *services, const struct store *store, const char *key)
+{
+    const struct store_object *object = store_object(store, key);
+    struct model_key parsed;
+    if (!model_key_parse(key, &parsed))
+        return;
+    if (parsed.kind == MODEL_KIND_NETWORKPOLICY) {
+        services_read_policy(services, key, policy_body(store, key));
+        return;
+    }
+    if (parsed.kind != MODEL_KIND_SERVICE) {
+        services_read_manual(services, &parsed, key,
+                             object != NULL ? object->body : (struct bytes){.data = NULL});
+        return;
+    }
+    /* The API rejects this name, but an older version or a Job's controller may have stored it. */
+    if (!model_service_is_api(parsed.namespace_name, parsed.name))
+        read_service(services, &parsed, object);
+}
+
+/* Processes one change, objects before workloads. Returns false if none is left. */
+static bool step(struct services *services, const struct services_source *source)
+{
+    if (services->all) {
+        expand_all(services, source->store);
+    } else if (services->keys_count > 0) {
+        char *key = services->keys[--services->keys_count];
+        store_enter(source->store, key);
+        read_object(services, source->store, key);
+        store_leave(source->store);
+        mem_free(key);
+    } else if (services->dirty_count > 0) {
+        struct dirty_workload mark = services->dirty[--services->dirty_count];
+        const struct store_object *workload = store_object_by_uid(source->store, mark.uid);
+        store_enter(source->store, workload != NULL ? workload->key : "");
+        services_read_workload(services, source, mark.uid);
+        store_leave(source->store);
+        services->policies_stale |= services->policies_count > 0;
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static void read_endpoints(struct services *services, const struct services_source *source,
+                           struct entry *entry, size_t allowance)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    bool named = model_key_set(&key, MODEL_KIND_SERVICE, entry->namespace_name, entry->name);
+    store_enter(source->store, named ? model_key_format(&key, text) : "");
+    services_read_endpoints(services, source, entry, allowance);
+    store_leave(source->store);
+}
+
+/* Returns the steps that remain after one step, which counts as several if it handled many
+ * bytes. */
+static size_t count_step(struct services *services, size_t steps_max)
+{
+    size_t steps = 1 + services->work_bytes / SERVICES_STEP_BYTES;
+    services->work_bytes = 0;
+    return steps < steps_max ? steps_max - steps : 0;
+}
+
+/* Distributes each namespace's budget in name order, so that all nodes agree. Recomputes the
+ * Services that are stale or have gained or lost their share. */
+static size_t read_stale(struct services *services, const struct services_source *source,
+                         size_t steps_max)
+{
+    size_t allowance = 0;
+    for (size_t i = 0; i < services->entries_count; i++) {
+        struct entry *entry = services->entries[i];
+        if (i == 0 || strcmp(entry->namespace_name, services->entries[i - 1]->namespace_name) != 0)
+            allowance = SERVICES_NAMESPACE_BUDGET;
+        if (entry->value.over_budget != (entry->demand > allowance))
+            services_mark_entry(services, entry);
+        if (entry->stale) {
+            if (steps_max == 0)
+                return 0;
+            read_endpoints(services, source, entry, allowance);
+            entry->stale = false;
+            services->stale_count--;
+            steps_max = count_step(services, steps_max);
+        }
+        size_t cost = entry->value.over_budget ? entry->reading_cost : entry->demand;
+        allowance -= cost < allowance ? cost : allowance;
+    }
+    return steps_max;
+}
+
+bool services_refresh(struct services *services, const struct services_source *source,
+                      size_t steps_max)
+{
+    memcpy(services->ingress_ports, source->ingress_ports, sizeof(services->ingress_ports));
+    services->agent_ports = source->agent_ports;
+    if (services->ingresses_stale)
+        steps_max = services_read_ingresses(services, source->store, steps_max);
+    while (steps_max > 0 && step(services, source))
+        steps_max = count_step(services, steps_max);
+    if (steps_max > 0 && (services->stale_count > 0 || services->addresses_stale))
+        steps_max = read_stale(services, source, steps_max);
+    if (steps_max > 0 && services->addresses_stale)
+        services_settle_addresses(services);
+    if (steps_max > 0 && services->policies_stale) {
+        services->policies_revision++;
+        services->policies_stale = false;
+    }
+    return !services_stale(services);
+}

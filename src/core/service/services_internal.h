@@ -1,0 +1,182 @@
+/* Types and functions shared by the files of this module. */
+#ifndef SHOAL_SERVICE_SERVICES_INTERNAL_H
+#define SHOAL_SERVICE_SERVICES_INTERNAL_H
+
+#include "base/arena.h"
+#include "base/time.h"
+#include "ingress_table.h"
+#include "model/decode/endpoints.h"
+#include "model/decode/network_policy.h"
+#include "model/kind.h"
+#include "service/refresh.h"
+
+/* Removed Services that are remembered for `services_each_changed`. */
+#define SERVICES_REMOVED_MAX 1024
+/* With more pending changes than this, everything is recomputed instead. */
+#define SERVICES_DIRTY_MAX 4096
+
+/* What the Services of one namespace may cost together. A unit is about one element in the kernel,
+ * or 100 ns on the event loop. It is enough for 5,000 small Services or 50,000 endpoints. */
+#define SERVICES_NAMESPACE_BUDGET 500000
+/* The bytes of JSON that are decoded in the time of one `services_refresh` step. */
+#define SERVICES_STEP_BYTES 512
+
+struct entry {
+    struct service value; /* The public view. */
+    struct model_service spec;
+    char *namespace_name, *name; /* Owned. */
+    wall_ms_t created_wall_ms;
+    uint64_t filter; /* Hash of the selector's first pair, which rules out most labels quickly. */
+    uint64_t body_hash;
+    /* Budget that the Service needs (at least 1), and the cost of computing that. */
+    size_t demand, reading_cost;
+    struct arena endpoints;
+    uint16_t *ports;             /* Storage for `node_ports` and `balancer_ports`. */
+    struct entry *older, *newer; /* A list ordered by revision. */
+    bool stale;                  /* The endpoints must be recomputed. */
+};
+
+/* The labels, ports and names that the pods of one workload version share. */
+struct pod_template {
+    uint64_t template_hash;
+    struct model_pod_template spec;
+    uint64_t *filters; /* The hash of each label. */
+    bool used;         /* Scratch flag. */
+    /* The workload is deleted and its pods are terminating. No Service selects them, but policies
+     * still apply. */
+    bool is_deleted;
+};
+
+struct workload {
+    uint8_t uid[16];
+    char *namespace_name;           /* Owned. */
+    struct pod_template *templates; /* The templates that its pods run. */
+    size_t templates_count, templates_capacity;
+    bool changed; /* The templates must be reloaded. */
+};
+
+/* A user-written Endpoints or EndpointSlice object. */
+struct manual {
+    char *key, *namespace_name; /* Owned. */
+    uint64_t body_hash;
+    bool is_endpoints; /* An Endpoints object, which is ignored if the Service has a selector. */
+    struct model_endpoints spec;
+};
+
+struct policy {
+    char *key; /* Owned. */
+    uint64_t body_hash;
+    /* The policy does not decode, so `spec` is empty and its namespace is isolated. */
+    bool unreadable;
+    struct model_network_policy spec;
+};
+
+struct dirty_workload {
+    uint8_t uid[16];
+};
+
+/* Invariants: `entries` is sorted by namespace and name, `manual` by namespace and key, and
+ * `workloads`, `policies` and `dirty` by their keys, without duplicates. All entries, and the
+ * recently removed ones, are in the list from `oldest` to `newest`, by revision. */
+struct services {
+    struct entry **entries;
+    size_t entries_count, entries_capacity;
+    struct entry *oldest, *newest;
+    size_t removed_count;
+    /* Removals up to `forgotten_revision` are no longer known. */
+    uint64_t revision, forgotten_revision;
+    struct workload *workloads;
+    size_t workloads_count, workloads_capacity;
+    struct manual *manual;
+    size_t manual_count, manual_capacity;
+    struct policy *policies;
+    size_t policies_count, policies_capacity;
+    uint64_t policies_revision;
+    size_t work_bytes; /* Bytes decoded or copied, and not yet counted as steps. */
+    /* Pending changes. */
+    bool all;
+    bool policies_stale; /* The compiled policies may have changed. */
+    char **keys;
+    size_t keys_count, keys_capacity;
+    struct dirty_workload *dirty;
+    size_t dirty_count, dirty_capacity;
+    size_t stale_count;   /* The number of stale entries. */
+    bool addresses_stale; /* Addresses and ports must be reassigned. */
+    bool ingresses_stale;
+    struct ingress_table ingresses;
+    uint16_t ingress_ports[2];
+    struct service_agent_ports agent_ports;
+    wall_ms_t ingress_wall_ms; /* Creation time of the oldest served Ingress; 0 if there is none. */
+};
+
+/* ---- table.c */
+/* Returns the Service's index or insertion point. */
+size_t services_index_of(const struct services *services, const char *namespace_name,
+                         const char *name, bool *ret_found);
+/* Gives the entry the next revision. */
+void services_touch(struct services *services, struct entry *entry);
+void services_remove(struct services *services, size_t index);
+void services_mark_entry(struct services *services, struct entry *entry);
+/* Adds or replaces a Service. Takes ownership of `spec`. */
+struct entry *services_put(struct services *services, struct model_service *spec,
+                           const uint8_t uid[static 16], wall_ms_t created_wall_ms);
+
+/* ---- address_conflicts.c */
+/* Assigns addresses and ports. If two Services request the same one, the older gets it. */
+void services_settle_addresses(struct services *services);
+/* Returns true if the agents use this host port. */
+bool services_agents_use_port(const struct services *services, enum model_protocol protocol,
+                              uint32_t port);
+
+/* ---- ingress_ports.c */
+/* Refreshes the Ingress table. Returns the remaining steps. */
+size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps);
+/* Returns true if an Ingress that is older than the Service has this port. */
+bool services_ingresses_use_port(const struct services *services, const struct entry *entry,
+                                 enum model_protocol protocol, uint32_t port);
+
+/* ---- pod_templates.c */
+uint64_t services_filter(const struct model_pair *pair);
+/* Returns true if the Service selects all or some pods of this template. */
+bool services_template_selected(const struct entry *entry, const struct pod_template *pod_template);
+bool services_pod_selected(const struct entry *entry, const struct pod_template *pod_template,
+                           const struct wire_assignment *assignment);
+/* Returns NULL if none of the workload's pods is known. */
+struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
+                                   size_t *ret_place);
+const struct pod_template *services_template(const struct workload *workload,
+                                             uint64_t template_hash);
+/* Reloads the templates that the workload's pods run, and marks the Services that select or
+ * selected one. */
+void services_read_workload(struct services *services, const struct services_source *source,
+                            const uint8_t uid[static 16]);
+
+/* ---- manual_endpoints.c */
+/* Updates an Endpoints or EndpointSlice object and marks the affected Services. An empty `body`
+ * removes it. */
+void services_read_manual(struct services *services, const struct model_key *key, const char *text,
+                          struct bytes body);
+void services_free_manual(struct manual *manual);
+/* Visits the Service's user-written endpoint objects. O(such objects in its namespace). */
+void services_each_manual(const struct services *services, const struct entry *entry,
+                          void (*visit)(void *context, const struct manual *manual), void *context);
+
+/* ---- policies.c */
+/* Updates a NetworkPolicy. An empty `body` removes it. */
+void services_read_policy(struct services *services, const char *key, struct bytes body);
+void services_free_policies(struct services *services);
+/* Returns the policies of a namespace, sorted by name. O(log n). */
+const struct policy *services_policies_of(const struct services *services,
+                                          const char *namespace_name, size_t *ret_count);
+/* Returns the first of `policies` that is unreadable, or NULL. */
+const struct policy *services_unreadable_policy(const struct policy *policies, size_t count);
+const char *services_policy_name(const struct policy *policy);
+
+/* ---- endpoints.c */
+/* Returns the pod's IP in host byte order, or 0 if it has none or is not running. */
+uint32_t services_ip_of(const struct wire_assignment *assignment);
+/* Sets the entry's endpoints and costs. It gets no endpoints if it needs more than `allowance`. */
+void services_read_endpoints(struct services *services, const struct services_source *source,
+                             struct entry *entry, size_t allowance);
+
+#endif

@@ -1,0 +1,150 @@
+/* Removes a terminating pod from the endpoints on all nodes (proto/placement.md 5.2). A node keeps
+ * forwarding by its kernel tables even while its agent restarts. This node therefore queries each
+ * member until it confirms, and then notifies the controllers, which limit how long the pod
+ * waits. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "core_internal.h"
+
+/* Maximum members queried per pod. In larger clusters the others learn by gossip, in less than half
+ * the time that the pod keeps serving. */
+#define QUERIED_MAX 64
+/* Interval between queries to a member: about the time an agent needs to restart and catch up. */
+#define QUERY_AGAIN_MS 200
+
+/* Invariant: this node has an assignment for the pod, or had one at the last query. */
+struct withdrawal {
+    uint8_t pod_uid[16];
+    boot_ms_t query_boot_ms, until_boot_ms;
+    size_t nodes_count;
+    uint64_t nodes[QUERIED_MAX]; /* The members that have not confirmed. */
+};
+
+/* Returns true if the member may forward traffic to pods. A dead member that is not evictable yet
+ * may be a restarting agent. */
+static bool may_forward(const struct core *core, const struct member_view *view)
+{
+    if (view->status == MEMBER_UNKNOWN)
+        return !swim_start_hold_over(core);
+    return !view->self && !view->evictable;
+}
+
+/* Returns true if gossip appears to reach the member. */
+static bool receives_gossip(const struct core *core, const struct member_view *view)
+{
+    return view->status == MEMBER_ALIVE &&
+           core->now.boot_ms - view->since_boot_ms > SYNC_ASSUMED_MS;
+}
+
+static void add_members(const struct core *core, struct withdrawal *withdrawal, bool hearing)
+{
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        if (withdrawal->nodes_count == QUERIED_MAX)
+            return;
+        member_at(core->members, i, &view);
+        if (may_forward(core, &view) && receives_gossip(core, &view) == hearing)
+            withdrawal->nodes[withdrawal->nodes_count++] = view.node;
+    }
+}
+
+void withdrawals_begin(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms)
+{
+    struct core *core = context;
+    ASSERT(until_boot_ms > core->now.boot_ms);
+    MEM_GROW(core->withdrawals, core->withdrawals_count, core->withdrawals_capacity);
+    struct withdrawal *withdrawal = &core->withdrawals[core->withdrawals_count++];
+    *withdrawal =
+        (struct withdrawal){.query_boot_ms = core->now.boot_ms, .until_boot_ms = until_boot_ms};
+    memcpy(withdrawal->pod_uid, pod_uid, sizeof(withdrawal->pod_uid));
+    add_members(core, withdrawal, false);
+    add_members(core, withdrawal, true);
+}
+
+/* Sends the assignment and the query to members that have not confirmed, and drops evictable
+ * members. */
+static void send_queries(struct core *core, struct withdrawal *withdrawal,
+                         const struct wire_assignment *assignment)
+{
+    struct wire_withdraw query = {.pod_uid = {0}};
+    struct buf packet = BUF_INIT;
+    size_t kept_count = 0;
+    ASSERT(assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
+    memcpy(query.pod_uid, withdrawal->pod_uid, sizeof(query.pod_uid));
+    wire_put_assignment(&packet, assignment);
+    wire_put_withdraw(&packet, &query);
+    for (size_t i = 0; i < withdrawal->nodes_count; i++) {
+        struct member_view view;
+        if (!member_find(core->members, withdrawal->nodes[i], &view) || !may_forward(core, &view))
+            continue;
+        withdrawal->nodes[kept_count++] = view.node;
+        if (view.status != MEMBER_DEAD)
+            send_to_node(core, view.node, (struct bytes){packet.data, packet.size_bytes});
+    }
+    withdrawal->nodes_count = kept_count;
+    withdrawal->query_boot_ms = core->now.boot_ms + QUERY_AGAIN_MS;
+    buf_fini(&packet);
+}
+
+/* Returns false when the withdrawal is over. */
+static bool settle_one(struct core *core, struct withdrawal *withdrawal)
+{
+    if (withdrawal->query_boot_ms <= core->now.boot_ms) {
+        const struct wire_assignment *assignment =
+            store_assignment(core->store, core->node, withdrawal->pod_uid);
+        if (assignment == NULL || assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING ||
+            withdrawal->until_boot_ms <= core->now.boot_ms)
+            return false;
+        send_queries(core, withdrawal, assignment);
+    }
+    /* This node's own tables must be current, too. */
+    if (withdrawal->nodes_count > 0 || !core->synced)
+        return true;
+    control_withdrawn(core->control, withdrawal->pod_uid, core->now.boot_ms);
+    return false;
+}
+
+void withdrawals_settle(struct core *core)
+{
+    for (size_t i = core->withdrawals_count; i > 0; i--)
+        if (!settle_one(core, &core->withdrawals[i - 1]))
+            core->withdrawals[i - 1] = core->withdrawals[--core->withdrawals_count];
+}
+
+boot_ms_t withdrawals_deadline(const struct core *core)
+{
+    boot_ms_t deadline = BOOT_MS_NEVER;
+    for (size_t i = 0; i < core->withdrawals_count; i++)
+        if (core->withdrawals[i].query_boot_ms < deadline)
+            deadline = core->withdrawals[i].query_boot_ms;
+    return deadline;
+}
+
+void withdrawals_take_response(struct core *core, uint64_t node,
+                               const struct wire_withdrawn *response)
+{
+    for (size_t i = 0; i < core->withdrawals_count; i++) {
+        struct withdrawal *withdrawal = &core->withdrawals[i];
+        if (memcmp(withdrawal->pod_uid, response->pod_uid, sizeof(response->pod_uid)) != 0)
+            continue;
+        for (size_t j = withdrawal->nodes_count; j > 0; j--)
+            if (withdrawal->nodes[j - 1] == node)
+                withdrawal->nodes[j - 1] = withdrawal->nodes[--withdrawal->nodes_count];
+    }
+}
+
+void withdrawals_take_query(struct core *core, uint64_t node, const struct wire_withdraw *query)
+{
+    const struct wire_assignment *assignment = store_assignment(core->store, node, query->pod_uid);
+    struct wire_withdrawn response = {.pod_uid = {0}};
+    struct buf packet = BUF_INIT;
+    /* An agent that has not caught up leaves the previous agent's tables in the kernel. */
+    if (!core->synced || assignment == NULL || assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING)
+        return;
+    memcpy(response.pod_uid, query->pod_uid, sizeof(response.pod_uid));
+    wire_put_withdrawn(&packet, &response);
+    send_to_node(core, node, (struct bytes){packet.data, packet.size_bytes});
+    buf_fini(&packet);
+}

@@ -1,0 +1,228 @@
+/* Removes this node from the cluster. The node first hands over its vote; if that fails, it stays
+ * and no pod has moved. Then its pods start elsewhere, the remaining ones stop, and it announces
+ * its departure. A taint in its member record signals the first two steps. */
+#include <string.h>
+
+#include "core_internal.h"
+#include "placement/eligibility.h"
+#include "shoal/volume_moves.h"
+
+/* Time for local pods to stop: the default grace period of 30 s plus the drain time. */
+#define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)
+/* Covers a successor that has just joined (5 s) and one change of the roster (at most 60 s). */
+#define HANDOVER_MS       75000
+#define HANDOVER_CHECK_MS 250
+
+static struct bytes text_bytes(const char *text)
+{
+    return (struct bytes){(const uint8_t *)text, strlen(text)};
+}
+
+static bool is_leaving_taint(const struct wire_taint *taint)
+{
+    return taint->name.size_bytes == strlen(PLACE_TAINT_LEAVING) &&
+           memcmp(taint->name.data, PLACE_TAINT_LEAVING, taint->name.size_bytes) == 0;
+}
+
+bool leaving_is_announced(const struct wire_member *record)
+{
+    for (size_t i = 0; record != NULL && i < record->taints_count; i++)
+        if (is_leaving_taint(&record->taints[i]))
+            return true;
+    return false;
+}
+
+bool core_is_leaving(const struct core_member *member)
+{
+    return leaving_is_announced(member->record);
+}
+
+/* Sets the effect of this node's leaving taint. NULL removes the taint. */
+static void set_taint(struct core *core, const char *effect)
+{
+    struct member_view self;
+    struct wire_taint taints[WIRE_MEMBER_TAINTS_COUNT_MAX];
+    size_t count = 0;
+    if (!member_find(core->members, core->node, &self))
+        return;
+    struct wire_member record = *self.record;
+    for (size_t i = 0; i < record.taints_count; i++)
+        if (!is_leaving_taint(&record.taints[i]))
+            taints[count++] = record.taints[i];
+    if (effect != NULL) {
+        count -= count == WIRE_MEMBER_TAINTS_COUNT_MAX;
+        taints[count++] = (struct wire_taint){.name = text_bytes(PLACE_TAINT_LEAVING),
+                                              .value = text_bytes(""),
+                                              .effect = text_bytes(effect)};
+    }
+    record.taints = taints;
+    record.taints_count = count;
+    record.unschedulable = record.unschedulable || core->leave.step == LEAVE_MOVING;
+    member_update_self(core->members, core->now, &record, &core->member_output);
+    swim_flush(core);
+    core->candidates_stale = true;
+    records_mark_node(core, core->node);
+}
+
+static void begin_moving(struct core *core)
+{
+    bool alone = member_live_count(core->members) <= 1;
+    core->leave.step = LEAVE_MOVING;
+    core->leave.until_boot_ms = core->now.boot_ms + (alone ? 0 : core->leave.move_ms);
+    if (!alone)
+        set_taint(core, "NoExecute");
+}
+
+/* ---- handing the vote over (proto/registers.md 4.7) */
+
+/* Node counts for the vote handover. */
+struct census {
+    size_t staying_count;    /* Other nodes that have not left and are not leaving. */
+    size_t successors_count; /* Staying nodes that are up. */
+    size_t voters_up_count;  /* Includes this node. */
+    bool is_announced;       /* This node has the leaving taint. */
+};
+
+static struct census take_census(const struct core *core)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    struct census census = {.staying_count = 0};
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        bool up = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+        bool leaving = leaving_is_announced(view.record);
+        census.voters_up_count += up && register_roster_is_voter(roster, view.node);
+        if (view.node == core->node) {
+            census.is_announced = leaving;
+        } else if (view.status != MEMBER_LEFT && !(up && leaving) &&
+                   !core_is_banned(core, view.node)) {
+            census.staying_count++;
+            census.successors_count += up;
+        }
+    }
+    return census;
+}
+
+/* Returns why the handover has failed, or NULL while it can still succeed. */
+static const char *find_obstacle(const struct core *core, const struct census *census)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    bool votes = register_roster_has(roster, core->node);
+    if (votes && census->successors_count == 0)
+        return "all other nodes are down";
+    if (votes && census->voters_up_count <= roster->voters_count / 2)
+        return "most of the voters are down";
+    return core->leave.until_boot_ms <= core->now.boot_ms ? "the other voters did not respond"
+                                                          : NULL;
+}
+
+static void stay(struct core *core, const char *obstacle)
+{
+    effects_reply(core->effects, core->leave.request, ERROR_UNAVAILABLE,
+                  (struct bytes){.data = NULL},
+                  "cannot leave: this node cannot hand over its vote: %s. Start the nodes that are "
+                  "down (see `shoal lease list`), or leave with --force and then run `shoal lease "
+                  "reset --voters-are-lost` on a remaining node",
+                  obstacle);
+    core->leave = (struct leave){.step = LEAVE_NONE};
+    set_taint(core, NULL);
+}
+
+void leaving_roster_confirmed(struct core *core, bool confirmed)
+{
+    struct leave *leave = &core->leave;
+    leave->querying = false;
+    /* A node without a vote queries only to learn the current roster. It needs no majority. */
+    leave->confirmed = confirmed || !leave->voted;
+    if (leave->confirmed)
+        leave->check_boot_ms = core->now.boot_ms;
+}
+
+static void hand_over(struct core *core)
+{
+    struct leave *leave = &core->leave;
+    const struct census census = take_census(core);
+    const char *obstacle = find_obstacle(core, &census);
+    bool votes = register_roster_has(registers_roster(core->registers), core->node);
+    leave->check_boot_ms = core->now.boot_ms + HANDOVER_CHECK_MS;
+    leave->voted = leave->voted || votes;
+    leave->confirmed = leave->confirmed && !votes;
+    if (leave->confirmed || census.staying_count == 0 || (obstacle != NULL && leave->force)) {
+        begin_moving(core);
+        return;
+    }
+    if (obstacle != NULL) {
+        stay(core, obstacle);
+        return;
+    }
+    if (!census.is_announced)
+        set_taint(core, "NoSchedule");
+    if (votes) {
+        registers_review_roster(core->registers, core->now);
+    } else if (!leave->querying) {
+        leave->querying = true;
+        strong_confirm_roster(core);
+    }
+}
+
+void leaving_begin(struct core *core, const struct core_request *request)
+{
+    if (core->leave.step != LEAVE_NONE) {
+        effects_reply(core->effects, request->id, ERROR_CONFLICT, (struct bytes){.data = NULL},
+                      "%s", "this node is already leaving");
+        return;
+    }
+    core->leave = (struct leave){.step = LEAVE_HANDOVER,
+                                 .request = request->id,
+                                 .until_boot_ms = core->now.boot_ms + HANDOVER_MS,
+                                 .move_ms = request->ack_timeout_ms,
+                                 .force = request->force};
+    hand_over(core);
+}
+
+/* ---- stopping */
+
+static void stop_rest(struct core *core)
+{
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    size_t count = control_running(core->control);
+    if (count > 0)
+        effects_trace(core->effects, "leaving: stopping %zu pods that could not be moved", count);
+    core->leaving = view.leaving = true;
+    control_stop_all(core->control, &view, &output);
+    core->leave.step = LEAVE_STOPPING;
+    core->leave.until_boot_ms = core->now.boot_ms + STOP_MS;
+}
+
+void leaving_tick(struct core *core)
+{
+    struct leave *leave = &core->leave;
+    if (leave->step == LEAVE_HANDOVER && leave->check_boot_ms <= core->now.boot_ms)
+        hand_over(core);
+    bool late = leave->until_boot_ms <= core->now.boot_ms;
+    if (leave->step == LEAVE_MOVING && (late || control_running(core->control) == 0))
+        stop_rest(core);
+    if (leave->step != LEAVE_STOPPING || (!late && control_pods_count(core->control) > 0))
+        return;
+    leave->step = LEAVE_ANNOUNCING;
+    leave->until_boot_ms = BOOT_MS_NEVER;
+    member_leave(core->members, core->now, &core->member_output);
+    swim_flush(core);
+}
+
+void leaving_done(struct core *core)
+{
+    if (core->leave.request != 0)
+        effects_reply(core->effects, core->leave.request, ERROR_NONE, (struct bytes){.data = NULL},
+                      "%s", "");
+    core->leave.request = 0;
+}
+
+boot_ms_t leaving_deadline(const struct core *core)
+{
+    if (core->leave.step == LEAVE_HANDOVER)
+        return core->leave.check_boot_ms;
+    return core->leave.step == LEAVE_NONE ? BOOT_MS_NEVER : core->leave.until_boot_ms;
+}

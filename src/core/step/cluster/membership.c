@@ -1,0 +1,443 @@
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "core_internal.h"
+#include "placement/eligibility.h"
+
+/* The size of a digest without buckets, which has two fields. */
+#define DIGEST_BYTES_MAX 32
+
+struct member_table *swim_new_table(const struct core_config *config, struct instant now)
+{
+    struct member_config *member = MEM_NEW(struct member_config);
+    member->self = config->self;
+    member->self.schema = CORE_SCHEMA;
+    member->self.objects_max = (uint32_t)capacity_own_objects_max(config);
+    member->signer = config->signer;
+    member->shared = config->shared;
+    member->seed = hash64_pair(config->seed, 1);
+    member->seeds_count = config->seeds_count;
+    memcpy(member->seeds, config->seeds, sizeof(config->seeds[0]) * config->seeds_count);
+    switch (config->profile) {
+    case CORE_PROFILE_LAN:
+        member->timing = member_timing_lan();
+        break;
+    case CORE_PROFILE_WAN:
+        member->timing = member_timing_wan();
+        break;
+    case CORE_PROFILE_LOCAL:
+        member->timing = member_timing_local();
+        break;
+    case CORE_PROFILE_FAST:
+        member->timing = member_timing_fast();
+        break;
+    }
+    struct member_table *table = member_table_new(member, now);
+    mem_free(member);
+    return table;
+}
+
+void swim_start(struct core *core)
+{
+    core->alone_at_start = !core->config.joining && core->config.seeds_count == 0 &&
+                           !core->bootstrap.pending && member_count(core->members) == 1;
+    core->is_joining = !core->alone_at_start && member_count(core->members) == 1;
+    core->synced = core->alone_at_start;
+    core->start_boot_ms = core->now.boot_ms;
+    core->sync_boot_ms = core->now.boot_ms + SYNC_FAST_PERIOD_MS;
+    member_start(core->members, core->now, &core->member_output);
+    swim_flush(core);
+}
+
+struct address swim_address_of(const struct wire_address *address)
+{
+    struct address result = {.port = address->port};
+    memcpy(result.ip, address->ip, sizeof(result.ip));
+    return result;
+}
+
+bool swim_address(const struct core *core, uint64_t node, struct address *ret_address)
+{
+    struct member_view view;
+    if (!member_find(core->members, node, &view) || view.record == NULL)
+        return false;
+    *ret_address = swim_address_of(&view.record->address);
+    return address_is_set(ret_address);
+}
+
+bool swim_all_support(const struct core *core, uint16_t schema)
+{
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if (view.status != MEMBER_LEFT && !core_is_banned(core, view.node) &&
+            (view.record == NULL || view.record->schema < schema))
+            return false;
+    }
+    return true;
+}
+
+/* ---- candidates and failover */
+
+static void set_allocated(struct control_member *candidate, const struct wire_node_status *status)
+{
+    candidate->allocated = (struct wire_resources){.pods = 0};
+    if (status == NULL)
+        return;
+    candidate->allocated = status->allocated;
+    candidate->allocated.devices = NULL;
+    candidate->allocated.devices_count = 0;
+    candidate->allocated.unknown = (struct bytes){.data = NULL};
+}
+
+void swim_refresh_candidates(struct core *core)
+{
+    if (!core->candidates_stale)
+        return;
+    core->candidates_stale = false;
+    core->candidates_count = 0;
+    core->unknown_count = 0;
+    core->repelled = false;
+    core->expected_count = 0;
+    core->has_old_members = !swim_all_support(core, CONTROL_SCHEMA_PERMITS);
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        struct wire_node_status space;
+        member_at(core->members, i, &view);
+        core->unknown_count += view.status == MEMBER_UNKNOWN;
+        core->expected_count += view.status != MEMBER_LEFT && !core_is_banned(core, view.node);
+        if (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT)
+            continue;
+        MEM_GROW(core->candidates, core->candidates_count, core->candidates_capacity);
+        struct control_member *candidate = &core->candidates[core->candidates_count++];
+        *candidate = (struct control_member){.node = view.node, .record = view.record};
+        set_allocated(candidate, store_node_status_transient(core->store, view.node, &space));
+        core->repelled = core->repelled || place_has_no_execute_taint(view.record);
+    }
+}
+
+void swim_refresh_candidate(struct core *core, const struct wire_node_status *status)
+{
+    size_t low = 0;
+    size_t high = core->candidates_count;
+    if (core->candidates_stale)
+        return; /* All candidates will be rebuilt. */
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (core->candidates[middle].node < status->node)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    if (low < core->candidates_count && core->candidates[low].node == status->node)
+        set_allocated(&core->candidates[low], status);
+}
+
+bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms)
+{
+    const struct wire_member *old = down->record;
+    if (old == NULL || old->name.size_bytes == 0)
+        return false;
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        const struct wire_member *other = view.record;
+        if (other != NULL && view.status == MEMBER_ALIVE &&
+            core->now.boot_ms - view.since_boot_ms >= alive_ms &&
+            other->address.port == old->address.port &&
+            memcmp(other->address.ip, old->address.ip, sizeof(old->address.ip)) == 0 &&
+            other->name.size_bytes == old->name.size_bytes &&
+            memcmp(other->name.data, old->name.data, old->name.size_bytes) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool swim_start_hold_over(const struct core *core)
+{
+    return core->now.boot_ms >= core->start_boot_ms + START_HOLD_MS;
+}
+
+bool swim_may_heal(const struct core *core)
+{
+    return core->adoption_done && core->synced && !core->leaving && !core->is_banned &&
+           !member_is_healing_paused(core->members) &&
+           (core->unknown_count == 0 || swim_start_hold_over(core));
+}
+
+boot_ms_t swim_hold_deadline(const struct core *core)
+{
+    if (swim_start_hold_over(core) || (core->synced && core->unknown_count == 0))
+        return BOOT_MS_NEVER;
+    return core->start_boot_ms + START_HOLD_MS;
+}
+
+/* ---- handling membership output */
+
+/* The digest of a quiet round piggybacks on other traffic, because a separate packet would be ten
+ * times larger. */
+static void put_digest(struct core *core, uint64_t node, struct buf *packet)
+{
+    if (!core->digest_waits || packet->size_bytes > DATAGRAM_BYTES_MAX - DIGEST_BYTES_MAX ||
+        !member_is_live(core->members, node))
+        return;
+    store_put_digest(core->store, false, packet);
+    core->digest_waits = false;
+}
+
+static void send_datagram(struct core *core, const struct member_output_item *item)
+{
+    struct buf packet = BUF_INIT;
+    buf_append(&packet, item->payload.data, item->payload.size_bytes);
+    if (item->may_piggyback)
+        put_digest(core, item->node, &packet);
+    if (item->may_piggyback)
+        (void)gossip_fill(core->gossip, &packet, DATAGRAM_BYTES_MAX,
+                          member_live_count(core->members), true);
+    effects_datagram(core->effects, item->node, &item->address,
+                     (struct bytes){packet.data, packet.size_bytes});
+    buf_fini(&packet);
+}
+
+/* Makes a node's assignments stale up to `generation`, and valid above it. */
+static void set_stale(struct core *core, uint64_t node, uint64_t generation)
+{
+    store_set_node_stale(core->store, node, generation);
+    records_mark_node(core, node);
+    if (control_may_await(core->control)) {
+        struct control_view view = control_view_of(core);
+        struct control_output output = control_output_of(core);
+        control_node_lost(core->control, &view, node, &output);
+    }
+    notify_assignments_of(core, node, UINT64_MAX, false);
+}
+
+static bool is_live(enum member_status status)
+{
+    return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
+}
+
+/* Returns true if a member only changed between alive and suspect, which does not affect
+ * placement. */
+static bool is_suspicion_change(const struct member_output_item *item)
+{
+    bool is_update = item->change == MEMBER_CHANGE_JOINED ||
+                     item->change == MEMBER_CHANGE_RESTARTED ||
+                     item->change == MEMBER_CHANGE_UPDATED;
+    return is_live(item->status_old) && is_live(item->status_new) && !is_update;
+}
+
+static void member_changed(struct core *core, const struct member_output_item *item)
+{
+    struct member_view view;
+    uint8_t key[8];
+    core->members_changed = core->members_changed || !is_suspicion_change(item);
+    core->candidates_stale = true;
+    if (!member_find(core->members, item->node, &view))
+        return;
+    if (item->status_new == MEMBER_LEFT)
+        set_stale(core, item->node, view.record->generation);
+    else if (item->status_new == MEMBER_ALIVE &&
+             store_assignment_is_stale(core->store, item->node, view.record->generation))
+        /* This generation is alive, so its assignments are valid. Those of earlier generations stay
+         * stale: the node republishes what it holds, even if it was declared dead during a
+         * restart. */
+        set_stale(core, item->node, view.record->generation - 1);
+    if (item->change == MEMBER_CHANGE_UPDATED && place_has_no_execute_taint(view.record))
+        records_mark_node(core, item->node);
+    effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_CHANGED, node_key(item->node, key),
+                   (struct bytes){.data = NULL});
+    effects_trace_member(core->effects, item->node, member_status_name(item->status_new),
+                         "member %016llx %s -> %s: %s", (unsigned long long)item->node,
+                         member_status_name(item->status_old), member_status_name(item->status_new),
+                         member_change_name(item->change));
+}
+
+void swim_moved(struct core *core, const struct address *address)
+{
+    struct member_view self;
+    if (!member_find(core->members, core->node, &self))
+        return;
+    struct wire_member record = *self.record;
+    record.address.port = address->port;
+    memcpy(record.address.ip, address->ip, sizeof(record.address.ip));
+    member_update_self(core->members, core->now, &record, &core->member_output);
+    swim_flush(core);
+}
+
+void swim_pod_subnet(struct core *core, struct bytes subnet)
+{
+    struct member_view self;
+    if (!member_find(core->members, core->node, &self))
+        return;
+    struct wire_member record = *self.record;
+    record.pod_subnet = subnet;
+    member_update_self(core->members, core->now, &record, &core->member_output);
+    swim_flush(core);
+}
+
+void swim_set_metadata(struct core *core, struct bytes encoded)
+{
+    struct member_view self;
+    struct wire_arena arena;
+    struct wire_member updated;
+    wire_arena_init(&arena, (size_t)1 << 20);
+    if (core->leave.step <= LEAVE_HANDOVER && member_find(core->members, core->node, &self) &&
+        wire_member_decode(encoded, &arena, &updated) == WIRE_OK) {
+        struct wire_member record = *self.record;
+        record.labels = updated.labels;
+        record.labels_count = updated.labels_count;
+        record.taints = updated.taints;
+        record.taints_count = updated.taints_count;
+        record.unschedulable = updated.unschedulable;
+        record.capacity.devices = updated.capacity.devices;
+        record.capacity.devices_count = updated.capacity.devices_count;
+        control_set_devices(core->control, &updated.capacity);
+        member_update_self(core->members, core->now, &record, &core->member_output);
+        swim_flush(core);
+        if (place_has_no_execute_taint(&record)) { /* Local pods may have to be evicted. */
+            core->candidates_stale = true;
+            records_mark_node(core, core->node);
+        }
+    }
+    wire_arena_fini(&arena);
+}
+
+static void member_evictable(struct core *core, uint64_t node)
+{
+    struct member_view view;
+    if (!member_find(core->members, node, &view) ||
+        store_assignment_is_stale(core->store, node, view.record->generation))
+        return;
+    set_stale(core, node, view.record->generation);
+    core->members_changed = true;
+    core->candidates_stale = true;
+    effects_trace_member(core->effects, node, "evictable", "member %016llx may be replaced",
+                         (unsigned long long)node);
+}
+
+static void member_forgotten(struct core *core, uint64_t node)
+{
+    uint8_t key[8];
+    records_mark_node(core, node);
+    notify_assignments_of(core, node, UINT64_MAX, true);
+    store_forget_node(core->store, core->now, node);
+    digests_forget(core, node);
+    core->unknown_nodes_stale = true;
+    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_MEMBER,
+                    node_key(node, key), (struct bytes){.data = NULL});
+    core->members_changed = true;
+    core->candidates_stale = true;
+}
+
+static void execute(struct core *core, const struct member_output_item *item)
+{
+    uint8_t key[8];
+    switch (item->kind) {
+    case MEMBER_SEND_DATAGRAM:
+        send_datagram(core, item);
+        return;
+    case MEMBER_SEND_STREAM:
+        effects_stream(core->effects, item->node, &item->address, item->payload);
+        return;
+    case MEMBER_WATCH:
+        effects_watch(core->effects, item->node, &item->address);
+        return;
+    case MEMBER_BROADCAST:
+        (void)gossip_enqueue(core->gossip, core->now,
+                             &(struct gossip_entry){.class = GOSSIP_SYSTEM,
+                                                    .key = item->key,
+                                                    .variant = item->variant,
+                                                    .origin = item->node,
+                                                    .message = item->payload});
+        return;
+    case MEMBER_CHANGED:
+        member_changed(core, item);
+        return;
+    case MEMBER_EVICTABLE:
+        member_evictable(core, item->node);
+        return;
+    case MEMBER_HEALING_PAUSED:
+        core->members_changed = true;
+        effects_trace(core->effects, "isolation guard: rescheduling %s",
+                      item->paused ? "is on hold" : "has resumed");
+        return;
+    case MEMBER_SYNC_WITH:
+        rounds_sync_with(core, item->node);
+        return;
+    case MEMBER_PERSIST:
+        effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_MEMBER,
+                        node_key(item->node, key), item->payload);
+        return;
+    case MEMBER_FORGET:
+        member_forgotten(core, item->node);
+        return;
+    case MEMBER_LEAVE_DONE:
+        leaving_done(core);
+        return;
+    case MEMBER_FATAL:
+        effects_fatal(core->effects, (const char *)item->text.data);
+        return;
+    case MEMBER_TRACE:
+        effects_trace(core->effects, "%s", (const char *)item->text.data);
+        return;
+    }
+    UNREACHABLE();
+}
+
+void swim_flush(struct core *core)
+{
+    /* Queue broadcasts first, so that the packets of this batch carry them. */
+    for (size_t i = 0; i < core->member_output.count; i++)
+        if (core->member_output.items[i].kind == MEMBER_BROADCAST)
+            execute(core, &core->member_output.items[i]);
+    /* Any item other than a send may have replaced a record that a candidate points to. */
+    for (size_t i = 0; i < core->member_output.count; i++)
+        if (core->member_output.items[i].kind != MEMBER_SEND_DATAGRAM &&
+            core->member_output.items[i].kind != MEMBER_SEND_STREAM)
+            core->candidates_stale = true;
+    for (size_t i = 0; i < core->member_output.count; i++)
+        if (core->member_output.items[i].kind != MEMBER_BROADCAST)
+            execute(core, &core->member_output.items[i]);
+    member_output_clear(&core->member_output);
+}
+
+/* ---- statistics */
+
+void swim_stats(const struct core *core, struct core_stats *stats)
+{
+    struct member_stats member;
+    struct gossip_stats gossip;
+    member_stats(core->members, &member);
+    gossip_stats(core->gossip, &gossip);
+    stats->probes_sent = member.probes_sent;
+    stats->probes_failed = member.probes_failed;
+    stats->suspicions_raised = member.suspicions;
+    stats->refutations = member.refutations;
+    stats->deaths_declared = member.deaths;
+    stats->records_forged = member.forgeries;
+    stats->local_health = member.local_health;
+    stats->members_unknown = (uint32_t)member.unknown_count;
+    stats->members_alive = (uint32_t)member.alive_count;
+    stats->members_suspect = (uint32_t)member.suspect_count;
+    stats->members_dead = (uint32_t)member.dead_count;
+    stats->members_left = (uint32_t)member.left_count;
+    stats->members_hash = member.view_hash;
+    stats->verifications = member.verifications;
+    stats->restarts = member.restarts;
+    stats->push_pulls = member.push_pulls;
+    stats->stale_messages = member.stale_messages;
+    stats->name_conflicts = member.conflicts;
+    stats->gaps = member.gaps;
+    stats->updates_system_queued = (uint32_t)gossip.updates_count[GOSSIP_SYSTEM];
+    stats->updates_state_queued = (uint32_t)gossip.updates_count[GOSSIP_STATE];
+    stats->updates_bytes = gossip.bytes[GOSSIP_SYSTEM] + gossip.bytes[GOSSIP_STATE];
+    stats->updates_accepted = gossip.queued;
+    stats->updates_sent = gossip.sent;
+    stats->updates_hinted = gossip.hinted;
+    stats->updates_superseded = gossip.superseded;
+    stats->updates_dropped = gossip.dropped;
+    stats->holding = member_is_healing_paused(core->members);
+}

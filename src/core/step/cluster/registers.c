@@ -1,0 +1,439 @@
+/* Connects the register module (strong registers and leases) to the rest of the core. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "core_internal.h"
+#include "shoal/volume_moves.h"
+
+/* See proto/registers.md 4.3. The first outlasts an agent's startup and a flapping link. The second
+ * outlasts a reboot, after which a voter returns with its promises. */
+#define VOTER_STABLE_MS 5000
+#define VOTER_GONE_MS   300000
+/* How often a lost majority is reported. Probes wake the core more often than this. */
+#define MAJORITY_CHECK_MS 2000
+/* The gossip key of the roster, so that a newer roster replaces a queued older one. */
+#define ROSTER_GOSSIP_KEY UINT64_C(0x726f73746572)
+
+struct registers *strong_new(const struct core_config *config)
+{
+    const struct registers_config registers = {.node = config->self.node,
+                                               .seed = hash64_pair(config->seed, 4)};
+    return registers_new(&registers);
+}
+
+/* ---- callbacks of the register module */
+
+static void send(void *context, uint64_t node, struct bytes payload)
+{
+    send_to_node(context, node, payload);
+}
+
+static uint64_t persist(void *context, struct bytes key, struct bytes payload)
+{
+    struct core *core = context;
+    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_REGISTER, key, payload);
+    return core->persist_sequence;
+}
+
+static void roster_changed(void *context, const struct register_roster *roster, bool foreign)
+{
+    struct core *core = context;
+    struct wire_roster wire = register_roster_to_wire(roster);
+    struct buf payload = BUF_INIT;
+    wire_put_roster(&payload, &wire);
+    (void)gossip_enqueue(core->gossip, core->now,
+                         &(struct gossip_entry){.class = GOSSIP_SYSTEM,
+                                                .key = ROSTER_GOSSIP_KEY,
+                                                .origin = core->node,
+                                                .message = {payload.data, payload.size_bytes}});
+    buf_fini(&payload);
+    effects_trace(core->effects, "roster: epoch %llu, %zu voters%s%s",
+                  (unsigned long long)roster->epoch, roster->voters_count,
+                  register_roster_is_voter(roster, core->node) ? ", including this node" : "",
+                  roster->next_count > 0 ? ", changing" : "");
+    if (foreign)
+        effects_trace(core->effects,
+                      "ConflictLost: two separately founded clusters have merged; the leases and "
+                      "registers of this node's cluster are lost (see shoal lease list)");
+}
+
+static uint64_t pick_peer(void *context)
+{
+    struct core *core = context;
+    struct member_view views[MEMBER_PICK_MAX];
+    return member_pick(core->members, 1, 0, NULL, NULL, views) == 1 ? views[0].node : 0;
+}
+
+static bool is_stable(const struct core *core, const struct member_view *view)
+{
+    return view->status == MEMBER_ALIVE &&
+           core->now.boot_ms - view->since_boot_ms >= VOTER_STABLE_MS;
+}
+
+static bool was_replaced(const struct core *core, const struct member_view *voter)
+{
+    return register_roster_is_voter(registers_roster(core->registers), voter->node) &&
+           swim_has_successor(core, voter, VOTER_STABLE_MS);
+}
+
+static const struct register_member *list_members(void *context, size_t *ret_count)
+{
+    struct core *core = context;
+    size_t count = member_count(core->members);
+    if (count > core->voter_candidates_capacity) {
+        core->voter_candidates_capacity = count * 2;
+        core->voter_candidates =
+            mem_realloc(core->voter_candidates, core->voter_candidates_capacity,
+                        sizeof(*core->voter_candidates));
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        uint64_t for_ms = core->now.boot_ms - view.since_boot_ms;
+        struct bytes zone = view.record == NULL ? (struct bytes){.data = NULL} : view.record->zone;
+        bool live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+        core->voter_candidates[i] = (struct register_member){
+            .node = view.node,
+            .zone_hash = zone.size_bytes == 0 ? 0 : hash64(zone.data, zone.size_bytes, 0),
+            .outdated = capacity_is_outdated(core, &view),
+            .live = live,
+            .stable = is_stable(core, &view),
+            .gone = view.status == MEMBER_LEFT || (live && leaving_is_announced(view.record)) ||
+                    (view.status == MEMBER_DEAD && for_ms >= VOTER_GONE_MS) ||
+                    (!live && was_replaced(core, &view)),
+        };
+    }
+    /* New nodes that have met only each other must not found a second roster. */
+    bool may_found_wrongly =
+        core->bootstrap.pending && registers_roster(core->registers)->epoch == 0;
+    *ret_count = may_found_wrongly ? 0 : count;
+    return core->voter_candidates;
+}
+
+static const enum error_code codes[REGISTER_OUTCOMES_COUNT] = {
+    [REGISTER_DONE] = ERROR_NONE,       [REGISTER_CONFLICT] = ERROR_CONFLICT,
+    [REGISTER_UNKNOWN] = ERROR_TIMEOUT, [REGISTER_UNAVAILABLE] = ERROR_UNAVAILABLE,
+    [REGISTER_LIMIT] = ERROR_LIMIT,     [REGISTER_INVALID] = ERROR_INVALID,
+};
+
+static void put_response(struct core *core, const struct register_result *result,
+                         struct buf *payload)
+{
+    struct wire_register_response response = {.records_count = result->records_count};
+    /* The requester knows the key of a single register. The ballot is required but has no meaning
+     * here. */
+    struct wire_register_record one = {.key = {(const uint8_t *)"-", 1},
+                                       .promised = {.counter = 1, .node = core->node},
+                                       .has_value = true,
+                                       .value = result->value,
+                                       .age_ms = result->age_ms};
+    memcpy(&response.records, &result->records, sizeof(response.records)); /* Encoders only read. */
+    if (result->has_value) {
+        response.records = &one;
+        response.records_count = 1;
+    }
+    if (response.records_count > WIRE_REGISTER_RESPONSE_RECORDS_COUNT_MAX)
+        response.records_count = WIRE_REGISTER_RESPONSE_RECORDS_COUNT_MAX;
+    if (result->holds_until_boot_ms > core->now.boot_ms)
+        response.valid_ms = result->holds_until_boot_ms - core->now.boot_ms;
+    const struct register_roster *roster = registers_roster(core->registers);
+    if (roster->epoch != 0) {
+        response.has_roster = true;
+        response.roster = register_roster_to_wire(roster);
+    }
+    wire_register_response_encode(&response, payload);
+}
+
+/* ID bits for this node's own register and lease requests. Client request IDs are small. */
+#define OWN_REGISTER (UINT64_C(1) << 63)
+#define OWN_LEASE    (UINT64_C(1) << 62)
+#define OWN_ROSTER   (OWN_REGISTER | OWN_LEASE)
+
+static void deliver_register_response(struct core *core, const struct register_result *result)
+{
+    struct control_register_response response = {.number = result->id & ~OWN_REGISTER,
+                                                 .value = result->value.body,
+                                                 .sequence = result->value.sequence};
+    if (result->outcome == REGISTER_DONE)
+        response.kind = CONTROL_REGISTER_WRITTEN;
+    else if (result->outcome == REGISTER_CONFLICT)
+        response.kind = CONTROL_REGISTER_CONFLICT;
+    control_on_register_response(core->control, &response, core->now.boot_ms);
+}
+
+/* Parses the node ID at the start of a pod lease's holder (core/controllers/pods/leases.c). Returns
+ * 0 if there is none. */
+static uint64_t node_of(struct bytes holder)
+{
+    uint64_t node = 0;
+    for (size_t i = 0; i < 16 && i < holder.size_bytes; i++) {
+        const char *digits = "0123456789abcdef";
+        const char *digit = strchr(digits, holder.data[i]);
+        if (digit == NULL || *digit == '\0')
+            return 0;
+        node = node << 4 | (uint64_t)(digit - digits);
+    }
+    return node;
+}
+
+/* Returns the name of the holder's node, even a dead one, or else the holder itself. */
+static struct bytes holder_name(const struct core *core, struct bytes holder)
+{
+    struct member_view view;
+    bool known = member_find(core->members, node_of(holder), &view) && view.record != NULL;
+    return known && view.record->name.size_bytes > 0 ? view.record->name : holder;
+}
+
+static void deliver_lease_response(struct core *core, const struct register_result *result)
+{
+    struct control_lease_response response = {.ticket = result->id & ~OWN_LEASE};
+    if (result->outcome == REGISTER_DONE) {
+        response.outcome = CONTROL_LEASE_GRANTED;
+        response.token = result->value.lease.token;
+        response.until_boot_ms = result->holds_until_boot_ms;
+    } else if (result->outcome == REGISTER_CONFLICT) {
+        response.outcome = CONTROL_LEASE_TAKEN;
+        if (result->has_value && result->value.has_lease)
+            response.holder = holder_name(core, result->value.lease.holder);
+    }
+    if (response.ticket != 0)
+        control_on_lease_response(core->control, &response, core->now.boot_ms);
+}
+
+static void reply(void *context, const struct register_result *result)
+{
+    struct core *core = context;
+    if (result->id == OWN_ROSTER) {
+        leaving_roster_confirmed(core, result->outcome == REGISTER_DONE);
+        return;
+    }
+    if (bindings_take_response(core, result))
+        return;
+    if ((result->id & OWN_REGISTER) != 0) {
+        deliver_register_response(core, result);
+        return;
+    }
+    if ((result->id & OWN_LEASE) != 0) {
+        deliver_lease_response(core, result);
+        return;
+    }
+    struct buf payload = BUF_INIT;
+    put_response(core, result, &payload);
+    effects_reply(core->effects, result->id, codes[result->outcome],
+                  (struct bytes){payload.data, payload.size_bytes}, "%s", result->text);
+    buf_fini(&payload);
+}
+
+/* See proto/registers.md 6.5. Nothing of a workload's lease must outlast it except the token, which
+ * the ballot floor preserves. A Lease object stays visible to its clients for much longer. */
+#define IDLE_MS       60000
+#define LEASE_IDLE_MS (UINT64_C(24) * 3600 * 1000)
+
+/* Returns true if the namespace in "leases/NAMESPACE/NAME" was deleted after the Lease was last
+ * renewed. */
+static bool outlived_namespace(const struct core *core, const struct register_idle *idle)
+{
+    char key[REGISTER_KEY_BYTES_MAX + 16];
+    const char *name = (const char *)idle->key.data + strlen("leases/");
+    const char *end = memchr(name, '/', idle->key.size_bytes - strlen("leases/"));
+    (void)snprintf(key, sizeof(key), "namespaces//%.*s", end != NULL ? (int)(end - name) : 0, name);
+    uint64_t deleted_hlc = store_last_deletion(core->store, key);
+    return deleted_hlc != 0 && (store_raw_object(core->store, key) == NULL ||
+                                hlc_wall_ms(deleted_hlc) >= idle->value->lease.renewed_wall_ms);
+}
+
+static bool is_obsolete(void *context, const struct register_idle *idle)
+{
+    const struct core *core = context;
+    if (core->config.safe_mode)
+        return false;
+    if (!idle->value->has_lease)
+        return bindings_is_obsolete(core, idle->key, idle->value->body);
+    if (register_pool_of(idle->key) != REGISTER_POOL_LEASES)
+        return idle->age_ms >= IDLE_MS;
+    return idle->age_ms >= (idle->crowded ? IDLE_MS : LEASE_IDLE_MS) ||
+           outlived_namespace(core, idle);
+}
+
+static struct register_output output_of(struct core *core)
+{
+    return (struct register_output){.context = core,
+                                    .send = send,
+                                    .persist = persist,
+                                    .reply = reply,
+                                    .roster_changed = roster_changed,
+                                    .peer = pick_peer,
+                                    .members = list_members,
+                                    .is_obsolete = is_obsolete};
+}
+
+/* ---- requests to the register module */
+
+static void submit(struct core *core, const struct register_request *request)
+{
+    struct register_output output = output_of(core);
+    if (!bindings_submit(core, request, &output))
+        registers_submit(core->registers, core->now, request, &output);
+}
+
+void strong_write(void *context, uint64_t number, const char *name, struct bytes value,
+                  uint64_t sequence)
+{
+    const struct register_request register_request = {.id = number | OWN_REGISTER,
+                                                      .verb = REGISTER_WRITE,
+                                                      .key = {(const uint8_t *)name, strlen(name)},
+                                                      .body = value,
+                                                      .check_sequence = true,
+                                                      .sequence = sequence};
+    submit(context, &register_request);
+}
+
+bool strong_restore(struct core *core, struct bytes key, struct bytes payload)
+{
+    return registers_restore(core->registers, core->now, key, payload);
+}
+
+void strong_start(struct core *core)
+{
+    struct register_output output = output_of(core);
+    registers_start(core->registers, core->now, core->alone_at_start, &output);
+}
+
+bool strong_receive(struct core *core, uint64_t node, const struct wire_message *message)
+{
+    struct register_output output = output_of(core);
+    return !core->started || registers_receive(core->registers, core->now, node, message, &output);
+}
+
+void strong_persisted(struct core *core)
+{
+    struct register_output output = output_of(core);
+    registers_persisted(core->registers, core->now, core->persisted_sequence, &output);
+}
+
+/* A voter that has returned counts only after `settled_ms`. */
+static bool has_majority(const struct core *core, uint64_t settled_ms)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    size_t count = 0;
+    for (size_t i = 0; i < roster->voters_count; i++) {
+        struct member_view view;
+        count +=
+            member_find(core->members, roster->voters[i], &view) &&
+            (view.self || view.status == MEMBER_SUSPECT ||
+             (view.status == MEMBER_ALIVE && view.since_boot_ms + settled_ms <= core->now.boot_ms));
+    }
+    return count * 2 > roster->voters_count;
+}
+
+bool strong_has_majority(const struct core *core)
+{
+    return has_majority(core, VOTER_STABLE_MS);
+}
+
+static void report_lost_majority(struct core *core)
+{
+    bool is_lost = !core->config.safe_mode && swim_start_hold_over(core) && !has_majority(core, 0);
+    const char *key = is_lost ? control_leased_cronjob(core->store) : NULL;
+    struct buf message = BUF_INIT;
+    if (key != NULL)
+        buf_printf(
+            &message,
+            "no majority of the voters is reachable, so CronJobs with concurrencyPolicy Forbid, "
+            "such as %.60s, cannot run; bring the voters back (see shoal lease list)",
+            strchr(key, '/') + 1);
+    problems_set(core, "NoMajority", PROBLEM_ERROR,
+                 is_lost && registers_roster(core->registers)->epoch != 0
+                     ? "most voters are down, so leases cannot be granted and volumes cannot be "
+                       "bound or moved. Bring them back. If they are permanently lost, for example "
+                       "reinstalled, run `shoal lease reset --voters-are-lost`"
+                     : NULL);
+    problems_set(core, "CronJobsBlocked", PROBLEM_ERROR, buf_text(&message));
+    buf_fini(&message);
+    core->majority_check_boot_ms = core->now.boot_ms + MAJORITY_CHECK_MS;
+}
+
+void strong_timer(struct core *core)
+{
+    struct register_output output = output_of(core);
+    if (core->majority_check_boot_ms <= core->now.boot_ms)
+        report_lost_majority(core);
+    registers_timer(core->registers, core->now, &output);
+    bindings_continue(core, &output);
+}
+
+/* Shorter than a client's timeout, so that a retry does not wait for a lost request. */
+#define CONTROL_TIMEOUT_MS 2000
+
+void strong_lease(struct core *core, const struct control_lease_request *request)
+{
+    static const enum register_verb verbs[] = {[CONTROL_LEASE_ACQUIRE] = REGISTER_ACQUIRE,
+                                               [CONTROL_LEASE_RENEW] = REGISTER_RENEW,
+                                               [CONTROL_LEASE_RELEASE] = REGISTER_RELEASE};
+    struct register_output output = output_of(core);
+    const struct register_request register_request = {.id = request->ticket | OWN_LEASE,
+                                                      .verb = verbs[request->verb],
+                                                      .key = request->name,
+                                                      .holder = request->holder,
+                                                      .token = request->token,
+                                                      .duration_ms = request->duration_ms,
+                                                      .timeout_ms = CONTROL_TIMEOUT_MS};
+    registers_submit(core->registers, core->now, &register_request, &output);
+}
+
+void strong_confirm_roster(struct core *core)
+{
+    static const char key[] = REGISTER_PROBE_KEY;
+    struct register_output output = output_of(core);
+    const struct register_request register_request = {
+        .id = OWN_ROSTER,
+        .verb = REGISTER_READ,
+        .key = {(const uint8_t *)key, sizeof(key) - 1},
+        .timeout_ms = CONTROL_TIMEOUT_MS};
+    registers_submit(core->registers, core->now, &register_request, &output);
+}
+
+uint64_t core_roster_lineage(const struct core *core)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    return roster->resets == 0 ? 0 : hash64_pair(roster->origin, roster->resets) | 1;
+}
+
+bool core_is_voter(const struct core *core)
+{
+    return register_roster_is_voter(registers_roster(core->registers), core->node);
+}
+
+void strong_request(struct core *core, const struct core_request *request)
+{
+    static const enum register_verb verbs[] = {
+        [CORE_REGISTER_READ] = REGISTER_READ,    [CORE_REGISTER_LIST] = REGISTER_LIST,
+        [CORE_REGISTER_WRITE] = REGISTER_WRITE,  [CORE_LEASE_ACQUIRE] = REGISTER_ACQUIRE,
+        [CORE_LEASE_RENEW] = REGISTER_RENEW,     [CORE_LEASE_RELEASE] = REGISTER_RELEASE,
+        [CORE_LEASE_REPLACE] = REGISTER_REPLACE, [CORE_REGISTER_DELETE] = REGISTER_DELETE,
+    };
+    const struct core_register_request *strong = request->strong;
+    struct register_output output = output_of(core);
+    ASSERT(strong != NULL && request->id < BINDINGS_LOOKUP);
+    if (strong->verb == CORE_ROSTER_RESET) {
+        registers_reset(core->registers, core->now, &output);
+        reply(core,
+              &(struct register_result){.id = request->id, .outcome = REGISTER_DONE, .text = ""});
+        return;
+    }
+    const struct register_request register_request = {
+        .id = request->id,
+        .verb = verbs[strong->verb],
+        .key = {(const uint8_t *)request->key, strlen(request->key)},
+        .body = request->body,
+        .holder = strong->holder,
+        .token = strong->token,
+        .duration_ms = strong->duration_ms,
+        .check_sequence = strong->check_sequence,
+        .sequence = strong->sequence,
+    };
+    submit(core, &register_request);
+}

@@ -1,0 +1,547 @@
+/* The core's state, and the functions shared by the files of this module. */
+#ifndef SHOAL_STEP_CORE_INTERNAL_H
+#define SHOAL_STEP_CORE_INTERNAL_H
+
+#include "base/prng.h"
+#include "cluster/binding_registers.h"
+#include "controllers/control.h"
+#include "gossip/duplicate_cache.h"
+#include "gossip/gossip.h"
+#include "keys/ring.h"
+#include "membership/member.h"
+#include "register/register.h"
+#include "service/refresh.h"
+#include "shoal/core.h"
+#include "shoal/problems.h"
+#include "shoal/quarantine.h"
+#include "store/assignments.h"
+#include "store/objects.h"
+#include "store/quarantine.h"
+#include "store/store.h"
+#include "store/sync.h"
+#include "writes/capacity.h"
+
+/* Anti-entropy timing: the normal period, shorter periods while state is known to differ, and when
+ * a node counts as synchronized even though writes never pause. */
+#define SYNC_PERIOD_MS       2000
+#define SYNC_STORM_PERIOD_MS 1000
+#define SYNC_FAST_PERIOD_MS  200
+#define SYNC_GAP_ROUNDS      4
+#define SYNC_ASSUMED_MS      5000
+/* Members known from before a restart get this long to respond before their slots are
+ * reassigned. */
+#define START_HOLD_MS 10000
+/* Local pods that are no longer running restart only after peers have had this long to report who
+ * holds their slots. */
+#define RESUME_WAIT_MS 2000
+/* Announcing that the assignments are complete makes older ones stale, so it must not overtake the
+ * assignments themselves. */
+#define ASSIGNMENTS_COMPLETE_DELAY_MS 2000
+/* No node writes this many records in one run; only a forger gets there. A node that is pushed
+ * above the second limit still has as many sequence numbers left before peers drop its records. */
+#define RECORD_SEQ_MAX     (UINT64_C(1) << 62)
+#define RECORD_SEQ_OWN_MAX (UINT64_C(1) << 61)
+/* Maximum records of one stream message that are gossiped onward. */
+#define SPREAD_STREAM_MAX 16
+/* After a bulk transfer from one peer, other peers are not used as a source for this long. */
+#define SYNC_SOURCE_MS 1000
+/* The maximum and the desired number of peer clocks to compare with the local clock. */
+#define CLOCK_SAMPLES_MAX  16
+#define CLOCK_PEERS_WANTED 3
+/* Clocks within this tolerance agree. */
+#define CLOCK_TOLERANCE_MS 500
+/* A disk that completes no write for this long counts as full or broken. A commit takes
+ * milliseconds, or a second under load. Slots that wait for the disk go to other nodes. */
+#define DISK_LATE_MS 1000
+/* Maximum requests that wait for the disk. */
+#define REPLIES_MAX 4096
+
+struct pending_reply {
+    uint64_t request;
+    uint64_t sequence;    /* The last write that the reply depends on. */
+    struct bytes payload; /* Owned. */
+};
+
+/* Defined in writes/acks.c, writes/deferred.c and cluster/endpoint_withdrawal.c. */
+struct ack;
+struct confirmation;
+struct deferred_write;
+struct withdrawal;
+
+/* See cluster/clock_samples.c. A base is a wall clock minus this node's boot clock. */
+enum clock_trust { CLOCK_TRUST_NONE, CLOCK_TRUST_ASSUMED, CLOCK_TRUST_CONFIRMED };
+struct clock_sample {
+    uint64_t node;
+    boot_ms_t taken_boot_ms;
+    bool is_set;            /* The peer's system clock is plausible. */
+    int64_t system_base_ms; /* The base of the peer's system clock. */
+    int64_t base_ms;        /* The base of the time that the peer uses. */
+    enum clock_trust trust; /* The peer's trust in that time. */
+};
+struct clock {
+    struct clock_sample samples[CLOCK_SAMPLES_MAX];
+    size_t samples_count;
+    int64_t system_base_ms, base_ms;
+    enum clock_trust trust;
+    bool overridden; /* The time in use is not the system clock. */
+    bool refuted;    /* Peers have disagreed with the system clock since it was last set. */
+    /* The system clock is implausible for the stored data, and peers are being queried. */
+    bool unverified;
+    bool accepts_future;
+    boot_ms_t doubt_boot_ms;    /* When the system clock was last set or refuted. */
+    boot_ms_t override_boot_ms; /* When the override began. */
+    boot_ms_t query_boot_ms;    /* When to send the next query along with a digest. */
+    boot_ms_t poll_boot_ms;     /* When to poll peers next while the system clock is in doubt. */
+    uint64_t poll_ms;
+    /* System clock minus the peers' time: the current and the last reported value. */
+    int64_t ahead_ms, reported_ms;
+};
+
+struct resumable {
+    struct buf encoded; /* An encoded `wire_assignment`. */
+    bool adopted;
+};
+
+/* When a peer's digest last matched this node's, and when it last differed; 0 if never. */
+struct digest_seen {
+    uint64_t node;
+    boot_ms_t equal_boot_ms, differs_boot_ms;
+};
+
+/* The cluster keys. Only `durable`, the last persisted copy of `ring`, is used. */
+struct keys {
+    bool present; /* False if this core runs without keys and nothing is sealed. */
+    struct ring ring, durable;
+    uint64_t pending_sequence; /* The pending write of `ring`; 0 if it equals `durable`. */
+    /* When to contact members whose keys differ; BOOT_MS_NEVER if none does. */
+    boot_ms_t check_boot_ms;
+    boot_ms_t lost_boot_ms; /* Earliest time to contact unreachable members again. */
+    boot_ms_t
+        response_boot_ms; /* Earliest time to respond again to a peer that uses an older key. */
+};
+
+#define BANS_MAX 4096
+
+/* A sorted list. */
+struct quarantines {
+    struct core_quarantine *items;
+    size_t count, capacity;
+};
+
+struct bans {
+    uint64_t *nodes;
+    size_t count, capacity;
+    bool overflowed;
+};
+
+/* See cluster/leave.c. */
+enum leave_step {
+    LEAVE_NONE,
+    LEAVE_HANDOVER,   /* The node's vote is being handed to another node. */
+    LEAVE_MOVING,     /* Replacement pods are starting on other nodes. */
+    LEAVE_STOPPING,   /* The remaining local pods are stopping. */
+    LEAVE_ANNOUNCING, /* The departure is being announced. */
+};
+struct leave {
+    enum leave_step step;
+    boot_ms_t until_boot_ms; /* The deadline for the current step. */
+    uint64_t request;        /* The request to reply to; 0 if none. */
+    uint32_t move_ms;        /* The time allowed for LEAVE_MOVING. */
+    bool force;              /* Leave even if the vote cannot be handed over. */
+    /* State of LEAVE_HANDOVER. */
+    boot_ms_t check_boot_ms;
+    bool voted;     /* This node was in the roster at some point. */
+    bool querying;  /* `strong_confirm_roster` is in progress. */
+    bool confirmed; /* The roster works without this node. */
+};
+
+/* Maximum quarantine records in effect. Each costs two crashes, and a namespace is blocked after a
+ * few. */
+#define QUARANTINES_MAX 1024
+
+/* See problems.c. */
+struct problem {
+    const char *reason;
+    enum problem_level level;
+    char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
+};
+struct problems {
+    struct problem *items;
+    size_t count, capacity;
+    bool unpublished;
+};
+
+/* See replication/bootstrap.c. */
+struct bootstrap {
+    bool has_state; /* The disk had records when the agent started. */
+    bool pending;   /* The first synchronization is not complete. */
+    /* Bit i is set once bucket i has matched that of a synchronized peer. */
+    uint64_t equal_buckets;
+    uint64_t source; /* The peer that replied since the last round; 0 if none. */
+};
+
+/* See replication/archive.c. */
+struct archive {
+    uint64_t source;        /* The node whose archive is being copied; 0 if none. */
+    uint64_t hash_before;   /* The hash of this node's archive when the copy began. */
+    boot_ms_t next_boot_ms; /* Earliest time for the next copy. */
+    uint64_t pause_ms;
+    bool caught_up;        /* The archive has caught up with some peer since startup. */
+    size_t reported_count; /* The last reported number of set-aside objects. */
+};
+
+struct core {
+    struct core_config config;
+    uint64_t node;
+    struct member_table *members;
+    struct gossip *gossip;
+    struct gossip_heard *heard; /* Recently received records. */
+    struct store *store;
+    struct control *control;
+    bool control_paused; /* See `core_pause_control`. */
+    struct registers *registers;
+    struct services *services;
+    bool services_notified; /* A change of Services was announced and has not been read yet. */
+    struct register_member *voter_candidates; /* Scratch space for cluster/registers.c. */
+    size_t voter_candidates_capacity;
+    struct bindings bindings;
+    struct capacity capacity;
+    struct prng prng;
+    struct wire_arena arena;
+    struct member_output member_output;
+    struct instant now;
+    struct effects *effects; /* The effects of the current step. */
+
+    uint64_t persist_sequence;
+    uint64_t persisted_sequence;
+    boot_ms_t disk_moved_boot_ms; /* When the disk was last idle or completed a write. */
+    struct pending_reply *replies;
+    size_t replies_count, replies_capacity;
+    struct ack *acks; /* Replies that wait for other nodes' disks. */
+    size_t acks_count, acks_capacity;
+    struct deferred_write
+        *deferred_write; /* Writes that wait for a version that their clients already know. */
+    size_t deferred_count, deferred_capacity;
+    bool releasing;                     /* Deferred writes are being retried. */
+    struct confirmation *confirmations; /* Confirmations that other nodes wait for. */
+    size_t confirmations_count, confirmations_capacity;
+    struct withdrawal *withdrawals; /* At most one per local pod. */
+    size_t withdrawals_count, withdrawals_capacity;
+    uint64_t uids_count;
+
+    uint32_t spread_left; /* Records of the current message that may still be gossiped onward. */
+    bool takes_write;     /* The current record was written by a client of this node. */
+    bool suppress_gossip; /* The current record is not gossiped onward. */
+    uint64_t sync_source; /* The peer with which leaves were last compared (proto/state.md 6.8). */
+    boot_ms_t sync_source_until_boot_ms;
+    /* A node that sent a record from a newer generation than membership knows; 0 if none. */
+    uint64_t newer_generation;
+
+    struct clock clock;
+    boot_ms_t clone_seen_boot_ms; /* See cluster/clones.c; 0 if no copy is reported. */
+    struct core_clocks clocks;
+
+    struct digest_seen *digests; /* One per member, sorted by node ID. */
+    size_t digests_count, digests_capacity;
+
+    struct resumable *resumables;
+    size_t resumables_count, resumables_capacity;
+
+    char pressure[CORE_PRESSURE_BYTES_MAX + 1]; /* Why this node accepts no pods; "" if it does. */
+    /* Why local pods cannot reach other nodes; "" if they can. */
+    char network_problem[CORE_PRESSURE_BYTES_MAX + 1];
+    /* Describes a route that overlaps the cluster's subnets; "" if none does. */
+    char overlap[CORE_PRESSURE_BYTES_MAX + 1];
+    bool started, adoption_done, synced, differs, alone_at_start, leaving, could_heal;
+    /* This node started without known members, must join, and has not synchronized yet. */
+    bool is_joining;
+    bool watched;             /* See `core_watch_protocol`. */
+    bool members_changed;     /* Membership changed, so the controllers must be notified. */
+    bool candidates_stale;    /* `candidates` must be rebuilt. */
+    bool unknown_nodes_stale; /* The store may have records of nodes that membership does not know.
+                               */
+    boot_ms_t start_boot_ms;
+    boot_ms_t sync_boot_ms; /* When the next anti-entropy round is due. */
+    bool digest_waits;      /* A digest is waiting to piggyback on a packet. */
+    /* Extra rounds after this process was paused, because peers may have missed the same
+     * updates. */
+    uint32_t rounds_behind;
+    uint64_t gaps_seen;               /* The last value of `member_gaps`. */
+    boot_ms_t first_exchange_boot_ms; /* BOOT_MS_NEVER before the first exchange. */
+    boot_ms_t
+        assignments_complete_boot_ms; /* BOOT_MS_NEVER if not scheduled or already announced. */
+    bool assignments_complete;
+
+    struct control_member *candidates; /* Cached. */
+    size_t candidates_count, candidates_capacity;
+    bool has_old_members; /* Some member predates start permits. Refreshed with `candidates`. */
+    /* Members that have neither left nor been banned. Refreshed with `candidates`. */
+    size_t expected_count;
+    boot_ms_t majority_check_boot_ms; /* When `strong_timer` next checks for a lost majority. */
+    bool repelled;                    /* Some candidate has a NoExecute taint. */
+    size_t unknown_count; /* Members known from before the restart that have not responded yet. */
+
+    struct problems problems;
+    struct bootstrap bootstrap;
+    struct keys keys;
+    struct quarantines quarantines;
+    struct quarantines unrecorded; /* This node's culprits that may have no record yet. */
+    /* The disk sequence number at which the other culprits' records are durable. */
+    uint64_t culprits_sequence;
+    boot_ms_t quarantine_due_boot_ms;
+    struct bans bans;
+    struct archive archive;
+    bool is_banned; /* This node is banned. */
+    struct leave leave;
+    struct core_stats stats;
+};
+
+/* ---- replication/broadcast.c */
+void broadcast_flush(struct core *core); /* Sends pending gossip if it is due. */
+
+/* ---- cluster/leave.c */
+void leaving_begin(struct core *core, const struct core_request *request);
+void leaving_tick(struct core *core); /* Runs after each step once leaving has begun. */
+void leaving_done(struct core *core); /* Called once the departure has been announced. */
+/* Receives the result of `strong_confirm_roster`. */
+void leaving_roster_confirmed(struct core *core, bool confirmed);
+bool leaving_is_announced(const struct wire_member *record); /* Returns false for NULL. */
+boot_ms_t leaving_deadline(const struct core *core);
+
+/* ---- records.c */
+struct control_view control_view_of(struct core *core);
+struct control_output control_output_of(struct core *core);
+/* Propagates a store change to the disk, peers, readers and controllers. */
+void record_changed(struct core *core, const struct store_change *change);
+/* Applies a received record. Returns its key hash if receiving it again would change nothing, else
+ * 0. */
+uint64_t records_apply(struct core *core, const struct wire_message *message, struct buf *response);
+/* Publishes this node's status again. */
+void records_publish_status(struct core *core);
+void records_announce_complete(struct core *core);
+/* Notifies the controllers and Services that the object has changed. */
+void records_mark_object(struct core *core, const char *key);
+void records_mark_node(struct core *core, uint64_t node);
+/* Applies finalizer semantics to a write. A deletion becomes a mark while finalizers remain, later
+ * writes keep the mark, and the write that removes the last finalizer becomes the deletion. `body`
+ * holds the data that `write` then points to. */
+int deletion_apply_finalizers(const struct core *core, const struct store_object *current,
+                              bool foreground, struct store_request *write, struct buf *body,
+                              struct error *error);
+bool is_workload(const struct store_object *object); /* Returns false for NULL. */
+/* Sends a payload as a datagram if it fits, else over a stream. Does nothing for this node or an
+ * unknown one. */
+void send_to_node(struct core *core, uint64_t node, struct bytes payload);
+
+/* ---- problems.c */
+/* Like `core_set_problem`. The change is published at the end of the step. */
+void problems_set(struct core *core, const char *reason, enum problem_level level,
+                  const char *message);
+/* Fills the list for a node status, errors first, and returns its length. */
+size_t problems_publish(struct core *core,
+                        struct wire_problem ret_list[static WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX]);
+
+/* ---- notify.c */
+void notify_change(struct core *core, const struct store_change *change);
+/* Implements `control_output.await_assignment`. */
+void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid[static 16],
+                             bool awaited);
+/* Reports that a node's assignments, up to a generation, are gone or have changed visibility.
+ * O(assignments of the node). */
+void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max, bool gone);
+/* Encodes a node ID as a big-endian key, as the member table does. */
+struct bytes node_key(uint64_t node, uint8_t key[static 8]);
+
+/* ---- cluster/membership.c */
+struct member_table *swim_new_table(const struct core_config *config, struct instant now);
+void swim_start(struct core *core);
+void swim_stats(const struct core *core, struct core_stats *stats);
+/* Returns when the hold on rescheduling ends; BOOT_MS_NEVER if there is no hold. */
+boot_ms_t swim_hold_deadline(const struct core *core);
+/* Changes the address at which peers reach this node. */
+void swim_moved(struct core *core, const struct address *address);
+void swim_pod_subnet(struct core *core, struct bytes subnet);
+void swim_set_metadata(struct core *core, struct bytes encoded);
+void swim_flush(struct core *core);
+void swim_refresh_candidates(struct core *core);
+/* Refreshes only the candidate whose status changed. */
+void swim_refresh_candidate(struct core *core, const struct wire_node_status *status);
+struct address swim_address_of(const struct wire_address *address);
+/* Gets the member's address. Returns false if the member is unknown. */
+bool swim_address(const struct core *core, uint64_t node, struct address *ret_address);
+/* Returns true once this node has stopped waiting for the members it knew before its restart. */
+bool swim_start_hold_over(const struct core *core);
+bool swim_all_support(const struct core *core, uint16_t schema); /* See `core_all_support`. */
+/* Returns true if a member that has been alive for `alive_ms` has the name and the address of one
+ * that is down. The node then has a new identity, and the old one will not come back. O(members).
+ */
+bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms);
+bool swim_may_heal(const struct core *core);
+
+/* ---- replication/bootstrap.c */
+/* Notes a record that is read from the disk. */
+void bootstrap_restore(struct core *core, enum effect_table table, struct bytes key);
+void bootstrap_start(struct core *core);
+/* Returns false if the digest must be ignored. */
+bool bootstrap_take_digest(struct core *core, uint64_t node, const struct wire_digest *digest);
+/* Returns the peer for this round of anti-entropy, or 0 for any. Reports a long wait. */
+uint64_t bootstrap_next_peer(struct core *core);
+
+/* ---- replication/anti_entropy.c */
+void rounds_sync_with(struct core *core, uint64_t node);
+/* Marks this node as synchronized after a timeout, or if it has no peers. */
+void rounds_assume_synced(struct core *core);
+void rounds_due(struct core *core);
+boot_ms_t rounds_deadline(const struct core *core);
+
+/* ---- cluster/registers.c */
+struct registers *strong_new(const struct core_config *config);
+bool strong_restore(struct core *core, struct bytes key, struct bytes payload);
+void strong_start(struct core *core);
+bool strong_receive(struct core *core, uint64_t node, const struct wire_message *message);
+void strong_request(struct core *core, const struct core_request *request);
+/* Implements `control_output.write_register`. */
+void strong_write(void *context, uint64_t number, const char *name, struct bytes value,
+                  uint64_t sequence);
+void strong_lease(struct core *core, const struct control_lease_request *request);
+/* Checks that a majority of the current roster responds, and so has that roster on disk. */
+void strong_confirm_roster(struct core *core);
+void strong_persisted(struct core *core);
+/* Returns true if a majority of the voters has been reachable for a few seconds. */
+bool strong_has_majority(const struct core *core);
+void strong_timer(struct core *core);
+/* ---- keys/distribution.c */
+int keys_restore(struct core *core, struct bytes payload, struct error *error);
+/* Called when more writes have become durable. */
+void keys_persisted(struct core *core);
+/* Merges a peer's key ring. Returns false if it is invalid here. */
+bool keys_take(struct core *core, uint64_t node, const struct wire_key_ring *theirs);
+bool keys_requested(struct core *core, uint64_t node, const struct address *address);
+/* Records that a packet from `node` was sealed with this key. */
+void keys_note_peer_key(struct core *core, uint64_t node, uint8_t key_id);
+void keys_members_changed(struct core *core);
+void keys_tick(struct core *core);
+boot_ms_t keys_deadline(const struct core *core);
+/* Persists the changed ring and sends it to peers. */
+void keys_ring_changed(struct core *core);
+
+/* ---- keys/rotation.c */
+/* Handles CORE_KEY_INSTALL, CORE_KEY_USE and CORE_KEY_REMOVE. */
+int keys_change(struct core *core, const struct core_request *request, struct error *error);
+
+/* ---- quarantine.c */
+bool quarantine_is_record(const char *key);
+/* Hides the objects that quarantine records and this node's culprits name. Runs at startup and when
+ * a record changes. */
+void quarantine_apply(struct core *core);
+/* Writes the records of this node's culprits, and deletes expired ones. Cheap, except once an hour.
+ */
+void quarantine_tick(struct core *core);
+bool quarantine_allows_controller(const struct core *core, const struct control_write *write);
+
+/* ---- replication/archive.c */
+void archive_take_digest(struct core *core, uint64_t node, const struct address *address,
+                         const struct wire_digest *digest);
+/* Returns true if this node has copied an archive since its start, or needs none from the peer. */
+bool archive_is_caught_up(const struct core *core, const struct wire_digest *digest);
+/* Returns true while this node may be about to find that some of its objects were deleted. */
+bool archive_is_busy(const struct core *core);
+/* Handles an archive_query, archive_page or deleted_serials message. */
+void archive_take(struct core *core, uint64_t node, const struct address *address,
+                  const struct wire_message *message);
+/* Returns false if the request is not about objects that were set aside. */
+bool archive_take_request(struct core *core, const struct core_request *request);
+void archive_settle(struct core *core);
+boot_ms_t archive_deadline(const struct core *core);
+
+/* ---- cluster/bans.c */
+/* Rebuilds the ban list after a ban object has changed. */
+void bans_apply(struct core *core);
+/* Returns true, and counts the message, if it is a banned node's record and must be dropped. */
+bool bans_should_drop(struct core *core, const struct wire_message *message);
+
+/* ---- receive.c */
+void receive_payload(struct core *core, const struct event *event);
+
+/* ---- replication/digests.c */
+/* Records whether a member's digest matched. Ignores non-members. O(log n), or O(n) for a new
+ * member. */
+void digests_note(struct core *core, uint64_t node, bool equal);
+void digests_forget(struct core *core, uint64_t node);
+void digests_seen(const struct core *core, uint64_t node, boot_ms_t *ret_equal_boot_ms,
+                  boot_ms_t *ret_differs_boot_ms);
+
+/* ---- trace.c: message tracing while `core->watched` is set */
+void protocol_trace_event(struct core *core, const struct event *event);
+/* Traces the step's effects, starting at index `first`. */
+void protocol_trace_effects(struct core *core, size_t first);
+
+/* ---- writes/requests.c */
+/* Appends the object's wire record to `payload`. */
+void object_encode(const struct store_object *object, struct buf *payload);
+void request_take(struct core *core, const struct core_request *request);
+void replies_release(struct core *core);
+
+/* ---- writes/deferred.c: writes based on a version that has not arrived yet */
+/* Returns true if the request was deferred. `current` is the object under its key, or NULL. */
+bool deferred_take(struct core *core, const struct core_request *request,
+                   const struct store_object *current);
+/* Requests the records under `key_hash` from a few peers, including `first` unless it is 0. */
+void deferred_fetch(struct core *core, uint64_t key_hash, uint64_t first);
+void deferred_settle(struct core *core);
+boot_ms_t deferred_deadline(const struct core *core);
+void deferred_fini(struct core *core);
+
+/* ---- cluster/endpoint_withdrawal.c: removing terminating pods from the endpoints on all nodes */
+/* Implements `control_output.write_register`. */
+void withdrawals_begin(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms);
+/* Queries members, and notifies the controllers once all have confirmed. Runs after every step. */
+void withdrawals_settle(struct core *core);
+boot_ms_t withdrawals_deadline(const struct core *core);
+void withdrawals_take_query(struct core *core, uint64_t node, const struct wire_withdraw *query);
+void withdrawals_take_response(struct core *core, uint64_t node,
+                               const struct wire_withdrawn *response);
+
+/* ---- cluster/clones.c: agents that are about to start as an existing node (proto/gossip.md 4.9)
+ */
+void clones_respond(struct core *core, const struct wire_identity_query *query,
+                    struct buf *response);
+void clones_tick(struct core *core);
+
+/* ---- cluster/clock_samples.c, cluster/clock_choice.c: the time that this node uses
+ * (proto/state.md 2) */
+/* Chooses the time from the samples and the system clock. */
+void clock_choose(struct core *core);
+void clocks_start(struct core *core);
+/* Queries peers and handles timeouts. Runs after the event of every step. */
+void clocks_tick(struct core *core);
+boot_ms_t clocks_deadline(const struct core *core);
+/* Appends a clock query to a packet for a random member, if one is due. */
+void clocks_put_query(struct core *core, struct buf *packet);
+/* A `member_filter` that selects members whose clock is unknown. `context` is the core. */
+bool clocks_unknown(void *context, const struct member_view *view);
+bool clocks_query_due(const struct core *core);
+void clocks_respond(struct core *core, uint64_t node, const struct address *address,
+                    const struct wire_clock_query *query);
+void clocks_take(struct core *core, uint64_t node, const struct wire_clock *clock);
+/* Checks a received record for a writer whose clock is ahead of this node's. */
+void clocks_note(struct core *core, const struct store_change *change,
+                 const struct wire_message *message);
+/* Detects changes of the system clock and corrects `core->now`. Runs before every step. */
+void clocks_observe(struct core *core);
+
+/* ---- writes/acks.c: writes that are acknowledged once other nodes have them on disk
+ * (proto/state.md 9) */
+bool acks_full(const struct core *core);
+/* Takes ownership of `payload`, the reply. `record` is the object message that peers must store. */
+void acks_add(struct core *core, const struct core_request *request, struct buf *payload,
+              const struct buf *record);
+/* Sends due queries and replies, and handles timeouts. Runs after every step. */
+void acks_settle(struct core *core);
+boot_ms_t acks_deadline(const struct core *core);
+void acks_take_query(struct core *core, uint64_t node, const struct wire_stored_query *query);
+void acks_take_stored(struct core *core, uint64_t node, const struct wire_stored *stored);
+void acks_validate(const struct core *core);
+void acks_fini(struct core *core);
+
+#endif

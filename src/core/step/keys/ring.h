@@ -1,0 +1,59 @@
+/* The cluster's keys as replicated state (proto/keys.md 2): a set of keys by fingerprint, each of
+ * which only moves forward (installed, used, removed). Merging two rings is a lattice join, so any
+ * order, repetition or grouping gives the same result. A ring is a plain value.
+ *
+ * Keys with a purpose other than sealing packets (proto/keys.md 8) come after the cluster keys.
+ *
+ * Invariants (`ring_validate`): keys are unique and sorted by purpose and fingerprint; at least one
+ * cluster key is used; exactly the removed keys have no secret. */
+#ifndef SHOAL_STEP_KEYS_RING_H
+#define SHOAL_STEP_KEYS_RING_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "wire/wire.h"
+
+#define RING_LIVE_MAX    8  /* As many as the envelope supports (proto/envelope.md 2). */
+#define RING_REMOVED_MAX 32 /* Maximum tombstones; the oldest are dropped. */
+#define RING_KEYS_MAX    64
+/* Limits for all other purposes together: two purposes with a few keys each, plus tombstones. */
+#define RING_OTHERS_REMOVED_MAX 8
+#define RING_OTHERS_MAX         32
+
+struct ring {
+    struct wire_ring_key keys[RING_KEYS_MAX + RING_OTHERS_MAX];
+    size_t count;
+};
+
+/* Returns the number of live keys and lists them: the sealing key, then earlier used keys (newest
+ * first), then installed keys. Of two keys with the same ID, only the first is live. */
+size_t ring_live(const struct ring *ring, const struct wire_ring_key *ret_live[RING_LIVE_MAX]);
+/* Look up a live key by ID, or any key by fingerprint. Both return NULL if there is none. */
+const struct wire_ring_key *ring_find_live(const struct ring *ring, uint8_t id);
+const struct wire_ring_key *ring_find(const struct ring *ring, uint64_t fingerprint);
+/* Lists up to `limit` used keys of a purpose, the active one first. Returns their number. */
+size_t ring_of_purpose(const struct ring *ring, enum wire_key_purpose purpose,
+                       const struct wire_ring_key **ret_keys, size_t limit);
+/* Returns a nonzero hash of all non-cluster keys that are not removed. */
+uint64_t ring_others_digest(const struct ring *ring);
+
+enum ring_verdict {
+    RING_SAME,     /* Nothing changed. */
+    RING_CHANGED,  /* The ring changed. */
+    RING_REJECTED, /* The input is invalid or would leave no key. Nothing changed. */
+};
+/* Joins `theirs` into `ring`. O(n log n) in both. */
+enum ring_verdict ring_join(struct ring *ring, const struct wire_ring_key *theirs, size_t count);
+/* Joins both key lists of a message. */
+enum ring_verdict ring_join_message(struct ring *ring, const struct wire_key_ring *theirs);
+/* Returns a clock value above all in the ring and not below the wall clock; 0 if the range is
+ * exhausted. */
+uint64_t ring_next_clock(const struct ring *ring, uint64_t wall_ms);
+
+/* Returns a message whose lists point into `ring`. */
+struct wire_key_ring ring_message(const struct ring *ring);
+void ring_validate(const struct ring *ring);
+
+#endif

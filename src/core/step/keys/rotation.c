@@ -1,0 +1,205 @@
+/* The steps of a key rotation, and the checks for members that block one (proto/keys.md). */
+#include <string.h>
+
+#include "core_internal.h"
+
+/* The members that block a step; up to three are named. */
+struct obstacle {
+    size_t count;
+    char names[256];
+};
+
+static void obstruct(struct obstacle *obstacle, const struct wire_member *record)
+{
+    struct buf text = BUF_INIT;
+    if (obstacle->count < 3) {
+        buf_printf(&text, "%s%s%.*s", obstacle->names, obstacle->count > 0 ? ", " : "",
+                   record->name.size_bytes < 64 ? (int)record->name.size_bytes : 64,
+                   (const char *)record->name.data);
+        if (text.size_bytes < sizeof(obstacle->names))
+            memcpy(obstacle->names, buf_text(&text), text.size_bytes + 1);
+        buf_fini(&text);
+    }
+    obstacle->count++;
+}
+
+static bool holds(const struct wire_member *record, uint64_t fingerprint)
+{
+    for (size_t i = 0; i < record->keys_count; i++)
+        if (record->keys[i] == fingerprint)
+            return true;
+    return false;
+}
+
+/* Returns true if the member would have no key in common with this node. */
+static bool would_be_locked_out(const struct ring *ring, const struct wire_member *record,
+                                uint64_t removed)
+{
+    for (size_t i = 0; i < record->keys_count; i++) {
+        const struct wire_ring_key *key = ring_find(ring, record->keys[i]);
+        if (record->keys[i] != removed && key != NULL && key->phase != WIRE_KEY_PHASE_REMOVED)
+            return false;
+    }
+    return true;
+}
+
+static int may_use(struct core *core, const struct wire_ring_key *key, struct error *error)
+{
+    struct obstacle obstacle = {.count = 0};
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if ((view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT) &&
+            !holds(view.record, key->fingerprint))
+            obstruct(&obstacle, view.record);
+    }
+    if (obstacle.count == 0)
+        return 0;
+    return error_set(error, ERROR_UNAVAILABLE,
+                     "%zu live members have not confirmed key %u yet: %s%s", obstacle.count,
+                     key->id, obstacle.names, obstacle.count > 3 ? ", ..." : "");
+}
+
+static int may_remove(struct core *core, const struct wire_ring_key *key, bool force,
+                      struct error *error)
+{
+    struct obstacle sealing = {.count = 0}, away = {.count = 0};
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+        if (is_live && view.record->keys_count > 0 && view.record->keys[0] == key->fingerprint)
+            obstruct(&sealing, view.record);
+        else if (!is_live && view.status != MEMBER_LEFT &&
+                 would_be_locked_out(&core->keys.ring, view.record, key->fingerprint))
+            obstruct(&away, view.record);
+    }
+    if (sealing.count > 0)
+        return error_set(error, ERROR_UNAVAILABLE, "%zu live members still seal with key %u: %s%s",
+                         sealing.count, key->id, sealing.names, sealing.count > 3 ? ", ..." : "");
+    if (away.count > 0 && !force)
+        return error_set(
+            error, ERROR_CONFLICT,
+            "%zu unreachable members know no other key and would be locked out: %s%s; wait for "
+            "them, ban them, or run `shoal key revoke %u`, after which they need a new token",
+            away.count, away.names, away.count > 3 ? ", ..." : "", key->id);
+    return 0;
+}
+
+static int check_install(struct core *core, const struct wire_ring_key *key, struct error *error)
+{
+    const struct wire_ring_key *live[RING_LIVE_MAX];
+    size_t count = ring_live(&core->keys.ring, live);
+    for (size_t i = 0; i < count; i++)
+        if (live[i]->phase == WIRE_KEY_PHASE_INSTALLED)
+            return error_set(error, ERROR_CONFLICT,
+                             "key %u is already being installed; finish that rotation first",
+                             live[i]->id);
+    if (count == RING_LIVE_MAX)
+        return error_set(
+            error, ERROR_LIMIT,
+            "the key ring already holds %d keys; remove one first with `shoal key revoke ID`",
+            RING_LIVE_MAX);
+    if (ring_find_live(&core->keys.ring, key->id) != NULL)
+        return error_set(error, ERROR_EXISTS, "key ID %u is already in use", key->id);
+    return 0;
+}
+
+/* ---- keys with a purpose other than sealing packets */
+
+static int step_of_other(struct core *core, const struct core_request *request,
+                         struct wire_ring_key *ret_key, struct error *error)
+{
+    const struct wire_ring_key *used[CORE_KEYS_MAX];
+    size_t count =
+        ring_of_purpose(&core->keys.ring, request->ring_key->purpose, used, CORE_KEYS_MAX);
+    *ret_key = *request->ring_key;
+    if (request->verb == CORE_KEY_INSTALL) {
+        ret_key->phase = WIRE_KEY_PHASE_USED;
+        if (count > 0 && !request->force)
+            return error_set(error, ERROR_EXISTS, "a key with that purpose already exists");
+        return count < CORE_KEYS_MAX
+                   ? 0
+                   : error_set(error, ERROR_LIMIT,
+                               "the key ring already holds %d keys with that purpose",
+                               CORE_KEYS_MAX);
+    }
+    for (size_t i = 1; i < count; i++)
+        if (used[i]->fingerprint == ret_key->fingerprint) {
+            *ret_key = *used[i];
+            ret_key->phase = WIRE_KEY_PHASE_REMOVED;
+            memset(ret_key->secret, 0, sizeof(ret_key->secret));
+            return 0;
+        }
+    if (count > 0 && used[0]->fingerprint == ret_key->fingerprint)
+        return error_set(error, ERROR_CONFLICT, "the key is in use; install another first");
+    return error_set(error, ERROR_NOT_FOUND, "no such key");
+}
+
+static int step_of(struct core *core, const struct core_request *request,
+                   struct wire_ring_key *ret_key, struct error *error)
+{
+    const struct wire_ring_key *live[RING_LIVE_MAX];
+    struct ring *ring = &core->keys.ring;
+    if (request->ring_key != NULL && request->ring_key->purpose != WIRE_KEY_PURPOSE_CLUSTER)
+        return step_of_other(core, request, ret_key, error);
+    if (request->verb == CORE_KEY_INSTALL) {
+        *ret_key = *request->ring_key;
+        ret_key->phase = WIRE_KEY_PHASE_INSTALLED;
+        return check_install(core, ret_key, error);
+    }
+    const struct wire_ring_key *key = ring_find_live(ring, request->key_id);
+    if (key == NULL)
+        return error_set(error, ERROR_NOT_FOUND, "key %u not found; see `shoal key list`",
+                         request->key_id);
+    *ret_key = *key;
+    if (request->verb == CORE_KEY_USE) {
+        ret_key->phase = WIRE_KEY_PHASE_USED;
+        return may_use(core, key, error);
+    }
+    (void)ring_live(ring, live);
+    if (live[0] == key)
+        return error_set(error, ERROR_CONFLICT,
+                         "key %u is the active key; run `shoal key rotate` first", key->id);
+    ret_key->phase = WIRE_KEY_PHASE_REMOVED;
+    memset(ret_key->secret, 0, sizeof(ret_key->secret));
+    return may_remove(core, key, request->force, error);
+}
+
+/* Lists tombstones for the other keys with the purpose of `key`. Returns their number. */
+static size_t retire_others(const struct ring *ring, const struct wire_ring_key *key,
+                            struct wire_ring_key ret_keys[CORE_KEYS_MAX])
+{
+    const struct wire_ring_key *used[CORE_KEYS_MAX];
+    size_t count = ring_of_purpose(ring, key->purpose, used, CORE_KEYS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        ret_keys[i] = *used[i];
+        ret_keys[i].phase = WIRE_KEY_PHASE_REMOVED;
+        ret_keys[i].changed = key->changed;
+        memset(ret_keys[i].secret, 0, sizeof(ret_keys[i].secret));
+    }
+    return count;
+}
+
+int keys_change(struct core *core, const struct core_request *request, struct error *error)
+{
+    struct wire_ring_key changed[1 + CORE_KEYS_MAX], key;
+    size_t count = 1;
+    if (!core->keys.present)
+        return error_set(error, ERROR_UNSUPPORTED, "this cluster has no key ring");
+    if (step_of(core, request, &key, error) != 0)
+        return -1;
+    key.changed = ring_next_clock(&core->keys.ring, core->now.wall_ms);
+    if (key.changed == 0)
+        return error_set(error, ERROR_LIMIT,
+                         "the key ring's clock is exhausted: a member has forged it");
+    changed[0] = key;
+    if (request->verb == CORE_KEY_INSTALL && key.purpose == WIRE_KEY_PURPOSE_AUTHORITY)
+        count += retire_others(&core->keys.ring, &key, changed + 1);
+    enum ring_verdict verdict = ring_join(&core->keys.ring, changed, count);
+    if (verdict == RING_REJECTED)
+        return error_set(error, ERROR_LIMIT, "the key ring is full");
+    if (verdict == RING_CHANGED)
+        keys_ring_changed(core);
+    return 0;
+}

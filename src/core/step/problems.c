@@ -1,0 +1,83 @@
+/* Tracks and publishes this node's problems (shoal/problems.h). */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "core_internal.h"
+
+static size_t find(const struct problems *problems, const char *reason)
+{
+    size_t i = 0;
+    while (i < problems->count && strcmp(problems->items[i].reason, reason) != 0)
+        i++;
+    return i;
+}
+
+static bool clear(struct problems *problems, size_t at)
+{
+    if (at == problems->count)
+        return false;
+    problems->count--;
+    memmove(&problems->items[at], &problems->items[at + 1],
+            (problems->count - at) * sizeof(problems->items[0]));
+    return true;
+}
+
+static bool set(struct problems *problems, size_t at, const struct problem *problem)
+{
+    if (at == problems->count) {
+        /* Reasons are string literals, so their number is bounded. */
+        MEM_GROW(problems->items, problems->count, problems->capacity);
+        problems->count++;
+    } else if (problems->items[at].level == problem->level &&
+               strcmp(problems->items[at].message, problem->message) == 0) {
+        return false;
+    }
+    problems->items[at] = *problem;
+    return true;
+}
+
+bool core_set_problem(struct core *core, const char *reason, enum problem_level level,
+                      const char *message)
+{
+    struct problems *problems = &core->problems;
+    struct problem problem = {.reason = reason, .level = level};
+    struct bytes text = utf8_prefix(message != NULL ? message : "", WIRE_PROBLEM_MESSAGE_BYTES_MAX);
+    ASSERT(reason[0] != '\0' && strlen(reason) <= WIRE_PROBLEM_REASON_BYTES_MAX);
+    if (text.size_bytes > 0)
+        memcpy(problem.message, text.data, text.size_bytes);
+    size_t at = find(problems, reason);
+    bool changed = text.size_bytes > 0 ? set(problems, at, &problem) : clear(problems, at);
+    problems->unpublished = problems->unpublished || changed;
+    return changed;
+}
+
+void problems_set(struct core *core, const char *reason, enum problem_level level,
+                  const char *message)
+{
+    (void)core_set_problem(core, reason, level, message);
+}
+
+static size_t append_level(const struct problems *problems, enum problem_level level,
+                           struct wire_problem *list, size_t count)
+{
+    for (size_t i = 0; i < problems->count && count < WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX; i++) {
+        const struct problem *problem = &problems->items[i];
+        if (problem->level == level)
+            list[count++] = (struct wire_problem){
+                .reason = {(const uint8_t *)problem->reason, strlen(problem->reason)},
+                .message = {(const uint8_t *)problem->message, strlen(problem->message)},
+                .warning = level == PROBLEM_WARNING,
+            };
+    }
+    return count;
+}
+
+size_t problems_publish(struct core *core,
+                        struct wire_problem ret_list[static WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX])
+{
+    size_t errors_count = append_level(&core->problems, PROBLEM_ERROR, ret_list, 0);
+    core->problems.unpublished = false;
+    return append_level(&core->problems, PROBLEM_WARNING, ret_list, errors_count);
+}

@@ -1,0 +1,335 @@
+/* Quarantines object versions that crashed an agent (docs/adr/0051). Each has a record, an ordinary
+ * replicated object, so peers and later runs of this agent learn of it without a new message
+ * type. */
+#include "store/quarantine.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "core_internal.h"
+#include "model/object/quarantine.h"
+
+/* A record outlives its version by this long, because it counts toward blocking the namespace. */
+#define RECORD_KEEP_MS   (24 * UINT64_C(3600000))
+#define TICK_INTERVAL_MS UINT64_C(3600000)
+
+static const char *record_key(const struct wire_version *version,
+                              char text[static CORE_QUARANTINE_KEY_BYTES])
+{
+    (void)snprintf(text, CORE_QUARANTINE_KEY_BYTES,
+                   CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64, version->hlc,
+                   version->node);
+    return text;
+}
+
+static bool parse_hex(const char *text, uint64_t *ret_value)
+{
+    static const char digits[] = "0123456789abcdef";
+    *ret_value = 0;
+    for (size_t i = 0; i < 16; i++) {
+        const char *digit = text[i] != '\0' ? strchr(digits, text[i]) : NULL;
+        if (digit == NULL)
+            return false;
+        *ret_value = *ret_value << 4 | (uint64_t)(digit - digits);
+    }
+    return true;
+}
+
+bool quarantine_is_record(const char *key)
+{
+    return strncmp(key, CORE_QUARANTINE_PREFIX, strlen(CORE_QUARANTINE_PREFIX)) == 0;
+}
+
+/* ---- the quarantine set */
+
+/* Only objects of a known kind can be quarantined. Hiding a ban or a quarantine record would lift
+ * it. */
+static struct core_quarantine *add(struct quarantines *all, const char *key,
+                                   const struct wire_version *version)
+{
+    struct model_key parsed;
+    if (all->count == QUARANTINES_MAX || !model_key_parse(key, &parsed))
+        return NULL;
+    MEM_GROW(all->items, all->count, all->capacity);
+    struct core_quarantine *item = &all->items[all->count++];
+    *item = (struct core_quarantine){.version = *version};
+    (void)model_key_format(&parsed, item->key);
+    (void)record_key(version, item->record_key);
+    return item;
+}
+
+static bool add_record(void *context, const struct store_object *record)
+{
+    const char *name = record->key + strlen(CORE_QUARANTINE_PREFIX);
+    struct wire_version version = {.hlc = 0};
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (strlen(name) != 33 || !parse_hex(name, &version.hlc) ||
+        !parse_hex(name + 17, &version.node) || !model_quarantine_read(record->body, key))
+        return true;
+    struct core_quarantine *item = add(context, key, &version);
+    if (item != NULL) {
+        item->reporter = record->version.node;
+        item->since_wall_ms = record->created_wall_ms;
+    }
+    return true;
+}
+
+static bool is_current(const struct core *core, const struct core_quarantine *item)
+{
+    const struct store_object *object = store_raw_object(core->store, item->key);
+    return object != NULL && object->version.hlc == item->version.hlc &&
+           object->version.node == item->version.node;
+}
+
+static void load(struct core *core, struct quarantines *ret_all)
+{
+    *ret_all = (struct quarantines){.count = 0};
+    for (size_t i = 0; i < core->unrecorded.count; i++) {
+        const struct core_quarantine *own = &core->unrecorded.items[i];
+        if (store_raw_object(core->store, own->record_key) == NULL)
+            *add(ret_all, own->key, &own->version) = *own;
+    }
+    store_each_raw_object_after(core->store, CORE_QUARANTINE_PREFIX, "", add_record, ret_all);
+}
+
+static void hide(struct core *core)
+{
+    const struct quarantines *all = &core->quarantines;
+    struct wire_version *versions = MEM_NEW_ARRAY(struct wire_version, all->count + 1);
+    for (size_t i = 0; i < all->count; i++)
+        versions[i] = all->items[i].version;
+    store_set_quarantined(core->store, versions, all->count);
+    mem_free(versions);
+}
+
+static void announce(struct core *core, const struct core_quarantine *item, const char *state)
+{
+    if (!is_current(core, item))
+        return;
+    effects_trace(core->effects, "%s %s", item->key, state);
+    effects_notify(core->effects, EFFECT_TABLE_OBJECT, EFFECT_CHANGED,
+                   (struct bytes){(const uint8_t *)item->key, strlen(item->key)},
+                   (struct bytes){.data = NULL});
+    records_mark_object(core, item->key);
+}
+
+void quarantine_apply(struct core *core)
+{
+    struct quarantines before = core->quarantines;
+    load(core, &core->quarantines);
+    const struct quarantines *all = &core->quarantines;
+    bool *is_new = MEM_NEW_ARRAY(bool, all->count + 1);
+    for (size_t i = 0; i < all->count; i++)
+        is_new[i] = !store_is_quarantined(core->store, &all->items[i].version);
+    hide(core);
+    for (size_t i = 0; i < all->count; i++)
+        if (is_new[i])
+            announce(core, &all->items[i],
+                     "is quarantined because it crashed an agent; edit or delete it");
+    for (size_t i = 0; i < before.count; i++)
+        if (!store_is_quarantined(core->store, &before.items[i].version))
+            announce(core, &before.items[i], "was released from quarantine");
+    mem_free(is_new);
+    mem_free(before.items);
+}
+
+/* ---- writing records */
+
+static bool write_record(struct core *core, const struct store_request *request)
+{
+    struct store_change change;
+    struct error error = ERROR_INIT;
+    if (store_write(core->store, core->now, request, &change, &error) < 0) {
+        effects_trace(core->effects, "cannot write %s: %s", request->key, error.message);
+        return false;
+    }
+    record_changed(core, &change);
+    return true;
+}
+
+/* Nodes that crash at the same time create the same record. */
+static bool create_record(struct core *core, const char *key, const struct wire_version *version)
+{
+    char text[CORE_QUARANTINE_KEY_BYTES];
+    struct store_request request = {
+        .verb = STORE_CREATE, .key = record_key(version, text), .no_client = true};
+    if (store_raw_object(core->store, text) != NULL)
+        return true;
+    uint64_t seed = store_last_deletion(core->store, text);
+    for (size_t i = 0; i < sizeof(request.new_uid); i++)
+        request.new_uid[i] = (uint8_t)hash64(text, strlen(text), hash64_pair(seed, i));
+    struct buf body = BUF_INIT;
+    model_quarantine_write(key, &body);
+    request.body = (struct bytes){body.data, body.size_bytes};
+    bool written = body.size_bytes > 0 && write_record(core, &request);
+    buf_fini(&body);
+    return written;
+}
+
+void core_restore_culprit(struct core *core, const struct trail_subject *culprit)
+{
+    const struct wire_version version = {.hlc = culprit->hlc, .node = culprit->node};
+    struct core_quarantine *item = add(&core->unrecorded, culprit->key, &version);
+    if (item == NULL)
+        return;
+    item->reporter = core->node;
+    item->since_wall_ms = core->now.wall_ms;
+}
+
+/* Runs only once the node is synchronized, because it may have crashed on the release of a record
+ * that its disk still holds. */
+static void record_culprits(struct core *core)
+{
+    struct quarantines *own = &core->unrecorded;
+    for (size_t i = own->count; i > 0; i--) {
+        const struct core_quarantine item = own->items[i - 1];
+        if (create_record(core, item.key, &item.version))
+            own->items[i - 1] = own->items[--own->count];
+    }
+    core->culprits_sequence = core->persist_sequence;
+}
+
+/* ---- namespaces that crash agents repeatedly */
+
+static bool is_in(const char *key, const char *namespace_name)
+{
+    const char *begin = strchr(key, '/') + 1;
+    size_t length = strlen(namespace_name);
+    return strncmp(begin, namespace_name, length) == 0 && begin[length] == '/';
+}
+
+bool core_namespace_is_blocked(const struct core *core, const char *namespace_name)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < core->quarantines.count; i++)
+        count += is_in(core->quarantines.items[i].key, namespace_name);
+    return namespace_name[0] != '\0' && count >= CORE_QUARANTINES_BLOCKING;
+}
+
+static bool is_in_blocked_namespace(const struct core *core, const char *key)
+{
+    struct model_key parsed;
+    return core->quarantines.count >= CORE_QUARANTINES_BLOCKING && model_key_parse(key, &parsed) &&
+           core_namespace_is_blocked(core, parsed.namespace_name);
+}
+
+bool quarantine_allows_controller(const struct core *core, const struct control_write *write)
+{
+    if (write->body.size_bytes == 0 || core->quarantines.count == 0)
+        return true;
+    if (store_quarantined_object(core->store, write->key) != NULL)
+        return false;
+    /* A CronJob would otherwise create a new culprit on every run. */
+    return store_raw_object(core->store, write->key) != NULL ||
+           !model_key_kind(write->key)->writable || !is_in_blocked_namespace(core, write->key);
+}
+
+/* ---- expiry */
+
+static bool has_expired(const struct core *core, const struct core_quarantine *item)
+{
+    return item->since_wall_ms + RECORD_KEEP_MS <= core->now.wall_ms &&
+           !store_holds_version(core->store, item->key, &item->version) &&
+           !is_in_blocked_namespace(core, item->key) &&
+           store_raw_object(core->store, item->record_key) != NULL;
+}
+
+void quarantine_tick(struct core *core)
+{
+    if (core->quarantines.count == 0 || !core->synced ||
+        core->now.boot_ms < core->quarantine_due_boot_ms)
+        return;
+    core->quarantine_due_boot_ms = core->now.boot_ms + TICK_INTERVAL_MS;
+    record_culprits(core);
+    /* Backward, because a deletion shortens the list. */
+    for (size_t i = core->quarantines.count; i > 0; i--) {
+        const struct core_quarantine item = core->quarantines.items[i - 1];
+        const struct store_request request = {
+            .verb = STORE_DELETE, .key = item.record_key, .no_client = true};
+        if (has_expired(core, &item))
+            (void)write_record(core, &request);
+    }
+}
+
+/* ---- reading */
+
+void core_each_quarantine(const struct core *core, core_quarantine_visit visit, void *context)
+{
+    for (size_t i = 0; i < core->quarantines.count; i++) {
+        const struct core_quarantine *item = &core->quarantines.items[i];
+        if (!visit(context, item, is_current(core, item)))
+            return;
+    }
+}
+
+bool core_is_quarantined(const struct core *core, const char *key)
+{
+    return store_quarantined_object(core->store, key) != NULL;
+}
+
+bool core_version_is_quarantined(const struct core *core, const struct wire_version *version)
+{
+    return store_is_quarantined(core->store, version);
+}
+
+bool core_has_recorded_culprits(const struct core *core)
+{
+    return core->unrecorded.count == 0 && core->persisted_sequence >= core->culprits_sequence;
+}
+
+bool core_is_in_safe_mode(const struct core *core)
+{
+    return core->config.safe_mode;
+}
+
+uint64_t core_hidden_count(const struct core *core)
+{
+    return store_hidden_count(core->store);
+}
+
+/* ---- the crash trail */
+
+const struct trail *core_trail(const struct core *core)
+{
+    return store_trail(core->store);
+}
+
+void core_enter(const struct core *core, const char *key)
+{
+    store_enter(core->store, key);
+}
+
+void core_enter_request(const struct core *core, const char *key, wall_ms_t wall_ms)
+{
+    trail_enter(store_trail(core->store), key, wall_ms << 16, TRAIL_REQUEST);
+}
+
+struct newest {
+    const struct store_object *object;
+    uint64_t hlc;
+};
+
+static bool note_newest(void *context, const struct store_object *object)
+{
+    struct newest *newest = context;
+    if (object->version.hlc > newest->hlc)
+        *newest = (struct newest){.object = object, .hlc = object->version.hlc};
+    return true;
+}
+
+void core_enter_newest(const struct core *core, const char *const *prefixes, wall_ms_t wall_ms)
+{
+    struct newest newest = {.object = NULL};
+    for (; *prefixes != NULL; prefixes++)
+        store_each_object(core->store, *prefixes, note_newest, &newest);
+    bool is_recent = hlc_wall_ms(newest.hlc) + CORE_SUSPECT_AGE_MS_MAX >= wall_ms;
+    store_enter(core->store, newest.object != NULL && is_recent ? newest.object->key : "");
+}
+
+void core_leave(const struct core *core)
+{
+    store_leave(core->store);
+}

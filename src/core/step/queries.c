@@ -1,0 +1,378 @@
+#include <string.h>
+
+#include "base/assert.h"
+#include "controllers/volume_moves.h"
+#include "core_internal.h"
+#include "shoal/deleted_version.h"
+#include "shoal/volume_moves.h"
+#include "store/deleted_version.h"
+#include "store/revision.h"
+
+/* Objects are copied as they are, so both structs must have the same layout. */
+_Static_assert(sizeof(struct core_object) == sizeof(struct store_object),
+               "one layout for both views");
+_Static_assert(offsetof(struct core_object, body) == offsetof(struct store_object, body),
+               "one layout for both views");
+_Static_assert(offsetof(struct core_object, version) == offsetof(struct store_object, version),
+               "one layout for both views");
+
+struct object_visit {
+    core_object_visit visit;
+    void *context;
+};
+
+static bool visit_object(void *context, const struct store_object *object)
+{
+    const struct object_visit *visit = context;
+    struct core_object view;
+    memcpy(&view, object, sizeof(view));
+    return visit->visit(visit->context, &view);
+}
+
+bool core_object(const struct core *core, const char *key, struct core_object *ret_object)
+{
+    const struct store_object *object = store_object(core->store, key);
+    if (object != NULL)
+        memcpy(ret_object, object, sizeof(*ret_object));
+    return object != NULL;
+}
+
+bool core_raw_object(const struct core *core, const char *key, struct core_object *ret_object)
+{
+    const struct store_object *object = store_raw_object(core->store, key);
+    if (object != NULL)
+        memcpy(ret_object, object, sizeof(*ret_object));
+    return object != NULL;
+}
+
+void core_each_raw_object_after(const struct core *core, const char *prefix, const char *after,
+                                core_object_visit visit, void *context)
+{
+    struct object_visit each = {.visit = visit, .context = context};
+    store_each_raw_object_after(core->store, prefix, after, visit_object, &each);
+}
+
+bool core_is_deleted(const struct core *core, const char *key, const uint8_t uid[static 16])
+{
+    return store_is_deleted(core->store, key, uid);
+}
+
+uint64_t core_deleted_version(const struct core *core, const char *key)
+{
+    return store_deleted_version(core->store, key);
+}
+
+void core_each_object(const struct core *core, const char *prefix, core_object_visit visit,
+                      void *context)
+{
+    struct object_visit each = {.visit = visit, .context = context};
+    store_each_object(core->store, prefix, visit_object, &each);
+}
+
+void core_each_object_after(const struct core *core, const char *prefix, const char *after,
+                            core_object_visit visit, void *context)
+{
+    struct object_visit each = {.visit = visit, .context = context};
+    store_each_object_after(core->store, prefix, after, visit_object, &each);
+}
+
+uint64_t core_revision(const struct core *core, const struct core_object *object)
+{
+    struct store_object view;
+    memcpy(&view, object, sizeof(view));
+    return store_revision(core->store, &view);
+}
+
+uint64_t core_revision_raise(uint64_t revision, uint64_t above)
+{
+    return revision_raise(revision, above);
+}
+
+struct version_visit {
+    const struct core *core;
+    core_version_visit visit;
+    void *context;
+};
+
+static bool visit_version(void *context, const struct store_object *object)
+{
+    const struct version_visit *visit = context;
+    struct core_object view;
+    memcpy(&view, object, sizeof(view));
+    return visit->visit(visit->context, &view, store_has_lost(visit->core->store, object));
+}
+
+void core_each_version(const struct core *core, const char *key, core_version_visit visit,
+                       void *context)
+{
+    struct version_visit each = {.core = core, .visit = visit, .context = context};
+    store_each_version(core->store, key, visit_version, &each);
+}
+
+bool core_synced(const struct core *core)
+{
+    return core->synced;
+}
+
+uint64_t core_hlc(const struct core *core)
+{
+    return store_hlc(core->store);
+}
+
+void core_each_assignment(const struct core *core, core_assignment_visit visit, void *context)
+{
+    store_each_assignment(core->store, visit, context);
+}
+
+void core_each_assignment_of(const struct core *core, const uint8_t workload_uid[static 16],
+                             core_assignment_visit visit, void *context)
+{
+    store_each_assignment_of(core->store, workload_uid, visit, context);
+}
+
+_Static_assert(sizeof(struct core_assignment_cursor) == sizeof(struct store_assignment_cursor) &&
+                   offsetof(struct core_assignment_cursor, node) ==
+                       offsetof(struct store_assignment_cursor, node),
+               "one layout for both views");
+
+void core_each_assignment_after(const struct core *core, const struct core_assignment_cursor *place,
+                                core_assignment_visit visit, void *context)
+{
+    struct store_assignment_cursor after;
+    memcpy(&after, place, sizeof(after));
+    store_each_assignment_after(core->store, &after, visit, context);
+}
+
+void core_each_assignment_of_slot(const struct core *core, const struct wire_slot *slot,
+                                  core_assignment_visit visit, void *context)
+{
+    store_each_assignment_of_slot(core->store, slot, visit, context);
+}
+
+void core_each_assignment_by_name(const struct core *core, const char *namespace_name,
+                                  const char *pod_name, core_assignment_visit visit, void *context)
+{
+    store_each_assignment_by_name(core->store, namespace_name, pod_name, visit, context);
+}
+
+const struct wire_assignment *core_assignment_of_pod(const struct core *core,
+                                                     const uint8_t pod_uid[static 16])
+{
+    return store_assignment_of_pod(core->store, pod_uid);
+}
+
+struct bytes core_assignment_body(struct core *core, const struct wire_assignment *assignment)
+{
+    if (core->config.safe_mode)
+        return (struct bytes){.data = NULL};
+    struct control_view view = control_view_of(core);
+    return control_assignment_body(core->control, &view, assignment);
+}
+
+const char *core_why_pending(struct core *core, const uint8_t workload_uid[static 16],
+                             uint32_t ordinal, char *text, size_t text_bytes_max)
+{
+    struct control_view view = control_view_of(core);
+    return control_why(core->control, &view, workload_uid, ordinal, text, text_bytes_max);
+}
+
+json_t *core_explain(struct core *core, const uint8_t workload_uid[static 16],
+                     const struct wire_assignment *pod)
+{
+    struct control_view view = control_view_of(core);
+    return control_explain(core->control, &view, workload_uid, pod);
+}
+
+bool core_pvc_can_move(struct core *core, const char *pvc_key, uint64_t node,
+                       void (*companion)(void *context, const char *pvc_key), void *context,
+                       struct buf *why)
+{
+    struct control_view view = control_view_of(core);
+    const struct control_pvc_move move = {
+        .pvc_key = pvc_key, .node = node, .companion = companion, .context = context};
+    return control_pvc_can_move(core->control, &view, &move, why);
+}
+
+json_t *core_plan(struct core *core, const char *key, struct bytes body)
+{
+    struct control_view view = control_view_of(core);
+    return control_plan(core->control, &view, key, body);
+}
+
+json_t *core_workload_status(struct core *core, const uint8_t workload_uid[static 16])
+{
+    struct control_view view = control_view_of(core);
+    return control_status(core->control, &view, workload_uid);
+}
+
+static struct bytes assignment_body(void *context, const struct wire_assignment *assignment)
+{
+    return core_assignment_body(context, assignment);
+}
+
+static struct services_source source_of(struct core *core)
+{
+    return (struct services_source){
+        .store = core->store,
+        .assignment_body = assignment_body,
+        .context = core,
+        .agent_ports = core->config.agent_ports,
+        .ingress_ports = {core->config.ingress_ports[0], core->config.ingress_ports[1]}};
+}
+
+bool core_refresh_services(struct core *core, size_t steps_max)
+{
+    if (core->config.safe_mode)
+        return true;
+    const struct services_source source = source_of(core);
+    bool done = services_refresh(core->services, &source, steps_max);
+    core->services_notified = core->services_notified && !done;
+    return done;
+}
+
+const struct services *core_services(struct core *core)
+{
+    (void)core_refresh_services(core, SIZE_MAX);
+    return core->services;
+}
+
+struct policy_result core_network_policies(struct core *core, struct arena *arena)
+{
+    const struct services_source source = source_of(core);
+    return services_compile_policies(core_services(core), &source, core->node, arena);
+}
+
+const char *core_route_request(struct core *core, const struct tenant_request *request,
+                               struct address *to)
+{
+    return services_route_request(core_services(core), core->store, request, to);
+}
+
+/* ---- members */
+
+_Static_assert((int)CORE_MEMBER_UNKNOWN == (int)MEMBER_UNKNOWN &&
+                   (int)CORE_MEMBER_ALIVE == (int)MEMBER_ALIVE &&
+                   (int)CORE_MEMBER_SUSPECT == (int)MEMBER_SUSPECT &&
+                   (int)CORE_MEMBER_DEAD == (int)MEMBER_DEAD &&
+                   (int)CORE_MEMBER_LEFT == (int)MEMBER_LEFT,
+               "the public names of the same states");
+_Static_assert(CORE_ACCUSERS_MAX == MEMBER_ACCUSERS_MAX, "one limit");
+
+const char *core_member_status_name(enum core_member_status status)
+{
+    return member_status_name((enum member_status)status);
+}
+
+static struct core_member member_of_view(const struct core *core, const struct member_view *view)
+{
+    const struct wire_node_status *status = store_node_status(core->store, view->node);
+    struct core_member member = {
+        .node = view->node,
+        .record = view->record,
+        .status = (enum core_member_status)view->status,
+        .self = view->self,
+        .evictable = view->evictable,
+        .banned = core_is_banned(core, view->node),
+        .assignments_complete = status != NULL && status->assignments_complete,
+        .since_boot_ms = view->since_boot_ms,
+        .last_heard_boot_ms = view->last_heard_boot_ms,
+        .rtt_us = view->rtt_us,
+        .name_shared = member_name_is_shared(core->members, view->node),
+        .accusers_count = view->accusers_count,
+        .allocated = status != NULL ? &status->allocated : NULL,
+        .pressure = status != NULL ? status->pressure : (struct bytes){.data = NULL},
+        .network_problem = status != NULL ? status->network_problem : (struct bytes){.data = NULL},
+        .overlap = status != NULL ? status->route_overlap : (struct bytes){.data = NULL},
+    };
+    if (status != NULL) {
+        member.problems = status->problems;
+        member.problems_count = status->problems_count;
+    }
+    memcpy(member.accusers, view->accusers, sizeof(member.accusers));
+    if (!view->self)
+        (void)member_latency_us(core->members, core->node, view->node, &member.distance_us);
+    member.records_seq = view->record == NULL
+                             ? 0
+                             : store_node_seq(core->store, view->node, view->record->generation);
+    digests_seen(core, view->node, &member.digest_equal_boot_ms, &member.digest_differs_boot_ms);
+    return member;
+}
+
+void core_each_member(const struct core *core, core_member_visit visit, void *context)
+{
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        struct core_member member = member_of_view(core, &view);
+        if (!visit(context, &member))
+            return;
+    }
+}
+
+bool core_all_support(const struct core *core, uint16_t schema)
+{
+    return swim_all_support(core, schema);
+}
+
+bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member)
+{
+    struct member_view view;
+    if (!member_find(core->members, node, &view))
+        return false;
+    *ret_member = member_of_view(core, &view);
+    return true;
+}
+
+bool core_latency_us(const struct core *core, uint64_t a, uint64_t b, uint32_t *ret_latency_us)
+{
+    return member_latency_us(core->members, a, b, ret_latency_us);
+}
+
+struct wire_coordinate core_coordinate(const struct core *core)
+{
+    return member_coordinate(core->members);
+}
+
+/* ---- statistics */
+
+static void copy_store_stats(const struct core *core, struct core_stats *stats)
+{
+    struct store_stats store;
+    store_stats(core->store, &store);
+    stats->objects = store.objects;
+    stats->assignments = store.assignments;
+    stats->conflicts_lost = store.conflicts_lost;
+    stats->declines = store.declines;
+    stats->tombstones = store.tombstones_young + store.tombstones_old;
+    stats->versions = store.versions;
+    stats->records_bytes = store.encoded_bytes;
+    stats->anti_entropy_rounds = store.exchanges;
+    stats->anti_entropy_equal = store.exchanges_equal;
+    stats->anti_entropy_repairs = store.records_sent;
+    stats->digest_root = store.digest_root;
+}
+
+void core_stats(const struct core *core, struct core_stats *ret_stats)
+{
+    *ret_stats = core->stats;
+    ret_stats->versions_ahead = core->clocks.versions_ahead;
+    ret_stats->versions_ahead_rejected = core->clocks.versions_rejected;
+    copy_store_stats(core, ret_stats);
+    swim_stats(core, ret_stats);
+    ret_stats->workload_reconciles = control_reconciles_count(core->control);
+    ret_stats->writes_unpersisted = core->persist_sequence - core->persisted_sequence;
+    ret_stats->replies_queued = core->replies_count;
+}
+
+void core_validate(struct core *core)
+{
+    struct control_view view = control_view_of(core);
+    member_validate(core->members);
+    gossip_validate(core->gossip);
+    store_validate(core->store);
+    control_validate(core->control, &view);
+    registers_validate(core->registers);
+    ASSERT(core->persisted_sequence <= core->persist_sequence);
+    ASSERT(core->replies_count <= REPLIES_MAX);
+    acks_validate(core);
+}

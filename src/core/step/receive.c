@@ -1,0 +1,315 @@
+#include <string.h>
+
+#include "core_internal.h"
+
+/* Handles a membership message. Returns false if the rest of the payload must be dropped. */
+static bool take_swim(struct core *core, uint64_t node, const struct address *address,
+                      const struct wire_message *message, bool stream)
+{
+    enum member_verdict verdict = member_receive(core->members, core->now, node, address,
+                                                 stream ? MEMBER_VIA_STREAM : MEMBER_VIA_DATAGRAM,
+                                                 message, &core->member_output);
+    if (verdict == MEMBER_REJECTED || verdict == MEMBER_NOT_MEMBERSHIP || verdict == MEMBER_FULL)
+        core->stats.messages_rejected++;
+    swim_flush(core);
+    return verdict != MEMBER_FORGED;
+}
+
+static void take_offer(struct core *core, const struct wire_offer *offer)
+{
+    if (!core->adoption_done || core->bootstrap.pending || core->clock.unverified)
+        return; /* This node cannot decide yet; the peer tries the next candidate. */
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_offered(core->control, &view, offer, &output);
+}
+
+static void take_evict(struct core *core, const struct wire_evict *evict)
+{
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    (void)control_evict(core->control, &view, evict->pod_uid, evict->grace_ms, &output);
+}
+
+/* Returns true if another peer is already sending a bulk transfer. Receiving the same megabytes
+ * from several peers would cost more than waiting (proto/state.md 6.8). */
+static bool has_other_sync_source(struct core *core, uint64_t node,
+                                  const struct wire_message *message)
+{
+    bool busy = core->now.boot_ms < core->sync_source_until_boot_ms;
+    bool begins = message->type == WIRE_MESSAGE_LEAVES ||
+                  message->type == WIRE_MESSAGE_LEAF_SUMMARIES ||
+                  (message->type == WIRE_MESSAGE_DIGEST &&
+                   message->as.digest.root != store_digest(core->store, NULL));
+    if (busy && begins && node != core->sync_source)
+        return true;
+    if (message->type == WIRE_MESSAGE_LEAVES) {
+        core->sync_source = node;
+        core->sync_source_until_boot_ms = core->now.boot_ms + SYNC_SOURCE_MS;
+    }
+    return false;
+}
+
+static void take_anti_entropy(struct core *core, uint64_t node, const struct address *address,
+                              const struct wire_message *message)
+{
+    struct buf datagram = BUF_INIT;
+    struct buf stream = BUF_INIT;
+    uint64_t root = store_digest(core->store, NULL);
+    if (message->type == WIRE_MESSAGE_DIGEST) {
+        if (!bootstrap_take_digest(core, node, &message->as.digest))
+            return;
+        core->differs = message->as.digest.root != root;
+        core->synced = core->synced || (!core->differs && !core->bootstrap.pending);
+        core->is_joining = core->is_joining && core->differs;
+        digests_note(core, node, !core->differs);
+        archive_take_digest(core, node, address, &message->as.digest);
+    }
+    if (has_other_sync_source(core, node, message))
+        return;
+    (void)store_anti_entropy(core->store, core->now, message, &datagram, &stream);
+    if (datagram.size_bytes > DATAGRAM_BYTES_MAX) {
+        buf_append(&stream, datagram.data, datagram.size_bytes);
+        buf_clear(&datagram);
+    }
+    if (datagram.size_bytes > 0)
+        effects_datagram(core->effects, node, address,
+                         (struct bytes){datagram.data, datagram.size_bytes});
+    if (stream.size_bytes > 0)
+        effects_stream(core->effects, node, address,
+                       (struct bytes){stream.data, stream.size_bytes});
+    buf_fini(&datagram);
+    buf_fini(&stream);
+}
+
+/* Sends the records that a peer requested after a hint. Uses datagrams where possible, which need
+ * no connection. */
+static void send_hinted(struct core *core, uint64_t node, const struct address *address,
+                        const struct wire_want *want)
+{
+    struct buf packet = BUF_INIT, record = BUF_INIT;
+    for (size_t i = 0; i < want->key_hashes_count && i < STORE_REQUESTED_MAX; i++) {
+        buf_clear(&record);
+        store_put_newest(core->store, want->key_hashes[i], &record);
+        struct bytes bytes = {record.data, record.size_bytes};
+        if (packet.size_bytes > 0 && packet.size_bytes + bytes.size_bytes > DATAGRAM_BYTES_MAX) {
+            effects_datagram(core->effects, node, address,
+                             (struct bytes){packet.data, packet.size_bytes});
+            buf_clear(&packet);
+        }
+        if (bytes.size_bytes > DATAGRAM_BYTES_MAX)
+            effects_stream(core->effects, node, address, bytes);
+        else
+            buf_append(&packet, bytes.data, bytes.size_bytes);
+    }
+    if (packet.size_bytes > 0)
+        effects_datagram(core->effects, node, address,
+                         (struct bytes){packet.data, packet.size_bytes});
+    buf_fini(&packet);
+    buf_fini(&record);
+}
+
+/* Applies a node's record, or counts it as implausible. Returns its key hash if receiving it again
+ * would change nothing, else 0. */
+static uint64_t take_record(struct core *core, uint64_t subject, uint64_t generation, uint64_t seq,
+                            const struct wire_message *message, struct buf *response)
+{
+    struct member_view view;
+    bool newer_generation =
+        member_find(core->members, subject, &view) && generation > view.record->generation;
+    if (newer_generation)
+        core->newer_generation = subject; /* Its member record is requested in the next round. */
+    if (newer_generation || seq > RECORD_SEQ_MAX) {
+        core->stats.records_implausible++;
+        return 0;
+    }
+    uint64_t key_hash = records_apply(core, message, response);
+    if (subject == core->node && seq > RECORD_SEQ_OWN_MAX)
+        effects_fatal(
+            core->effects,
+            "a member has forged a record of this node that exhausts its sequence numbers: restart "
+            "the agent to get a new generation, then find that member and run `shoal node ban`");
+    return key_hash;
+}
+
+static uint64_t take_any_record(struct core *core, const struct wire_message *message,
+                                struct buf *response)
+{
+    switch (message->type) {
+    case WIRE_MESSAGE_ASSIGNMENT:
+        return take_record(core, message->as.assignment.node,
+                           message->as.assignment.node_generation, message->as.assignment.seq,
+                           message, response);
+    case WIRE_MESSAGE_DECLINE:
+        return take_record(core, message->as.decline.node, message->as.decline.node_generation,
+                           message->as.decline.seq, message, response);
+    case WIRE_MESSAGE_NODE_STATUS:
+        return take_record(core, message->as.node_status.node, message->as.node_status.generation,
+                           message->as.node_status.seq, message, response);
+    default:
+        return records_apply(core, message, response);
+    }
+}
+
+static void take_any(struct core *core, const struct wire_message *message, struct bytes encoded,
+                     struct buf *response)
+{
+    uint64_t key_hash = take_any_record(core, message, response);
+    if (key_hash != 0)
+        gossip_heard_note(core->heard, core->now, encoded, key_hash);
+}
+
+static bool take(struct core *core, uint64_t node, const struct address *address,
+                 const struct wire_message *message, struct bytes encoded, struct buf *response)
+{
+    if (bans_should_drop(core, message))
+        return true;
+    switch (message->type) {
+    case WIRE_MESSAGE_OBJECT:
+    case WIRE_MESSAGE_ASSIGNMENT:
+    case WIRE_MESSAGE_DECLINE:
+    case WIRE_MESSAGE_NODE_STATUS:
+        take_any(core, message, encoded, response);
+        return true;
+    case WIRE_MESSAGE_KEY_RING:
+        if (response == NULL || !keys_take(core, node, &message->as.key_ring))
+            core->stats.messages_rejected++;
+        return true;
+    case WIRE_MESSAGE_WANT:
+        if (message->as.want.hinted)
+            send_hinted(core, node, address, &message->as.want);
+        else
+            take_anti_entropy(core, node, address, message);
+        return true;
+    case WIRE_MESSAGE_DIGEST:
+    case WIRE_MESSAGE_SUMMARIES:
+    case WIRE_MESSAGE_LEAVES_QUERY:
+    case WIRE_MESSAGE_LEAVES:
+    case WIRE_MESSAGE_LEAF_SUMMARIES:
+        take_anti_entropy(core, node, address, message);
+        return true;
+    case WIRE_MESSAGE_ARCHIVE_QUERY:
+    case WIRE_MESSAGE_ARCHIVE_PAGE:
+    case WIRE_MESSAGE_DELETED_SERIALS:
+        archive_take(core, node, address, message);
+        return true;
+    case WIRE_MESSAGE_CLOCK_QUERY:
+        clocks_respond(core, node, address, &message->as.clock_query);
+        return true;
+    case WIRE_MESSAGE_CLOCK:
+        clocks_take(core, node, &message->as.clock);
+        return true;
+    case WIRE_MESSAGE_IDENTITY_QUERY:
+        if (response != NULL)
+            clones_respond(core, &message->as.identity_query, response);
+        return true;
+    case WIRE_MESSAGE_STORED_QUERY:
+        acks_take_query(core, node, &message->as.stored_query);
+        return true;
+    case WIRE_MESSAGE_STORED:
+        acks_take_stored(core, node, &message->as.stored);
+        return true;
+    case WIRE_MESSAGE_OFFER:
+        take_offer(core, &message->as.offer);
+        return true;
+    case WIRE_MESSAGE_USAGE:
+        control_usage_received(core->control, node, &message->as.usage, core->now.boot_ms);
+        return true;
+    case WIRE_MESSAGE_EVICT:
+        take_evict(core, &message->as.evict);
+        return true;
+    case WIRE_MESSAGE_WITHDRAW:
+        withdrawals_take_query(core, node, &message->as.withdraw);
+        return true;
+    case WIRE_MESSAGE_WITHDRAWN:
+        withdrawals_take_response(core, node, &message->as.withdrawn);
+        return true;
+    case WIRE_MESSAGE_REGISTER_PREPARE:
+    case WIRE_MESSAGE_REGISTER_PROMISE:
+    case WIRE_MESSAGE_REGISTER_ACCEPT:
+    case WIRE_MESSAGE_REGISTER_ACCEPTED:
+    case WIRE_MESSAGE_REGISTER_REJECT:
+    case WIRE_MESSAGE_REGISTER_LIST:
+    case WIRE_MESSAGE_REGISTER_PAGE:
+    case WIRE_MESSAGE_REGISTER_FORGET:
+    case WIRE_MESSAGE_ROSTER:
+    case WIRE_MESSAGE_ROSTER_QUERY:
+        core->stats.messages_rejected += !strong_receive(core, node, message);
+        return true;
+    default:
+        return take_swim(core, node, address, message, response != NULL);
+    }
+}
+
+/* A node with a join token is not a member yet and may only request the keys. */
+static void receive_from_joiner(struct core *core, const struct event *event)
+{
+    struct wire_message message;
+    size_t consumed_bytes = 0;
+    wire_arena_reset(&core->arena);
+    enum wire_verdict verdict =
+        wire_message_decode(event->payload, &core->arena, &message, &consumed_bytes);
+    bool is_key_request = verdict == WIRE_OK && message.type == WIRE_MESSAGE_KEY_REQUEST &&
+                          message.as.key_request.node == event->node;
+    if (!is_key_request || !keys_requested(core, event->node, &event->address))
+        core->stats.messages_rejected++;
+}
+
+void receive_payload(struct core *core, const struct event *event)
+{
+    struct buf response = BUF_INIT;
+    struct address known;
+    uint64_t node = event->node;
+    const struct address *address = &event->address;
+    struct bytes payload = event->payload;
+    bool stream = event->kind == EVENT_STREAM;
+    if (core_is_banned(core, node)) {
+        core->stats.banned_rejected++;
+        return;
+    }
+    if (event->by_token) {
+        receive_from_joiner(core, event);
+        return;
+    }
+    member_heard(core->members, core->now, node, address,
+                 stream ? MEMBER_VIA_STREAM : MEMBER_VIA_DATAGRAM, &core->member_output);
+    if (stream && swim_address(core, node, &known))
+        address = &known; /* A stream comes from an ephemeral port. */
+    swim_flush(core);
+    keys_note_peer_key(core, node, event->key_id);
+    core->spread_left = stream ? SPREAD_STREAM_MAX : UINT32_MAX;
+    while (payload.size_bytes > 0) {
+        struct wire_message message;
+        wire_arena_reset(&core->arena); /* Nothing decoded outlives its message. */
+        /* Streams carry records that a peer found to differ, so they bypass the duplicate
+         * filter. */
+        uint64_t key_hash = 0;
+        size_t consumed_bytes =
+            stream ? 0 : gossip_heard_size(core->heard, core->now, payload, &key_hash);
+        enum wire_verdict verdict = WIRE_OK;
+        bool heard = consumed_bytes > 0;
+        if (heard)
+            gossip_heard_again(core->gossip, GOSSIP_STATE, key_hash);
+        else
+            verdict = wire_message_decode(payload, &core->arena, &message, &consumed_bytes);
+        if (verdict != WIRE_OK) {
+            core->stats.messages_rejected++;
+            core->stats.rejected_by_verdict[verdict]++;
+            if (verdict != WIRE_UNKNOWN_TYPE)
+                break; /* The start of the next message is unknown. */
+        } else if (!heard &&
+                   !take(core, node, address, &message,
+                         (struct bytes){payload.data, consumed_bytes}, stream ? &response : NULL)) {
+            /* Drop the rest of a forger's payload, because each record costs a verification. */
+            break;
+        }
+        payload.data += consumed_bytes;
+        payload.size_bytes -= consumed_bytes;
+    }
+    if (core->spread_left == 0 && node == core->sync_source)
+        core->sync_source_until_boot_ms = core->now.boot_ms + SYNC_SOURCE_MS;
+    if (response.size_bytes > 0)
+        effects_stream(core->effects, node, address,
+                       (struct bytes){response.data, response.size_bytes});
+    buf_fini(&response);
+}

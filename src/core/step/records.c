@@ -1,0 +1,460 @@
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "core_internal.h"
+#include "model/kind.h"
+#include "model/object/generation.h"
+#include "model/object/revision.h"
+
+/* ---- inputs and outputs of the controllers */
+
+static bool has_clients(void *context, const struct wire_assignment *assignment)
+{
+    const struct core *core = context;
+    return services_may_route_to(core->services, assignment);
+}
+
+static struct control_node find_node(void *context, uint64_t node)
+{
+    const struct core *core = context;
+    struct member_view view;
+    if (!member_find(core->members, node, &view))
+        return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN};
+    bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+    bool is_removed = view.status == MEMBER_LEFT || core_is_banned(core, node) ||
+                      (view.status == MEMBER_DEAD && swim_has_successor(core, &view, 0));
+    return (struct control_node){
+        .presence = is_removed ? CONTROL_NODE_REMOVED
+                    : is_live  ? CONTROL_NODE_PRESENT
+                               : CONTROL_NODE_UNREACHABLE,
+        .since_boot_ms =
+            view.since_boot_ms > core->start_boot_ms ? view.since_boot_ms : core->start_boot_ms,
+        .name = view.record != NULL ? view.record->name : (struct bytes){.data = NULL},
+    };
+}
+
+struct control_view control_view_of(struct core *core)
+{
+    swim_refresh_candidates(core);
+    return (struct control_view){
+        .now = core->now,
+        .store = core->store,
+        .members = core->candidates,
+        .members_count = core->candidates_count,
+        .disk_late_boot_ms = core->persisted_sequence == core->persist_sequence
+                                 ? BOOT_MS_NEVER
+                                 : core->disk_moved_boot_ms + DISK_LATE_MS,
+        .pressure = core->pressure[0] != '\0' ? core->pressure : NULL,
+        .may_heal = swim_may_heal(core),
+        .leaving = core->leaving || core->is_banned,
+        .repelled = core->repelled,
+        .lacks_majority = !strong_has_majority(core),
+        .is_minority = core->candidates_count * 2 < core->expected_count,
+        .has_old_members = core->has_old_members,
+        .disk_requested = core->persist_sequence,
+        .disk_reached = core->persisted_sequence,
+        .find_node = find_node,
+        .has_clients = has_clients,
+        .context = core,
+    };
+}
+
+void send_to_node(struct core *core, uint64_t node, struct bytes payload)
+{
+    struct address address;
+    if (node == core->node || !swim_address(core, node, &address))
+        return;
+    if (payload.size_bytes <= DATAGRAM_BYTES_MAX)
+        effects_datagram(core->effects, node, &address, payload);
+    else
+        effects_stream(core->effects, node, &address, payload);
+}
+
+static uint64_t publish_assignment(void *context, struct wire_assignment *assignment,
+                                   const uint64_t *notify_first, size_t notify_first_count)
+{
+    struct core *core = context;
+    struct store_change change;
+    uint8_t workload_uid[16];
+    memcpy(workload_uid, assignment->slot.workload_uid, sizeof(workload_uid));
+    if (store_write_assignment(core->store, core->now, assignment, &change) == STORE_LIMIT)
+        effects_trace(core->effects, "the limit of pod assignments is reached");
+    if (notify_first_count > 0) {
+        struct buf payload = BUF_INIT;
+        store_put_record(core->store, &change, &payload);
+        for (size_t i = 0; i < notify_first_count && payload.size_bytes > 0; i++)
+            send_to_node(core, notify_first[i], (struct bytes){payload.data, payload.size_bytes});
+        buf_fini(&payload);
+    }
+    record_changed(core, &change);
+    control_assignments_changed(core->control, workload_uid, core->now.boot_ms);
+    services_assignments_changed(core->services, workload_uid);
+    return core->persist_sequence;
+}
+
+static void persist_history(void *context, const struct wire_slot *slot,
+                            const struct wire_assignment *history)
+{
+    struct core *core = context;
+    struct buf key = BUF_INIT, payload = BUF_INIT;
+    buf_append(&key, slot->workload_uid, sizeof(slot->workload_uid));
+    for (int shift = 24; shift >= 0; shift -= 8)
+        buf_append_byte(&key, (uint8_t)(slot->ordinal >> shift));
+    if (history != NULL)
+        wire_assignment_encode(history, &payload);
+    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_ASSIGNMENT,
+                    (struct bytes){key.data, key.size_bytes},
+                    (struct bytes){payload.data, payload.size_bytes});
+    buf_fini(&key);
+    buf_fini(&payload);
+}
+
+static bool write_object(void *context, const struct control_write *write)
+{
+    struct core *core = context;
+    const struct store_object *current = store_object(core->store, write->key);
+    struct store_change change;
+    struct error error = ERROR_INIT;
+    struct store_request request = {
+        .verb = write->body.size_bytes > 0 ? STORE_APPLY : STORE_DELETE,
+        .key = write->key,
+        .body = write->body,
+        .spec_changed = current != NULL && write->body.size_bytes > 0 &&
+                        model_changed(current->body, write->body),
+        .no_client = !model_key_kind(write->key)->writable,
+        .reinstated_wall_ms = write->reinstated_wall_ms,
+    };
+    struct buf body = BUF_INIT;
+    memcpy(request.new_uid, write->uid, sizeof(request.new_uid));
+    if (core->bootstrap.pending || !quarantine_allows_controller(core, write))
+        return false;
+    if (request.verb == STORE_DELETE && store_raw_object(core->store, write->key) == NULL)
+        return true;
+    bool written = deletion_apply_finalizers(core, current, false, &request, &body, &error) == 0 &&
+                   store_write(core->store, core->now, &request, &change, &error) == 0;
+    if (!written) {
+        buf_fini(&body);
+        effects_trace(core->effects, "a controller's write failed: %s", error.message);
+        return false;
+    }
+    uint8_t uid[16] = {0};
+    if (change.object != NULL)
+        memcpy(uid, change.object->uid, sizeof(uid));
+    record_changed(core, &change);
+    control_submitted(core->control, uid, core->now.boot_ms);
+    buf_fini(&body);
+    return true;
+}
+
+static void publish_decline(void *context, struct wire_decline *decline)
+{
+    struct core *core = context;
+    struct store_change change;
+    (void)store_write_decline(core->store, core->now, decline, &change);
+    record_changed(core, &change);
+}
+
+static void publish_status(void *context, const struct wire_resources *allocated)
+{
+    struct core *core = context;
+    struct store_change change;
+    struct wire_problem problems[WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX];
+    struct wire_node_status status = {
+        .problems = problems,
+        .problems_count = problems_publish(core, problems),
+        .allocated = *allocated,
+        .assignments_complete = core->assignments_complete,
+        .healing_paused = member_is_healing_paused(core->members),
+        .pressure = {(const uint8_t *)core->pressure, strlen(core->pressure)},
+        .network_problem = {(const uint8_t *)core->network_problem, strlen(core->network_problem)},
+        .route_overlap = {(const uint8_t *)core->overlap, strlen(core->overlap)},
+    };
+    (void)store_write_node_status(core->store, core->now, &status, &change);
+    record_changed(core, &change);
+}
+
+/* The object is sent with the offers, so that the node can act immediately. With `again`, a stream
+ * is used, because a datagram may have been lost. */
+static void send_offers(void *context, uint64_t node, const char *workload_key,
+                        const struct wire_offer *offers, size_t offers_count, bool again)
+{
+    struct core *core = context;
+    struct address address;
+    const struct store_object *object = store_object(core->store, workload_key);
+    if (object == NULL)
+        return;
+    struct buf payload = BUF_INIT;
+    store_put_current(core->store, workload_key, &payload);
+    for (size_t i = 0; i < offers_count; i++)
+        wire_put_offer(&payload, &offers[i]);
+    if (again && swim_address(core, node, &address))
+        effects_stream(core->effects, node, &address,
+                       (struct bytes){payload.data, payload.size_bytes});
+    else
+        send_to_node(core, node, (struct bytes){payload.data, payload.size_bytes});
+    buf_fini(&payload);
+}
+
+static void send_usage(void *context, uint64_t node, const struct wire_usage *usage)
+{
+    struct buf payload = BUF_INIT;
+    ASSERT(usage->usages_count <= WIRE_USAGE_USAGES_COUNT_MAX &&
+           usage->rates_count <= WIRE_USAGE_RATES_COUNT_MAX);
+    wire_put_usage(&payload, usage);
+    send_to_node(context, node, (struct bytes){payload.data, payload.size_bytes});
+    buf_fini(&payload);
+}
+
+static void fetch_object(void *context, const char *key, const uint8_t uid[static 16],
+                         uint64_t node)
+{
+    struct store_object wanted = {.key = key};
+    memcpy(wanted.uid, uid, sizeof(wanted.uid));
+    deferred_fetch(context, store_key_hash(&wanted), node);
+}
+
+static void request_lease(void *context, const struct control_lease_request *request)
+{
+    strong_lease(context, request);
+}
+
+struct control_output control_output_of(struct core *core)
+{
+    return (struct control_output){
+        .context = core,
+        .effects = core->effects,
+        .publish_assignment = publish_assignment,
+        .persist_history = persist_history,
+        .write_object = write_object,
+        .fetch_object = fetch_object,
+        .write_register = strong_write,
+        .request_lease = request_lease,
+        .withdraw = withdrawals_begin,
+        .await_assignment = notify_await_assignment,
+        .publish_decline = publish_decline,
+        .publish_status = publish_status,
+        .send_usage = send_usage,
+        .send_offers = send_offers,
+    };
+}
+
+void records_publish_status(struct core *core)
+{
+    struct wire_resources allocated;
+    struct wire_device_count devices[PLACE_DEVICES_MAX];
+    place_allocator_allocated(control_allocator(core->control), &allocated, devices);
+    publish_status(core, &allocated);
+}
+
+/* ---- store changes */
+
+static void persist(struct core *core, const struct store_change *change)
+{
+    if (change->persists_count == 0)
+        return;
+    core->persist_sequence++;
+    for (size_t i = 0; i < change->persists_count; i++) {
+        const struct store_persist *one = &change->persists[i];
+        effects_persist(core->effects, core->persist_sequence, one->table, one->key, one->payload);
+    }
+}
+
+static void spread(struct core *core, const struct store_change *change)
+{
+    struct buf record = BUF_INIT;
+    struct wire_summary summary = {.key_hash = 0};
+    bool may_hint = store_summary_of(core->store, change, &summary);
+    store_put_record(core->store, change, &record);
+    /* A newer version replaces an older one that is still queued. */
+    if (record.size_bytes > 0)
+        (void)gossip_enqueue(core->gossip, core->now,
+                             &(struct gossip_entry){.class = GOSSIP_STATE,
+                                                    .key = change->key_hash,
+                                                    .origin = core->node,
+                                                    .high = summary.high,
+                                                    .low = summary.low,
+                                                    .may_hint = may_hint,
+                                                    .message = {record.data, record.size_bytes}});
+    buf_fini(&record);
+}
+
+bool is_workload(const struct store_object *object)
+{
+    const struct model_kind_info *info =
+        object != NULL && object->body.size_bytes > 0 ? model_key_kind(object->key) : NULL;
+    return info != NULL && model_kind_is_workload(info) &&
+           !model_is_revision(object->key, object->body);
+}
+
+void records_mark_object(struct core *core, const char *key)
+{
+    if (core->config.safe_mode)
+        return;
+    store_enter(core->store, key);
+    const struct store_object *object = store_object(core->store, key);
+    const struct store_object *quarantined = store_quarantined_object(core->store, key);
+    if (is_workload(object)) {
+        control_object_changed(core->control, object->uid, key, core->now.boot_ms);
+        services_workload_changed(core->services, object->uid);
+    }
+    control_name_changed(core->control, key, core->now.boot_ms);
+    services_object_changed(core->services, key);
+    if (quarantined == NULL)
+        control_object_written(core->control, core->store, key, core->takes_write, core->now);
+    store_leave(core->store);
+}
+
+static void mark(struct core *core, const struct store_change *change)
+{
+    if (change->type == WIRE_MESSAGE_OBJECT) {
+        records_mark_object(core, change->key);
+        if (quarantine_is_record(change->key))
+            quarantine_apply(core);
+        if (core->started && core_ban_node(change->key) != 0)
+            bans_apply(core);
+    } else if (change->type == WIRE_MESSAGE_NODE_STATUS && !core->candidates_stale) {
+        struct wire_node_status space;
+        const struct wire_node_status *status =
+            store_node_status_transient(core->store, change->node_status->node, &space);
+        if (status != NULL)
+            swim_refresh_candidate(core, status);
+        else
+            core->candidates_stale = true;
+    }
+}
+
+/* Returns true if a write lost to one with different content. Controllers on several nodes may
+ * write identical objects at once. */
+static bool loses_content(const struct store_change *change)
+{
+    struct bytes lost = {.data = NULL}, kept = {.data = NULL};
+    if (change->loser == NULL)
+        return false;
+    lost = change->loser->body;
+    if (change->object != NULL)
+        kept = change->object->body;
+    return lost.size_bytes != kept.size_bytes || lost.size_bytes == 0 ||
+           memcmp(lost.data, kept.data, lost.size_bytes) != 0;
+}
+
+void record_changed(struct core *core, const struct store_change *change)
+{
+    persist(core, change);
+    if (change->spread && !core->suppress_gossip)
+        spread(core, change);
+    if (loses_content(change))
+        effects_trace(core->effects,
+                      "ConflictLost: the write of %s by node %016llx lost to a concurrent one",
+                      change->key, (unsigned long long)change->loser->version.node);
+    /* An object also shows the writes that lost to it. */
+    if (change->visible || change->loser != NULL)
+        notify_change(core, change);
+    if (change->visible || change->spread)
+        mark(core, change);
+}
+
+/* ---- records from peers */
+
+static void mark_slot(struct core *core, const struct wire_message *message)
+{
+    if (message->type == WIRE_MESSAGE_ASSIGNMENT) {
+        control_assignment_received(core->control, &message->as.assignment, core->now.boot_ms);
+        services_assignments_changed(core->services, message->as.assignment.slot.workload_uid);
+    } else if (message->type == WIRE_MESSAGE_DECLINE) {
+        control_assignments_changed(core->control, message->as.decline.slot.workload_uid,
+                                    core->now.boot_ms);
+    }
+}
+
+void records_mark_node(struct core *core, uint64_t node)
+{
+    control_node_changed(core->control, core->store, node, core->now.boot_ms);
+    services_node_changed(core->services, core->store, node);
+}
+
+void records_announce_complete(struct core *core)
+{
+    records_mark_node(core, core->node);
+    core->assignments_complete = true;
+    core->assignments_complete_boot_ms = BOOT_MS_NEVER;
+    records_publish_status(core);
+}
+
+/* Once a restarted node has announced all its assignments, those of its earlier generations are
+ * stale. */
+static void mark_before(struct core *core, const struct wire_message *message)
+{
+    const struct wire_node_status *status = &message->as.node_status;
+    if (message->type == WIRE_MESSAGE_NODE_STATUS && status->assignments_complete &&
+        status->generation > 0 &&
+        !store_assignment_is_stale(core->store, status->node, status->generation - 1)) {
+        records_mark_node(core, status->node);
+        notify_assignments_of(core, status->node, status->generation - 1, true);
+    }
+}
+
+/* A peer has a newer record of this node than this node does. Republishes the local state with a
+ * higher sequence number. */
+static void refute(struct core *core, const struct wire_message *message)
+{
+    struct store_change change;
+    if (message->type == WIRE_MESSAGE_NODE_STATUS)
+        records_publish_status(core);
+    if (message->type != WIRE_MESSAGE_ASSIGNMENT)
+        return;
+    const struct wire_assignment *current =
+        store_assignment(core->store, core->node, message->as.assignment.pod_uid);
+    struct wire_assignment assignment;
+    if (current != NULL) {
+        assignment = *current;
+        (void)store_write_assignment(core->store, core->now, &assignment, &change);
+    } else {
+        (void)store_release_foreign(core->store, core->now, &message->as.assignment, &assignment,
+                                    &change);
+    }
+    record_changed(core, &change);
+}
+
+/* Returns true if membership does not know the record's node or its generation. */
+static bool is_from_unknown_node(const struct core *core, const struct wire_message *message)
+{
+    struct member_view view;
+    uint64_t node = 0, generation = 0;
+    if (message->type == WIRE_MESSAGE_NODE_STATUS) {
+        node = message->as.node_status.node;
+        generation = message->as.node_status.generation;
+    } else if (message->type == WIRE_MESSAGE_ASSIGNMENT) {
+        node = message->as.assignment.node;
+    } else if (message->type == WIRE_MESSAGE_DECLINE) {
+        node = message->as.decline.node;
+    }
+    return node != 0 &&
+           (!member_find(core->members, node, &view) || view.record->generation < generation);
+}
+
+uint64_t records_apply(struct core *core, const struct wire_message *message, struct buf *response)
+{
+    struct store_change change;
+    mark_before(core, message);
+    enum store_verdict verdict =
+        store_apply(core->store, core->now, STORE_REMOTE, message, &change);
+    if (change.response && response != NULL)
+        store_put_record(core->store, &change, response);
+    if (verdict == STORE_LIMIT || verdict == STORE_INVALID || verdict == STORE_AHEAD)
+        core->stats.messages_rejected++;
+    clocks_note(core, &change, message);
+    /* Do not gossip a bulk transfer onward. Other nodes get the rest through anti-entropy. */
+    core->suppress_gossip = core->spread_left == 0;
+    if (change.spread && core->spread_left > 0)
+        core->spread_left--;
+    record_changed(core, &change);
+    core->suppress_gossip = false;
+    core->unknown_nodes_stale = core->unknown_nodes_stale || is_from_unknown_node(core, message);
+    if (change.visible || change.spread)
+        mark_slot(core, message);
+    if (verdict == STORE_FOREIGN_OWN && core->adoption_done)
+        refute(core, message);
+    bool holds = verdict == STORE_NEW || verdict == STORE_REPLACED || verdict == STORE_DUPLICATE;
+    return holds ? change.key_hash : 0;
+}

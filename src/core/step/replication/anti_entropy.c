@@ -1,0 +1,138 @@
+/* Schedules anti-entropy rounds, picks their peers, and decides when this node is synchronized. */
+#include "core_internal.h"
+
+/* The store may have records of a node or generation that membership does not know, because it died
+ * before this node joined. Until its member record arrives it cannot be declared dead, and its
+ * assignments stay valid. This limits the queries for such nodes per round. */
+#define UNKNOWN_NODES_QUERIED_MAX 8
+
+struct unknown_nodes {
+    const struct core *core;
+    struct buf *queries;
+    size_t count;
+};
+
+static bool query_unknown_node(void *context, uint64_t node, uint64_t generation)
+{
+    struct unknown_nodes *unknown_nodes = context;
+    struct member_view view;
+    if (member_find(unknown_nodes->core->members, node, &view) &&
+        view.record->generation >= generation)
+        return true;
+    const struct wire_member_query query = {.node = node};
+    wire_put_member_query(unknown_nodes->queries, &query);
+    return ++unknown_nodes->count < UNKNOWN_NODES_QUERIED_MAX;
+}
+
+/* Appends a query for each unknown node. O(n), but only after a change or while there are any. */
+static bool query_for_unknown_nodes(struct core *core, struct buf *queries)
+{
+    struct unknown_nodes unknown_nodes = {.core = core, .queries = queries};
+    if (core->unknown_nodes_stale)
+        store_each_node(core->store, query_unknown_node, &unknown_nodes);
+    core->unknown_nodes_stale = unknown_nodes.count > 0;
+    return unknown_nodes.count > 0;
+}
+
+static bool has_unknown_nodes(struct core *core)
+{
+    struct buf queries = BUF_INIT;
+    bool some = query_for_unknown_nodes(core, &queries) || core->newer_generation != 0;
+    buf_fini(&queries);
+    return some;
+}
+
+void rounds_sync_with(struct core *core, uint64_t node)
+{
+    struct address address;
+    struct buf digest = BUF_INIT;
+    if (!swim_address(core, node, &address))
+        return;
+    store_put_digest(core->store, !core->synced, &digest);
+    (void)query_for_unknown_nodes(core, &digest);
+    if (core->newer_generation != 0)
+        wire_put_member_query(&digest, &(struct wire_member_query){.node = core->newer_generation});
+    core->newer_generation = 0;
+    clocks_put_query(core, &digest);
+    effects_datagram(core->effects, node, &address, (struct bytes){digest.data, digest.size_bytes});
+    buf_fini(&digest);
+    if (core->first_exchange_boot_ms == BOOT_MS_NEVER)
+        core->first_exchange_boot_ms = core->now.boot_ms;
+}
+
+/* Under constant writes the roots may never match, and a node without peers has nothing to compare
+ * with. */
+void rounds_assume_synced(struct core *core)
+{
+    if ((core->synced && !core->is_joining) || core->bootstrap.pending)
+        return;
+    bool long_enough = core->first_exchange_boot_ms != BOOT_MS_NEVER &&
+                       core->now.boot_ms >= core->first_exchange_boot_ms + SYNC_ASSUMED_MS &&
+                       !archive_is_busy(core);
+    bool nobody = swim_start_hold_over(core) && member_live_count(core->members) <= 1;
+    if (long_enough || nobody)
+        core->synced = true;
+    if (long_enough)
+        core->is_joining = false;
+}
+
+/* During an update storm no two members ever match, and searching for in-flight records is costly.
+ * Rounds still run, because one hint in ten thousand is lost along with both of its responses. */
+static uint64_t sync_period_ms(const struct core *core)
+{
+    if (core->synced && core->rounds_behind == 0 && gossip_in_storm(core->gossip, core->now))
+        return SYNC_STORM_PERIOD_MS;
+    bool equal = core->synced && !core->differs && core->rounds_behind == 0;
+    return equal ? SYNC_PERIOD_MS : SYNC_FAST_PERIOD_MS;
+}
+
+/* A process that was paused has missed the updates that were gossiped meanwhile. */
+static void note_gap(struct core *core)
+{
+    uint64_t gaps = member_gaps(core->members);
+    if (gaps == core->gaps_seen)
+        return;
+    core->gaps_seen = gaps;
+    core->rounds_behind = SYNC_GAP_ROUNDS;
+    core->sync_boot_ms = core->now.boot_ms;
+}
+
+void rounds_due(struct core *core)
+{
+    struct member_view targets[MEMBER_PICK_MAX];
+    note_gap(core);
+    uint64_t period_ms = sync_period_ms(core);
+    uint64_t latest_boot_ms = core->now.boot_ms + period_ms + period_ms / 4;
+    if (period_ms == SYNC_STORM_PERIOD_MS && core->sync_boot_ms > latest_boot_ms)
+        core->sync_boot_ms = latest_boot_ms; /* The round was scheduled before the storm. */
+    if (core->now.boot_ms < core->sync_boot_ms)
+        return;
+    core->differs = false;
+    core->rounds_behind -= core->rounds_behind > 0;
+    core->sync_boot_ms = core->now.boot_ms + prng_between(&core->prng, period_ms - period_ms / 4,
+                                                          period_ms + period_ms / 4);
+    /* A digest that is still waiting since the last round found no packet to piggyback on. */
+    bool quiet = core->synced && period_ms == SYNC_PERIOD_MS && !core->digest_waits &&
+                 !clocks_query_due(core) && !has_unknown_nodes(core);
+    core->digest_waits = quiet;
+    if (quiet)
+        return;
+    /* One peer can be queried for both its records and its time. */
+    bool clock = clocks_query_due(core);
+    uint64_t source = bootstrap_next_peer(core);
+    if (source != 0)
+        rounds_sync_with(core, source);
+    else if ((clock && member_pick(core->members, 1, 0, clocks_unknown, core, targets) == 1) ||
+             member_pick(core->members, 1, 0, NULL, NULL, targets) == 1)
+        rounds_sync_with(core, targets[0].node);
+}
+
+/* A digest that only needs to piggyback waits for the next event and gets no wakeup of its own. An
+ * idle agent wakes three times per second anyway. */
+boot_ms_t rounds_deadline(const struct core *core)
+{
+    bool rides = core->synced && !core->differs && core->rounds_behind == 0 &&
+                 !core->digest_waits && !core->unknown_nodes_stale && core->newer_generation == 0 &&
+                 !gossip_in_storm(core->gossip, core->now);
+    return rides ? BOOT_MS_NEVER : core->sync_boot_ms;
+}

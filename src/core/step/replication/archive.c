@@ -1,0 +1,199 @@
+/*
+ * Copies a peer's archive of old deletions when it differs from this node's (proto/state.md 4.3),
+ * and sets aside the objects that turn out to be deleted (4.4).
+ */
+#include "store/archive.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "core_internal.h"
+#include "shoal/set_aside.h"
+
+/* A copy is abandoned if its next page takes longer than this. */
+#define PAGE_TIMEOUT_MS 5000
+/* A copy that brings nothing new came from a peer that is behind, or that has other limits. The
+ * pause after it doubles, up to the maximum. */
+#define PAUSE_MIN_MS 250
+#define PAUSE_MAX_MS 300000
+/* Entries searched, and objects set aside, in one step: about a millisecond each. */
+#define SWEEP_ENTRIES_MAX 2048
+#define SWEEP_OBJECTS_MAX 64
+
+/* ---- Copying */
+
+static void send_stream(struct core *core, uint64_t node, const struct address *address,
+                        struct buf *payload)
+{
+    effects_stream(core->effects, node, address,
+                   (struct bytes){payload->data, payload->size_bytes});
+    buf_fini(payload);
+}
+
+static void request_page(struct core *core, const struct address *address,
+                         const struct wire_archive_cursor *from)
+{
+    struct buf query = BUF_INIT;
+    store_put_archive_query(core->store, from, &query);
+    send_stream(core, core->archive.source, address, &query);
+    core->archive.next_boot_ms = core->now.boot_ms + PAGE_TIMEOUT_MS;
+}
+
+/* Archives differ for a moment whenever the digests do, so they are normally compared only when the
+ * digests are equal. A node that has just started does not wait for that, because continuous writes
+ * could keep it from ever happening. */
+void archive_take_digest(struct core *core, uint64_t node, const struct address *address,
+                         const struct wire_digest *digest)
+{
+    struct archive *archive = &core->archive;
+    uint64_t hash = store_archive_hash(core->store);
+    if (digest->archive == 0)
+        return;
+    if (digest->archive == hash) {
+        archive->caught_up = true;
+        return;
+    }
+    if (core->now.boot_ms < archive->next_boot_ms ||
+        (archive->caught_up && digest->root != store_digest(core->store, NULL)))
+        return;
+    archive->source = node;
+    archive->hash_before = hash;
+    request_page(core, address, &(struct wire_archive_cursor){.serials = false});
+}
+
+bool archive_is_caught_up(const struct core *core, const struct wire_digest *digest)
+{
+    return core->archive.caught_up || digest->archive == 0 ||
+           digest->archive == store_archive_hash(core->store);
+}
+
+bool archive_is_busy(const struct core *core)
+{
+    return (core->archive.source != 0 && core->now.boot_ms < core->archive.next_boot_ms) ||
+           store_sweep_is_due(core->store);
+}
+
+static void take_page(struct core *core, const struct address *address,
+                      const struct wire_archive_page *page)
+{
+    struct archive *archive = &core->archive;
+    if (page->has_next) {
+        request_page(core, address, &page->next);
+        return;
+    }
+    if (store_archive_hash(core->store) != archive->hash_before || archive->pause_ms == 0)
+        archive->pause_ms = PAUSE_MIN_MS;
+    else if (archive->pause_ms * 2 <= PAUSE_MAX_MS)
+        archive->pause_ms *= 2;
+    archive->next_boot_ms = core->now.boot_ms + archive->pause_ms;
+    archive->caught_up = true;
+    if (core->bootstrap.pending)
+        rounds_sync_with(core, archive->source); /* The reply may complete the synchronization. */
+    archive->source = 0;
+}
+
+void archive_take(struct core *core, uint64_t node, const struct address *address,
+                  const struct wire_message *message)
+{
+    if (message->type == WIRE_MESSAGE_ARCHIVE_QUERY) {
+        struct buf page = BUF_INIT;
+        store_put_archive_page(core->store, &message->as.archive_query, &page);
+        send_stream(core, node, address, &page);
+    } else if (message->type == WIRE_MESSAGE_DELETED_SERIALS) {
+        struct store_change change;
+        store_take_deleted_serials(core->store, &message->as.deleted_serials, &change);
+        record_changed(core, &change);
+    } else if (node == core->archive.source) {
+        take_page(core, address, &message->as.archive_page);
+    }
+}
+
+/* ---- Objects that were set aside */
+
+static void report(struct core *core)
+{
+    char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1] = "";
+    size_t count = store_set_aside_count(core->store);
+    if (count == core->archive.reported_count)
+        return;
+    core->archive.reported_count = count;
+    if (count > 0)
+        (void)snprintf(message, sizeof(message),
+                       "%s%zu object%s deleted while this node was away and %s set aside; run "
+                       "`shoal set-aside list` on this node, then discard or restore %s",
+                       count == STORE_SET_ASIDE_MAX ? "at least " : "", count,
+                       count == 1 ? " was" : "s were", count == 1 ? "is" : "are",
+                       count == 1 ? "it" : "them");
+    problems_set(core, "ObjectsSetAside", PROBLEM_WARNING, message);
+}
+
+void archive_settle(struct core *core)
+{
+    struct store_change change;
+    size_t budget = SWEEP_ENTRIES_MAX;
+    for (size_t i = 0; i < SWEEP_OBJECTS_MAX && store_sweep_deleted(core->store, &budget, &change);
+         i++) {
+        effects_trace(core->effects,
+                      "%s was deleted while this node was away and has been set aside", change.key);
+        record_changed(core, &change);
+    }
+    if (!store_sweep_is_due(core->store))
+        report(core);
+}
+
+boot_ms_t archive_deadline(const struct core *core)
+{
+    return store_sweep_is_due(core->store) ? core->now.boot_ms + 1 : BOOT_MS_NEVER;
+}
+
+static void discard(struct core *core, const char *key)
+{
+    struct store_change change;
+    store_set_aside_discard(core->store, key, &change);
+    record_changed(core, &change);
+}
+
+/* Recreates a set-aside object. The copy is kept if the creation fails. */
+static void restore(struct core *core, const struct core_request *request, struct bytes body)
+{
+    struct core_request creation = *request;
+    bool existed = store_raw_object(core->store, request->key) != NULL;
+    creation.verb = CORE_CREATE;
+    creation.body = body;
+    request_take(core, &creation);
+    if (!existed && store_raw_object(core->store, request->key) != NULL)
+        discard(core, request->key);
+}
+
+bool archive_take_request(struct core *core, const struct core_request *request)
+{
+    if (request->verb != CORE_SET_ASIDE_RESTORE && request->verb != CORE_SET_ASIDE_DISCARD)
+        return false;
+    const struct store_object *copy = store_set_aside_find(core->store, request->key);
+    const struct bytes nothing = {.data = NULL};
+    if (request->verb == CORE_SET_ASIDE_DISCARD && (copy != NULL || request->key[0] == '\0')) {
+        discard(core, request->key);
+        effects_reply(core->effects, request->id, ERROR_NONE, nothing, "%s", "");
+    } else if (copy != NULL) {
+        restore(core, request, copy->body);
+    } else {
+        effects_reply(core->effects, request->id, ERROR_NOT_FOUND, nothing,
+                      "%s is not set aside on this node; see `shoal set-aside list`", request->key);
+    }
+    return true;
+}
+
+void core_each_set_aside(const struct core *core, core_object_visit visit, void *context)
+{
+    for (size_t i = 0; i < store_set_aside_count(core->store); i++) {
+        struct core_object view;
+        memcpy(&view, store_set_aside_at(core->store, i), sizeof(view));
+        if (!visit(context, &view))
+            return;
+    }
+}
+
+uint64_t core_archive_hash(const struct core *core)
+{
+    return store_archive_hash(core->store);
+}

@@ -1,0 +1,64 @@
+/* Records when each peer's digest last matched this node's, to show users how far behind this node
+ * is. No decision depends on it. */
+#include <string.h>
+
+#include "base/memory.h"
+#include "core_internal.h"
+
+/* Returns the index of the first entry that is not below `node`. */
+static size_t place_of(const struct core *core, uint64_t node)
+{
+    size_t low = 0, high = core->digests_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (core->digests[middle].node < node)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static bool is_at(const struct core *core, size_t place, uint64_t node)
+{
+    return place < core->digests_count && core->digests[place].node == node;
+}
+
+void digests_note(struct core *core, uint64_t node, bool equal)
+{
+    struct member_view view;
+    size_t place = place_of(core, node);
+    if (!is_at(core, place, node)) {
+        /* This bounds the list by the number of members. */
+        if (!member_find(core->members, node, &view))
+            return;
+        MEM_GROW(core->digests, core->digests_count, core->digests_capacity);
+        memmove(&core->digests[place + 1], &core->digests[place],
+                (core->digests_count - place) * sizeof(core->digests[0]));
+        core->digests[place] = (struct digest_seen){.node = node};
+        core->digests_count++;
+    }
+    if (equal)
+        core->digests[place].equal_boot_ms = core->now.boot_ms;
+    else
+        core->digests[place].differs_boot_ms = core->now.boot_ms;
+}
+
+void digests_forget(struct core *core, uint64_t node)
+{
+    size_t place = place_of(core, node);
+    if (!is_at(core, place, node))
+        return;
+    core->digests_count--;
+    memmove(&core->digests[place], &core->digests[place + 1],
+            (core->digests_count - place) * sizeof(core->digests[0]));
+}
+
+void digests_seen(const struct core *core, uint64_t node, boot_ms_t *ret_equal_boot_ms,
+                  boot_ms_t *ret_differs_boot_ms)
+{
+    size_t place = place_of(core, node);
+    bool known = is_at(core, place, node);
+    *ret_equal_boot_ms = known ? core->digests[place].equal_boot_ms : 0;
+    *ret_differs_boot_ms = known ? core->digests[place].differs_boot_ms : 0;
+}

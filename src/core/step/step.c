@@ -1,0 +1,495 @@
+#include "shoal/core.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "core_internal.h"
+#include "store/archive.h"
+
+/* Memory for the decoded lists of one received message; far more than the limits of
+ * proto/gossip.toml allow. */
+#define ARENA_BYTES_MAX ((size_t)32 << 20)
+
+static struct store *new_store(const struct core_config *config)
+{
+    const struct store_config store = {
+        .node = config->self.node,
+        .generation = config->self.generation,
+        .objects_max = capacity_own_objects_max(config),
+        .assignments_max = config->assignments_max,
+        .deletions_max = config->tombstones_max,
+        .tombstones_max = config->tombstones_max,
+        .seed = hash64_pair(config->seed, 5),
+        .shared = config->shared,
+    };
+    return store_new(&store);
+}
+
+static struct control *new_control(const struct core_config *config)
+{
+    const struct control_config control = {
+        .node = config->self.node,
+        .generation = config->self.generation,
+        .seed = hash64_pair(config->seed, 3),
+        .capacity = config->self.capacity,
+        .forbidden = config->forbidden,
+        .userns_problem = config->userns_problem,
+    };
+    return control_new(&control);
+}
+
+struct core *core_new(const struct core_config *config, struct instant now)
+{
+    ASSERT(config->self.node != 0 && config->self.generation != 0);
+    ASSERT(config->seeds_count <= CORE_SEEDS_MAX);
+    struct core *core = MEM_NEW(struct core);
+    core->config = *config;
+    core->node = config->self.node;
+    core->now = now;
+    core->start_boot_ms = now.boot_ms;
+    core->sync_boot_ms = BOOT_MS_NEVER;
+    core->first_exchange_boot_ms = BOOT_MS_NEVER;
+    core->assignments_complete_boot_ms = BOOT_MS_NEVER;
+    core->keys.check_boot_ms = BOOT_MS_NEVER;
+    core->members_changed = true;
+    core->candidates_stale = true;
+    core->unknown_nodes_stale = true;
+    prng_seed(&core->prng, config->seed);
+    wire_arena_init(&core->arena, ARENA_BYTES_MAX);
+    core->members = swim_new_table(config, now);
+    core->gossip = gossip_new(&(struct gossip_config){.coalesce_ms = 0});
+    core->heard = gossip_heard_new(hash64_pair(config->seed, 4));
+    core->store = new_store(config);
+    core->control = new_control(config);
+    core->registers = strong_new(config);
+    core->services = services_new();
+    member_output_init(&core->member_output);
+    return core;
+}
+
+void core_free(struct core *core)
+{
+    if (core == NULL)
+        return;
+    for (size_t i = 0; i < core->replies_count; i++) {
+        uint8_t *data = NULL;
+        memcpy(&data, &core->replies[i].payload.data, sizeof(data));
+        mem_free(data);
+    }
+    acks_fini(core);
+    deferred_fini(core);
+    for (size_t i = 0; i < core->resumables_count; i++)
+        buf_fini(&core->resumables[i].encoded);
+    mem_free(core->replies);
+    mem_free(core->withdrawals);
+    mem_free(core->resumables);
+    mem_free(core->candidates);
+    mem_free(core->bans.nodes);
+    mem_free(core->quarantines.items);
+    mem_free(core->unrecorded.items);
+    mem_free(core->digests);
+    mem_free(core->problems.items);
+    control_free(core->control);
+    registers_free(core->registers);
+    bindings_fini(&core->bindings);
+    services_free(core->services);
+    mem_free(core->voter_candidates);
+    store_free(core->store);
+    gossip_free(core->gossip);
+    gossip_heard_free(core->heard);
+    member_table_free(core->members);
+    member_output_fini(&core->member_output);
+    wire_arena_fini(&core->arena);
+    mem_free(core);
+}
+
+/* ---- restoring */
+
+static int restore_object(struct core *core, struct bytes payload, struct error *error)
+{
+    struct wire_message message = {.type = WIRE_MESSAGE_OBJECT};
+    struct store_change change;
+    enum wire_verdict verdict = wire_object_decode(payload, &core->arena, &message.as.object);
+    if (verdict != WIRE_OK)
+        return error_set(error, ERROR_CORRUPT, "cannot decode an object on disk: %s",
+                         wire_verdict_name(verdict));
+    (void)store_apply(core->store, core->now, STORE_DISK, &message, &change);
+    return 0;
+}
+
+static int restore_assignment(struct core *core, struct bytes payload, struct error *error)
+{
+    struct wire_assignment assignment;
+    enum wire_verdict verdict = wire_assignment_decode(payload, &core->arena, &assignment);
+    if (verdict != WIRE_OK)
+        return error_set(error, ERROR_CORRUPT, "cannot decode a pod assignment on disk: %s",
+                         wire_verdict_name(verdict));
+    MEM_GROW(core->resumables, core->resumables_count, core->resumables_capacity);
+    struct resumable *resumable = &core->resumables[core->resumables_count++];
+    *resumable = (struct resumable){.adopted = false};
+    buf_append(&resumable->encoded, payload.data, payload.size_bytes);
+    return 0;
+}
+
+static int restore_member(struct core *core, struct bytes payload, struct error *error)
+{
+    struct wire_member member;
+    enum wire_verdict verdict = wire_member_decode(payload, &core->arena, &member);
+    if (verdict != WIRE_OK)
+        return error_set(error, ERROR_CORRUPT, "cannot decode a member record on disk: %s",
+                         wire_verdict_name(verdict));
+    member_restore(core->members, &member);
+    return 0;
+}
+
+int core_restore(struct core *core, enum effect_table table, struct bytes key, struct bytes payload,
+                 struct error *error)
+{
+    ASSERT(!core->started);
+    wire_arena_reset(&core->arena);
+    bootstrap_restore(core, table, key);
+    switch (table) {
+    case EFFECT_TABLE_META:
+        return store_restore_meta(core->store, key, payload)
+                   ? 0
+                   : error_set(error, ERROR_CORRUPT, "cannot decode a deletion record on disk");
+    case EFFECT_TABLE_OBJECT:
+    case EFFECT_TABLE_HISTORY:
+        return restore_object(core, payload, error);
+    case EFFECT_TABLE_ASSIGNMENT:
+        return restore_assignment(core, payload, error);
+    case EFFECT_TABLE_MEMBER:
+        return restore_member(core, payload, error);
+    case EFFECT_TABLE_REGISTER:
+        return strong_restore(core, key, payload)
+                   ? 0
+                   : error_set(error, ERROR_CORRUPT, "cannot decode a register on disk");
+    case EFFECT_TABLE_KEYS:
+        return keys_restore(core, payload, error);
+    }
+    UNREACHABLE();
+}
+
+/* ---- pods at startup */
+
+static struct wire_assignment assignment_of_pod(const struct core_pod *pod)
+{
+    static const uint8_t none[16];
+    struct wire_assignment assignment = {
+        .state = pod->state,
+        .ready = pod->ready,
+        .reason = utf8_prefix(pod->reason ? pod->reason : "", WIRE_ASSIGNMENT_REASON_BYTES_MAX),
+        .message = utf8_prefix(pod->message ? pod->message : "", WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX),
+        .containers_count = pod->containers_count,
+    };
+    memcpy(assignment.pod_uid, pod->pod_uid, sizeof(assignment.pod_uid));
+    if (memcmp(pod->ip, none, sizeof(none)) != 0)
+        assignment.ip = (struct bytes){pod->ip, sizeof(pod->ip)};
+    memcpy(&assignment.containers, &pod->containers,
+           sizeof(assignment.containers)); /* Encoders only read. */
+    return assignment;
+}
+
+/* Finds the pod's persisted assignment and marks it as adopted. Returns false if there is none. */
+static bool take_resumable(struct core *core, const uint8_t pod_uid[static 16],
+                           struct wire_assignment *ret_assignment)
+{
+    for (size_t i = 0; i < core->resumables_count; i++) {
+        struct resumable *resumable = &core->resumables[i];
+        struct bytes encoded = {resumable->encoded.data, resumable->encoded.size_bytes};
+        if (wire_assignment_decode(encoded, &core->arena, ret_assignment) == WIRE_OK &&
+            ret_assignment->state != WIRE_ASSIGNMENT_STATE_RELEASED &&
+            memcmp(ret_assignment->pod_uid, pod_uid, sizeof(ret_assignment->pod_uid)) == 0) {
+            resumable->adopted = true;
+            return true;
+        }
+    }
+    return false;
+}
+
+static void adopt(struct core *core, const struct event *event)
+{
+    struct wire_assignment assignment, last;
+    wire_arena_reset(&core->arena);
+    if (wire_assignment_decode(event->payload, &core->arena, &assignment) != WIRE_OK) {
+        effects_pod_stop(core->effects, event->pod.pod_uid, 0, "the pod has an unrecognized tag");
+        return;
+    }
+    bool known = take_resumable(core, assignment.pod_uid, &last);
+    struct wire_assignment status = assignment_of_pod(&event->pod);
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_adopt(core->control, &view, &assignment, known ? &last : NULL, &status, &output);
+}
+
+static void finish_adoption(struct core *core)
+{
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    uint64_t wait_ms = core->alone_at_start ? 0 : RESUME_WAIT_MS;
+    core->adoption_done = true;
+    for (size_t i = 0; i < core->resumables_count; i++) {
+        struct resumable *resumable = &core->resumables[i];
+        struct wire_assignment assignment;
+        struct bytes encoded = {resumable->encoded.data, resumable->encoded.size_bytes};
+        wire_arena_reset(&core->arena);
+        bool known = wire_assignment_decode(encoded, &core->arena, &assignment) == WIRE_OK;
+        if (known && assignment.state == WIRE_ASSIGNMENT_STATE_RELEASED)
+            control_restore_history(core->control, &view, &assignment, &output);
+        else if (known && !resumable->adopted)
+            control_resume(core->control, &view, &assignment, wait_ms, &output);
+        buf_fini(&resumable->encoded);
+    }
+    core->resumables_count = 0;
+    core->assignments_complete_boot_ms =
+        core->now.boot_ms + (core->alone_at_start ? 0 : ASSIGNMENTS_COMPLETE_DELAY_MS);
+}
+
+static void pod_status(struct core *core, const struct event *event)
+{
+    struct wire_assignment status = assignment_of_pod(&event->pod);
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_pod_status(core->control, &view, &status, event->pod.refused, &output);
+}
+
+static void metered(struct core *core, const struct event *event)
+{
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_report_usage(core->control, &view, event->usage, &output);
+}
+
+static void note(char text[static CORE_PRESSURE_BYTES_MAX + 1], struct bytes reason)
+{
+    size_t size_bytes =
+        reason.size_bytes < CORE_PRESSURE_BYTES_MAX ? reason.size_bytes : CORE_PRESSURE_BYTES_MAX;
+    if (size_bytes > 0)
+        memcpy(text, reason.data, size_bytes);
+    text[size_bytes] = '\0';
+}
+
+/* Records resource pressure. When it ends, pending slots are retried on this node. */
+static void note_pressure(struct core *core, struct bytes reason)
+{
+    note(core->pressure, reason);
+    if (reason.size_bytes == 0)
+        control_capacity_freed(core->control, core->now.boot_ms);
+    records_publish_status(core);
+}
+
+/* ---- the step */
+
+static bool mark_restored(void *context, const struct store_object *object)
+{
+    records_mark_object(context, object->key);
+    return true;
+}
+
+/* No object body is read until the quarantined objects are known. */
+static void start(struct core *core)
+{
+    ASSERT(!core->started);
+    core->started = true;
+    bootstrap_start(core);
+    swim_start(core);
+    clocks_start(core);
+    strong_start(core);
+    quarantine_apply(core);
+    store_each_object(core->store, "", mark_restored, core);
+    bans_apply(core);
+    if (core->config.safe_mode)
+        note_pressure(core, (struct bytes){(const uint8_t *)CORE_SAFE_MODE_PRESSURE,
+                                           strlen(CORE_SAFE_MODE_PRESSURE)});
+}
+
+static void dispatch(struct core *core, const struct event *event)
+{
+    switch (event->kind) {
+    case EVENT_START:
+        start(core);
+        return;
+    case EVENT_TIMER:
+        return;
+    case EVENT_DATAGRAM:
+    case EVENT_STREAM:
+        core->stats.datagrams_received += event->kind == EVENT_DATAGRAM;
+        core->stats.streams_received += event->kind == EVENT_STREAM;
+        receive_payload(core, event);
+        return;
+    case EVENT_UNREACHABLE:
+        member_unreachable(core->members, core->now, &event->address, event->refused,
+                           &core->member_output);
+        return;
+    case EVENT_STREAM_FAILED:
+        member_stream_failed(core->members, core->now, event->node, &event->address,
+                             &core->member_output);
+        return;
+    case EVENT_WATCH_LOST:
+        member_watch_lost(core->members, core->now, event->node, &core->member_output);
+        return;
+    case EVENT_DUPLICATE_IDENTITY:
+        member_duplicate_seen(core->members, core->now, &event->address, &core->member_output);
+        return;
+    case EVENT_SEEDS:
+        member_set_seeds(core->members, core->now, event->seeds, event->seeds_count);
+        return;
+    case EVENT_MOVED:
+        swim_moved(core, &event->address);
+        return;
+    case EVENT_POD_SUBNET:
+        swim_pod_subnet(core, event->payload);
+        return;
+    case EVENT_NODE_METADATA:
+        swim_set_metadata(core, event->payload);
+        return;
+    case EVENT_REQUEST:
+        if (!archive_take_request(core, &event->request))
+            request_take(core, &event->request);
+        return;
+    case EVENT_POD_ADOPTED:
+        adopt(core, event);
+        return;
+    case EVENT_ADOPTION_DONE:
+        finish_adoption(core);
+        return;
+    case EVENT_POD_STATUS:
+        pod_status(core, event);
+        return;
+    case EVENT_PRESSURE:
+        note_pressure(core, event->payload);
+        return;
+    case EVENT_NETWORK_PROBLEM:
+    case EVENT_OVERLAP:
+        note(event->kind == EVENT_NETWORK_PROBLEM ? core->network_problem : core->overlap,
+             event->payload);
+        records_publish_status(core);
+        return;
+    case EVENT_USAGE:
+        metered(core, event);
+        return;
+    case EVENT_PERSISTED:
+        ASSERT(event->sequence <= core->persist_sequence);
+        core->persisted_sequence = event->sequence;
+        core->disk_moved_boot_ms = core->now.boot_ms;
+        keys_persisted(core);
+        control_persisted(core->control, event->sequence, core->now.boot_ms);
+        replies_release(core);
+        strong_persisted(core);
+        return;
+    }
+    UNREACHABLE();
+}
+
+/* Returns true if the controllers may run. Until all running pods are adopted, the allocator would
+ * admit pods that do not fit. A node that is still receiving the initial state would reconcile each
+ * workload again for every part that arrives. */
+static bool may_decide(const struct core *core)
+{
+    bool blank = core->bootstrap.pending || (core->is_joining && !core->synced);
+    return core->adoption_done && !core->clock.unverified && !blank;
+}
+
+/* Runs due timers and the work that the event left behind. */
+static void settle(struct core *core)
+{
+    rounds_due(core); /* First, so that the digest piggybacks on what membership sends now. */
+    member_timer(core->members, core->now, &core->member_output);
+    swim_flush(core);
+    clocks_tick(core);
+    clones_tick(core);
+    store_tick(core->store, core->now);
+    archive_settle(core);
+    strong_timer(core);
+    capacity_tick(core);
+    if (core->assignments_complete_boot_ms <= core->now.boot_ms)
+        records_announce_complete(core);
+    rounds_assume_synced(core);
+    bool may_heal = swim_may_heal(core);
+    if (may_heal != core->could_heal || core->members_changed)
+        control_members_changed(core->control, core->now.boot_ms);
+    core->could_heal = may_heal;
+    if (core->members_changed)
+        keys_members_changed(core);
+    core->candidates_stale = core->candidates_stale || core->members_changed;
+    core->members_changed = false;
+    if (!core->control_paused && may_decide(core) &&
+        control_has_work(core->control, core->now.boot_ms)) {
+        struct control_view view = control_view_of(core);
+        struct control_output output = control_output_of(core);
+        control_run(core->control, &view, &output);
+        store_tick(core->store, core->now); /* Expire retracted declines immediately. */
+    }
+    if (core->leave.step != LEAVE_NONE)
+        leaving_tick(core);
+    if (!core->services_notified && services_stale(core->services)) {
+        core->services_notified = true;
+        effects_services(core->effects);
+    }
+    if (!core->clock.unverified)
+        quarantine_tick(core);
+    deferred_settle(core);
+    acks_settle(core);
+    withdrawals_settle(core);
+    keys_tick(core);
+    if (core->problems.unpublished)
+        records_publish_status(core);
+    broadcast_flush(core);
+}
+
+void core_pause_control(struct core *core, bool paused)
+{
+    core->control_paused = paused;
+}
+
+void core_step(struct core *core, struct instant now, const struct event *event,
+               struct effects *effects)
+{
+    ASSERT(now.boot_ms >= core->now.boot_ms);
+    core->now = now;
+    core->effects = effects;
+    if (core->persisted_sequence == core->persist_sequence)
+        core->disk_moved_boot_ms = now.boot_ms;
+    if (core->watched)
+        protocol_trace_event(core, event);
+    size_t first = effects->count;
+    clocks_observe(core);
+    dispatch(core, event);
+    if (core->started)
+        settle(core);
+    if (core->watched)
+        protocol_trace_effects(core, first);
+    core->effects = NULL;
+}
+
+static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)
+{
+    return a < b ? a : b;
+}
+
+boot_ms_t core_deadline(const struct core *core)
+{
+    if (!core->started)
+        return BOOT_MS_NEVER;
+    if (core->problems.unpublished)
+        return core->now.boot_ms;
+    boot_ms_t deadline = member_deadline(core->members);
+    deadline = earlier(deadline, gossip_deadline(core->gossip));
+    deadline = earlier(deadline, store_deadline(core->store));
+    if (may_decide(core))
+        deadline = earlier(deadline, control_deadline(core->control));
+    deadline = earlier(deadline, registers_deadline(core->registers));
+    deadline = earlier(deadline, rounds_deadline(core));
+    deadline = earlier(deadline, archive_deadline(core));
+    deadline = earlier(deadline, clocks_deadline(core));
+    deadline = earlier(deadline, core->assignments_complete_boot_ms);
+    deadline = earlier(deadline, acks_deadline(core));
+    deadline = earlier(deadline, leaving_deadline(core));
+    deadline = earlier(deadline, deferred_deadline(core));
+    deadline = earlier(deadline, withdrawals_deadline(core));
+    deadline = earlier(deadline, keys_deadline(core));
+    return earlier(deadline, swim_hold_deadline(core));
+}

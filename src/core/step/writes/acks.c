@@ -1,0 +1,419 @@
+/* Acknowledges writes only once other nodes have them on disk (proto/state.md 9). The writer
+ * repeatedly sends the record and a query to the members that have not confirmed it. A member
+ * confirms once the version, or a successor of it, is durable there. Silence never counts as a
+ * confirmation, and a majority is counted over all members, not only the live ones. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "core_internal.h"
+
+/* Maximum waiting writes. Further ones are rejected before anything is written. */
+#define ACKS_MAX 1024
+/* Maximum peer queries that wait for the local disk. Peers repeat dropped queries. */
+#define CONFIRMATIONS_MAX 4096
+/* Members queried per batch, for records that fit a datagram and for larger ones, and the pause
+ * between batches. */
+#define QUERY_SMALL_MAX 128
+#define QUERY_LARGE_MAX 16
+#define QUERY_PAUSE_MS  20
+/* Retry delay for members that have not confirmed. A commit takes milliseconds, or a second under
+ * load. */
+#define QUERY_AGAIN_MIN_MS 250
+#define QUERY_AGAIN_MAX_MS 1000
+/* In larger clusters, gossip delivers a write within the time its writer waits, and querying every
+ * member would cost more than it saves. */
+#define QUERY_SHOWN_MEMBERS_MAX 64
+/* A member that has been dead for longer no longer counts, because membership forgets it. */
+#define DEAD_COUNTS_MS UINT64_C(86400000)
+
+/* A member that has the write on disk, and the number of members that it knows. */
+struct holder {
+    uint64_t node;
+    uint32_t known;
+};
+
+/* A write that waits for confirmations. `holders` is strictly sorted by node and excludes this
+ * node. */
+struct ack {
+    uint64_t request;
+    uint64_t sequence; /* The local disk sequence number. */
+    enum core_ack level;
+    uint32_t timeout_ms;
+    boot_ms_t deadline_boot_ms, query_boot_ms;
+    uint64_t query_again_ms;
+    uint64_t queried_up_to; /* The next batch starts after this node. */
+    bool own_stored;        /* The write is on the local disk. */
+    bool changed;           /* A confirmation arrived since the last check. */
+    struct wire_version version;
+    uint8_t uid[16];
+    struct buf payload;     /* The reply. */
+    struct buf query;       /* The record followed by a stored_query. */
+    struct holder *holders; /* The members that have confirmed. */
+    size_t holders_count, holders_capacity;
+};
+
+struct confirmation {
+    uint64_t node;
+    uint64_t sequence;
+    struct wire_version version;
+    uint8_t uid[16];
+};
+
+struct tally {
+    uint32_t known, stored;
+    uint32_t sure; /* Holders for which `stored` is a majority of the members they know. */
+    bool all_live; /* All live members have the write. */
+};
+
+static void ack_fini(struct ack *ack)
+{
+    buf_fini(&ack->payload);
+    buf_fini(&ack->query);
+    mem_free(ack->holders);
+}
+
+void acks_fini(struct core *core)
+{
+    for (size_t i = 0; i < core->acks_count; i++)
+        ack_fini(&core->acks[i]);
+    mem_free(core->acks);
+    mem_free(core->confirmations);
+}
+
+bool acks_full(const struct core *core)
+{
+    return core->acks_count >= ACKS_MAX;
+}
+
+void acks_add(struct core *core, const struct core_request *request, struct buf *payload,
+              const struct buf *record)
+{
+    struct wire_message message;
+    size_t consumed_bytes = 0;
+    wire_arena_reset(&core->arena);
+    ASSERT(wire_message_decode((struct bytes){record->data, record->size_bytes}, &core->arena,
+                               &message, &consumed_bytes) == WIRE_OK);
+    ASSERT(message.type == WIRE_MESSAGE_OBJECT);
+    const struct wire_object *object = &message.as.object;
+    MEM_GROW(core->acks, core->acks_count, core->acks_capacity);
+    struct ack *ack = &core->acks[core->acks_count++];
+    uint32_t timeout_ms =
+        request->ack_timeout_ms != 0 ? request->ack_timeout_ms : CORE_ACK_TIMEOUT_MS;
+    *ack = (struct ack){
+        .request = request->id,
+        .sequence = core->persist_sequence,
+        .level = request->ack,
+        .timeout_ms = timeout_ms,
+        .deadline_boot_ms = core->now.boot_ms + timeout_ms,
+        .query_boot_ms = request->ack == CORE_ACK_SHOWN &&
+                                 member_live_count(core->members) > QUERY_SHOWN_MEMBERS_MAX
+                             ? BOOT_MS_NEVER
+                             : core->now.boot_ms,
+        .query_again_ms = QUERY_AGAIN_MIN_MS,
+        .version = {.hlc = object->version.hlc, .node = object->version.node},
+        .payload = BUF_INIT,
+        .query = BUF_INIT,
+    };
+    memcpy(ack->uid, object->uid, sizeof(ack->uid));
+    buf_append(&ack->payload, payload->data, payload->size_bytes);
+    buf_fini(payload);
+    struct wire_stored_query query = {
+        .key = object->key, .version = ack->version, .deleted = object->deleted};
+    memcpy(query.uid, object->uid, sizeof(query.uid));
+    buf_append(&ack->query, record->data, record->size_bytes);
+    wire_put_stored_query(&ack->query, &query);
+}
+
+/* ---- counting confirmations */
+
+/* Returns the holder, or NULL if the node has not confirmed. Sets `*ret_at` to its insertion
+ * index. */
+static struct holder *find_holder(const struct ack *ack, uint64_t node, size_t *ret_at)
+{
+    size_t low = 0, high = ack->holders_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (ack->holders[middle].node < node)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *ret_at = low;
+    return low < ack->holders_count && ack->holders[low].node == node ? &ack->holders[low] : NULL;
+}
+
+static bool counts(const struct core *core, const struct member_view *view)
+{
+    if (view->status == MEMBER_LEFT)
+        return false;
+    return view->status != MEMBER_DEAD || core->now.boot_ms - view->since_boot_ms < DEAD_COUNTS_MS;
+}
+
+static uint32_t known_count(const struct core *core)
+{
+    uint32_t known = 0;
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        known += counts(core, &view);
+    }
+    return known;
+}
+
+static uint32_t sure_count(const struct core *core, const struct ack *ack,
+                           const struct tally *tally)
+{
+    uint32_t sure = ack->own_stored && tally->stored > tally->known / 2;
+    for (size_t i = 0; i < ack->holders_count; i++) {
+        const struct holder *holder = &ack->holders[i];
+        struct member_view view;
+        sure += tally->stored > holder->known / 2 &&
+                member_find(core->members, holder->node, &view) && counts(core, &view);
+    }
+    return sure;
+}
+
+static struct tally tally_of(const struct core *core, const struct ack *ack)
+{
+    struct tally tally = {.all_live = true};
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        size_t at = 0;
+        member_at(core->members, i, &view);
+        if (!counts(core, &view))
+            continue;
+        bool stored = view.self ? ack->own_stored : find_holder(ack, view.node, &at) != NULL;
+        bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+        tally.known++;
+        tally.stored += stored;
+        tally.all_live = tally.all_live && (stored || !is_live);
+    }
+    tally.sure = sure_count(core, ack, &tally);
+    return tally;
+}
+
+static bool is_enough(const struct core *core, const struct ack *ack)
+{
+    if (ack->level == CORE_ACK_SHOWN)
+        return ack->own_stored && ack->holders_count + 1 >= member_live_count(core->members) &&
+               tally_of(core, ack).all_live;
+    /* A node that has not joined yet does not know the cluster's size. */
+    if (core->is_joining)
+        return false;
+    /* Shortcut: less than a majority of the live members cannot be a majority of all. */
+    if (ack->holders_count + 1 < member_live_count(core->members) / 2 + 1)
+        return false;
+    struct tally tally = tally_of(core, ack);
+    return tally.sure > tally.known / 2 && (ack->level == CORE_ACK_MAJORITY || tally.all_live);
+}
+
+static const char *describe_shortfall(const struct core *core, const struct tally *tally)
+{
+    if (core->is_joining)
+        return "this node has not joined the cluster yet";
+    if (tally->stored <= tally->known / 2)
+        return "dead members also count toward the majority";
+    if (tally->sure <= tally->known / 2)
+        return "the confirming nodes know more members than this node does";
+    return "a live member has not confirmed it";
+}
+
+static void give_up(struct core *core, const struct ack *ack)
+{
+    if (ack->level == CORE_ACK_SHOWN) {
+        effects_reply(core->effects, ack->request, ERROR_NONE,
+                      (struct bytes){ack->payload.data, ack->payload.size_bytes}, "%s", "");
+        return;
+    }
+    struct tally tally = tally_of(core, ack);
+    effects_reply(core->effects, ack->request, ERROR_TIMEOUT,
+                  (struct bytes){ack->payload.data, ack->payload.size_bytes},
+                  "stored on %u of %u known members after %u.%u s, which is not enough for --ack "
+                  "%s (%s); the write is kept and will reach the other nodes",
+                  tally.stored, tally.known, ack->timeout_ms / 1000, ack->timeout_ms % 1000 / 100,
+                  ack->level == CORE_ACK_ALL ? "all" : "majority",
+                  describe_shortfall(core, &tally));
+}
+
+/* ---- sending queries */
+
+/* Queries the next batch of live members that have not confirmed. Also queries those whose member
+ * count was too high for a majority, because some members may have left since. */
+static void send_queries(struct core *core, struct ack *ack)
+{
+    struct bytes query = {ack->query.data, ack->query.size_bytes};
+    bool small = query.size_bytes <= DATAGRAM_BYTES_MAX;
+    size_t budget = small ? QUERY_SMALL_MAX : QUERY_LARGE_MAX;
+    size_t members_count = member_count(core->members);
+    for (size_t i = 0; i < members_count && budget > 0; i++) {
+        struct member_view view;
+        struct address address;
+        size_t at = 0;
+        member_at(core->members, i, &view);
+        const struct holder *holder = find_holder(ack, view.node, &at);
+        if (view.node <= ack->queried_up_to || view.self ||
+            (holder != NULL && ack->holders_count > holder->known / 2) ||
+            (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT) ||
+            !swim_address(core, view.node, &address))
+            continue;
+        if (small)
+            effects_datagram(core->effects, view.node, &address, query);
+        else
+            effects_stream(core->effects, view.node, &address, query);
+        ack->queried_up_to = view.node;
+        budget--;
+    }
+    if (budget == 0) {
+        ack->query_boot_ms = core->now.boot_ms + QUERY_PAUSE_MS;
+        return;
+    }
+    ack->queried_up_to = 0;
+    ack->query_boot_ms = core->now.boot_ms + ack->query_again_ms;
+    if (ack->query_again_ms < QUERY_AGAIN_MAX_MS)
+        ack->query_again_ms *= 2;
+}
+
+static void add_holder(struct ack *ack, size_t at, struct holder holder)
+{
+    MEM_GROW(ack->holders, ack->holders_count, ack->holders_capacity);
+    memmove(&ack->holders[at + 1], &ack->holders[at],
+            (ack->holders_count - at) * sizeof(ack->holders[0]));
+    ack->holders[at] = holder;
+    ack->holders_count++;
+}
+
+void acks_take_stored(struct core *core, uint64_t node, const struct wire_stored *stored)
+{
+    for (size_t i = 0; i < core->acks_count; i++) {
+        struct ack *ack = &core->acks[i];
+        size_t at = 0;
+        if (ack->version.hlc != stored->version.hlc || ack->version.node != stored->version.node ||
+            memcmp(ack->uid, stored->uid, sizeof(ack->uid)) != 0 || node == core->node)
+            continue;
+        struct holder *holder = find_holder(ack, node, &at);
+        if (holder != NULL)
+            holder->known = stored->known_members;
+        else if (ack->holders_count < member_count(core->members))
+            add_holder(ack, at, (struct holder){.node = node, .known = stored->known_members});
+        ack->changed = true;
+    }
+}
+
+/* ---- handling queries */
+
+static void confirm(struct core *core, const struct confirmation *confirmation, uint32_t known)
+{
+    struct address address;
+    struct buf packet = BUF_INIT;
+    struct wire_stored stored = {.version = confirmation->version, .known_members = known};
+    memcpy(stored.uid, confirmation->uid, sizeof(stored.uid));
+    if (!swim_address(core, confirmation->node, &address))
+        return;
+    wire_put_stored(&packet, &stored);
+    effects_datagram(core->effects, confirmation->node, &address,
+                     (struct bytes){packet.data, packet.size_bytes});
+    buf_fini(&packet);
+}
+
+void acks_take_query(struct core *core, uint64_t node, const struct wire_stored_query *query)
+{
+    char key[WIRE_STORED_QUERY_KEY_BYTES_MAX + 1];
+    memcpy(key, query->key.data, query->key.size_bytes);
+    key[query->key.size_bytes] = '\0';
+    if (node == core->node || core->confirmations_count >= CONFIRMATIONS_MAX ||
+        !store_covers(core->store, key, query->uid, &query->version, query->deleted))
+        return;
+    struct confirmation confirmation = {
+        .node = node,
+        .sequence = core->persist_sequence,
+        .version = {.hlc = query->version.hlc, .node = query->version.node},
+    };
+    memcpy(confirmation.uid, query->uid, sizeof(confirmation.uid));
+    MEM_GROW(core->confirmations, core->confirmations_count, core->confirmations_capacity);
+    core->confirmations[core->confirmations_count++] = confirmation;
+}
+
+static void confirm_stored(struct core *core)
+{
+    size_t kept_count = 0;
+    uint32_t known = 0; /* Computed on first use. */
+    for (size_t i = 0; i < core->confirmations_count; i++) {
+        struct confirmation *confirmation = &core->confirmations[i];
+        if (confirmation->sequence > core->persisted_sequence) {
+            core->confirmations[kept_count++] = *confirmation;
+            continue;
+        }
+        if (known == 0)
+            known = known_count(core);
+        confirm(core, confirmation, known);
+    }
+    core->confirmations_count = kept_count;
+}
+
+/* A write that a crash of this node could lose is never acknowledged. */
+static bool waits_for_own_disk(const struct ack *ack)
+{
+    return ack->level == CORE_ACK_SHOWN && !ack->own_stored;
+}
+
+/* Returns false once the reply has been sent. Membership changes are noticed with the next
+ * query. */
+static bool ack_settle(struct core *core, struct ack *ack)
+{
+    if (!ack->own_stored && ack->sequence <= core->persisted_sequence)
+        ack->own_stored = ack->changed = true;
+    bool late = ack->deadline_boot_ms <= core->now.boot_ms && !waits_for_own_disk(ack);
+    bool due = ack->query_boot_ms <= core->now.boot_ms;
+    if ((ack->changed || late || due) && is_enough(core, ack)) {
+        effects_reply(core->effects, ack->request, ERROR_NONE,
+                      (struct bytes){ack->payload.data, ack->payload.size_bytes}, "%s", "");
+        return false;
+    }
+    ack->changed = false;
+    if (late)
+        give_up(core, ack);
+    else if (due)
+        send_queries(core, ack);
+    return !late;
+}
+
+void acks_settle(struct core *core)
+{
+    size_t kept_count = 0;
+    confirm_stored(core);
+    for (size_t i = 0; i < core->acks_count; i++) {
+        if (ack_settle(core, &core->acks[i]))
+            core->acks[kept_count++] = core->acks[i];
+        else
+            ack_fini(&core->acks[i]);
+    }
+    core->acks_count = kept_count;
+}
+
+boot_ms_t acks_deadline(const struct core *core)
+{
+    boot_ms_t deadline = BOOT_MS_NEVER;
+    for (size_t i = 0; i < core->acks_count; i++) {
+        const struct ack *ack = &core->acks[i];
+        if (ack->deadline_boot_ms < deadline && !waits_for_own_disk(ack))
+            deadline = ack->deadline_boot_ms;
+        if (ack->query_boot_ms < deadline)
+            deadline = ack->query_boot_ms;
+    }
+    return deadline;
+}
+
+void acks_validate(const struct core *core)
+{
+    ASSERT(core->acks_count <= ACKS_MAX);
+    ASSERT(core->confirmations_count <= CONFIRMATIONS_MAX);
+    for (size_t i = 0; i < core->acks_count; i++) {
+        const struct ack *ack = &core->acks[i];
+        ASSERT(ack->level != CORE_ACK_LOCAL && ack->request != 0);
+        ASSERT(ack->sequence <= core->persist_sequence);
+        for (size_t k = 0; k < ack->holders_count; k++)
+            ASSERT(ack->holders[k].node != core->node &&
+                   (k == 0 || ack->holders[k - 1].node < ack->holders[k].node));
+    }
+}

@@ -1,0 +1,117 @@
+/* Defers writes whose client has seen a newer version on another node. The version is requested
+ * from peers, and the write waits briefly before it is treated as a conflict. Writes also wait here
+ * while the clock is being verified. */
+#include <string.h>
+
+#include "base/memory.h"
+#include "core_internal.h"
+#include "store/revision.h"
+
+/* Gossip reaches all members within 150 ms (proto/gossip.md). */
+#define DEFERRED_MS  200
+#define DEFERRED_MAX 64
+/* The number of peers to query. Any of them may have the version. */
+#define QUERIED_MAX 8
+
+struct deferred_write {
+    struct core_request request; /* Points into the fields below. */
+    char *key;
+    uint8_t *body;
+    uint8_t uid[16];
+    boot_ms_t until_boot_ms;
+};
+
+static bool knows(const struct core_request *request, const struct store_object *current)
+{
+    return current == NULL || request->precondition_hlc <= current->version.hlc ||
+           revision_matches(request->precondition_hlc, current->version.hlc);
+}
+
+void deferred_fetch(struct core *core, uint64_t key_hash, uint64_t first)
+{
+    struct wire_want want = {.key_hashes = &key_hash, .key_hashes_count = 1, .hinted = true};
+    struct buf packet = BUF_INIT;
+    size_t queried_count = 0;
+    wire_put_want(&packet, &want);
+    send_to_node(core, first, (struct bytes){packet.data, packet.size_bytes});
+    for (size_t i = 0; i < member_count(core->members) && queried_count < QUERIED_MAX; i++) {
+        struct member_view view;
+        struct address address;
+        member_at(core->members, i, &view);
+        if (view.self || view.node == first || view.status != MEMBER_ALIVE ||
+            !swim_address(core, view.node, &address))
+            continue;
+        effects_datagram(core->effects, view.node, &address,
+                         (struct bytes){packet.data, packet.size_bytes});
+        queried_count++;
+    }
+    buf_fini(&packet);
+}
+
+bool deferred_take(struct core *core, const struct core_request *request,
+                   const struct store_object *current)
+{
+    bool is_behind = member_live_count(core->members) > 1 && !knows(request, current);
+    if (core->releasing || core->deferred_count >= DEFERRED_MAX ||
+        (!is_behind && !core->clock.unverified))
+        return false;
+    MEM_GROW(core->deferred_write, core->deferred_count, core->deferred_capacity);
+    struct deferred_write *deferred_write = &core->deferred_write[core->deferred_count++];
+    *deferred_write =
+        (struct deferred_write){.request = *request,
+                                .key = mem_strdup(request->key),
+                                .body = mem_dup(request->body.data, request->body.size_bytes),
+                                .until_boot_ms = core->now.boot_ms + DEFERRED_MS};
+    if (request->precondition_uid != NULL)
+        memcpy(deferred_write->uid, request->precondition_uid, sizeof(deferred_write->uid));
+    if (is_behind)
+        deferred_fetch(core, store_key_hash(current), 0);
+    return true;
+}
+
+static void release(struct core *core, struct deferred_write *deferred_write)
+{
+    struct core_request request = deferred_write->request;
+    request.key = deferred_write->key;
+    request.body = (struct bytes){deferred_write->body, deferred_write->request.body.size_bytes};
+    if (request.precondition_uid != NULL)
+        request.precondition_uid = deferred_write->uid;
+    core->releasing = true;
+    request_take(core, &request);
+    core->releasing = false;
+    mem_free(deferred_write->key);
+    mem_free(deferred_write->body);
+}
+
+void deferred_settle(struct core *core)
+{
+    size_t kept_count = 0;
+    if (core->clock.unverified)
+        return;
+    for (size_t i = 0; i < core->deferred_count; i++) {
+        struct deferred_write deferred_write = core->deferred_write[i];
+        if (deferred_write.until_boot_ms > core->now.boot_ms &&
+            !knows(&deferred_write.request, store_raw_object(core->store, deferred_write.key)))
+            core->deferred_write[kept_count++] = deferred_write;
+        else
+            release(core, &deferred_write);
+    }
+    core->deferred_count = kept_count;
+}
+
+boot_ms_t deferred_deadline(const struct core *core)
+{
+    /* The oldest write is first. */
+    return core->deferred_count > 0 && !core->clock.unverified
+               ? core->deferred_write[0].until_boot_ms
+               : BOOT_MS_NEVER;
+}
+
+void deferred_fini(struct core *core)
+{
+    for (size_t i = 0; i < core->deferred_count; i++) {
+        mem_free(core->deferred_write[i].key);
+        mem_free(core->deferred_write[i].body);
+    }
+    mem_free(core->deferred_write);
+}

@@ -1,0 +1,311 @@
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "core_internal.h"
+#include "model/kind.h"
+#include "model/object/generation.h"
+
+static const enum store_verb store_verbs[] = {
+    [CORE_CREATE] = STORE_CREATE,
+    [CORE_REPLACE] = STORE_REPLACE,
+    [CORE_APPLY] = STORE_APPLY,
+    [CORE_DELETE] = STORE_DELETE,
+};
+
+/* Generates a unique UID from the node ID, generation, a counter and random bits (RFC 9562 5.4:
+ * version 4). */
+static void generate_uid(struct core *core, uint8_t ret_uid[static 16])
+{
+    const uint64_t words[] = {core->node, core->config.self.generation, core->uids_count++,
+                              prng_next(&core->prng)};
+    uint64_t halves[2] = {hash64(words, sizeof(words), 3), hash64(words, sizeof(words), 4)};
+    for (int i = 0; i < 16; i++)
+        ret_uid[i] = (uint8_t)(halves[i / 8] >> (56 - 8 * (i % 8)));
+    ret_uid[6] = (uint8_t)((ret_uid[6] & 0x0f) | 0x40);
+    ret_uid[8] = (uint8_t)((ret_uid[8] & 0x3f) | 0x80);
+}
+
+void object_encode(const struct store_object *object, struct buf *payload)
+{
+    struct wire_object wire = {
+        .key = {(const uint8_t *)object->key, strlen(object->key)},
+        .version = object->version,
+        .generation = object->generation,
+        .created_wall_ms = object->created_wall_ms,
+        .deleted = object->body.size_bytes == 0,
+        .body = object->body,
+    };
+    memcpy(wire.uid, object->uid, sizeof(wire.uid));
+    wire_object_encode(&wire, payload);
+}
+
+static void reply_error(struct core *core, uint64_t request, const struct error *error)
+{
+    effects_reply(core->effects, request, error->code, (struct bytes){.data = NULL}, "%s",
+                  error->message);
+}
+
+/* Replies once all writes so far are durable. Takes ownership of `payload`. */
+static void reply_when_durable(struct core *core, uint64_t request, struct buf *payload)
+{
+    MEM_GROW(core->replies, core->replies_count, core->replies_capacity);
+    struct pending_reply *reply = &core->replies[core->replies_count++];
+    reply->request = request;
+    reply->sequence = core->persist_sequence;
+    size_t size_bytes = 0;
+    reply->payload.data = buf_take(payload, &size_bytes);
+    reply->payload.size_bytes = size_bytes;
+}
+
+void replies_release(struct core *core)
+{
+    size_t kept_count = 0;
+    for (size_t i = 0; i < core->replies_count; i++) {
+        struct pending_reply *reply = &core->replies[i];
+        if (reply->sequence > core->persisted_sequence) {
+            core->replies[kept_count++] = *reply;
+            continue;
+        }
+        uint8_t *data = NULL;
+        memcpy(&data, &reply->payload.data, sizeof(data));
+        effects_reply(core->effects, reply->request, ERROR_NONE, reply->payload, "%s", "");
+        mem_free(data);
+    }
+    core->replies_count = kept_count;
+}
+
+/* ---- deleting one pod of a workload: its node stops it, and the slot is filled again */
+
+struct pod_search {
+    struct bytes name;
+    bool found;
+    uint64_t node;
+    uint8_t pod_uid[16];
+};
+
+static bool match_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct pod_search *search = context;
+    if (search->found || assignment->pod_name.size_bytes != search->name.size_bytes ||
+        memcmp(assignment->pod_name.data, search->name.data, search->name.size_bytes) != 0)
+        return true;
+    search->found = true;
+    search->node = assignment->node;
+    memcpy(search->pod_uid, assignment->pod_uid, sizeof(search->pod_uid));
+    return false;
+}
+
+/* Finds the pod with the key "pods/NAMESPACE/NAME" on any node. */
+static bool find_pod(const struct core *core, const struct core_request *request,
+                     struct pod_search *ret_search)
+{
+    struct model_key key;
+    if (!model_key_parse(request->key, &key) || key.kind != MODEL_KIND_POD)
+        return false;
+    *ret_search = (struct pod_search){.name = {(const uint8_t *)key.name, strlen(key.name)}};
+    store_each_assignment_by_name(core->store, key.namespace_name, key.name, match_pod, ret_search);
+    return ret_search->found;
+}
+
+/* Asks the pod's node to stop it. `record`, which may be empty, is delivered first. */
+static void stop_pod(struct core *core, const struct pod_search *pod, uint32_t grace_ms,
+                     struct bytes record)
+{
+    struct wire_evict evict = {.grace_ms = grace_ms};
+    struct address address;
+    memcpy(evict.pod_uid, pod->pod_uid, sizeof(evict.pod_uid));
+    if (pod->node == core->node) {
+        struct control_view view = control_view_of(core);
+        struct control_output output = control_output_of(core);
+        (void)control_evict(core->control, &view, evict.pod_uid, grace_ms, &output);
+    } else if (swim_address(core, pod->node, &address)) {
+        struct buf payload = BUF_INIT;
+        buf_append(&payload, record.data, record.size_bytes);
+        wire_put_evict(&payload, &evict);
+        effects_stream(core->effects, pod->node, &address,
+                       (struct bytes){payload.data, payload.size_bytes});
+        buf_fini(&payload);
+    }
+}
+
+static bool evict_awaited(struct core *core, const struct pod_search *pod)
+{
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    return control_evict_awaited(core->control, &view, pod->node, pod->pod_uid, &output);
+}
+
+static bool evict_pod(struct core *core, const struct core_request *request)
+{
+    struct pod_search pod;
+    struct error error = ERROR_INIT;
+    if (!find_pod(core, request, &pod))
+        return false;
+    if (request->precondition_uid != NULL &&
+        memcmp(request->precondition_uid, pod.pod_uid, sizeof(pod.pod_uid)) != 0) {
+        (void)error_set(&error, ERROR_CONFLICT, "the pod with that name has a different UID");
+        reply_error(core, request->id, &error);
+        return true;
+    }
+    if (!request->dry_run && !store_assignment_is_awaited(core->store, pod.node, pod.pod_uid)) {
+        stop_pod(core, &pod, request->grace_ms, (struct bytes){.data = NULL});
+    } else if (!request->dry_run && !evict_awaited(core, &pod)) {
+        (void)error_set(&error, ERROR_UNAVAILABLE,
+                        "the pod's node is unreachable, and this node cannot record the deletion; "
+                        "see shoal status");
+        reply_error(core, request->id, &error);
+        return true;
+    }
+    effects_reply(core->effects, request->id, ERROR_NONE, (struct bytes){.data = NULL}, "%s", "");
+    return true;
+}
+
+/* Stops a Pod that is deleted with an explicit grace period. Its node gets the deletion in the same
+ * message, or it would start the pod again. */
+static void stop_deleted_pod(struct core *core, const struct core_request *request,
+                             const struct store_change *change)
+{
+    struct pod_search pod;
+    struct buf record = BUF_INIT;
+    if (request->verb != CORE_DELETE || request->grace_ms == 0 || !find_pod(core, request, &pod))
+        return;
+    if (change->record != 0)
+        store_put_record(core->store, change, &record);
+    stop_pod(core, &pod, request->grace_ms, (struct bytes){record.data, record.size_bytes});
+    buf_fini(&record);
+}
+
+static bool full(const struct core *core, const struct core_request *request, struct error *error)
+{
+    bool needs_others = request->ack == CORE_ACK_MAJORITY || request->ack == CORE_ACK_ALL;
+    if (core->replies_count < REPLIES_MAX && !(needs_others && acks_full(core)))
+        return false;
+    (void)error_set(error, ERROR_LIMIT, "%d writes are already waiting for the disk; try again",
+                    REPLIES_MAX);
+    return true;
+}
+
+/* ---- the key ring */
+
+static bool is_about_keys(enum core_verb verb)
+{
+    return verb == CORE_KEY_INSTALL || verb == CORE_KEY_USE || verb == CORE_KEY_REMOVE;
+}
+
+static void change_keys(struct core *core, const struct core_request *request)
+{
+    struct error error = ERROR_INIT;
+    struct buf nothing = BUF_INIT;
+    if (full(core, request, &error) || keys_change(core, request, &error) < 0) {
+        reply_error(core, request->id, &error);
+        return;
+    }
+    reply_when_durable(core, request->id, &nothing);
+    replies_release(core);
+}
+
+/* ---- writes */
+
+/* Waits until peers have the written version, or the existing one if nothing changed. */
+static void wait_for_others(struct core *core, const struct core_request *request,
+                            const struct store_change *change, struct buf *payload)
+{
+    struct buf record = BUF_INIT;
+    if (change->record != 0)
+        store_put_record(core->store, change, &record);
+    else
+        store_put_current(core->store, request->key, &record);
+    acks_add(core, request, payload, &record);
+    buf_fini(&record);
+}
+
+static void disown(struct core *core, const char *key, const uint8_t uid[static 16])
+{
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_disown(core->control, &view, key, uid, &output);
+}
+
+void request_take(struct core *core, const struct core_request *request)
+{
+    ASSERT(request->id != 0);
+    bool needs_state = request->verb != CORE_LEAVE && request->verb != CORE_REGISTER;
+    if (core->bootstrap.pending && needs_state) {
+        effects_reply(core->effects, request->id, ERROR_UNAVAILABLE, (struct bytes){.data = NULL},
+                      "%s", CORE_UNSYNCHRONIZED_MESSAGE);
+        return;
+    }
+    if (is_about_keys(request->verb)) {
+        change_keys(core, request);
+        return;
+    }
+    if (request->verb == CORE_REGISTER) {
+        strong_request(core, request);
+        return;
+    }
+    if (request->verb == CORE_LEAVE) {
+        leaving_begin(core, request);
+        return;
+    }
+    struct error error = ERROR_INIT;
+    const struct store_object *current = store_raw_object(core->store, request->key);
+    if (deferred_take(core, request, current))
+        return;
+    if (request->verb == CORE_DELETE && current == NULL && evict_pod(core, request))
+        return;
+    if (full(core, request, &error)) {
+        reply_error(core, request->id, &error);
+        return;
+    }
+    struct store_request write = {
+        .verb = store_verbs[request->verb],
+        .key = request->key,
+        .body = request->body,
+        .spec_changed = current != NULL && request->verb != CORE_DELETE &&
+                        model_changed(current->body, request->body),
+        .precondition_hlc = request->precondition_hlc,
+        .precondition_uid = request->precondition_uid,
+        .dry_run = request->dry_run,
+    };
+    struct store_change change;
+    struct buf body = BUF_INIT;
+    generate_uid(core, write.new_uid);
+    bool written =
+        deletion_apply_finalizers(core, current, request->foreground, &write, &body, &error) == 0 &&
+        store_write(core->store, core->now, &write, &change, &error) == 0;
+    if (!written) {
+        buf_fini(&body);
+        reply_error(core, request->id, &error);
+        return;
+    }
+    struct buf payload = BUF_INIT;
+    const struct store_object *result =
+        write.verb == STORE_DELETE && change.before != NULL ? change.before : change.object;
+    if (result != NULL) {
+        struct store_object last = *result;
+        if (request->verb != CORE_DELETE && write.verb == STORE_DELETE)
+            /* Return the body as the client wrote it. */
+            last.body = (struct bytes){body.data, body.size_bytes};
+        object_encode(&last, &payload);
+    }
+    if (!request->dry_run) {
+        uint8_t uid[16] = {0};
+        if (result != NULL)
+            memcpy(uid, result->uid, sizeof(uid));
+        core->takes_write = true;
+        record_changed(core, &change);
+        core->takes_write = false;
+        if (request->orphans)
+            disown(core, request->key, uid);
+        control_submitted(core->control, uid, core->now.boot_ms);
+        stop_deleted_pod(core, request, &change);
+    }
+    if (request->ack != CORE_ACK_LOCAL && !request->dry_run && !acks_full(core))
+        wait_for_others(core, request, &change, &payload);
+    else
+        reply_when_durable(core, request->id, &payload);
+    buf_fini(&body);
+    replies_release(core);
+}

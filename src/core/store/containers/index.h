@@ -1,0 +1,78 @@
+/* An ordered set of item IDs, stored as a sorted sequence of short runs (a two-level B+ tree).
+ * Iteration follows the comparator only.
+ *
+ * A red-black tree node takes 32 bytes, so the four indexes of an assignment would cost 128 bytes
+ * instead of about 24. At 100,000 assignments, that is 10 MB of a 25 MB budget (proto/state.md 8).
+ *
+ * Invariant: no run is empty, and items are strictly ascending. A search takes O(log n)
+ * comparisons, each of which reads an item. If the order starts with a hash, interpolation makes
+ * that O(1) on average. An insertion or removal moves at most `RUN_MAX` IDs, and one in `RUN_MAX` /
+ * 2 insertions also moves the list of runs. */
+#ifndef SHOAL_STORE_CONTAINERS_INDEX_H
+#define SHOAL_STORE_CONTAINERS_INDEX_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define INDEX_NONE UINT32_MAX
+
+/* Compares `probe` with item `id` in a total order, like `strcmp`. */
+typedef int (*index_compare)(const void *context, const void *probe, uint32_t id);
+
+/* Returns the hash by which a probe or an item is ordered first. */
+struct index_hash {
+    uint64_t (*of_probe)(const void *probe);
+    uint64_t (*of_item)(const void *context, uint32_t id);
+};
+
+struct index_run;
+
+struct index {
+    index_compare compare;
+    const struct index_hash *hash; /* NULL if the order does not start with a hash. */
+    const void *context;
+    struct index_run **runs;
+    uint64_t *heads; /* The hash of each run's first item, if `hash` is set. */
+    size_t runs_count, runs_capacity, heads_capacity;
+    uint32_t count;
+};
+
+/* A position in the index. Any change to the index invalidates it. */
+struct index_at {
+    size_t run;
+    uint32_t offset;
+};
+
+void index_init(struct index *index, index_compare compare, const void *context);
+/* Initializes an index whose order starts with a hash. `hash` must outlive it. */
+void index_init_hashed(struct index *index, index_compare compare, const struct index_hash *hash,
+                       const void *context);
+void index_fini(struct index *index);
+/* The item must not be present. */
+void index_insert(struct index *index, const void *item, uint32_t id);
+/* The item must be present with this ID. */
+void index_remove(struct index *index, const void *item, uint32_t id);
+/* Returns the position of the first item that is not less than `probe`. */
+struct index_at index_lower(const struct index *index, const void *probe);
+/* Returns the item equal to `probe`, or `INDEX_NONE`. */
+uint32_t index_find(const struct index *index, const void *probe);
+/* Returns `INDEX_NONE` at the end. */
+uint32_t index_get(const struct index *index, struct index_at at);
+struct index_at index_first(void);
+struct index_at index_next(const struct index *index, struct index_at at);
+/* Returns the item before `at`, or `INDEX_NONE` at the beginning. */
+uint32_t index_before(const struct index *index, struct index_at at);
+/* Returns `INDEX_NONE` if the index is empty. */
+uint32_t index_last(const struct index *index);
+
+/* An `index_probe` returns the probe for an item, and may build it in `space`. */
+union index_space {
+    uint64_t words[8];
+    const void *pointers[8];
+};
+typedef const void *(*index_probe)(const void *context, uint32_t id, union index_space *space);
+/* Asserts the invariant. */
+void index_validate(const struct index *index, index_probe probe);
+
+#endif

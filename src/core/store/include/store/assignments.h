@@ -1,0 +1,160 @@
+/* The records that a node publishes about itself (T2): assignments, declines and node status. Only
+ * that node writes them, so the newest (generation, seq) wins (proto/state.md 5).
+ *
+ * A record is stale if its node is dead, has left, or has completed a later generation. A released
+ * assignment is a tombstone: it is not in the digest, and is kept for 120 s to block older copies.
+ * Readers see neither. */
+#ifndef SHOAL_STORE_ASSIGNMENTS_H
+#define SHOAL_STORE_ASSIGNMENTS_H
+
+#include "store/store.h"
+
+/* How long released assignments and expired declines are kept. This is much longer than an update
+ * needs to reach every member (about 14 anti-entropy rounds of at most 5 s at 10,000 nodes). */
+#define STORE_TOMBSTONE_KEEP_MS 120000
+
+/* ---- Writing this node's records. These functions fill in the record's node, generation and
+ * seq. */
+enum store_verdict store_write_assignment(struct store *store, struct instant now,
+                                          struct wire_assignment *assignment,
+                                          struct store_change *ret_change);
+enum store_verdict store_write_decline(struct store *store, struct instant now,
+                                       struct wire_decline *decline,
+                                       struct store_change *ret_change);
+enum store_verdict store_write_node_status(struct store *store, struct instant now,
+                                           struct wire_node_status *status,
+                                           struct store_change *ret_change);
+/* Handles `STORE_FOREIGN_OWN` by publishing a newer, released version of `assignment`.
+ * `*ret_released` is the written record and borrows from `assignment`. */
+enum store_verdict store_release_foreign(struct store *store, struct instant now,
+                                         const struct wire_assignment *assignment,
+                                         struct wire_assignment *ret_released,
+                                         struct store_change *ret_change);
+/* Like `store_apply`, but for decoded records. `ret_change` points to the caller's record. */
+enum store_verdict store_put_assignment(struct store *store, struct instant now,
+                                        const struct wire_assignment *assignment,
+                                        enum store_origin origin, struct store_change *ret_change);
+enum store_verdict store_put_decline(struct store *store, struct instant now,
+                                     const struct wire_decline *decline, enum store_origin origin,
+                                     struct store_change *ret_change);
+enum store_verdict store_put_node_status(struct store *store, struct instant now,
+                                         const struct wire_node_status *status,
+                                         enum store_origin origin, struct store_change *ret_change);
+
+/* Returns this node's status, valid until it changes, or NULL. For simulations that start with a
+ * converged cluster. */
+struct status;
+const struct status *store_own_status(const struct store *store);
+/* Adds a status from a store with the same `shared` table, without copying. Does nothing if the
+ * node is already known. */
+void store_import_status(struct store *store, const struct status *status);
+
+/* ---- Node liveness */
+
+/* Marks the node's records up to `generation` as stale because it is dead or has left. 0 marks it
+ * alive. The mark is not persisted and does not affect the digest. */
+void store_set_node_stale(struct store *store, uint64_t node, uint64_t generation);
+/* Sets whether the assignment keeps its slot while its node is stale. Readers then see it as not
+ * ready, with the reason `STORE_REASON_NODE_LOST`. The setting is local. Returns true if this shows
+ * or hides the assignment. */
+#define STORE_REASON_NODE_LOST "NodeLost"
+bool store_await_assignment(struct store *store, uint64_t node, const uint8_t pod_uid[static 16],
+                            bool awaited);
+/* Returns true if the assignment is visible only because of `store_await_assignment`. */
+bool store_assignment_is_awaited(const struct store *store, uint64_t node,
+                                 const uint8_t pod_uid[static 16]);
+/* Drops all records of a node that has been dead for a day. Its known generations are rejected for
+ * `STORE_TOMBSTONE_KEEP_MS`, so that peers that forget it later do not bring them back. */
+void store_forget_node(struct store *store, struct instant now, uint64_t node);
+
+/* ---- Reading. Unless noted, stale, released and expired records are skipped. */
+
+typedef bool (*store_assignment_visit)(void *context, const struct wire_assignment *assignment);
+typedef bool (*store_decline_visit)(void *context, const struct wire_decline *decline,
+                                    boot_ms_t until_boot_ms);
+
+/* Visits assignments in (workload UID, ordinal, node, pod UID) order. Each is valid until the
+ * callback returns. */
+void store_each_assignment(const struct store *store, store_assignment_visit visit, void *context);
+/* A position in that order, which stays valid across changes. A zeroed cursor is the start. */
+struct store_assignment_cursor {
+    uint8_t workload_uid[16];
+    uint32_t ordinal;
+    uint64_t node;
+    uint8_t pod_uid[16];
+};
+void store_each_assignment_after(const struct store *store,
+                                 const struct store_assignment_cursor *place,
+                                 store_assignment_visit visit, void *context);
+void store_each_assignment_of(const struct store *store, const uint8_t workload_uid[static 16],
+                              store_assignment_visit visit, void *context);
+/* Visits only one slot, without scanning the others. */
+void store_each_assignment_of_slot(const struct store *store, const struct wire_slot *slot,
+                                   store_assignment_visit visit, void *context);
+/* Visits the assignments of the namespace's workloads whose name is a prefix of `pod_name`.
+ * O(workloads). */
+void store_each_assignment_by_name(const struct store *store, const char *namespace_name,
+                                   const char *pod_name, store_assignment_visit visit,
+                                   void *context);
+/* The fields of an assignment that placement needs. */
+struct store_assignment_brief {
+    const uint8_t *pod_uid; /* 16 bytes; valid until the callback returns. */
+    uint64_t node;
+    uint32_t ordinal;
+    enum wire_assignment_state state;
+    bool ready;
+    bool replaces_stopped;
+    bool wants_move;
+    bool awaited; /* The node is stale; see `store_await_assignment`. */
+    uint32_t rank;
+    uint32_t node_deaths;
+    uint64_t object_generation, template_hash;
+    wall_ms_t created_wall_ms, ready_wall_ms;
+};
+typedef bool (*store_assignment_brief_visit)(void *context,
+                                             const struct store_assignment_brief *assignment);
+/* Like `store_each_assignment_of`, but about 10x faster because it decodes fewer fields. */
+void store_each_assignment_brief_of(const struct store *store,
+                                    const uint8_t workload_uid[static 16],
+                                    store_assignment_brief_visit visit, void *context);
+/* Visits the assignments that are hidden because their nodes are dead. */
+void store_each_stale_assignment_brief_of(const struct store *store,
+                                          const uint8_t workload_uid[static 16],
+                                          store_assignment_brief_visit visit, void *context);
+/* Visits only one slot, without scanning the others. */
+void store_each_assignment_brief_of_slot(const struct store *store, const struct wire_slot *slot,
+                                         store_assignment_brief_visit visit, void *context);
+/* Visits a node's assignments in pod UID order, including stale ones. */
+void store_each_assignment_of_node(const struct store *store, uint64_t node,
+                                   store_assignment_visit visit, void *context);
+/* Visits the workload UID of each of a node's assignments, including stale ones. */
+typedef void (*store_workload_visit)(void *context, const uint8_t workload_uid[static 16]);
+void store_each_workload_of_node(const struct store *store, uint64_t node,
+                                 store_workload_visit visit, void *context);
+/* Returns the pod's assignment, or NULL. If two nodes have one, which should not happen, the larger
+ * node ID wins. O(nodes * log assignments). */
+const struct wire_assignment *store_assignment_of_pod(const struct store *store,
+                                                      const uint8_t pod_uid[static 16]);
+/* Returns the assignment even if it is stale, or NULL if it is unknown or released. */
+const struct wire_assignment *store_assignment(const struct store *store, uint64_t node,
+                                               const uint8_t pod_uid[static 16]);
+/* Visits each node that has records, in unspecified order, with the generation of its status (0 if
+ * there is none). The callback returns false to stop. */
+typedef bool (*store_node_visit)(void *context, uint64_t node, uint64_t generation);
+void store_each_node(const struct store *store, store_node_visit visit, void *context);
+bool store_assignment_is_stale(const struct store *store, uint64_t node, uint64_t generation);
+
+/* Visits the slot's unexpired declines. `until_boot_ms` is the expiry time. */
+void store_each_decline_of_slot(const struct store *store, struct instant now,
+                                const struct wire_slot *slot, store_decline_visit visit,
+                                void *context);
+/* Returns the node's newest sequence number in `generation`, or 0 if there is none. O(log n). */
+uint64_t store_node_seq(const struct store *store, uint64_t node, uint64_t generation);
+/* Returns NULL if the node's status is unknown. */
+const struct wire_node_status *store_node_status(const struct store *store, uint64_t node);
+/* Like `store_node_status`, but decodes into `space` without caching, for scans of all nodes. Valid
+ * until the next read. */
+const struct wire_node_status *store_node_status_transient(const struct store *store, uint64_t node,
+                                                           struct wire_node_status *space);
+
+#endif

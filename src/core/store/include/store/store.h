@@ -1,0 +1,161 @@
+/* A node's replica of the cluster state (proto/state.md): objects (T1), and the assignments,
+ * declines and status that nodes publish (T2). This header covers the lifecycle, limits and
+ * changes. See also store/objects.h, store/assignments.h and store/sync.h.
+ *
+ * Merging the same records in any order, any number of times, gives the same state and digest. The
+ * store is pure and single-threaded: the caller supplies time and identifiers.
+ *
+ * Pointers that readers receive are valid until the next call that takes a non-const store. */
+#ifndef SHOAL_STORE_H
+#define SHOAL_STORE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "base/intern.h"
+#include "base/time.h"
+#include "effect/effects.h"
+#include "store/hlc.h"
+#include "wire/wire.h"
+
+struct store_config {
+    uint64_t node;       /* This node. */
+    uint64_t generation; /* This run's generation. */
+    uint64_t seed;       /* Random for each run, so that cloned nodes use different serials. */
+    /* Limits. 0 selects the default shown. */
+    size_t objects_max;     /* 100,000 */
+    size_t deletions_max;   /* 100,000 young tombstones (proto/state.md 4) */
+    size_t assignments_max; /* 200,000, including released ones */
+    size_t declines_max;    /* 65,536 */
+    size_t nodes_max;       /* 20,000 */
+    size_t history_max;     /* 10 earlier versions of an object */
+    size_t tombstones_max;  /* 65,536 old tombstones (proto/state.md 4) */
+    size_t total_bytes_max; /* 512 MiB of encoded records */
+    /* Ranges of deleted serials (proto/state.md 4.2). The default is 262,144 plus the number of
+     * objects and tombstones that can separate ranges. */
+    size_t serial_ranges_max;
+    /* 2,048. A store with more records compares leaves before listing records, because 32 records
+     * per bucket take as many bytes as the bucket's leaves. */
+    size_t listed_whole_max;
+    /* Shares encoded T2 records with other stores in this process, and must outlive them. May be
+     * NULL. */
+    struct intern *shared;
+};
+
+struct store;
+
+struct store *store_new(const struct store_config *config);
+void store_free(struct store *store); /* Accepts NULL. */
+
+/* ---- The result of receiving or writing a record */
+
+enum store_origin {
+    STORE_LOCAL,  /* Written by this node. */
+    STORE_REMOTE, /* Received from a peer. */
+    STORE_DISK,   /* Loaded from disk after a restart. */
+};
+
+enum store_verdict {
+    STORE_NEW,           /* The key was unknown. */
+    STORE_REPLACED,      /* Replaced an older record. */
+    STORE_DUPLICATE,     /* Already known. */
+    STORE_STALE,         /* Older than the stored record, whose writer had seen it. */
+    STORE_CONFLICT_LOST, /* Lost to a concurrent write. Kept in the history and reported. */
+    STORE_DEAD,          /* Belongs to a deleted UID or to an earlier generation of a node. */
+    /* A peer has a record of this node that is no longer true. Write a newer one. */
+    STORE_FOREIGN_OWN,
+    STORE_LIMIT,   /* Dropped because a limit was reached. */
+    STORE_INVALID, /* Dropped because it is inconsistent. */
+    STORE_AHEAD,   /* Dropped because its clock is more than `HLC_AHEAD_MAX_MS` ahead. */
+};
+#define STORE_VERDICTS_COUNT (STORE_AHEAD + 1)
+
+/* Returns a name such as "new" or "replaced", never NULL. */
+const char *store_verdict_name(enum store_verdict verdict);
+
+/* One disk write. All writes of a change belong in one transaction, and can be restored in any
+ * order. Of the tables in effect/effects.h, OBJECT holds each key's current version or newest
+ * tombstone, HISTORY holds the other versions, and ASSIGNMENT holds this node's unreleased
+ * assignments. */
+struct store_persist {
+    enum effect_table table;
+    struct bytes key;
+    struct bytes payload; /* The encoded record, or empty to delete. */
+};
+
+struct store_object;
+
+struct store_change {
+    enum store_verdict verdict;
+    enum wire_message_type type;
+    bool spread;   /* The digest changed, so broadcast the record (`store_put_record`). */
+    bool response; /* The sender is behind. If it used a stream, respond with `store_put_record`. */
+    bool visible;  /* Readers see a change. */
+    uint64_t ahead_ms; /* The writer's clock skew, if above `HLC_AHEAD_REPORT_MS`. */
+
+    /* For objects: the new and previous versions, and the loser of a conflict. Each may be NULL. */
+    const char *key;
+    const struct store_object *object;
+    const struct store_object *before;
+    const struct store_object *loser;
+
+    /* For T2 records: the caller's record, borrowed. */
+    const struct wire_assignment *assignment;
+    const struct wire_decline *decline;
+    const struct wire_node_status *node_status;
+
+    const struct store_persist *persists;
+    size_t persists_count;
+
+    uint64_t key_hash; /* Identifies the record across versions and peers (proto/state.md 6.1). */
+    uint64_t record;   /* Handle for `store_put_record`. */
+};
+
+/* Merges a copy of an object, assignment, decline or node_status. Any other type is
+ * `STORE_INVALID`. `*ret_change` is valid until the store next changes. */
+enum store_verdict store_apply(struct store *store, struct instant now, enum store_origin origin,
+                               const struct wire_message *message, struct store_change *ret_change);
+/* Appends the stored record that `change` refers to, if there is one. */
+void store_put_record(const struct store *store, const struct store_change *change,
+                      struct buf *out);
+
+/* ---- Expiry of declines and released assignments */
+
+void store_tick(struct store *store, struct instant now);
+/* Returns when `store_tick` next has work, or `BOOT_MS_NEVER`. */
+boot_ms_t store_deadline(const struct store *store);
+/* The caller's knowledge of clocks (proto/state.md 2). Initially all false. */
+struct store_clock {
+    bool unverified;     /* The wall clock may be wrong, so versions do not use it. */
+    bool accepts_future; /* All nodes accept versions beyond `HLC_AHEAD_MAX_MS`. */
+};
+void store_set_clock(struct store *store, struct store_clock clock);
+/* Returns true if new versions would be too far ahead for nodes that run an older release. */
+bool store_is_too_far_ahead(const struct store *store, struct instant now);
+/* Returns the wall time at which the version `hlc` was written. Use it instead of hlc_wall_ms to
+ * compare a version with the wall clock. While version time is ahead (hlc_time_ms) it is an
+ * estimate, and versions from before that began look older than they are. */
+wall_ms_t store_written_wall_ms(const struct store *store, struct instant now, uint64_t hlc);
+/* Returns the newest version written or seen. */
+uint64_t store_hlc(const struct store *store);
+
+struct store_stats {
+    uint64_t objects, tombstones_young, tombstones_old,
+        versions; /* `versions` includes the history. */
+    uint64_t assignments, assignments_released, declines, nodes;
+    uint64_t encoded_bytes; /* Total size of all records. */
+    uint64_t conflicts_lost;
+    uint64_t verdicts[STORE_VERDICTS_COUNT];
+    uint64_t exchanges, exchanges_equal; /* Digests compared. */
+    uint64_t records_sent, records_wanted;
+    uint64_t digest_root;
+};
+void store_stats(const struct store *store, struct store_stats *ret_stats);
+
+/* Asserts that the indexes, counts and digest match the records. O(n log n). */
+void store_validate(const struct store *store);
+
+#endif

@@ -1,0 +1,119 @@
+/* The object table: one entry per (key, UID), with its versions and indexes. */
+#ifndef SHOAL_STORE_OBJECTS_ENTRIES_H
+#define SHOAL_STORE_OBJECTS_ENTRIES_H
+
+#include "store_internal.h"
+
+/* A search key for the entry indexes. */
+struct entry_probe {
+    const char *key;
+    const uint8_t *uid; /* NULL sorts first. */
+    bool deleted;
+    /* In `tombstones`, finds the first young tombstone and ignores the other fields. */
+    bool first_young;
+    uint64_t hlc, node, key_hash;
+};
+
+void entries_init(struct store *store);
+void entries_fini(struct store *store);
+
+static inline struct entry *entry_at(const struct store *store, uint32_t id)
+{
+    return slab_at(&store->entries, id);
+}
+struct entry_probe entry_probe_of(const struct entry *entry);
+/* Compares versions by (hlc, node). */
+int object_version_compare(const struct version *a, const struct version *b);
+/* Returns the `high` word of the version's summary, in which a deletion sorts above every live
+ * version. */
+static inline uint64_t entry_high(const struct version *version)
+{
+    return version->view.version.hlc | (version->deleted ? UINT64_C(1) << 63 : 0);
+}
+
+/* Returns a copy of `object` that belongs to no entry yet. */
+struct version *object_version_new(const struct wire_object *object);
+/* Appends the record exactly as it was received. */
+void object_version_encode(const struct version *version, struct buf *out);
+/* Schedules the version to be freed by the next call that changes the store. */
+void object_version_retire(struct store *store, struct version *version);
+
+/* Returns the hash of (key, UID) used in digests and summaries (proto/state.md 6.1). */
+uint64_t object_key_hash(const char *key, const uint8_t uid[static 16]);
+uint32_t entry_find(const struct store *store, const char *key, const uint8_t uid[static 16]);
+/* Return the key's first entry (live before deleted, newest first) and its newest tombstone, or
+ * `INDEX_NONE`. */
+uint32_t entry_first(const struct store *store, const char *key);
+uint32_t entry_newest_tombstone(const struct store *store, const char *key);
+/* Returns the key's live entries, newest first. */
+size_t entry_live(const struct store *store, const char *key, uint32_t ret_ids[UIDS_MAX]);
+/* Returns the key's current version, or NULL. */
+struct version *entry_current(const struct store *store, const char *key);
+
+/* To change an entry, detach it from the indexes and digest, change its versions, and then attach
+ * or drop it. */
+uint32_t entry_add(struct store *store, struct version *head);
+void entry_detach(struct store *store, uint32_t id);
+void entry_attach(struct store *store, uint32_t id);
+/* Frees a detached entry and discards its versions. */
+void entry_drop(struct store *store, uint32_t id);
+/* Inserts a version in order. Detach the entry first if the version becomes its head. */
+void entry_link(struct store *store, uint32_t id, struct version *version);
+/* Discards `first_dropped`, which may be NULL, and all older versions. Detach the entry first if
+ * that is its head. */
+void entry_truncate(struct store *store, uint32_t id, struct version *first_dropped);
+
+/* Appends the entry's newest version as a message. */
+void entry_put(const struct store *store, uint32_t id, struct buf *out);
+
+/* ---- namespace_budgets.c */
+
+/* Adds `amount`, which may be negative, to the usage of the namespace of `key`. */
+void budgets_count(struct store *store, const char *key, enum share_kind kind, int64_t amount);
+/* Fails with ERROR_LIMIT if the write's namespace has used its share. `current` may be NULL. */
+int budgets_check(const struct store *store, const struct store_request *request,
+                  const struct version *current, struct error *error);
+void budgets_validate(const struct store *store);
+
+/* ---- tombstones.c */
+
+/* Moves tombstones into and out of the digest, and drops the oldest ones above the limit. */
+void tombstones_settle(struct store *store);
+/* Returns true if a tombstone that is about to be inserted is older than a settled one. */
+bool tombstone_is_among_settled(const struct store *store, const struct entry_probe *probe);
+/* Returns true if the tombstone is too old to keep, and its serial is already deleted. */
+bool tombstone_was_dropped(const struct store *store, const struct version *tombstone);
+/* Add or remove an entry in the digest, or in the hash of old tombstones. */
+void entry_count(struct store *store, const struct entry *entry);
+void entry_uncount(struct store *store, const struct entry *entry);
+void tombstones_validate(const struct store *store);
+
+/* ---- set_aside.c */
+
+void set_aside_fini(struct store *store);
+bool set_aside_has(const struct store *store, const char *key);
+/* Schedules a search for objects whose serial is deleted. */
+void set_aside_schedule_sweep(struct store *store);
+/* Returns false if the record from the disk does not decode. */
+bool set_aside_load(struct store *store, struct bytes payload);
+
+/* ---- persist.c */
+
+/* A key in `EFFECT_TABLE_META` is one of these prefixes followed by two numbers. */
+#define PERSIST_SERIALS_PREFIX   EFFECT_META_PREFIX "deleted/"
+#define PERSIST_SET_ASIDE_PREFIX EFFECT_META_PREFIX "set-aside/"
+/* Copies `payload`; an empty one deletes the key. */
+void persist_meta(struct store *store, const char *prefix, uint64_t high, uint64_t low,
+                  struct bytes payload);
+void persist_put_u64(uint8_t out[static 8], uint64_t value);
+/* Returns the key's version in the OBJECT table: the current version, the newest tombstone, or
+ * NULL. */
+struct version *persist_primary(const struct store *store, const char *key);
+/* Retires a version, and deletes it from disk if it is in the HISTORY table. */
+void persist_discard(struct store *store, struct version *version);
+/* Queues the disk writes for a change of `key`, whose primary version was `before`. `added` is the
+ * new version, even if it was retired, or NULL. */
+void persist_end(struct store *store, const char *key, struct version *before,
+                 struct version *added);
+
+#endif

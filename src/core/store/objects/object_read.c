@@ -1,0 +1,215 @@
+#include "entries.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "records/records.h"
+#include "store/deleted_version.h"
+#include "store/quarantine.h"
+#include "store/revision.h"
+
+static bool is_hidden(const struct store *store, const struct store_object *object)
+{
+    bool hidden = store->quarantined_count > 0 && store_is_quarantined(store, &object->version);
+    store->reads->hidden_count += hidden;
+    return hidden;
+}
+
+static bool visit_in_trail(const struct store *store, const struct store_object *object,
+                           store_object_visit visit, void *context)
+{
+    trail_enter(&store->reads->trail, object->key, object->version.hlc, object->version.node);
+    bool continues = visit(context, object);
+    trail_leave(&store->reads->trail);
+    return continues;
+}
+
+const struct store_object *store_raw_object(const struct store *store, const char *key)
+{
+    const struct version *current = entry_current(store, key);
+    return current != NULL ? &current->view : NULL;
+}
+
+const struct store_object *store_object(const struct store *store, const char *key)
+{
+    const struct store_object *object = store_raw_object(store, key);
+    return object != NULL && !is_hidden(store, object) ? object : NULL;
+}
+
+const struct store_object *store_object_by_uid(const struct store *store,
+                                               const uint8_t uid[static 16])
+{
+    struct entry_probe probe = {.uid = uid, .key = ""};
+    uint32_t id = index_get(&store->entries_by_uid, index_lower(&store->entries_by_uid, &probe));
+    if (id == INDEX_NONE)
+        return NULL;
+    const struct version *head = entry_at(store, id)->head;
+    bool found =
+        memcmp(head->view.uid, uid, 16) == 0 && entry_current(store, head->view.key) == head;
+    return found && !is_hidden(store, &head->view) ? &head->view : NULL;
+}
+
+uint64_t store_revision(const struct store *store, const struct store_object *object)
+{
+    struct workload probe = {.users_count = 0};
+    memcpy(probe.uid, object->uid, sizeof(probe.uid));
+    uint32_t id = index_find(&store->workloads_by_uid, &probe);
+    uint64_t hlc = object->version.hlc;
+    return id != INDEX_NONE ? revision_join(hlc, workload_at(store, id)->newest_seq) : hlc;
+}
+
+static void each_object(const struct store *store, const char *prefix, const char *after, bool raw,
+                        store_object_visit visit, void *context)
+{
+    size_t prefix_bytes = strlen(prefix);
+    bool begins = strcmp(after, prefix) < 0;
+    struct entry_probe probe = {
+        .key = begins ? prefix : after, .hlc = UINT64_MAX, .node = UINT64_MAX};
+    const char *last = begins ? NULL : after;
+    struct index_at at = index_lower(&store->entries_by_key, &probe);
+    for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
+         at = index_next(&store->entries_by_key, at)) {
+        const struct version *head = entry_at(store, id)->head;
+        if (strncmp(head->view.key, prefix, prefix_bytes) != 0)
+            return;
+        bool current = !head->deleted && (last == NULL || strcmp(last, head->view.key) != 0);
+        last = head->view.key;
+        if (current && (raw || !is_hidden(store, &head->view)) &&
+            !visit_in_trail(store, &head->view, visit, context))
+            return;
+    }
+}
+
+void store_each_object(const struct store *store, const char *prefix, store_object_visit visit,
+                       void *context)
+{
+    each_object(store, prefix, "", false, visit, context);
+}
+
+void store_each_object_after(const struct store *store, const char *prefix, const char *after,
+                             store_object_visit visit, void *context)
+{
+    each_object(store, prefix, after, false, visit, context);
+}
+
+void store_each_raw_object_after(const struct store *store, const char *prefix, const char *after,
+                                 store_object_visit visit, void *context)
+{
+    each_object(store, prefix, after, true, visit, context);
+}
+
+const char *store_key_of_uid(const struct store *store, const char *prefix,
+                             const uint8_t uid[static 16])
+{
+    const struct store_object *object = store_object_by_uid(store, uid);
+    if (object != NULL)
+        return object->key;
+    struct entry_probe probe = {.key = prefix, .hlc = UINT64_MAX, .node = UINT64_MAX};
+    struct index_at at = index_lower(&store->entries_by_key, &probe);
+    for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
+         at = index_next(&store->entries_by_key, at)) {
+        object = &entry_at(store, id)->head->view;
+        if (strncmp(object->key, prefix, strlen(prefix)) != 0)
+            break;
+        if (memcmp(object->uid, uid, 16) == 0)
+            return object->key;
+    }
+    return NULL;
+}
+
+void store_each_version(const struct store *store, const char *key, store_object_visit visit,
+                        void *context)
+{
+    uint32_t ids[UIDS_MAX];
+    size_t count = entry_live(store, key, ids);
+    struct version *next[UIDS_MAX];
+    for (size_t i = 0; i < count; i++)
+        next[i] = entry_at(store, ids[i])->head;
+    if (count > 0)
+        next[0] = next[0]->next; /* Skip the current version. */
+    for (;;) {
+        struct version **newest = NULL;
+        for (size_t i = 0; i < count; i++)
+            if (next[i] != NULL && (newest == NULL || object_version_compare(next[i], *newest) > 0))
+                newest = &next[i];
+        if (newest == NULL)
+            return;
+        const struct store_object *object = &(*newest)->view;
+        if (!store_is_quarantined(store, &object->version) &&
+            !visit_in_trail(store, object, visit, context))
+            return;
+        *newest = (*newest)->next;
+    }
+}
+
+_Static_assert(UIDS_MAX == STORE_LIVE_UIDS_MAX, "the public and private limits must match");
+
+size_t store_live_objects(const struct store *store, const char *key,
+                          const struct store_object *ret_objects[static STORE_LIVE_UIDS_MAX])
+{
+    uint32_t ids[UIDS_MAX];
+    size_t count = entry_live(store, key, ids);
+    for (size_t i = 0; i < count; i++) {
+        const struct store_object *object = &entry_at(store, ids[i])->head->view;
+        ret_objects[i] = is_hidden(store, object) ? NULL : object;
+    }
+    return count;
+}
+
+uint64_t store_key_hash(const struct store_object *object)
+{
+    return object_key_hash(object->key, object->uid);
+}
+
+void store_put_current(const struct store *store, const char *key, struct buf *out)
+{
+    if (entry_current(store, key) != NULL)
+        entry_put(store, entry_first(store, key), out);
+}
+
+uint64_t store_last_deletion(const struct store *store, const char *key)
+{
+    uint32_t id = entry_newest_tombstone(store, key);
+    return id != INDEX_NONE ? entry_at(store, id)->head->view.version.hlc : 0;
+}
+
+uint64_t store_deleted_version(const struct store *store, const char *key)
+{
+    uint32_t id = entry_newest_tombstone(store, key);
+    return id != INDEX_NONE ? entry_at(store, id)->head->parent_hlc : 0;
+}
+
+bool store_name_known(const struct store *store, const char *key)
+{
+    return entry_first(store, key) != INDEX_NONE || set_aside_has(store, key);
+}
+
+static bool at_least(const struct version *held, const struct wire_version *version)
+{
+    return held->view.version.hlc != version->hlc ? held->view.version.hlc > version->hlc
+                                                  : held->view.version.node >= version->node;
+}
+
+bool store_covers(const struct store *store, const char *key, const uint8_t uid[static 16],
+                  const struct wire_version *version, bool deleted)
+{
+    if (strlen(key) > WIRE_OBJECT_KEY_BYTES_MAX)
+        return false;
+    uint32_t id = entry_find(store, key, uid);
+    const struct version *head = id != INDEX_NONE ? entry_at(store, id)->head : NULL;
+    if (head != NULL && head->deleted)
+        return !deleted || at_least(head, version);
+    if (deleted)
+        return false;
+    uint32_t tombstone = entry_newest_tombstone(store, key);
+    return (head != NULL && at_least(head, version)) ||
+           (tombstone != INDEX_NONE && at_least(entry_at(store, tombstone)->head, version));
+}
+
+bool store_is_deleted(const struct store *store, const char *key, const uint8_t uid[static 16])
+{
+    if (strlen(key) > WIRE_OBJECT_KEY_BYTES_MAX)
+        return false;
+    uint32_t id = entry_find(store, key, uid);
+    return id != INDEX_NONE && entry_at(store, id)->head->deleted;
+}

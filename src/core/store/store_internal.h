@@ -1,0 +1,256 @@
+/* The store's internal data structures, shared by the files of this module. */
+#ifndef SHOAL_STORE_INTERNAL_H
+#define SHOAL_STORE_INTERNAL_H
+
+#include "base/arena.h"
+#include "base/trail.h"
+#include "containers/blobs.h"
+#include "containers/index.h"
+#include "containers/slab.h"
+#include "records/decode_cache.h"
+#include "store/assignments.h"
+#include "store/hlc.h"
+#include "store/objects.h"
+#include "store/store.h"
+#include "store/sync.h"
+
+/* How long, by version time, a tombstone takes part in the digest (proto/state.md 4). */
+#define TOMBSTONE_YOUNG_MS ((uint64_t)24 * 3600 * 1000)
+/* The maximum number of concurrent creations kept under one key. */
+#define UIDS_MAX 4
+/* The maximum total size of one UID's earlier versions. */
+#define HISTORY_BYTES_MAX ((size_t)256 << 10)
+/* Above this total size, T2 records are stored as deltas (records/delta.h). */
+#define PACK_ABOVE_BYTES ((size_t)1 << 20)
+
+/* ---- Objects */
+
+enum on_disk { ON_DISK_NOT, ON_DISK_OBJECT, ON_DISK_HISTORY };
+
+/* Identifies one creation of an object (proto/state.md 4.1). */
+struct serial {
+    uint64_t epoch, number;
+};
+
+/* One version in a single allocation: the struct, the body, and the NUL-terminated key. A record
+ * with fields that the struct cannot represent is stored verbatim in place of the body. */
+struct version {
+    struct version *next; /* The next older version. */
+    struct store_object view;
+    uint64_t parent_hlc, parent_node; /* 0 for a creation. */
+    struct serial serial;             /* The epoch is 0 if the record has no serial. */
+    uint32_t encoded_bytes;           /* Size of the encoded record. */
+    bool deleted;
+    bool retired;
+    bool whole;      /* `data` starts with the encoded record, which `view` points into. */
+    uint8_t on_disk; /* enum on_disk */
+    uint8_t data[];
+};
+
+/* All versions of one UID under one key. Invariant: versions are strictly descending, and a
+ * tombstone is the only version. */
+struct entry {
+    struct version *head;
+    uint64_t key_hash;
+    uint16_t versions_count;
+    bool settled; /* An old tombstone, which is not in the digest. */
+};
+
+/* ---- T2 records */
+
+/* A node's newest status is stored in `struct node`, not as a record. */
+enum record_kind { RECORD_STATUS, RECORD_COMPLETE, RECORD_ASSIGNMENT, RECORD_DECLINE };
+
+#define REFERENCE_NONE UINT8_MAX
+
+/* 64 bytes. Each byte costs 100 kB at 100,000 assignments, so the key hash is recomputed instead of
+ * stored. */
+struct record {
+    uint64_t generation, seq;
+    uint8_t pod_uid[16]; /* Assignments only. */
+    const uint8_t *blob; /* The encoded record or its delta; NULL for an expired decline. */
+    uint32_t blob_bytes;
+    uint32_t node, workload; /* Slab IDs. Only assignments and declines have a workload. */
+    uint32_t ordinal;
+    uint32_t timer; /* `SLAB_NONE` if there is none. */
+    uint8_t kind;   /* enum record_kind */
+    /* Always set for a status. For an assignment, the pod succeeded or failed. */
+    bool complete : 1;
+    bool tombstone : 1; /* Released or expired: hidden and not in the digest. */
+    /* The assignment counts even if its node is stale (`store_await_assignment`). */
+    bool awaited : 1;
+    /* Index of the workload's reference, or `REFERENCE_NONE` if `blob` is verbatim. */
+    uint8_t reference;
+};
+
+/* A node's newest status. It is immutable and shared between stores, and its intern key is the
+ * encoded record (base/intern.h). */
+struct status {
+    uint64_t node;
+    uint64_t generation, seq;
+    uint64_t key_hash; /* See `node_key_hash`. */
+    bool complete;     /* `assignments_complete` */
+};
+
+/* Node state that few nodes need. Always present if the node has no status. */
+struct node_extra {
+    uint64_t id, key_hash;
+    uint64_t stale_generation; /* The generation in which the node died or left. */
+    /* Records up to this generation are rejected until the timer expires. */
+    uint64_t rejected_generation;
+    uint64_t newest_generation, newest_seq; /* The newest version among all its records. */
+    uint32_t complete; /* Record ID of the newest complete status, if a newer status exists. */
+    uint32_t records_count;
+    uint32_t timer;
+};
+
+/* Only 16 bytes, because every node stores one per peer. Invariants: no assignment or decline is
+ * older than `node_floor`, and a node without `more` has only a status. */
+struct node {
+    const struct status *status;
+    struct node_extra *more;
+};
+
+#define REFERENCES_MAX 4
+struct reference {
+    uint32_t users_count;
+    uint32_t size_bytes;
+    uint8_t data[];
+};
+
+struct workload {
+    uint8_t uid[16];
+    uint64_t newest_seq; /* The newest seq of its assignments, including released ones. */
+    uint32_t users_count;
+    struct reference *references[REFERENCES_MAX];
+};
+
+struct timer {
+    boot_ms_t due_boot_ms;
+    uint32_t record; /* `SLAB_NONE` for a node's timer. */
+    uint32_t node;
+};
+
+/* State that readers update through a const store. */
+struct reads {
+    struct trail trail;
+    uint64_t hidden_count;
+};
+
+enum share_kind { SHARE_OBJECTS, SHARE_BYTES, SHARE_KINDS_COUNT };
+
+/* The usage of one namespace. Removed when it reaches zero. */
+struct share {
+    uint64_t namespace_hash;
+    int64_t held[SHARE_KINDS_COUNT];
+};
+
+/* The serials of objects whose tombstones were dropped. Invariant: ranges neither overlap nor
+ * touch. */
+struct deleted_serials {
+    struct slab ranges;
+    struct index by_end;
+    uint64_t hash; /* Sum of the range hashes. */
+};
+
+/* Objects that were removed because their serial is deleted. */
+struct set_aside {
+    struct version **objects; /* Sorted by key. */
+    size_t count, capacity, size_bytes;
+    uint64_t sweep_key_hash; /* Where the sweep resumes. */
+    uint32_t sweeps_count;   /* Remaining passes over all entries. */
+};
+
+struct store {
+    struct store_config config;
+    size_t cluster_objects_max, cluster_body_bytes_max; /* Set by `store_limit_writes`. */
+    struct hlc hlc;
+    struct store_clock clock;
+    uint64_t seq; /* The seq of this node's last T2 record. */
+
+    struct slab entries;
+    struct index entries_by_key;     /* By key, live before deleted, newest first, UID. */
+    struct index entries_by_uid;     /* Live entries by UID, key. */
+    struct index entries_by_hash;    /* By key hash, key, UID. */
+    struct index entries_by_version; /* By version, key, UID. */
+    struct index tombstones;         /* Deleted entries by version, key, UID. */
+    uint32_t settled_count;          /* Old tombstones, which come first in `tombstones`. */
+    uint64_t settled_hash;           /* Sum of the old tombstones' hashes. */
+    struct serial next_serial;
+    struct deleted_serials deleted;
+    struct set_aside set_aside;
+    uint64_t versions_count;
+    struct share *shares; /* Sorted by `namespace_hash`. */
+    size_t shares_count, shares_capacity;
+    struct wire_version *quarantined; /* Sorted. */
+    size_t quarantined_count;
+    struct reads *reads;
+
+    struct slab records, nodes, workloads, timers;
+    struct blobs blobs;           /* Record blobs, unless `config.shared` is set. */
+    struct index records_by_node; /* By node, kind, then slot (declines) or pod UID. */
+    struct index records_by_hash; /* All but declines, by key hash, node, kind, pod UID. */
+    /* Unreleased assignments by workload UID, ordinal, node, pod UID. */
+    struct index assignments_by_slot;
+    struct index declines_by_slot;
+    struct index nodes_by_hash; /* By the key hash of the node's status, then ID. */
+    struct index workloads_by_uid, timers_by_due;
+    uint32_t statuses_count;
+    uint32_t assignments_count, assignments_released_count,
+        declines_count; /* `assignments_count` includes released ones. */
+
+    size_t versions_bytes, records_bytes;
+    /* Sums of record hashes; a bucket is the sum of its leaves. */
+    uint64_t buckets[STORE_BUCKETS_COUNT];
+    uint64_t leaves[STORE_LEAVES_COUNT];
+
+    /* How many peer records have changed the digest, now and when a truncated exchange was last
+     * continued. `summaries_bucket` is where the next list of summaries starts. */
+    uint64_t updates_count, updates_at_last_response;
+    uint32_t summaries_bucket;
+    struct requested *requested; /* Recent requests caused by hints; allocated on demand. */
+    uint64_t *recent;            /* Recent digest items; allocated at the first hint. */
+    struct store_stats stats;
+
+    /* Freed by the next change, because callers may write a record that they have just read. */
+    struct version *retired_versions;
+    struct bytes *old_blobs;
+    size_t old_blobs_count, old_blobs_capacity;
+    const struct status **old_statuses;
+    size_t old_statuses_count, old_statuses_capacity;
+    struct arena scratch; /* Backs the results of the current change. */
+    struct store_persist *persists;
+    size_t persists_count, persists_capacity;
+    struct reader *reader;
+};
+
+/* Invalidates earlier results. Every public function that changes the store calls this first. */
+void store_begin(struct store *store);
+struct store_change store_change_of(enum wire_message_type type);
+/* Records `verdict` in `change` and in the statistics, and returns it. */
+enum store_verdict store_count(struct store *store, struct store_change *change,
+                               enum store_verdict verdict);
+bool store_bytes_fit(const struct store *store, size_t more_bytes);
+
+/* ---- sync/digest.c */
+uint64_t store_digest_item(uint64_t key_hash, uint64_t high, uint64_t low);
+void store_digest_add(struct store *store, uint64_t key_hash, uint64_t high, uint64_t low);
+void store_digest_subtract(struct store *store, uint64_t key_hash, uint64_t high, uint64_t low);
+static inline uint32_t digest_bucket(uint64_t key_hash)
+{
+    return (uint32_t)(key_hash >> 58);
+}
+static inline uint32_t digest_leaf(uint64_t key_hash)
+{
+    return (uint32_t)(key_hash >> 52);
+}
+
+/* Tags that say which table the ID in `store_change.record` refers to. */
+#define RECORD_IS_ENTRY   (UINT64_C(1) << 32)
+#define RECORD_IS_T2      (UINT64_C(2) << 32)
+#define RECORD_IS_SERIALS (UINT64_C(4) << 32) /* A range of deleted serials; only in responses. */
+/* Combined with a node index, identifies that node's status. The reader cache uses it too. */
+#define NUMBER_OF_STATUS (UINT32_C(1) << 31)
+#define RECORD_IS_STATUS (RECORD_IS_T2 | NUMBER_OF_STATUS)
+
+#endif

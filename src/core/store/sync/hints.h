@@ -1,0 +1,16 @@
+/* Handles incoming hints. store/sync.h declares the sending side. */
+#ifndef SHOAL_STORE_SYNC_HINTS_H
+#define SHOAL_STORE_SYNC_HINTS_H
+
+#include "store/sync.h"
+#include "store_internal.h"
+
+/* Appends a `want` for up to eight hinted records that are missing and were not requested
+ * recently. */
+void hints_take(struct store *store, struct instant now, const struct wire_summaries *summaries,
+                struct buf *datagram);
+/* Notes that the store now holds this digest item. */
+void hints_note(struct store *store, uint64_t item);
+void hints_free(struct store *store);
+
+#endif

@@ -1,4 +1,0 @@
-dirtree_inc = include_directories('include')
-dirtree_lib = static_library('dirtree', files('copy.c', 'hand_over.c', 'measure.c', 'receive.c', 'remove.c', 'send.c', 'times.c', 'walk.c'), include_directories: dirtree_inc, dependencies: [base_dep],
-  c_args: gnu_source)
-dirtree_dep = declare_dependency(link_with: dirtree_lib, include_directories: dirtree_inc, dependencies: [base_dep])

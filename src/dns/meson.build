@@ -1,4 +1,0 @@
-dns_inc = include_directories('include')
-dns_lib = static_library('dns', files('cache.c', 'config.c', 'message.c', 'name.c', 'resolve.c', 'zone.c'),
-  include_directories: dns_inc, dependencies: [base_dep])
-dns_dep = declare_dependency(link_with: dns_lib, include_directories: dns_inc, dependencies: [base_dep])

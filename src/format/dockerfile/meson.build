@@ -1,0 +1,10 @@
+dockerfile_inc = include_directories('include')
+dockerfile_lib = static_library('dockerfile', files(
+    'expand.c',
+    'ignore.c',
+    'line_reader.c',
+    'parse.c',
+    'words.c',
+  ),
+  include_directories: dockerfile_inc, dependencies: [base_dep, jansson_dep], c_args: gnu_source)
+dockerfile_dep = declare_dependency(link_with: dockerfile_lib, include_directories: dockerfile_inc, dependencies: [base_dep])

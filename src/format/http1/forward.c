@@ -1,0 +1,174 @@
+#include "http1/forward.h"
+
+#include <string.h>
+
+/* Fields that are hop-by-hop or regenerated. */
+static const char *const dropped[] = {"connection",        "keep-alive",     "proxy-connection",
+                                      "upgrade",           "content-length", "transfer-encoding",
+                                      "proxy-authenticate"};
+/* "Proxy" would become HTTP_PROXY in the environment of a CGI program (httpoxy, CVE-2016-5385). */
+static const char *const replaced[] = {"expect",
+                                       "proxy",
+                                       "x-forwarded-scheme",
+                                       "te",
+                                       "proxy-authorization",
+                                       "forwarded",
+                                       "x-forwarded-for",
+                                       "x-forwarded-host",
+                                       "x-forwarded-port",
+                                       "x-forwarded-proto",
+                                       "x-real-ip"};
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static bool is_one_of(struct bytes name, const char *const *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (http1_equals_nocase(name, names[i]))
+            return true;
+    return false;
+}
+
+/* CGI-style servers, including WSGI, treat "X_Real_IP" as "X-Real-IP". */
+static bool is_replaced(struct bytes name)
+{
+    uint8_t dashed[32];
+    if (name.size_bytes > sizeof(dashed))
+        return false;
+    for (size_t i = 0; i < name.size_bytes; i++)
+        dashed[i] = name.data[i] == '_' ? '-' : name.data[i];
+    return is_one_of((struct bytes){dashed, name.size_bytes}, replaced, COUNT(replaced));
+}
+
+/* "Connection: x-trace" makes X-Trace a hop-by-hop field. Host is exempt. */
+static bool is_named_by_connection(const struct http1_head *head, struct bytes name)
+{
+    for (size_t i = 0; i < head->fields_count; i++)
+        if (http1_equals_nocase(head->fields[i].name, "connection") &&
+            http1_list_has(head->fields[i].value, name))
+            return !http1_equals_nocase(name, "host");
+    return false;
+}
+
+static void put_bytes(struct buf *out, struct bytes text)
+{
+    buf_append(out, text.data, text.size_bytes);
+}
+
+static void put_fields(const struct http1_head *head, bool request, struct buf *out)
+{
+    for (size_t i = 0; i < head->fields_count; i++) {
+        const struct http1_field *field = &head->fields[i];
+        if (is_one_of(field->name, dropped, COUNT(dropped)) ||
+            (request && is_replaced(field->name)) || is_named_by_connection(head, field->name))
+            continue;
+        put_bytes(out, field->name);
+        buf_append_text(out, ": ");
+        put_bytes(out, field->value);
+        buf_append_text(out, "\r\n");
+    }
+}
+
+static void put_upgrade(const struct http1_head *head, struct buf *out)
+{
+    buf_append_text(out, "Connection: Upgrade\r\nUpgrade: ");
+    put_bytes(out, head->protocol);
+    buf_append_text(out, "\r\n");
+}
+
+static const struct http1_field *find_field(const struct http1_head *head, const char *name)
+{
+    for (size_t i = 0; i < head->fields_count; i++)
+        if (http1_equals_nocase(head->fields[i].name, name))
+            return &head->fields[i];
+    return NULL;
+}
+
+void http1_forward_request(const struct http1_head *head, const struct http1_client *client,
+                           struct bytes target, struct buf *out)
+{
+    put_bytes(out, head->method);
+    buf_append_byte(out, ' ');
+    put_bytes(out, target);
+    /* An HTTP/1.0 client cannot read chunks, so the pod must not send any. */
+    buf_append_text(out, head->is_1_0 ? " HTTP/1.0\r\n" : " HTTP/1.1\r\n");
+    put_fields(head, true, out);
+    buf_printf(out,
+               "X-Forwarded-For: %s\r\nX-Real-IP: %s\r\nX-Forwarded-Proto: %s\r\n"
+               "X-Forwarded-Port: %u\r\n",
+               client->address, client->address, client->secure ? "https" : "http",
+               client->secure ? 443 : 80);
+    if (find_field(head, "x-request-id") == NULL)
+        buf_printf(out, "X-Request-ID: %s\r\n", client->request_id);
+    if (head->host.size_bytes > 0) {
+        buf_append_text(out, "X-Forwarded-Host: ");
+        put_bytes(out, head->host);
+        buf_append_text(out, "\r\n");
+    }
+    if (head->upgrades)
+        put_upgrade(head, out);
+    if (head->body == HTTP1_BODY_CHUNKED)
+        buf_append_text(out, "Transfer-Encoding: chunked\r\n");
+    else if (find_field(head, "content-length") != NULL)
+        buf_printf(out, "Content-Length: %llu\r\n", (unsigned long long)head->body_bytes);
+    buf_append_text(out, "\r\n");
+}
+
+void http1_forward_response(const struct http1_head *head, bool closes, struct buf *out)
+{
+    buf_printf(out, "HTTP/1.1 %u ", head->status);
+    put_bytes(out, head->reason);
+    buf_append_text(out, "\r\n");
+    put_fields(head, false, out);
+    if (head->upgrades)
+        put_upgrade(head, out);
+    else if (closes)
+        buf_append_text(out, "Connection: close\r\n");
+    /* Responses to HEAD and 304 responses have no body, but still declare its length. */
+    if (head->body == HTTP1_BODY_CHUNKED)
+        buf_append_text(out, "Transfer-Encoding: chunked\r\n");
+    else if (find_field(head, "content-length") != NULL)
+        buf_printf(out, "Content-Length: %llu\r\n", (unsigned long long)head->body_bytes);
+    buf_append_text(out, "\r\n");
+}
+
+bool http1_forwarded_as_https(const struct http1_head *head)
+{
+    struct bytes value = {0};
+    for (size_t i = 0; i < head->fields_count; i++)
+        if (http1_equals_nocase(head->fields[i].name, "x-forwarded-proto"))
+            value = head->fields[i].value;
+    size_t start = value.size_bytes;
+    while (start > 0 && strchr(", \t", value.data[start - 1]) == NULL)
+        start--;
+    return start < value.size_bytes &&
+           http1_equals_nocase((struct bytes){value.data + start, value.size_bytes - start},
+                               "https");
+}
+
+void http1_redirect(const struct http1_head *head, bool closes, struct buf *out)
+{
+    struct bytes host = head->host;
+    const uint8_t *colon = host.size_bytes > 0 ? memrchr(host.data, ':', host.size_bytes) : NULL;
+    const uint8_t *bracket = host.size_bytes > 0 ? memrchr(host.data, ']', host.size_bytes) : NULL;
+    if (colon != NULL && (bracket == NULL || bracket < colon))
+        host.size_bytes = (size_t)(colon - host.data);
+    buf_append_text(out, "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://");
+    put_bytes(out, host);
+    put_bytes(out, head->target);
+    buf_printf(out, "\r\nContent-Length: 0\r\n%s\r\n", closes ? "Connection: close\r\n" : "");
+}
+
+void http1_write_response(unsigned status, const char *text, bool closes, bool with_body,
+                          struct buf *out)
+{
+    const char *reason = http1_reason(status);
+    /* The status takes 3 bytes, plus a space and two newlines. */
+    size_t size_bytes = strlen(reason) + strlen(text) + 6;
+    buf_printf(out,
+               "HTTP/1.1 %u %s\r\nContent-Type: text/plain; charset=utf-8\r\n"
+               "Content-Length: %zu\r\n%s\r\n",
+               status, reason, size_bytes, closes ? "Connection: close\r\n" : "");
+    if (with_body)
+        buf_printf(out, "%03u %s\n%s\n", status, reason, text);
+}

@@ -1,0 +1,27 @@
+/* Deterministic encryption of stored values with XChaCha20-Poly1305. The nonce is a keyed hash of
+ * the context and plaintext, so an unchanged write produces the same bytes. Without the key, only
+ * that equality and the size are visible. */
+#ifndef SHOAL_SEAL_AT_REST_H
+#define SHOAL_SEAL_AT_REST_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+
+#define SEAL_TEXT_KEY_BYTES   32
+#define SEAL_TEXT_EXTRA_BYTES (24 + 16) /* The nonce and tag. */
+
+/* Appends the encrypted `text`. It opens only with the same `context`, which names where it is
+ * stored. */
+void seal_text(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *context,
+               struct bytes text, struct buf *sealed);
+/* Returns false and appends nothing if the key or context is wrong, or the data was modified. */
+bool seal_text_open(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *context,
+                    struct bytes sealed, struct buf *text);
+
+/* Derives a subkey for `domain`. */
+void seal_text_derive(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *domain,
+                      uint8_t ret_key[static SEAL_TEXT_KEY_BYTES]);
+
+#endif

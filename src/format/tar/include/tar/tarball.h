@@ -1,0 +1,43 @@
+/* Packs and unpacks a file or directory tree as a tar stream (POSIX.1-2001 pax). Files, directories
+ * and symbolic links are copied with their permissions and times. Hard links become separate files,
+ * and extended attributes are dropped. Both functions block, use a fixed amount of memory, and
+ * trust neither the tree nor the stream. */
+#ifndef SHOAL_TAR_TARBALL_H
+#define SHOAL_TAR_TARBALL_H
+
+#include <stdbool.h>
+
+#include "base/error.h"
+
+#define TARBALL_DEPTH_MAX 128 /* Maximum directory nesting. */
+
+/* Receives non-fatal warnings about skipped entries, such as sockets or links that escape the
+ * tree. */
+struct tarball_notes {
+    void *user;
+    void (*warn)(void *user, const char *text);
+};
+
+/* Packs `path`, following it if it is a link but preserving links below it. Its name in the stream
+ * is the last component of `path`, or "." for "/", "." and "..". If some entries cannot be read,
+ * reports them to `notes`, writes the rest and returns -1. */
+int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes,
+                 struct error *error);
+
+struct tarball_target {
+    const char *path; /* Missing parent directories are created. */
+    const char *name; /* Overrides the name in the stream, unless NULL. */
+    /* If `path` is a directory, true unpacks a tree into it under its own name, and false merges
+     * the contents. A file always goes into it under its name. */
+    bool into;
+    /* Allow links that escape the tree. Safe in a container, which confines them. */
+    bool all_links;
+};
+
+/* Unpacks a stream written by tarball_pack(). Touches nothing outside the target, whatever names
+ * and links the stream contains, and follows no existing link below the target. After a failure,
+ * the entries unpacked so far remain. */
+int tarball_unpack(int in_fd, const struct tarball_target *target,
+                   const struct tarball_notes *notes, struct error *error);
+
+#endif

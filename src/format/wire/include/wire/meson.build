@@ -1,0 +1,20 @@
+# The generated header stands here in the build tree, so that it is included as "wire/wire_messages.h". A schema
+# file that is new in proto/ is named here.
+wire_schemas = files(
+  '../../../../../proto/gossip.toml',
+)
+wire_generator_files = files(
+  '../../../../../scripts/wiregen/c_header.py',
+  '../../../../../scripts/wiregen/c_source.py',
+  '../../../../../scripts/wiregen/c_text.py',
+  '../../../../../scripts/wiregen/c_types.py',
+  '../../../../../scripts/wiregen/golden.py',
+  '../../../../../scripts/wiregen/pack.py',
+  '../../../../../scripts/wiregen/schema.py',
+)
+generate_wire = find_program('../../../../../scripts/generate-wire')
+wire_messages = custom_target('wire_messages',
+  input: wire_schemas,
+  output: ['wire_messages.h', 'wire_messages.c'],
+  command: [generate_wire, '--root', meson.project_source_root(), '--header', '@OUTPUT0@', '--source', '@OUTPUT1@', '@INPUT@'],
+  depend_files: wire_generator_files)

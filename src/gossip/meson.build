@@ -1,4 +1,0 @@
-gossip_inc = include_directories('include')
-gossip_lib = static_library('gossip', files('gossip.c', 'heard.c', 'lane.c'), include_directories: gossip_inc,
-  dependencies: [base_dep], c_args: core_args)
-gossip_dep = declare_dependency(link_with: gossip_lib, include_directories: gossip_inc, dependencies: [base_dep])

@@ -1,0 +1,228 @@
+#include "dns_server.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/socket.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "dns/cache.h"
+#include "dns_tcp.h"
+#include "upstream.h"
+
+/* Datagrams per loop iteration, so that other work is not starved. */
+#define DATAGRAMS_MAX 64
+
+struct dns_server {
+    uv_loop_t *loop;
+    struct dns_zone *zone;
+    struct dns_domains domains;
+    bool has_domain;
+    struct dns_cache *cache;
+    struct upstream *upstream;
+    uv_poll_t poll;
+    int udp_fd, tcp_fd; /* -1 if disabled. */
+    bool started;
+    struct dns_tcp *tcp;
+    struct buf reply; /* The reply to the current query. */
+    size_t waiting_count;
+    struct dns_server_counts counts;
+};
+
+/* A query that is waiting for upstream servers. */
+struct waiting {
+    struct dns_server *dns_server;
+    struct dns_requester requester;
+    struct dns_query query;
+    struct dns_plan plan;
+    size_t bytes_max;
+};
+
+static void send_reply(struct dns_server *dns_server, const struct dns_requester *requester)
+{
+    const struct buf *reply = &dns_server->reply;
+    if (requester->client != NULL)
+        dns_tcp_reply(requester->client, (struct bytes){reply->data, reply->size_bytes});
+    else if (requester->fd >= 0) /* If the send buffer is full, the reply is dropped. */
+        (void)sendto(requester->fd, reply->data, reply->size_bytes, MSG_DONTWAIT,
+                     (const struct sockaddr *)&requester->address, requester->address_bytes);
+}
+
+static void finish(struct waiting *waiting)
+{
+    struct dns_server *dns_server = waiting->dns_server;
+    send_reply(dns_server, &waiting->requester);
+    if (waiting->requester.client != NULL)
+        dns_tcp_release(waiting->requester.client);
+    dns_server->waiting_count--;
+    mem_free(waiting);
+}
+
+static void on_answer(void *user, struct bytes answer);
+
+/* Follows the plan until it has an answer or must query an upstream server. */
+static void follow(struct waiting *waiting)
+{
+    struct dns_server *dns_server = waiting->dns_server;
+    struct buf kept = BUF_INIT;
+    for (;;) {
+        const struct dns_name *name = &waiting->plan.names[waiting->plan.next];
+        buf_clear(&kept);
+        if (!dns_cache_get(dns_server->cache, name, waiting->query.type, uv_now(dns_server->loop),
+                           &kept)) {
+            buf_fini(&kept);
+            dns_server->counts.forwarded++;
+            upstream_query(dns_server->upstream, name, waiting->query.type, on_answer, waiting);
+            return;
+        }
+        buf_clear(&dns_server->reply);
+        dns_server->counts.from_cache++;
+        if (dns_resume(&dns_server->domains, &waiting->query, &waiting->plan,
+                       (struct bytes){kept.data, kept.size_bytes}, waiting->bytes_max,
+                       &dns_server->reply))
+            break;
+    }
+    buf_fini(&kept);
+    finish(waiting);
+}
+
+static void on_answer(void *user, struct bytes answer)
+{
+    struct waiting *waiting = user;
+    struct dns_server *dns_server = waiting->dns_server;
+    const struct dns_name *name = &waiting->plan.names[waiting->plan.next];
+    dns_cache_put(dns_server->cache, name, waiting->query.type, uv_now(dns_server->loop), answer);
+    dns_server->counts.failed += answer.size_bytes == 0;
+    buf_clear(&dns_server->reply);
+    if (dns_resume(&dns_server->domains, &waiting->query, &waiting->plan, answer,
+                   waiting->bytes_max, &dns_server->reply))
+        finish(waiting);
+    else
+        follow(waiting);
+}
+
+static void forward_query(struct dns_server *dns_server, const struct dns_requester *requester,
+                          const struct dns_query *query, const struct dns_plan *plan,
+                          size_t bytes_max)
+{
+    struct waiting *waiting = MEM_NEW(struct waiting);
+    *waiting = (struct waiting){dns_server, *requester, *query, *plan, bytes_max};
+    if (requester->client != NULL)
+        dns_tcp_retain(requester->client);
+    dns_server->waiting_count++;
+    follow(waiting);
+}
+
+static void take_query(void *context, const struct dns_requester *requester, struct bytes packet)
+{
+    struct dns_server *dns_server = context;
+    struct dns_query query;
+    struct dns_plan plan;
+    bool is_query;
+    enum dns_code code = dns_query_read(packet, &query, &is_query);
+    if (!is_query)
+        return;
+    dns_server->counts.queries++;
+    buf_clear(&dns_server->reply);
+    size_t bytes_max = requester->client != NULL ? DNS_MESSAGE_BYTES_MAX : query.reply_bytes_max;
+    if (code == DNS_CODE_OK && !dns_server->has_domain)
+        code = DNS_CODE_SERVER_FAILED;
+    if (code != DNS_CODE_OK) {
+        dns_reply_error(&query, code, &dns_server->reply);
+        send_reply(dns_server, requester);
+        return;
+    }
+    if (dns_resolve(dns_server->zone, &dns_server->domains, &query, bytes_max, &dns_server->reply,
+                    &plan)) {
+        dns_server->counts.from_zone++;
+        send_reply(dns_server, requester);
+    } else {
+        forward_query(dns_server, requester, &query, &plan, bytes_max);
+    }
+}
+
+static void on_datagrams(uv_poll_t *poll, int status, int events)
+{
+    struct dns_server *dns_server = poll->data;
+    uint8_t packet[DNS_DATAGRAM_BYTES_MAX + 1];
+    (void)status;
+    (void)events;
+    for (int i = 0; i < DATAGRAMS_MAX; i++) {
+        struct dns_requester requester = {.fd = dns_server->udp_fd,
+                                          .address_bytes = sizeof(requester.address)};
+        ssize_t count = recvfrom(dns_server->udp_fd, packet, sizeof(packet), MSG_DONTWAIT,
+                                 (struct sockaddr *)&requester.address, &requester.address_bytes);
+        if (count < 0)
+            return;
+        take_query(dns_server, &requester, (struct bytes){packet, (size_t)count});
+    }
+}
+
+struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint64_t seed)
+{
+    struct dns_server *dns_server = MEM_NEW(struct dns_server);
+    *dns_server = (struct dns_server){.loop = loop,
+                                      .zone = dns_zone_new(seed),
+                                      .cache = dns_cache_new(seed),
+                                      .upstream = upstream_new(loop),
+                                      .udp_fd = udp_fd,
+                                      .tcp_fd = tcp_fd};
+    buf_init(&dns_server->reply, DNS_MESSAGE_BYTES_MAX + DNS_DATAGRAM_BYTES);
+    if (udp_fd >= 0)
+        ASSERT(uv_poll_init(loop, &dns_server->poll, udp_fd) == 0);
+    dns_server->poll.data = dns_server;
+    return dns_server;
+}
+
+void dns_server_start(struct dns_server *dns_server)
+{
+    if (dns_server->started)
+        return;
+    dns_server->started = true;
+    if (dns_server->udp_fd >= 0)
+        ASSERT(uv_poll_start(&dns_server->poll, UV_READABLE, on_datagrams) == 0);
+    if (dns_server->tcp_fd >= 0)
+        dns_server->tcp = dns_tcp_new(dns_server->loop, dns_server->tcp_fd, take_query, dns_server);
+}
+
+void dns_server_set_domain(struct dns_server *dns_server, const char *domain)
+{
+    static const struct dns_name svc = {.size_bytes = 5, .data = "\3svc"};
+    dns_server->has_domain =
+        dns_name_parse(domain, &dns_server->domains.cluster) &&
+        dns_name_join(&svc, 1, &dns_server->domains.cluster, &dns_server->domains.services);
+}
+
+void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text)
+{
+    struct dns_config config;
+    dns_config_parse(text, &config);
+    upstream_configure(dns_server->upstream, &config);
+    memcpy(dns_server->domains.searches, config.searches, sizeof(config.searches));
+    dns_server->domains.searches_count = config.searches_count;
+}
+
+struct dns_zone *dns_server_zone(struct dns_server *dns_server)
+{
+    return dns_server->zone;
+}
+
+void dns_server_stop(struct dns_server *dns_server)
+{
+    if (dns_server->udp_fd >= 0)
+        (void)uv_poll_stop(&dns_server->poll); /* Replies are still sent on the socket. */
+    if (dns_server->tcp != NULL)
+        dns_tcp_stop(dns_server->tcp);
+}
+
+size_t dns_server_pending_count(const struct dns_server *dns_server)
+{
+    return dns_server->waiting_count;
+}
+
+const struct dns_server_counts *dns_server_counts(const struct dns_server *dns_server)
+{
+    return &dns_server->counts;
+}

@@ -1,0 +1,30 @@
+/* The DNS server. Answers UDP and TCP queries from the zone, the cache or upstream servers. */
+#ifndef SHOAL_INGRESS_DNS_SERVER_H
+#define SHOAL_INGRESS_DNS_SERVER_H
+
+#include <uv.h>
+
+#include "dns/zone.h"
+
+struct dns_server;
+
+/* A descriptor of -1 disables that protocol. Queries wait until `dns_server_start`, because an
+ * empty table would produce false NXDOMAIN answers. */
+struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint64_t seed);
+void dns_server_start(struct dns_server *dns_server);
+void dns_server_set_domain(struct dns_server *dns_server, const char *domain);
+/* Sets the upstream servers and the search list from the contents of a resolv.conf. */
+void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text);
+/* Returns the zone, which the caller fills. */
+struct dns_zone *dns_server_zone(struct dns_server *dns_server);
+/* Stops accepting queries. Pending ones are still answered. */
+void dns_server_stop(struct dns_server *dns_server);
+/* Returns the number of pending queries. */
+size_t dns_server_pending_count(const struct dns_server *dns_server);
+
+struct dns_server_counts {
+    uint64_t queries, from_zone, from_cache, forwarded, failed;
+};
+const struct dns_server_counts *dns_server_counts(const struct dns_server *dns_server);
+
+#endif

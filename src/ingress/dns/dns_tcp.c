@@ -1,0 +1,234 @@
+#include "dns_tcp.h"
+
+#include <string.h>
+
+#include <bsd/sys/queue.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "dns/message.h"
+
+/* At this limit, the least recently active client is closed. */
+#define CLIENTS_MAX 256
+#define BACKLOG     128
+#define IDLE_MS     10000
+/* Queries are small. A larger one closes the connection. */
+#define QUERY_BYTES_MAX 4096
+/* Limits on unread replies: four of maximum size per client, and 8 MiB in total. */
+#define UNREAD_BYTES_MAX       ((size_t)256 << 10)
+#define TOTAL_UNREAD_BYTES_MAX ((size_t)8 << 20)
+/* Kernel send buffer per client; the default can grow to megabytes. */
+#define KERNEL_BYTES (32 << 10)
+
+struct dns_tcp_client {
+    TAILQ_ENTRY(dns_tcp_client) entry; /* Most recently active last. */
+    struct dns_tcp *tcp;
+    uv_tcp_t stream;
+    uint64_t heard_ms;
+    size_t references; /* One for the connection and one per pending query. */
+    bool closed;
+    size_t unread_bytes, input_bytes;
+    uint8_t input[2 + QUERY_BYTES_MAX];
+};
+
+TAILQ_HEAD(client_queue, dns_tcp_client);
+
+struct dns_tcp {
+    uv_loop_t *loop;
+    uv_tcp_t listener;
+    uv_timer_t sweep;
+    struct client_queue clients;
+    size_t clients_count, unread_bytes; /* Totals for the open connections. */
+    dns_query_fn *on_query;
+    void *context;
+};
+
+struct write {
+    uv_write_t request;
+    size_t size_bytes; /* Size of this allocation. */
+    uint8_t data[];
+};
+
+void dns_tcp_retain(struct dns_tcp_client *client)
+{
+    client->references++;
+}
+
+void dns_tcp_release(struct dns_tcp_client *client)
+{
+    if (--client->references == 0)
+        mem_free(client);
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    dns_tcp_release(handle->data);
+}
+
+static void close_client(struct dns_tcp_client *client)
+{
+    if (client->closed)
+        return;
+    client->closed = true;
+    TAILQ_REMOVE(&client->tcp->clients, client, entry);
+    client->tcp->clients_count--;
+    client->tcp->unread_bytes -= client->unread_bytes;
+    uv_close((uv_handle_t *)&client->stream, on_closed);
+}
+
+static void on_written(uv_write_t *request, int status)
+{
+    struct dns_tcp_client *client = request->handle->data;
+    struct write *write = request->data;
+    (void)status; /* The read callback detects a broken connection. */
+    if (!client->closed) {
+        client->unread_bytes -= write->size_bytes;
+        client->tcp->unread_bytes -= write->size_bytes;
+    }
+    mem_free(write);
+}
+
+/* The reset makes the kernel drop its buffers too. */
+static void reset_client(struct dns_tcp_client *client)
+{
+    static const struct linger reset = {.l_onoff = 1};
+    int fd;
+    if (uv_fileno((uv_handle_t *)&client->stream, &fd) == 0)
+        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+    close_client(client);
+}
+
+static void reset_slowest(struct dns_tcp *tcp)
+{
+    struct dns_tcp_client *client, *slowest = TAILQ_FIRST(&tcp->clients);
+    TAILQ_FOREACH (client, &tcp->clients, entry)
+        if (client->unread_bytes > slowest->unread_bytes)
+            slowest = client;
+    reset_client(slowest);
+}
+
+void dns_tcp_reply(struct dns_tcp_client *client, struct bytes packet)
+{
+    struct dns_tcp *tcp = client->tcp;
+    uv_stream_t *stream = (uv_stream_t *)&client->stream;
+    if (client->unread_bytes > UNREAD_BYTES_MAX)
+        reset_client(client);
+    while (tcp->unread_bytes > TOTAL_UNREAD_BYTES_MAX)
+        reset_slowest(tcp);
+    if (client->closed)
+        return;
+    size_t size_bytes = 2 + packet.size_bytes;
+    struct write *write = mem_alloc(1, sizeof(*write) + size_bytes);
+    write->request.data = write;
+    write->size_bytes = sizeof(*write) + size_bytes;
+    write->data[0] = (uint8_t)(packet.size_bytes >> 8);
+    write->data[1] = (uint8_t)packet.size_bytes;
+    memcpy(write->data + 2, packet.data, packet.size_bytes);
+    uv_buf_t buffer = uv_buf_init((char *)write->data, (unsigned)size_bytes);
+    int sent = uv_try_write(stream, &buffer, 1);
+    size_t sent_bytes = sent > 0 ? (size_t)sent : 0;
+    buffer = uv_buf_init((char *)write->data + sent_bytes, (unsigned)(size_bytes - sent_bytes));
+    if (buffer.len == 0 || uv_write(&write->request, stream, &buffer, 1, on_written) < 0) {
+        mem_free(write);
+        return;
+    }
+    client->unread_bytes += write->size_bytes;
+    tcp->unread_bytes += write->size_bytes;
+}
+
+static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
+{
+    struct dns_tcp_client *client = handle->data;
+    (void)suggested_bytes;
+    *ret_buffer = uv_buf_init((char *)client->input + client->input_bytes,
+                              (unsigned)(sizeof(client->input) - client->input_bytes));
+}
+
+static void take_queries(struct dns_tcp_client *client)
+{
+    const struct dns_requester requester = {.client = client, .fd = -1};
+    size_t at = 0;
+    while (!client->closed && client->input_bytes - at >= 2) {
+        const uint8_t *data = client->input + at;
+        size_t size_bytes = (size_t)(data[0] << 8 | data[1]);
+        if (size_bytes > QUERY_BYTES_MAX) {
+            close_client(client);
+            return;
+        }
+        if (client->input_bytes - at < 2 + size_bytes)
+            break;
+        client->tcp->on_query(client->tcp->context, &requester,
+                              (struct bytes){data + 2, size_bytes});
+        at += 2 + size_bytes;
+    }
+    client->input_bytes -= at;
+    memmove(client->input, client->input + at, client->input_bytes);
+}
+
+static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
+{
+    struct dns_tcp_client *client = stream->data;
+    (void)buffer;
+    if (count < 0) {
+        close_client(client);
+        return;
+    }
+    client->heard_ms = uv_now(client->tcp->loop);
+    TAILQ_REMOVE(&client->tcp->clients, client, entry);
+    TAILQ_INSERT_TAIL(&client->tcp->clients, client, entry);
+    client->input_bytes += (size_t)count;
+    dns_tcp_retain(client);
+    take_queries(client);
+    dns_tcp_release(client);
+}
+
+static void on_sweep(uv_timer_t *timer)
+{
+    struct dns_tcp *tcp = timer->data;
+    struct dns_tcp_client *client;
+    while ((client = TAILQ_FIRST(&tcp->clients)) != NULL &&
+           client->heard_ms + IDLE_MS <= uv_now(tcp->loop))
+        close_client(client);
+    if (tcp->clients_count == 0)
+        (void)uv_timer_stop(timer);
+}
+
+static void on_connection(uv_stream_t *listener, int status)
+{
+    struct dns_tcp *tcp = listener->data;
+    if (status < 0)
+        return;
+    if (tcp->clients_count >= CLIENTS_MAX)
+        close_client(TAILQ_FIRST(&tcp->clients));
+    struct dns_tcp_client *client = MEM_NEW(struct dns_tcp_client);
+    client->tcp = tcp;
+    client->references = 1;
+    client->heard_ms = uv_now(tcp->loop);
+    ASSERT(uv_tcp_init(tcp->loop, &client->stream) == 0);
+    client->stream.data = client;
+    TAILQ_INSERT_TAIL(&tcp->clients, client, entry);
+    if (tcp->clients_count++ == 0)
+        (void)uv_timer_start(&tcp->sweep, on_sweep, IDLE_MS / 2, IDLE_MS / 2);
+    if (uv_accept(listener, (uv_stream_t *)&client->stream) < 0 ||
+        uv_read_start((uv_stream_t *)&client->stream, on_alloc, on_read) < 0)
+        close_client(client);
+}
+
+struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, dns_query_fn *on_query, void *context)
+{
+    struct dns_tcp *tcp = MEM_NEW(struct dns_tcp);
+    *tcp = (struct dns_tcp){.loop = loop, .on_query = on_query, .context = context};
+    TAILQ_INIT(&tcp->clients);
+    ASSERT(uv_tcp_init(loop, &tcp->listener) == 0 && uv_timer_init(loop, &tcp->sweep) == 0);
+    tcp->listener.data = tcp->sweep.data = tcp;
+    ASSERT(uv_tcp_open(&tcp->listener, fd) == 0);
+    int kernel_bytes = KERNEL_BYTES; /* Accepted connections inherit it. */
+    (void)uv_send_buffer_size((uv_handle_t *)&tcp->listener, &kernel_bytes);
+    ASSERT(uv_listen((uv_stream_t *)&tcp->listener, BACKLOG, on_connection) == 0);
+    return tcp;
+}
+
+void dns_tcp_stop(struct dns_tcp *tcp)
+{
+    uv_close((uv_handle_t *)&tcp->listener, NULL);
+}

@@ -1,0 +1,311 @@
+#include "backends.h"
+
+#include <string.h>
+
+#include <bsd/sys/queue.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "base/tree.h"
+#include "h2_pod.h"
+#include "ingress/feed.h"
+
+/* Maximum concurrent requests per pod. More would only queue there, while a rejected client can try
+ * elsewhere. */
+#define OPEN_MAX 1024
+/* Servers close idle connections after 2 to 75 s. */
+#define IDLE_MS_MAX    10000
+#define IDLE_COUNT_MAX 64 /* Per pod. */
+#define PENALTY_MS     5000
+
+struct idle {
+    TAILQ_ENTRY(idle) entry; /* Most recent first. */
+    struct pod *pod;
+    struct backends *backends;
+    struct stream *stream;
+    uint64_t since_ms;
+};
+TAILQ_HEAD(idle_queue, idle);
+
+/* Freed when no backend lists it and it has no open request. */
+struct pod {
+    struct balance_pod balance; /* Must be first; pointers to it are cast to the pod. */
+    RB_ENTRY(pod) node;
+    uint32_t ip;
+    uint16_t port;
+    size_t listed_count; /* Backends that list the pod. */
+    size_t taking_count; /* Backends that send it new requests. */
+    struct idle_queue idle;
+    size_t idle_count;
+    struct h2_pod *h2; /* The connection for new requests, or NULL. */
+};
+
+struct backend {
+    RB_ENTRY(backend) node;
+    struct balance_pod **pods; /* Pods that get new requests. */
+    size_t pods_count;
+    struct pod **listed; /* All pods, including draining ones. */
+    size_t listed_count;
+    size_t held_count; /* References from routes. */
+    size_t next;       /* Round-robin position for ties. */
+    char *key;
+};
+
+static int compare_pods(const struct pod *a, const struct pod *b)
+{
+    if (a->ip != b->ip)
+        return a->ip < b->ip ? -1 : 1;
+    return a->port < b->port ? -1 : a->port > b->port;
+}
+
+static int compare_backends(const struct backend *a, const struct backend *b)
+{
+    return strcmp(a->key, b->key);
+}
+
+RB_HEAD(pods, pod);
+TREE_GENERATE(pods, pod, node, compare_pods)
+RB_HEAD(backend_tree, backend);
+TREE_GENERATE(backend_tree, backend, node, compare_backends)
+
+struct backends {
+    uv_loop_t *loop;
+    struct pods pods;
+    struct backend_tree all;
+    size_t first; /* Initial `next` of new backends. */
+};
+
+struct backends *backends_new(uv_loop_t *loop, uint64_t seed)
+{
+    struct backends *backends = MEM_NEW(struct backends);
+    backends->loop = loop;
+    backends->first = (size_t)seed;
+    RB_INIT(&backends->pods);
+    RB_INIT(&backends->all);
+    return backends;
+}
+
+/* ---- idle connections */
+
+static struct stream *forget_idle(struct idle *idle)
+{
+    struct stream *stream = idle->stream;
+    TAILQ_REMOVE(&idle->pod->idle, idle, entry);
+    idle->pod->idle_count--;
+    mem_free(idle);
+    return stream;
+}
+
+/* The pod closed an idle connection or sent unexpected data. */
+static void on_idle_ended(void *user)
+{
+    stream_close(forget_idle(user));
+}
+
+static void on_idle_received(void *user, struct bytes data)
+{
+    (void)data;
+    stream_close(forget_idle(user));
+}
+
+static void close_idle(struct pod *pod)
+{
+    while (!TAILQ_EMPTY(&pod->idle))
+        stream_close(forget_idle(TAILQ_FIRST(&pod->idle)));
+}
+
+void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *stream)
+{
+    if (pod->taking_count == 0 || pod->idle_count >= IDLE_COUNT_MAX) {
+        stream_close(stream);
+        return;
+    }
+    struct idle *idle = MEM_NEW(struct idle);
+    const struct stream_events events = {
+        .user = idle, .received = on_idle_received, .ended = on_idle_ended};
+    *idle = (struct idle){
+        .pod = pod, .backends = backends, .stream = stream, .since_ms = uv_now(backends->loop)};
+    TAILQ_INSERT_HEAD(&pod->idle, idle, entry);
+    pod->idle_count++;
+    stream_set_events(stream, &events);
+    stream_resume(stream);
+}
+
+struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_t idle_ms_max)
+{
+    struct idle *idle = TAILQ_FIRST(&pod->idle);
+    if (idle == NULL || uv_now(backends->loop) - idle->since_ms > idle_ms_max)
+        return NULL;
+    return forget_idle(idle);
+}
+
+struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
+                           const struct stream_events *events)
+{
+    if (h2)
+        return h2_pod_connect(&pod->h2, backends->loop, pod->ip, pod->port, events);
+    return stream_connect(backends->loop, pod->ip, pod->port, events);
+}
+
+void backends_sweep(struct backends *backends)
+{
+    uint64_t now_ms = uv_now(backends->loop);
+    struct pod *pod;
+    RB_FOREACH (pod, pods, &backends->pods) {
+        struct idle *idle;
+        while ((idle = TAILQ_LAST(&pod->idle, idle_queue)) != NULL &&
+               now_ms - idle->since_ms >= IDLE_MS_MAX)
+            stream_close(forget_idle(idle));
+    }
+}
+
+/* ---- pods */
+
+static struct pod *find_or_add_pod(struct backends *backends, uint32_t ip, uint16_t port)
+{
+    struct pod key = {.ip = ip, .port = port};
+    struct pod *pod = RB_FIND(pods, &backends->pods, &key);
+    if (pod != NULL)
+        return pod;
+    pod = MEM_NEW(struct pod);
+    pod->ip = ip;
+    pod->port = port;
+    TAILQ_INIT(&pod->idle);
+    RB_INSERT(pods, &backends->pods, pod);
+    return pod;
+}
+
+static void drop_unneeded(struct backends *backends, struct pod *pod)
+{
+    if (pod->taking_count == 0)
+        close_idle(pod);
+    if (pod->listed_count > 0 || pod->balance.open_count > 0)
+        return;
+    RB_REMOVE(pods, &backends->pods, pod);
+    h2_pod_free(pod->h2);
+    mem_free(pod);
+}
+
+void pod_leave(struct backends *backends, struct pod *pod)
+{
+    ASSERT(pod->balance.open_count > 0);
+    pod->balance.open_count--;
+    drop_unneeded(backends, pod);
+}
+
+void pod_connect_failed(struct backends *backends, struct pod *pod)
+{
+    pod->balance.avoid_until_boot_ms = uv_now(backends->loop) + PENALTY_MS;
+    close_idle(pod);
+}
+
+/* ---- backends */
+
+static struct backend *find_or_add_backend(struct backends *backends, const char *name,
+                                           size_t name_bytes)
+{
+    struct backend key = {.key = mem_strndup(name, name_bytes)};
+    struct backend *backend = RB_FIND(backend_tree, &backends->all, &key);
+    if (backend != NULL) {
+        mem_free(key.key);
+        return backend;
+    }
+    backend = MEM_NEW(struct backend);
+    backend->key = key.key;
+    backend->next = backends->first;
+    RB_INSERT(backend_tree, &backends->all, backend);
+    return backend;
+}
+
+static void drop_backend(struct backends *backends, struct backend *backend)
+{
+    if (backend->listed_count > 0 || backend->held_count > 0)
+        return;
+    RB_REMOVE(backend_tree, &backends->all, backend);
+    mem_free(backend->key);
+    mem_free(backend);
+}
+
+/* Adds the pods in the value. Returns false if it is malformed. */
+static bool list_pods(struct backends *backends, struct backend *backend, struct bytes value)
+{
+    struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
+    size_t listed_capacity = 0, capacity = 0;
+    while (ingress_has_more(&reader)) {
+        uint32_t ip = (uint32_t)ingress_take_number(&reader, 4);
+        uint16_t port = (uint16_t)ingress_take_number(&reader, 2);
+        bool takes = ingress_take_number(&reader, 1) != 0;
+        struct pod *pod = find_or_add_pod(backends, ip, port);
+        pod->listed_count++;
+        pod->taking_count += takes;
+        MEM_GROW(backend->listed, backend->listed_count, listed_capacity);
+        backend->listed[backend->listed_count++] = pod;
+        if (!takes)
+            continue;
+        MEM_GROW(backend->pods, backend->pods_count, capacity);
+        backend->pods[backend->pods_count++] = &pod->balance;
+    }
+    return !reader.bad;
+}
+
+bool backends_set(struct backends *backends, struct bytes key, struct bytes value)
+{
+    struct backend *backend = find_or_add_backend(backends, (const char *)key.data, key.size_bytes);
+    struct balance_pod **old_pods = backend->pods;
+    struct pod **old = backend->listed;
+    size_t old_pods_count = backend->pods_count, old_count = backend->listed_count;
+    backend->pods = NULL;
+    backend->listed = NULL;
+    backend->pods_count = backend->listed_count = 0;
+    bool good = list_pods(backends, backend, value);
+    for (size_t i = 0; i < old_pods_count; i++)
+        ((struct pod *)(void *)old_pods[i])->taking_count--;
+    for (size_t i = 0; i < old_count; i++) {
+        old[i]->listed_count--;
+        drop_unneeded(backends, old[i]);
+    }
+    mem_free(old_pods);
+    mem_free(old);
+    drop_backend(backends, backend);
+    return good;
+}
+
+bool pod_is_removed(const struct pod *pod)
+{
+    return pod->listed_count == 0;
+}
+
+struct backend *backends_hold(struct backends *backends, const char *key)
+{
+    struct backend *backend = find_or_add_backend(backends, key, strlen(key));
+    backend->held_count++;
+    return backend;
+}
+
+void backend_hold(struct backend *backend)
+{
+    backend->held_count++;
+}
+
+void backend_release(struct backends *backends, struct backend *backend)
+{
+    backend->held_count--;
+    drop_backend(backends, backend);
+}
+
+size_t backend_pods_count(const struct backend *backend)
+{
+    return backend->pods_count;
+}
+
+struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request)
+{
+    size_t index = balance_choose(backend->pods, backend->pods_count, OPEN_MAX, request,
+                                  backend->next++, uv_now(backends->loop));
+    if (index == BALANCE_NONE)
+        return NULL;
+    struct pod *pod = (struct pod *)(void *)backend->pods[index];
+    pod->balance.open_count++;
+    pod->balance.tried = request;
+    return pod;
+}

@@ -1,0 +1,45 @@
+/* The pods behind each route, and pools of idle connections to them. A pod that leaves the table
+ * gets no new requests but finishes its current ones. */
+#ifndef SHOAL_INGRESS_HTTP_BACKENDS_H
+#define SHOAL_INGRESS_HTTP_BACKENDS_H
+
+#include <uv.h>
+
+#include "routing/balance.h"
+#include "stream.h"
+
+struct backends;
+struct backend;
+struct pod;
+
+/* `seed` keeps all nodes from starting with the same pod. */
+struct backends *backends_new(uv_loop_t *loop, uint64_t seed);
+/* Applies an INGRESS_BACKEND entry. An empty value means no pods. */
+bool backends_set(struct backends *backends, struct bytes key, struct bytes value);
+/* Returns the backend for `key`, whose pods may be added later. It is kept until
+ * `backend_release`. */
+struct backend *backends_hold(struct backends *backends, const char *key);
+void backend_hold(struct backend *backend); /* Adds a reference. */
+void backend_release(struct backends *backends, struct backend *backend);
+/* Closes connections that have been idle too long. Call it once a second. */
+void backends_sweep(struct backends *backends);
+
+size_t backend_pods_count(const struct backend *backend);
+/* Chooses a pod and counts the request as open there until `pod_leave`. Returns NULL if there is no
+ * pod, or all are busy or were already tried. `request` must not be 0. */
+struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request);
+void pod_leave(struct backends *backends, struct pod *pod);
+/* Returns true if the pod is no longer in the table. */
+bool pod_is_removed(const struct pod *pod);
+/* Deprioritizes the pod for a few seconds after a failed connection attempt. */
+void pod_connect_failed(struct backends *backends, struct pod *pod);
+
+/* Returns a connection that has been idle for at most `idle_ms_max`, or NULL. */
+struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_t idle_ms_max);
+/* Connects to the pod, with HTTP/2 if `h2` is set (h2_pod.h). */
+struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
+                           const struct stream_events *events);
+/* Pools an idle connection for reuse, if the pod still gets requests. */
+void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *stream);
+
+#endif

@@ -1,0 +1,412 @@
+/* Handles client connections: reads requests and routes them. */
+#include <stdio.h>
+#include <string.h>
+
+#include "api_dispatch.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "h2_downstream.h"
+#include "http_internal.h"
+
+/* Time limit for receiving a request head, so that slow clients cannot hold connections. */
+#define HEAD_MS 10000
+/* Keep-alive timeout. It is longer than those of browsers and load balancers, so that they close
+ * first. */
+#define IDLE_MS 75000
+/* Keep-alive timeout in a replaced process, whose pod list is going stale. */
+#define STOPPING_IDLE_MS 2000
+
+static uint64_t now_ms(const struct downstream *client)
+{
+    return uv_now(client->http->loop);
+}
+
+static void set_idle(struct downstream *client, bool idle)
+{
+    if (client->is_idle)
+        TAILQ_REMOVE(&client->http->idle, client, in_idle);
+    if (idle)
+        TAILQ_INSERT_TAIL(&client->http->idle, client, in_idle);
+    client->is_idle = idle;
+    client->idle_since_ms = now_ms(client);
+}
+
+void downstream_free(struct downstream *client)
+{
+    set_idle(client, false);
+    downstream_unready(client);
+    exchange_end(client, false);
+    stream_close(client->stream);
+    LIST_REMOVE(client, entry);
+    client->http->clients_count--;
+    buf_fini(&client->input);
+    buf_fini(&client->sent);
+    buf_fini(&client->response);
+    mem_free(client);
+}
+
+static void finish(struct downstream *client)
+{
+    stream_resume(
+        client->stream); /* An HTTP/2 client may still be sending a body, which is dropped. */
+    stream_finish(client->stream);
+    client->stream = NULL;
+    downstream_free(client);
+}
+
+void downstream_respond(struct downstream *client, unsigned status, const char *text)
+{
+    struct buf response = BUF_INIT;
+    /* Close the connection if the rest of the body would be parsed as the next request. */
+    client->closes = client->closes || !client->request_body.done || client->http->stopping;
+    client->status = status;
+    if (client->http->dispatch != NULL && status == 502)
+        text = "The agent closed the connection without a valid response.";
+    http1_write_response(status, text, client->closes, !client->head_only, &response);
+    stream_write(client->stream, (struct bytes){response.data, response.size_bytes});
+    buf_fini(&response);
+    exchange_end(client, false);
+    downstream_next(client);
+}
+
+/* ---- the head */
+
+static void reject(struct downstream *client, unsigned status)
+{
+    struct buf response = BUF_INIT;
+    http1_write_response(status, status == 431 ? "The request headers are too large." : "", true,
+                         true, &response);
+    stream_write(client->stream, (struct bytes){response.data, response.size_bytes});
+    buf_fini(&response);
+    finish(client);
+}
+
+/* Generates a request ID of the same length as those of ingress-nginx. */
+static const char *next_id(struct http *http, char text[static 33])
+{
+    uint64_t high = hash64_pair(http->seed, ++http->ids_count);
+    (void)snprintf(text, 33, "%016llx%016llx", (unsigned long long)high,
+                   (unsigned long long)hash64_pair(high, http->seed));
+    return text;
+}
+
+uint32_t downstream_next_number(struct http *http)
+{
+    if (++http->requests_count == 0)
+        http->requests_count++;
+    return http->requests_count;
+}
+
+/* Returns true if the client used TLS, to this proxy or to a trusted one in front of it. */
+static bool is_secure(const struct downstream *client, const struct http1_head *head)
+{
+    const struct http *http = client->http;
+    struct address peer;
+    struct error ignored = ERROR_INIT;
+    if (client->secure || http->trusted_count == 0 || !http1_forwarded_as_https(head) ||
+        address_parse(client->address, 0, &peer, &ignored) < 0)
+        return client->secure;
+    for (size_t i = 0; i < http->trusted_count; i++)
+        if (cidr_contains(&http->trusted[i], peer.ip))
+            return true;
+    return false;
+}
+
+/* `normal` is the normalized request target. Pods get the original one unless it is rewritten. */
+static void note_request(struct downstream *client, const struct http1_head *head,
+                         const struct route *route, struct bytes normal)
+{
+    char id[33];
+    struct buf target = BUF_INIT;
+    const struct target *options = route != NULL ? route->target : NULL;
+    const struct http1_client from = {.address = client->address,
+                                      .secure = is_secure(client, head),
+                                      .request_id = next_id(client->http, id)};
+    client->head_only = http1_equals_nocase(head->method, "HEAD");
+    client->safe = client->head_only || http1_equals_nocase(head->method, "GET") ||
+                   http1_equals_nocase(head->method, "OPTIONS");
+    client->closes = head->closes;
+    client->upgrades = head->upgrades;
+    client->expects_continue = head->expects_continue;
+    client->responded = client->pod_closes = false;
+    client->request_bytes = 0;
+    client->status = 0;
+    client->tries = 0;
+    client->request = downstream_next_number(client->http);
+    client->started_ms = now_ms(client);
+    http1_framing_init(&client->request_body, head);
+    buf_clear(&client->sent);
+    buf_clear(&client->response);
+    client->sent_is_complete = true;
+    if (options != NULL && options->replacement != NULL)
+        routes_rewrite(route, options->replacement, options->replaces_all, normal, &target);
+    http1_forward_request(head, &from,
+                          target.size_bytes > 0 ? (struct bytes){target.data, target.size_bytes}
+                                                : head->target,
+                          &client->sent);
+    buf_fini(&target);
+}
+
+/* Uses status 308, which preserves the method, as ingress-nginx does. */
+static void redirect(struct downstream *client, const struct http1_head *head)
+{
+    struct buf response = BUF_INIT;
+    client->closes = client->closes || !client->request_body.done;
+    client->status = 308;
+    http1_redirect(head, client->closes, &response);
+    stream_write(client->stream, (struct bytes){response.data, response.size_bytes});
+    buf_fini(&response);
+    exchange_end(client, false);
+    downstream_next(client);
+}
+
+static struct target *choose_version(struct downstream *client, const struct route *route,
+                                     const struct http1_head *head)
+{
+    const struct route *canary = route->canary;
+    uint64_t draw = hash64_pair(client->request, client->http->seed);
+    if (canary == NULL || !canary_selects(canary->rules, head, draw))
+        return route->target;
+    if (!canary->rules->mirrors)
+        return canary->target;
+    client->shadow = canary->target;
+    client->shadow->references++;
+    return route->target;
+}
+
+static bool needs_https(const struct downstream *client, const struct route *route,
+                        const struct http1_head *head)
+{
+    const struct target *target = route->target;
+    if (target->redirect == INGRESS_REDIRECT_NONE || is_secure(client, head) ||
+        routes_is_acme_challenge(head->target))
+        return false;
+    return target->redirect == INGRESS_REDIRECT_ALL ||
+           certificates_cover(client->http->certificates, route->owner, head->host,
+                              route->host[0] == '\0');
+}
+
+static void follow_route(struct downstream *client, const struct route *route,
+                         const struct http1_head *head)
+{
+    struct target *target = route->target;
+    bool redirects = needs_https(client, route, head);
+    client->target = target;
+    target->references++;
+    exchange_choose(client, redirects ? target : choose_version(client, route, head));
+    if (redirects)
+        redirect(client, head);
+    else if (head->body_bytes > target->body_bytes_max)
+        downstream_respond(client, 413, "The request body is larger than the Ingress allows.");
+    else
+        exchange_begin(client);
+}
+
+/* No HTTP/1.1 request starts with the HTTP/2 preface. */
+static bool begins_h2(const struct downstream *client)
+{
+    size_t size_bytes =
+        client->input.size_bytes < H2_PREFACE_BYTES ? client->input.size_bytes : H2_PREFACE_BYTES;
+    return client->request == 0 && size_bytes > 1 &&
+           memcmp(client->input.data, H2_PREFACE, size_bytes) == 0;
+}
+
+void downstream_take_request(struct downstream *client)
+{
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
+    struct http *http = client->http;
+    unsigned status = 0;
+    /* Some old clients send an empty line after a body (RFC 9112 2.2). */
+    if (client->input.size_bytes >= 2 && memcmp(client->input.data, "\r\n", 2) == 0)
+        buf_consume(&client->input, 2);
+    if (client->input.size_bytes == 0)
+        return;
+    if (stream_is_full(client->stream))
+        return; /* The client must read its responses first; `on_drained` continues. */
+    if (begins_h2(client)) {
+        if (client->input.size_bytes >= H2_PREFACE_BYTES)
+            h2_open(client);
+        return;
+    }
+    enum http1_verdict verdict = http1_read_request(
+        (struct bytes){client->input.data, client->input.size_bytes}, &head, &status);
+    if (verdict == HTTP1_REJECTED)
+        reject(client, status);
+    if (verdict != HTTP1_COMPLETE)
+        return;
+    set_idle(client, false);
+    stream_note_progress(client->connection);
+    struct buf normal = BUF_INIT;
+    struct bytes target = routes_normalize(head.target, &normal);
+    const struct route *route = routes_find(http->routes, http->found_count, head.host, target);
+    note_request(client, &head, route, target);
+    buf_fini(&normal);
+    struct buf input = client->input; /* `head` points into this buffer. */
+    buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
+    if (input.size_bytes > head.size_bytes)
+        buf_append(&client->input, input.data + head.size_bytes,
+                   input.size_bytes - head.size_bytes);
+    if (http->dispatch != NULL)
+        dispatch_begin(client);
+    else if (route != NULL)
+        follow_route(client, route, &head);
+    else
+        downstream_respond(client, 404, "No Ingress has a route for this host and path.");
+    buf_fini(&input);
+}
+
+void downstream_resume(struct downstream *client)
+{
+    if (!client->request_body.done || client->state == CLIENT_TUNNEL ||
+        client->input.size_bytes <= CLIENT_INPUT_BYTES_MAX / 2)
+        stream_resume(client->stream);
+}
+
+void downstream_next(struct downstream *client)
+{
+    if (client->closes) {
+        finish(client);
+        return;
+    }
+    client->state = CLIENT_HEAD;
+    set_idle(client, true);
+    client->deadline_ms = now_ms(client) + (client->input.size_bytes > 0 ? HEAD_MS : IDLE_MS);
+    buf_fini(&client->sent);
+    buf_fini(&client->response);
+    downstream_resume(client);
+    if (client->input.size_bytes > 0)
+        downstream_ready(client);
+}
+
+/* ---- the connection */
+
+/* Buffers the data. Returns false if the buffer overflowed and the client was freed. */
+static bool buffer_input(struct downstream *client, struct bytes data)
+{
+    buf_append(&client->input, data.data, data.size_bytes);
+    if (client->input.overflowed) {
+        downstream_free(client);
+        return false;
+    }
+    if (client->input.size_bytes > CLIENT_INPUT_BYTES_MAX / 2)
+        stream_pause(client->stream);
+    return true;
+}
+
+static void on_received(void *user, struct bytes data)
+{
+    struct downstream *client = user;
+    switch (client->state) {
+    case CLIENT_HEAD:
+        if (client->input.size_bytes == 0)
+            client->deadline_ms = now_ms(client) + HEAD_MS;
+        if (buffer_input(client, data) && !client->is_ready)
+            downstream_take_request(client);
+        return;
+    case CLIENT_CONNECT:
+        (void)buffer_input(client, data);
+        return;
+    case CLIENT_EXCHANGE:
+        if (client->request_body.done || client->unverified)
+            (void)buffer_input(client, data);
+        else
+            exchange_send(client, data);
+        return;
+    case CLIENT_TUNNEL:
+        exchange_send(client, data);
+        return;
+    }
+}
+
+static void on_drained(void *user)
+{
+    struct downstream *client = user;
+    stream_note_progress(client->connection);
+    if (client->state != CLIENT_HEAD) {
+        exchange_drained(client);
+    } else if (client->input.size_bytes > 0) {
+        client->deadline_ms = now_ms(client) + HEAD_MS;
+        downstream_ready(client);
+    }
+}
+
+static void on_ended(void *user)
+{
+    struct downstream *client = user;
+    if (client->state == CLIENT_TUNNEL && client->upstream != NULL) {
+        stream_finish(client->upstream);
+        client->upstream = NULL;
+    }
+    downstream_free(client);
+}
+
+struct downstream *downstream_begin(struct http *http, struct stream *stream, bool secure,
+                                    const char *address)
+{
+    if (http->dispatch != NULL)
+        dispatch_admit(http->dispatch, stream, address);
+    /* Idle connections must not lock out clients with requests. */
+    if (http->clients_count >= http->clients_max && !TAILQ_EMPTY(&http->idle))
+        downstream_free(TAILQ_FIRST(&http->idle));
+    if (http->clients_count >= http->clients_max)
+        return NULL;
+    struct downstream *client = MEM_NEW(struct downstream);
+    const struct stream_events events = {
+        .user = client, .received = on_received, .drained = on_drained, .ended = on_ended};
+    client->stream = stream;
+    stream_set_events(stream, &events);
+    client->http = http;
+    client->secure = secure;
+    client->request_body.done = true;
+    client->deadline_ms = now_ms(client) + HEAD_MS;
+    buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
+    (void)snprintf(client->address, sizeof(client->address), "%s", address);
+    LIST_INSERT_HEAD(&http->clients, client, entry);
+    http->clients_count++;
+    return client;
+}
+
+void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
+{
+    static const struct stream_events none = {.user = NULL};
+    char address[46];
+    struct stream *stream =
+        stream_accept(listener, secure ? certificates_session(http->certificates) : NULL, &none);
+    if (stream == NULL)
+        return;
+    stream_peer(stream, address);
+    if (http->clients_count >= http->clients_max && TAILQ_EMPTY(&http->idle))
+        h2_close_idle(http);
+    struct downstream *client = downstream_begin(http, stream, secure, address);
+    if (client == NULL) {
+        stream_close(stream);
+        return;
+    }
+    client->connection = stream;
+    set_idle(client, true);
+}
+
+static bool is_late(const struct downstream *client, uint64_t time_ms)
+{
+    if (client->state == CLIENT_EXCHANGE && exchange_is_too_slow(client))
+        return true;
+    if (client->http->stopping && client->is_idle && client->request != 0 &&
+        client->input.size_bytes == 0)
+        return time_ms >= client->idle_since_ms + STOPPING_IDLE_MS;
+    return time_ms >= client->deadline_ms;
+}
+
+void downstream_check_time(struct downstream *client, uint64_t time_ms)
+{
+    if (!is_late(client, time_ms)) {
+        if (client->state == CLIENT_EXCHANGE)
+            exchange_check_pod(client);
+        return;
+    }
+    if (client->state != CLIENT_HEAD)
+        exchange_check_time(client);
+    else if (client->input.size_bytes > 0)
+        reject(client, 408);
+    else
+        finish(client);
+}

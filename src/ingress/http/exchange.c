@@ -1,0 +1,460 @@
+/* Forwards a request to a pod and relays the response. If a pod rejects the connection or closes a
+ * reused one, it has not seen the request, which is then retried on another pod. */
+#include <string.h>
+
+#include "api_dispatch.h"
+#include "base/assert.h"
+#include "http_internal.h"
+
+/* Pods are one hop away. The timeout is short enough to try a second pod before the client gives
+ * up. */
+#define CONNECT_MS 2000
+#define TRIES_MAX  5
+/* A request that cannot be retried avoids connections that the pod may be about to close. */
+#define UNSAFE_IDLE_MS_MAX 1000
+/* Timeout for a pod that has left the table, because a dead node closes no connections. Any final
+ * data arrives well within it. */
+#define ENDED_IDLE_MS 1000
+/* A body of known size gets BODY_MS, plus a second for every BODY_BYTES_PER_SECOND_MIN received.
+ * These are the defaults of Apache's mod_reqtimeout. Bodies of unknown size are exempt. */
+#define BODY_MS                   20000
+#define BODY_BYTES_PER_SECOND_MIN 500
+/* Maximum size of a request that is kept for a retry. */
+#define SENT_BYTES_MAX ((size_t)64 << 10)
+/* An HTTP/2 client has many responses in flight, so each is read one frame at a time. */
+#define H2_READ_BYTES ((size_t)16 << 10)
+
+static uint64_t now_ms(const struct downstream *client)
+{
+    return uv_now(client->http->loop);
+}
+
+static void renew_deadline(struct downstream *client)
+{
+    client->deadline_ms = now_ms(client) + client->target->timeout_ms;
+}
+
+static void leave_pod(struct downstream *client, bool reusable)
+{
+    struct backends *backends = client->http->backends;
+    if (client->pod == NULL)
+        return;
+    if (client->upstream != NULL && reusable)
+        pod_keep_idle(backends, client->pod, client->upstream);
+    else
+        stream_close(client->upstream);
+    client->upstream = NULL;
+    pod_leave(backends, client->pod);
+    client->pod = NULL;
+}
+
+void exchange_choose(struct downstream *client, struct target *version)
+{
+    if (client->version != NULL) {
+        backend_release(client->http->backends, client->backend);
+        target_release(client->http, client->version);
+    }
+    version->references++;
+    client->version = version;
+    client->backend = version->backend;
+    backend_hold(client->backend);
+    client->tries = 0;
+}
+
+/* Mirrors the request if it was forwarded completely and is still buffered. */
+static void mirror(struct downstream *client)
+{
+    struct target *shadow = client->shadow;
+    if (shadow == NULL)
+        return;
+    client->shadow = NULL;
+    if (client->tries > 0 && client->request_body.done && client->sent_is_complete &&
+        !client->upgrades)
+        mirror_request(client, shadow);
+    target_release(client->http, shadow);
+}
+
+void exchange_end(struct downstream *client, bool finished)
+{
+    if (client->http->dispatch != NULL)
+        dispatch_end(client);
+    leave_pod(client, finished);
+    if (client->target == NULL)
+        return;
+    mirror(client);
+    target_count(client->version, client->status, now_ms(client) - client->started_ms);
+    backend_release(client->http->backends, client->backend);
+    target_release(client->http, client->version);
+    target_release(client->http, client->target);
+    client->target = client->version = NULL;
+    client->backend = NULL;
+}
+
+/* ---- to the pod */
+
+static struct stream_events events_of(struct downstream *client);
+
+static void give_up(struct downstream *client)
+{
+    if (client->tries > 0)
+        downstream_respond(client, 502, "No pod of the Service accepts connections.");
+    else if (backend_pods_count(client->backend) == 0)
+        downstream_respond(client, 503, "No pod of the Service is ready.");
+    else
+        downstream_respond(client, 503, "All pods of the Service are busy.");
+}
+
+/* Sends the part of the body that is buffered. */
+static void send_input(struct downstream *client)
+{
+    struct buf input = client->input;
+    buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
+    exchange_send(client, (struct bytes){input.data, input.size_bytes});
+    buf_fini(&input);
+}
+
+/* Frees the copy of the request once it can be neither retried nor mirrored. */
+static void forget_sent(struct downstream *client)
+{
+    if (client->shadow != NULL || (client->safe && !client->responded))
+        return;
+    client->sent_is_complete = false;
+    buf_fini(&client->sent);
+}
+
+static void send_body(struct downstream *client)
+{
+    static const char continue_line[] = "HTTP/1.1 100 Continue\r\n\r\n";
+    if (client->expects_continue)
+        stream_write(client->stream,
+                     (struct bytes){(const uint8_t *)continue_line, sizeof(continue_line) - 1});
+    client->expects_continue = false;
+    downstream_resume(client);
+    if (!client->request_body.done && client->input.size_bytes > 0)
+        send_input(client);
+}
+
+static void send_request(struct downstream *client)
+{
+    client->state = CLIENT_EXCHANGE;
+    renew_deadline(client);
+    stream_write(client->upstream, (struct bytes){client->sent.data, client->sent.size_bytes});
+    forget_sent(client);
+    stream_limit_reads(client->upstream, client->stream != client->connection ? H2_READ_BYTES : 0);
+    if (!client->unverified)
+        send_body(client);
+}
+
+/* Falls back to the main version if the canary has no pod for the request. */
+static struct pod *choose_pod(struct downstream *client)
+{
+    struct backends *backends = client->http->backends;
+    struct pod *pod = NULL;
+    if (client->tries < TRIES_MAX)
+        pod = backend_choose(backends, client->backend, client->request);
+    if (pod != NULL || client->version == client->target)
+        return pod;
+    exchange_choose(client, client->target);
+    return backend_choose(backends, client->backend, client->request);
+}
+
+static void try_pod(struct downstream *client)
+{
+    struct backends *backends = client->http->backends;
+    const struct stream_events events = events_of(client);
+    client->state = CLIENT_CONNECT;
+    client->pod = choose_pod(client);
+    if (client->pod == NULL) {
+        give_up(client);
+        return;
+    }
+    client->tries++;
+    if (!client->target->pods_speak_h2)
+        client->upstream =
+            pod_take_idle(backends, client->pod, client->safe ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
+    client->reused = client->upstream != NULL;
+    if (client->reused) {
+        stream_set_events(client->upstream, &events);
+        send_request(client);
+        return;
+    }
+    client->upstream = pod_connect(backends, client->pod, client->target->pods_speak_h2, &events);
+    client->deadline_ms = now_ms(client) + CONNECT_MS;
+}
+
+void exchange_begin(struct downstream *client)
+{
+    try_pod(client);
+}
+
+void exchange_attach(struct downstream *client, int fd)
+{
+    const struct stream_events events = events_of(client);
+    client->upstream = stream_open(client->http->loop, fd, &events);
+    send_request(client);
+}
+
+/* Keeps a copy of the forwarded data, up to SENT_BYTES_MAX. */
+static void remember(struct downstream *client, struct bytes data)
+{
+    client->sent_is_complete =
+        client->sent_is_complete && client->sent.size_bytes + data.size_bytes <= SENT_BYTES_MAX;
+    if (client->sent_is_complete)
+        buf_append(&client->sent, data.data, data.size_bytes);
+    else
+        buf_fini(&client->sent);
+}
+
+static void abort_request(struct downstream *client, unsigned status, const char *text)
+{
+    if (client->responded)
+        downstream_free(client);
+    else
+        downstream_respond(client, status, text);
+}
+
+void exchange_send(struct downstream *client, struct bytes data)
+{
+    size_t size_bytes = data.size_bytes;
+    if (client->state == CLIENT_EXCHANGE) {
+        if (!http1_framing_take(&client->request_body, data, &size_bytes)) {
+            client->closes = true;
+            abort_request(client, 400, "The chunked request body is malformed.");
+            return;
+        }
+        client->request_bytes += size_bytes;
+        if (client->request_bytes > client->target->body_bytes_max) {
+            client->closes = true;
+            abort_request(client, 413, "The request body is larger than the Ingress allows.");
+            return;
+        }
+        renew_deadline(client);
+        remember(client, (struct bytes){data.data, size_bytes});
+        /* The rest belongs to the client's next request. */
+        if (data.size_bytes > size_bytes)
+            buf_append(&client->input, data.data + size_bytes, data.size_bytes - size_bytes);
+    }
+    stream_note_progress(client->connection);
+    stream_write(client->upstream, (struct bytes){data.data, size_bytes});
+    if (stream_is_full(client->upstream))
+        stream_pause(client->stream);
+}
+
+static void on_drained(void *user)
+{
+    downstream_resume(user);
+}
+
+void exchange_drained(struct downstream *client)
+{
+    if (client->upstream == NULL)
+        return;
+    if (client->state == CLIENT_EXCHANGE)
+        renew_deadline(client);
+    stream_resume(client->upstream);
+}
+
+/* ---- from the pod */
+
+static void forward(struct downstream *client, struct bytes data)
+{
+    stream_note_progress(client->connection);
+    stream_write(client->stream, data);
+    if (stream_is_full(client->stream))
+        stream_pause(client->upstream);
+}
+
+static void pass_body(struct downstream *client, struct bytes data)
+{
+    size_t size_bytes;
+    renew_deadline(client);
+    if (!http1_framing_take(&client->response_body, data, &size_bytes)) {
+        downstream_free(client); /* Close, so that the client sees the response as incomplete. */
+        return;
+    }
+    forward(client, (struct bytes){data.data, size_bytes});
+    if (!client->response_body.done)
+        return;
+    /* Do not reuse a connection that has bytes after the response. */
+    bool reusable =
+        !client->pod_closes && client->request_body.done && size_bytes == data.size_bytes;
+    client->closes = client->closes || !client->request_body.done;
+    exchange_end(client, reusable);
+    downstream_next(client);
+}
+
+static void begin_tunnel(struct downstream *client)
+{
+    client->state = CLIENT_TUNNEL;
+    client->deadline_ms = UINT64_MAX; /* TCP keepalive detects dead peers. */
+    stream_resume(client->stream);
+    if (client->input.size_bytes > 0)
+        send_input(client);
+}
+
+/* Parses the head in `response`. Returns false if it is incomplete or the exchange has ended. */
+static bool read_response(struct downstream *client, struct http1_head *head)
+{
+    static const uint8_t methods[] = "HEADGET";
+    struct bytes method = {methods + (client->head_only ? 0 : 4), client->head_only ? 4 : 3};
+    for (;;) {
+        enum http1_verdict verdict = http1_read_response(
+            (struct bytes){client->response.data, client->response.size_bytes}, method, head);
+        if (verdict == HTTP1_MORE)
+            return false;
+        if (verdict == HTTP1_REJECTED ||
+            (head->upgrades && (!client->upgrades || !client->request_body.done))) {
+            downstream_respond(client, 502, "The pod's response is not valid HTTP/1.1.");
+            return false;
+        }
+        if (head->status >= 200 || head->upgrades)
+            return true;
+        buf_consume(&client->response, head->size_bytes); /* Skip interim (1xx) responses. */
+    }
+}
+
+static void take_response(struct downstream *client)
+{
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
+    struct buf out = BUF_INIT, response;
+    if (!read_response(client, &head))
+        return;
+    client->responded = true;
+    forget_sent(client);
+    client->status = head.status;
+    client->pod_closes = head.closes;
+    client->closes = client->closes || client->http->stopping || !client->request_body.done ||
+                     head.body == HTTP1_BODY_TO_END;
+    http1_framing_init(&client->response_body, &head);
+    http1_forward_response(&head, client->closes, &out);
+    stream_write(client->stream, (struct bytes){out.data, out.size_bytes});
+    buf_fini(&out);
+    response = client->response;
+    client->response = BUF_INIT;
+    struct bytes rest = {response.data + head.size_bytes, response.size_bytes - head.size_bytes};
+    if (head.upgrades) {
+        forward(client, rest);
+        begin_tunnel(client);
+    } else {
+        pass_body(client, rest);
+    }
+    buf_fini(&response);
+}
+
+/* Reads the agent's first response, which is 100 if it accepted the credentials. */
+static void take_verdict(struct downstream *client)
+{
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
+    enum http1_verdict verdict =
+        http1_read_response((struct bytes){client->response.data, client->response.size_bytes},
+                            (struct bytes){0}, &head);
+    if (verdict == HTTP1_MORE)
+        return;
+    client->unverified = verdict != HTTP1_COMPLETE || head.status != 100;
+    dispatch_verified(client, !client->unverified);
+    if (!client->unverified)
+        buf_consume(&client->response, head.size_bytes);
+    if (client->response.size_bytes > 0)
+        take_response(client);
+    else
+        send_body(client);
+}
+
+static void on_connected(void *user)
+{
+    send_request(user);
+}
+
+static void on_received(void *user, struct bytes data)
+{
+    struct downstream *client = user;
+    if (client->state == CLIENT_TUNNEL) {
+        forward(client, data);
+    } else if (client->responded) {
+        pass_body(client, data);
+    } else {
+        buf_append(&client->response, data.data, data.size_bytes);
+        if (client->unverified)
+            take_verdict(client);
+        else
+            take_response(client);
+    }
+}
+
+/* ---- failures */
+
+static void try_another(struct downstream *client, bool connect_failed)
+{
+    if (connect_failed)
+        pod_connect_failed(client->http->backends, client->pod);
+    leave_pod(client, false);
+    try_pod(client);
+}
+
+static void on_ended(void *user)
+{
+    struct downstream *client = user;
+    if (client->state == CLIENT_CONNECT) {
+        try_another(client, true);
+    } else if (client->state == CLIENT_TUNNEL) {
+        client->closes = true;
+        exchange_end(client, false);
+        downstream_next(client);
+    } else if (client->responded && client->response_body.body == HTTP1_BODY_TO_END) {
+        exchange_end(client, false);
+        downstream_next(client);
+    } else if (client->responded) {
+        downstream_free(client);
+    } else if (client->safe && client->sent_is_complete && client->response.size_bytes == 0) {
+        try_another(client, !client->reused);
+    } else {
+        downstream_respond(client, 502, "The pod closed the connection without a response.");
+    }
+}
+
+static struct stream_events events_of(struct downstream *client)
+{
+    return (struct stream_events){.user = client,
+                                  .connected = on_connected,
+                                  .received = on_received,
+                                  .drained = on_drained,
+                                  .ended = on_ended};
+}
+
+bool exchange_is_too_slow(const struct downstream *client)
+{
+    ASSERT(client->state == CLIENT_EXCHANGE);
+    if (client->request_body.done || client->request_body.body != HTTP1_BODY_SIZED ||
+        client->responded || stream_is_full(client->upstream))
+        return false;
+    uint64_t timeout_ms = client->target->timeout_ms;
+    uint64_t allowed_ms = (timeout_ms < BODY_MS ? timeout_ms : BODY_MS) +
+                          client->request_bytes / BODY_BYTES_PER_SECOND_MIN * 1000;
+    return now_ms(client) - client->started_ms > allowed_ms;
+}
+
+void exchange_check_pod(struct downstream *client)
+{
+    uint64_t heard_ms = client->deadline_ms - client->target->timeout_ms;
+    ASSERT(client->state == CLIENT_EXCHANGE);
+    if (client->pod == NULL || !pod_is_removed(client->pod) ||
+        now_ms(client) < heard_ms + ENDED_IDLE_MS)
+        return;
+    if (client->responded)
+        downstream_free(client); /* Close, so that the client sees the response as incomplete. */
+    else
+        on_ended(client);
+}
+
+void exchange_check_time(struct downstream *client)
+{
+    ASSERT(client->state != CLIENT_HEAD);
+    if (client->state == CLIENT_CONNECT)
+        try_another(client, true);
+    else if (client->responded)
+        downstream_free(client);
+    else if (!client->request_body.done)
+        downstream_respond(client, 408, "Timed out waiting for the rest of the request.");
+    else
+        downstream_respond(client, 504, "The pod did not respond in time.");
+}

@@ -1,0 +1,25 @@
+/* HTTP/2 clients (RFC 9113). Each request is translated into a virtual HTTP/1.1 connection
+ * (`stream_part`), so that the rest of the proxy handles one kind of client and one strict parser
+ * sees all heads. */
+#ifndef SHOAL_INGRESS_HTTP_H2_DOWNSTREAM_H
+#define SHOAL_INGRESS_HTTP_H2_DOWNSTREAM_H
+
+#include "http_internal.h"
+
+/* The client connection preface (RFC 9113 3.4). */
+#define H2_PREFACE       "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+#define H2_PREFACE_BYTES (sizeof(H2_PREFACE) - 1)
+
+/* Takes over the connection and buffered input of `client`, and frees the client. */
+void h2_open(struct downstream *client);
+/* Closes idle connections and resets unread responses. Call it once a second. */
+void h2_check_time(struct http *http);
+/* Closes up to two idle connections, to make space for a new one and its request.
+ * O(connections). */
+void h2_close_idle(struct http *http);
+/* Adds each connection's memory to its `stream_usage`. */
+void h2_measure(struct http *http);
+/* Sends GOAWAY on all connections. Requests in flight are completed. */
+void h2_stop(struct http *http);
+
+#endif

@@ -1,0 +1,518 @@
+#include "h2_pod.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include <bsd/sys/queue.h>
+#include <nghttp2/nghttp2.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "h2_fields.h"
+#include "http1/framing.h"
+
+/* Request body bytes that are buffered before the client is paused. */
+#define OUT_BYTES_MAX ((size_t)16 << 10)
+/* Limit for canceled calls whose frames the pod does not read. Beyond it, the connection is
+ * closed. */
+#define CANCELED_BYTES_MAX ((size_t)1 << 20)
+
+struct call {
+    LIST_ENTRY(call) entry;
+    struct h2_pod *pod;
+    int32_t id;            /* 0 until the request head is complete. */
+    struct stream *stream; /* NULL once exchange.c has released it. */
+    bool connect_notified; /* The stream was notified that it is connected. */
+    bool gone;             /* nghttp2 has closed the stream. */
+
+    /* To the pod: */
+    struct buf head;
+    size_t head_bytes; /* Size of the copy that nghttp2 may hold. */
+    struct http1_framing body;
+    bool ended, was_full;
+    struct buf out;
+
+    /* From the pod: */
+    struct buf fields; /* The headers or trailers being received. */
+    char status[4];    /* "" for trailers. */
+    bool has_length, chunked, paused;
+    struct buf waiting; /* Pending output for exchange.c, built from `unconsumed_bytes` of data. */
+    size_t unconsumed_bytes;
+};
+LIST_HEAD(call_list, call);
+
+struct h2_pod {
+    struct h2_pod **link; /* NULL once the connection accepts no more requests. */
+    struct stream *stream;
+    nghttp2_session *session;
+    uv_timer_t later;
+    struct call_list calls;
+    bool connected, busy;
+};
+
+static void on_later(uv_timer_t *timer);
+static void on_ended(void *user);
+
+static void schedule(struct h2_pod *pod)
+{
+    (void)uv_timer_start(&pod->later, on_later, 0, 0);
+}
+
+static void flush(struct h2_pod *pod)
+{
+    const uint8_t *data;
+    ssize_t size_bytes;
+    if (pod->busy || !pod->connected)
+        return;
+    pod->busy = true;
+    while (!stream_is_full(pod->stream) &&
+           (size_bytes = nghttp2_session_mem_send(pod->session, &data)) > 0)
+        stream_write(pod->stream, (struct bytes){data, (size_t)size_bytes});
+    pod->busy = false;
+}
+
+/* ---- lifecycle of calls and connections */
+
+static void call_free(struct call *call)
+{
+    buf_fini(&call->head);
+    buf_fini(&call->out);
+    buf_fini(&call->fields);
+    buf_fini(&call->waiting);
+    LIST_REMOVE(call, entry);
+    mem_free(call);
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    struct h2_pod *pod = handle->data;
+    nghttp2_session_del(pod->session);
+    mem_free(pod);
+}
+
+static void retire(struct h2_pod *pod)
+{
+    if (pod->link != NULL)
+        *pod->link = NULL;
+    pod->link = NULL;
+}
+
+static void close_pod(struct h2_pod *pod)
+{
+    retire(pod);
+    stream_close(pod->stream);
+    pod->stream = NULL;
+    if (!uv_is_closing((uv_handle_t *)&pod->later))
+        uv_close((uv_handle_t *)&pod->later, on_timer_closed);
+}
+
+/* Closes a retired connection after its last call. */
+static void close_if_unused(struct h2_pod *pod)
+{
+    if (pod->link == NULL && LIST_EMPTY(&pod->calls) && !pod->busy)
+        close_pod(pod);
+}
+
+void h2_pod_free(struct h2_pod *pod)
+{
+    if (pod == NULL)
+        return;
+    retire(pod);
+    close_if_unused(pod);
+}
+
+/* ---- the virtual stream that exchange.c uses */
+
+static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, size_t size_bytes,
+                        uint32_t *ret_flags, nghttp2_data_source *source, void *user)
+{
+    struct call *call = source->ptr;
+    size_t count = call->out.size_bytes < size_bytes ? call->out.size_bytes : size_bytes;
+    (void)session;
+    (void)id;
+    (void)user;
+    if (count == 0 && !call->ended)
+        return NGHTTP2_ERR_DEFERRED;
+    if (count > 0)
+        memcpy(data, call->out.data, count);
+    buf_consume(&call->out, count);
+    if (call->out.size_bytes == 0)
+        buf_fini(&call->out);
+    if (call->ended && call->out.size_bytes == 0)
+        *ret_flags |= NGHTTP2_DATA_FLAG_EOF;
+    if (call->was_full && call->out.size_bytes < OUT_BYTES_MAX / 2) {
+        call->was_full = false;
+        if (call->stream != NULL)
+            stream_part_drained(call->stream);
+    }
+    return (ssize_t)count;
+}
+
+static void submit(struct call *call, const struct http1_head *head)
+{
+    struct h2_fields fields = {.count = 0};
+    nghttp2_data_provider provider = {.source.ptr = call, .read_callback = read_out};
+    h2_add_field(&fields, H2_TEXT(":method"), head->method);
+    h2_add_field(&fields, H2_TEXT(":scheme"), H2_TEXT("http"));
+    h2_add_field(&fields, H2_TEXT(":authority"), head->host);
+    h2_add_field(&fields, H2_TEXT(":path"), head->target);
+    h2_add_field(&fields, H2_TEXT("te"), H2_TEXT("trailers")); /* Required by gRPC. */
+    h2_add_head(&fields, head);
+    http1_framing_init(&call->body, head);
+    call->ended = call->body.done;
+    call->head_bytes = head->size_bytes;
+    call->id = nghttp2_submit_request(call->pod->session, NULL, fields.all, fields.count,
+                                      call->ended ? NULL : &provider, call);
+    if (call->id < 0) { /* This connection accepts no more requests. */
+        call->id = 0;
+        call->gone = true;
+        retire(call->pod);
+        schedule(call->pod);
+    }
+}
+
+static void put_body(struct call *call, struct bytes data)
+{
+    size_t size_bytes;
+    (void)http1_framing_decode(&call->body, data, &call->out, NULL, &size_bytes);
+    call->ended = call->ended || call->body.done;
+    call->was_full = call->was_full || call->out.size_bytes > OUT_BYTES_MAX;
+    (void)nghttp2_session_resume_data(call->pod->session, call->id);
+}
+
+static void on_write(void *user, struct bytes data)
+{
+    static struct http1_head head; /* large, and used by one at a time */
+    struct call *call = user;
+    unsigned status;
+    if (call->gone)
+        return;
+    if (call->id != 0) {
+        put_body(call, data);
+    } else {
+        buf_append(&call->head, data.data, data.size_bytes);
+        if (http1_read_request((struct bytes){call->head.data, call->head.size_bytes}, &head,
+                               &status) != HTTP1_COMPLETE)
+            return;
+        submit(call, &head);
+        size_t rest_bytes = call->head.size_bytes - head.size_bytes;
+        if (rest_bytes > 0 && !call->gone)
+            put_body(call, (struct bytes){call->head.data + head.size_bytes, rest_bytes});
+        buf_fini(&call->head);
+    }
+    flush(call->pod);
+}
+
+static bool is_full(const void *user)
+{
+    return ((const struct call *)user)->out.size_bytes > OUT_BYTES_MAX;
+}
+
+static void on_pause(void *user)
+{
+    ((struct call *)user)->paused = true;
+}
+
+static void on_resume(void *user)
+{
+    struct call *call = user;
+    call->paused = false;
+    schedule(call->pod);
+}
+
+static void on_close(void *user)
+{
+    struct call *call = user;
+    struct h2_pod *pod = call->pod;
+    call->stream = NULL;
+    if (call->id == 0 || call->gone)
+        call_free(call);
+    else /* The call is freed when nghttp2 closes the stream. */
+        (void)nghttp2_submit_rst_stream(pod->session, NGHTTP2_FLAG_NONE, call->id, NGHTTP2_CANCEL);
+    flush(pod);
+    schedule(pod); /* This may have been the last call. */
+}
+
+static size_t buffered_bytes(const void *user)
+{
+    const struct call *call = user;
+    return sizeof(*call) + call->head_bytes + call->head.capacity_bytes + call->out.capacity_bytes +
+           call->fields.capacity_bytes + call->waiting.capacity_bytes;
+}
+
+static size_t canceled_bytes(const struct h2_pod *pod)
+{
+    const struct call *call;
+    size_t size_bytes = 0;
+    LIST_FOREACH (call, &pod->calls, entry)
+        size_bytes += call->stream == NULL ? buffered_bytes(call) : 0;
+    return size_bytes;
+}
+
+static const struct stream_part part = {.write = on_write,
+                                        .is_full = is_full,
+                                        .pause = on_pause,
+                                        .resume = on_resume,
+                                        .finish = on_close,
+                                        .close = on_close,
+                                        .buffered_bytes = buffered_bytes};
+
+/* ---- from the pod */
+
+/* Delivers pending output to exchange.c, which may free the call. */
+static void deliver(struct call *call)
+{
+    struct buf waiting = call->waiting;
+    if (call->stream == NULL || call->paused)
+        return;
+    call->waiting = BUF_INIT;
+    if (call->unconsumed_bytes > 0 && !call->gone)
+        (void)nghttp2_session_consume_stream(call->pod->session, call->id, call->unconsumed_bytes);
+    call->unconsumed_bytes = 0;
+    if (waiting.size_bytes > 0)
+        stream_part_received(call->stream, (struct bytes){waiting.data, waiting.size_bytes});
+    buf_fini(&waiting);
+}
+
+/* Notifies one call per run. No other call is freed during the scan: a released call that is still
+ * open waits for nghttp2, which does not run while `busy` is set. */
+static void on_later(uv_timer_t *timer)
+{
+    struct h2_pod *pod = timer->data;
+    struct call *call, *next;
+    LIST_FOREACH_SAFE(call, &pod->calls, entry, next)
+    {
+        if (call->stream != NULL && pod->connected && !call->connect_notified) {
+            call->connect_notified = true;
+            stream_part_connected(call->stream);
+            schedule(pod); /* Handle any consequences in the next loop iteration. */
+            return;
+        }
+        if (call->stream != NULL && !call->paused && call->waiting.size_bytes > 0) {
+            deliver(call);
+            schedule(pod);
+            return;
+        }
+        if (call->stream != NULL && call->gone && call->waiting.size_bytes == 0) {
+            stream_part_ended(call->stream);
+            schedule(pod);
+            return;
+        }
+    }
+    flush(pod);
+    if (canceled_bytes(pod) > CANCELED_BYTES_MAX)
+        on_ended(pod);
+    else
+        close_if_unused(pod);
+}
+
+static struct call *call_of(nghttp2_session *session, int32_t id)
+{
+    struct call *call = nghttp2_session_get_stream_user_data(session, id);
+    return call != NULL && call->stream != NULL ? call : NULL;
+}
+
+static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
+{
+    struct call *call = call_of(session, frame->hd.stream_id);
+    (void)user;
+    if (call != NULL) {
+        buf_clear(&call->fields);
+        call->status[0] = '\0';
+    }
+    return 0;
+}
+
+static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
+                     size_t name_bytes, const uint8_t *value, size_t value_bytes, uint8_t flags,
+                     void *user)
+{
+    struct call *call = call_of(session, frame->hd.stream_id);
+    (void)flags;
+    (void)user;
+    if (call == NULL)
+        return 0;
+    if (call->fields.size_bytes + name_bytes + value_bytes > HTTP1_HEAD_BYTES_MAX)
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    if (name[0] == ':') { /* ":status", which has three digits. */
+        (void)snprintf(call->status, sizeof(call->status), "%.*s", (int)value_bytes, value);
+        return 0;
+    }
+    call->has_length |= http1_equals_nocase((struct bytes){name, name_bytes}, "content-length");
+    buf_append(&call->fields, name, name_bytes);
+    buf_append_text(&call->fields, ": ");
+    buf_append(&call->fields, value, value_bytes);
+    buf_append_text(&call->fields, "\r\n");
+    return 0;
+}
+
+static void put_head(struct call *call, bool ends)
+{
+    if (call->status[0] == '1') {
+        call->has_length = false;
+        return; /* Skip interim responses. */
+    }
+    call->chunked = !ends && !call->has_length;
+    buf_printf(&call->waiting, "HTTP/1.1 %s \r\nConnection: close\r\n", call->status);
+    buf_append(&call->waiting, call->fields.data, call->fields.size_bytes);
+    if (call->chunked)
+        buf_append_text(&call->waiting, "Transfer-Encoding: chunked\r\n");
+    else if (!call->has_length && strcmp(call->status, "204") != 0)
+        buf_append_text(&call->waiting, "Content-Length: 0\r\n");
+    buf_append_text(&call->waiting, "\r\n");
+}
+
+/* Appends the last chunk and the trailers. */
+static void put_end(struct call *call)
+{
+    if (!call->chunked)
+        return;
+    call->chunked = false;
+    buf_append_text(&call->waiting, "0\r\n");
+    buf_append(&call->waiting, call->fields.data, call->fields.size_bytes);
+    buf_append_text(&call->waiting, "\r\n");
+}
+
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
+{
+    struct h2_pod *pod = user;
+    struct call *call = call_of(session, frame->hd.stream_id);
+    bool ends = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
+    if (frame->hd.type == NGHTTP2_GOAWAY)
+        retire(pod);
+    if (call == NULL || (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA))
+        return 0;
+    if (frame->hd.type == NGHTTP2_HEADERS && call->status[0] != '\0')
+        put_head(call, ends);
+    else if (frame->hd.type == NGHTTP2_DATA)
+        buf_clear(&call->fields);
+    if (ends)
+        put_end(call);
+    return 0;
+}
+
+static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *data,
+                   size_t size_bytes, void *user)
+{
+    struct call *call = call_of(session, id);
+    (void)flags;
+    (void)user;
+    (void)nghttp2_session_consume_connection(session, size_bytes); /* Do not block other streams. */
+    if (call == NULL || size_bytes == 0)
+        return 0;
+    if (call->chunked)
+        buf_printf(&call->waiting, "%zx\r\n", size_bytes);
+    buf_append(&call->waiting, data, size_bytes);
+    if (call->chunked)
+        buf_append_text(&call->waiting, "\r\n");
+    call->unconsumed_bytes += size_bytes;
+    return 0;
+}
+
+static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, void *user)
+{
+    struct call *call = nghttp2_session_get_stream_user_data(session, id);
+    (void)code;
+    (void)user;
+    if (call == NULL)
+        return 0;
+    call->gone = true;
+    if (call->stream == NULL)
+        call_free(call);
+    return 0;
+}
+
+/* ---- the connection */
+
+static void on_connected(void *user)
+{
+    struct h2_pod *pod = user;
+    pod->connected = true;
+    schedule(pod);
+}
+
+static void on_ended(void *user)
+{
+    struct h2_pod *pod = user;
+    struct call *call, *next;
+    retire(pod);
+    pod->connected = false;
+    stream_close(pod->stream); /* nghttp2 must not see the calls that are freed here again. */
+    pod->stream = NULL;
+    LIST_FOREACH_SAFE(call, &pod->calls, entry, next)
+    {
+        call->gone = true; /* `on_later` notifies the stream. */
+        if (call->stream == NULL)
+            call_free(call);
+    }
+    schedule(pod);
+}
+
+static void on_received(void *user, struct bytes data)
+{
+    struct h2_pod *pod = user;
+    pod->busy = true;
+    ssize_t taken_bytes = nghttp2_session_mem_recv(pod->session, data.data, data.size_bytes);
+    pod->busy = false;
+    if (taken_bytes < 0)
+        on_ended(pod);
+    else
+        on_later(&pod->later);
+}
+
+static void on_drained(void *user)
+{
+    flush(user);
+}
+
+static nghttp2_session *session_new(struct h2_pod *pod)
+{
+    nghttp2_session_callbacks *callbacks;
+    nghttp2_option *option;
+    nghttp2_session *session;
+    ASSERT(nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&option) == 0);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin_headers);
+    nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
+    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
+    nghttp2_option_set_no_auto_window_update(option, 1);
+    ASSERT(nghttp2_session_client_new2(&session, callbacks, pod, option) == 0);
+    nghttp2_session_callbacks_del(callbacks);
+    nghttp2_option_del(option);
+    const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
+    (void)nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, 1);
+    return session;
+}
+
+static struct h2_pod *pod_new(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port)
+{
+    struct h2_pod *pod = MEM_NEW(struct h2_pod);
+    const struct stream_events events = {.user = pod,
+                                         .connected = on_connected,
+                                         .received = on_received,
+                                         .drained = on_drained,
+                                         .ended = on_ended};
+    pod->link = link;
+    *link = pod;
+    pod->session = session_new(pod);
+    LIST_INIT(&pod->calls);
+    ASSERT(uv_timer_init(loop, &pod->later) == 0);
+    pod->later.data = pod;
+    pod->stream = stream_connect(loop, ip, port, &events);
+    return pod;
+}
+
+struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port,
+                              const struct stream_events *events)
+{
+    struct h2_pod *pod = *link != NULL ? *link : pod_new(link, loop, ip, port);
+    struct call *call = MEM_NEW(struct call);
+    call->pod = pod;
+    call->stream = stream_new_part(loop, &part, call);
+    stream_set_events(call->stream, events);
+    LIST_INSERT_HEAD(&pod->calls, call, entry);
+    if (pod->connected)
+        schedule(pod);
+    return call->stream;
+}

@@ -1,0 +1,17 @@
+/* HTTP/2 connections to pods, such as gRPC servers. One connection per pod carries all requests.
+ * Each request is presented to the proxy as a virtual HTTP/1.1 connection. */
+#ifndef SHOAL_INGRESS_HTTP_H2_POD_H
+#define SHOAL_INGRESS_HTTP_H2_POD_H
+
+#include "stream.h"
+
+struct h2_pod;
+
+/* Works like `stream_connect`. `link` is the pod's slot for its connection. It starts as NULL and
+ * is reset to NULL when the connection accepts no more requests. */
+struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port,
+                              const struct stream_events *events);
+/* Retires the connection when its pod is freed and no stream remains. Accepts NULL. */
+void h2_pod_free(struct h2_pod *pod);
+
+#endif

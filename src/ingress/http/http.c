@@ -1,0 +1,191 @@
+/* The HTTP proxy's listeners and timers. */
+#include "http.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "h2_downstream.h"
+#include "http_internal.h"
+
+#define BACKLOG  4096
+#define SWEEP_MS 1000
+/* Accepting this many connections takes a few milliseconds. Existing connections are then
+ * served. */
+#define ACCEPT_BATCH_MAX 64
+/* Descriptors reserved for other uses. Each client may need two. */
+#define FILES_KEPT 256
+/* Keeps the sweep short. Memory has its own budget (load_shedding.c). */
+#define CLIENTS_MAX 32768
+
+/* ---- clients with pipelined requests */
+
+static void on_ready(uv_idle_t *idle)
+{
+    struct http *http = idle->data;
+    struct downstream *client = TAILQ_FIRST(&http->ready);
+    if (client == NULL) {
+        (void)uv_idle_stop(idle);
+        return;
+    }
+    downstream_unready(client);
+    downstream_take_request(client);
+}
+
+void downstream_ready(struct downstream *client)
+{
+    struct http *http = client->http;
+    if (!client->is_ready)
+        TAILQ_INSERT_TAIL(&http->ready, client, in_ready);
+    client->is_ready = true;
+    (void)uv_idle_start(&http->next, on_ready);
+}
+
+void downstream_unready(struct downstream *client)
+{
+    if (client->is_ready)
+        TAILQ_REMOVE(&client->http->ready, client, in_ready);
+    client->is_ready = false;
+}
+
+/* ---- timeouts */
+
+static void on_sweep(uv_timer_t *timer)
+{
+    struct http *http = timer->data;
+    struct downstream *client, *next;
+    LIST_FOREACH_SAFE(client, &http->clients, entry, next)
+    downstream_check_time(client, uv_now(http->loop));
+    h2_check_time(http);
+    backends_sweep(http->backends);
+    shed_connections(http);
+}
+
+/* ---- listeners */
+
+/* All listeners of the API proxy use TLS. */
+static void accept_client(struct listener *listener)
+{
+    struct http *http = listener->tcp.data;
+    downstream_accept(http, (uv_stream_t *)&listener->tcp,
+                      listener == &http->secure || http->dispatch != NULL);
+}
+
+static void accept_deferred(uv_idle_t *idle)
+{
+    (void)uv_idle_stop(idle);
+    accept_client(idle->data);
+}
+
+/* libuv accepts until the backlog is empty, which never happens during a flood. Deferring one
+ * connection makes it stop for this loop iteration. */
+static void on_connection(uv_stream_t *tcp, int status)
+{
+    struct listener *listener = (struct listener *)(void *)tcp;
+    if (status < 0)
+        return;
+    if (++listener->accepted_count % ACCEPT_BATCH_MAX == 0)
+        (void)uv_idle_start(&listener->deferred, accept_deferred);
+    else
+        accept_client(listener);
+}
+
+static void close_listener(struct listener *listener)
+{
+    if (uv_is_active((uv_handle_t *)&listener->deferred))
+        accept_deferred(&listener->deferred);
+    uv_close((uv_handle_t *)&listener->tcp, NULL);
+}
+
+static size_t clients_limit(size_t files_max)
+{
+    size_t count = files_max > 2 * FILES_KEPT ? (files_max - FILES_KEPT) / 2 : 1;
+    return count < CLIENTS_MAX ? count : CLIENTS_MAX;
+}
+
+static void open_listener(struct http *http, struct listener *listener, int fd)
+{
+    ASSERT(uv_tcp_init(http->loop, &listener->tcp) == 0);
+    ASSERT(uv_idle_init(http->loop, &listener->deferred) == 0);
+    listener->tcp.data = http;
+    listener->deferred.data = listener;
+    ASSERT(uv_tcp_open(&listener->tcp, fd) == 0);
+}
+
+static const char *owner_of(void *context, struct bytes host)
+{
+    const struct http *http = context;
+    return routes_owner(http->routes, http->found_count, host);
+}
+
+struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files_max, uint64_t seed)
+{
+    struct http *http = MEM_NEW(struct http);
+    http->loop = loop;
+    http->clients_max = clients_limit(files_max);
+    http->seed = seed;
+    http->has_plain = plain_fd >= 0;
+    http->has_secure = secure_fd >= 0;
+    http->backends = backends_new(loop, seed);
+    http->certificates = certificates_new(owner_of, http);
+    LIST_INIT(&http->clients);
+    LIST_INIT(&http->h2s);
+    TAILQ_INIT(&http->ready);
+    TAILQ_INIT(&http->idle);
+    targets_init(http);
+    ASSERT(uv_timer_init(loop, &http->sweep) == 0 && uv_idle_init(loop, &http->next) == 0);
+    http->sweep.data = http->next.data = http;
+    ASSERT(uv_timer_start(&http->sweep, on_sweep, SWEEP_MS, SWEEP_MS) == 0);
+    if (http->has_plain)
+        open_listener(http, &http->plain, plain_fd);
+    if (http->has_secure)
+        open_listener(http, &http->secure, secure_fd);
+    return http;
+}
+
+void http_start(struct http *http)
+{
+    if (http->started)
+        return;
+    http->started = true;
+    shed_connections(http);
+    if (http->has_plain)
+        ASSERT(uv_listen((uv_stream_t *)&http->plain.tcp, BACKLOG, on_connection) == 0);
+    if (http->has_secure)
+        ASSERT(uv_listen((uv_stream_t *)&http->secure.tcp, BACKLOG, on_connection) == 0);
+}
+
+void http_stop(struct http *http)
+{
+    http->stopping = true;
+    h2_stop(http);
+    if (http->has_plain)
+        close_listener(&http->plain);
+    if (http->has_secure)
+        close_listener(&http->secure);
+}
+
+size_t http_clients_count(const struct http *http)
+{
+    return http->clients_count;
+}
+
+bool http_set_backend(void *context, struct bytes key, struct bytes value)
+{
+    return backends_set(((struct http *)context)->backends, key, value);
+}
+
+/* Never fails: the agent reports an unusable certificate, and the others are still served. */
+bool http_set_certificate(void *context, struct bytes key, struct bytes value)
+{
+    certificates_set(((struct http *)context)->certificates, key, value);
+    return true;
+}
+
+bool http_set_trusted_proxies(void *context, struct bytes key, struct bytes value)
+{
+    struct http *http = context;
+    (void)key;
+    mem_free(http->trusted);
+    http->trusted = mem_dup(value.data, value.size_bytes);
+    http->trusted_count = value.size_bytes / sizeof(struct cidr);
+    return value.size_bytes % sizeof(struct cidr) == 0;
+}

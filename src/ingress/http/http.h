@@ -1,0 +1,34 @@
+/* The HTTP proxy. Accepts connections and forwards each request to a pod of its route. */
+#ifndef SHOAL_INGRESS_HTTP_H
+#define SHOAL_INGRESS_HTTP_H
+
+#include <uv.h>
+
+#include "base/buf.h"
+
+struct http;
+
+/* A descriptor of -1 disables that listener. Clients wait until `http_start`. `files_max` is the
+ * process's descriptor limit, which bounds the number of clients. */
+struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files_max,
+                      uint64_t seed);
+void http_start(struct http *http);
+/* These apply table entries (ingress/feed.h). */
+bool http_set_backend(void *http, struct bytes key, struct bytes value);
+bool http_set_routes(void *http, struct bytes key, struct bytes value);
+bool http_set_certificate(void *http, struct bytes key, struct bytes value);
+bool http_set_trusted_proxies(void *http, struct bytes key, struct bytes value);
+/* Puts the changes into effect for subsequent requests. */
+void http_commit(struct http *http);
+
+/* Appends the request counters of routes (INGRESS_COUNTS): all of them, or those that changed since
+ * the last call. */
+void http_counts(struct http *http, bool all, struct buf *frames);
+
+/* Stops accepting connections. Open ones are closed after their next response, which announces the
+ * close; closing immediately could race with a new request. Connections idle for 2 s are closed
+ * anyway, because this process no longer gets pod updates. */
+void http_stop(struct http *http);
+size_t http_clients_count(const struct http *http);
+
+#endif

@@ -1,0 +1,185 @@
+/* State shared by the files of the HTTP proxy.
+ *
+ *   client: HEAD -> CONNECT -> EXCHANGE -> HEAD | closed
+ *                                 `------> TUNNEL -> closed
+ *
+ * A client has a pod if and only if it is in CONNECT, EXCHANGE or TUNNEL. The request is kept in
+ * `sent` until the pod responds, unless it is too large. */
+#ifndef SHOAL_INGRESS_HTTP_INTERNAL_H
+#define SHOAL_INGRESS_HTTP_INTERNAL_H
+
+#include <bsd/sys/queue.h>
+
+#include "backends.h"
+#include "base/cidr.h"
+#include "base/tree.h"
+#include "certificates.h"
+#include "http.h"
+#include "http1/forward.h"
+#include "http1/framing.h"
+#include "ingress/feed.h"
+#include "routing/routes.h"
+
+/* Fits a request head plus one read. A pipelining client is paused at half of this. */
+#define CLIENT_INPUT_BYTES_MAX (HTTP1_HEAD_BYTES_MAX + ((size_t)128 << 10))
+
+/* A route's options and request counters. It lives as long as any of its requests. */
+struct target {
+    RB_ENTRY(target) node;
+    struct backend *backend;
+    size_t references;
+    char *replacement; /* Path rewrite (routing/routes.h), or NULL. */
+    bool replaces_all;
+    enum ingress_redirect redirect;
+    bool pods_speak_h2;
+    uint64_t body_bytes_max;
+    uint64_t timeout_ms; /* Idle timeout for the pod or client during a request. */
+    uint64_t codes[INGRESS_CODES_COUNT], buckets[INGRESS_BUCKETS_COUNT + 1], duration_ms;
+    bool reported; /* The agent has the current counters. */
+    char key[];    /* "INGRESS HOST PATH BACKEND" */
+};
+RB_HEAD(targets, target);
+
+enum client_state { CLIENT_HEAD, CLIENT_CONNECT, CLIENT_EXCHANGE, CLIENT_TUNNEL };
+
+struct downstream {
+    LIST_ENTRY(downstream) entry;
+    struct http *http;
+    struct stream *stream;
+    struct stream *connection; /* `stream` or its HTTP/2 connection; NULL for a mirrored request. */
+    enum client_state state;
+    TAILQ_ENTRY(downstream) in_ready;
+    bool is_ready;
+    TAILQ_ENTRY(downstream) in_idle;
+    bool is_idle; /* No request is in progress, or only part of a head has arrived. */
+    uint64_t idle_since_ms;
+    bool secure;
+    char address[46];
+    uint64_t deadline_ms;
+    struct buf input; /* Received but not yet processed. */
+
+    /* The current request: */
+    struct target *target;  /* Its options apply to all versions. */
+    struct target *version; /* Serves and counts the request: `target` or its canary. */
+    struct target *shadow;  /* Gets a copy of the request after the response, or NULL. */
+    struct backend *backend;
+    struct pod *pod;
+    struct stream *upstream; /* The connection to the pod. */
+    uint32_t request;        /* The request's number. */
+    unsigned tries;
+    bool reused; /* The connection to the pod has served earlier requests. */
+    bool safe;   /* The request may be sent twice (RFC 9110 9.2.1). */
+    bool head_only, closes, upgrades, expects_continue;
+    struct buf sent;
+    bool sent_is_complete;
+    struct http1_framing request_body, response_body;
+    uint64_t request_bytes; /* Body bytes so far. */
+    bool responded;         /* The response head was sent to the client. */
+    bool pod_closes;
+    struct buf response; /* The response head, until it is complete. */
+    unsigned status;
+    uint64_t started_ms;
+
+    /* Only in the API proxy (api_dispatch.h), where `upstream` is a channel and there is no pod. */
+    TAILQ_ENTRY(downstream) in_queue;
+    struct request_queue *queue; /* The queue in which it waits for a channel, or NULL. */
+    bool unverified;             /* The body is held until the agent accepts the credentials. */
+    bool holds_slot;             /* Counts toward the unverified requests at the agent. */
+};
+LIST_HEAD(clients, downstream);
+TAILQ_HEAD(client_queue, downstream);
+struct h2;
+LIST_HEAD(h2_list, h2);
+
+struct listener {
+    uv_tcp_t tcp;       /* Must be first; callbacks get a pointer to it. */
+    uv_idle_t deferred; /* Active while a connection waits for the next loop iteration. */
+    unsigned accepted_count;
+};
+
+struct http {
+    uv_loop_t *loop;
+    struct listener plain, secure;
+    bool has_plain, has_secure, started, stopping;
+    uv_timer_t sweep;
+    uv_idle_t next;            /* Active while `ready` is not empty. */
+    struct client_queue ready; /* Clients with a pipelined request waiting. */
+    struct client_queue idle;  /* Longest idle first. */
+    struct dispatch *dispatch; /* NULL in the ingress proxy. */
+    struct backends *backends;
+    struct certificates *certificates;
+    struct clients clients;
+    struct h2_list h2s; /* HTTP/2 connections. Each of their requests is also a client. */
+    size_t clients_count, clients_max, mirrors_count, mirrors_bytes;
+    size_t shed_count; /* Connections closed since the last log line. */
+    uint64_t next_log_ms;
+    uint32_t requests_count;
+    uint64_t seed, ids_count; /* For generating request IDs. */
+    struct route_sets *sets;
+    struct targets targets;
+    struct route *routes; /* Sorted. Canaries follow the first `found_count` routes. */
+    size_t routes_count, found_count;
+    bool routes_stale;
+    struct buf dropped;   /* INGRESS_COUNTS frames for removed targets. */
+    struct cidr *trusted; /* Proxies whose X-Forwarded-Proto is trusted. */
+    size_t trusted_count;
+};
+
+/* targets.c */
+void targets_init(struct http *http);
+void target_release(struct http *http, struct target *target);
+/* Counts a finished request. Status 0 means that there was no response. */
+void target_count(struct target *target, unsigned status, uint64_t duration_ms);
+
+/* http.c: schedules `downstream_take_request` for the next loop iteration, so that thousands of
+ * pipelined requests do not recurse. */
+void downstream_ready(struct downstream *client);
+void downstream_unready(struct downstream *client);
+
+/* load_shedding.c: closes connections until the memory budget is met. `context` is the `struct
+ * http`. Call it only directly from the event loop. */
+void shed_connections(void *context);
+
+/* downstream.c */
+/* Parses and starts the next request, if its head is complete. */
+void downstream_take_request(struct downstream *client);
+void downstream_accept(struct http *http, uv_stream_t *listener, bool secure);
+/* Creates a client on the stream. Returns NULL if there are too many. */
+struct downstream *downstream_begin(struct http *http, struct stream *stream, bool secure,
+                                    const char *address);
+/* Returns the next request number, which is never 0 (routing/balance.h). */
+uint32_t downstream_next_number(struct http *http);
+/* Resumes reading from the client, unless too much input is buffered. */
+void downstream_resume(struct downstream *client);
+/* Enforces the client's timeouts. */
+void downstream_check_time(struct downstream *client, uint64_t now_ms);
+/* Sends a response generated by the proxy. The request must not have a response yet. */
+void downstream_respond(struct downstream *client, unsigned status, const char *text);
+/* Moves on to the next request after a response, or closes the connection. */
+void downstream_next(struct downstream *client);
+void downstream_free(struct downstream *client);
+
+/* mirror.c: sends a copy of the client's request to `version` and discards the response. */
+void mirror_request(const struct downstream *client, struct target *version);
+
+/* exchange.c */
+/* Selects the version of the client's target that gets the request, replacing any earlier
+ * choice. */
+void exchange_choose(struct downstream *client, struct target *version);
+/* Starts the request. Its head is in `sent`, and the start of its body is in `input`. */
+void exchange_begin(struct downstream *client);
+/* Sends the request over the channel `fd` instead of to a pod. Takes the descriptor. */
+void exchange_attach(struct downstream *client, int fd);
+/* Forwards more body or tunnel data. */
+void exchange_send(struct downstream *client, struct bytes data);
+void exchange_drained(struct downstream *client);
+/* Returns true if the client sends a body of known size so slowly that it only ties up the pod. */
+bool exchange_is_too_slow(const struct downstream *client);
+/* Abandons a pod that has left the table and is silent. */
+void exchange_check_pod(struct downstream *client);
+/* Handles an expired deadline. */
+void exchange_check_time(struct downstream *client);
+/* Releases the pod. If `finished`, the response was complete and the connection can be reused. */
+void exchange_end(struct downstream *client, bool finished);
+
+#endif

@@ -1,0 +1,70 @@
+/* Keeps the memory that the proxy holds for clients within a budget (routing/budget.h).
+ *
+ * Buffers are measured periodically instead of being tracked, so no code path can forget to release
+ * its count. Memory grows only with traffic, so a measurement follows each fixed amount of
+ * traffic. */
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "h2_downstream.h"
+#include "http_internal.h"
+
+static const struct budget budget = {
+    /* An HTTP/2 client can fill the windows of 128 uploads at once, which takes 8 MiB. */
+    .connection_bytes_max = (size_t)12 << 20,
+    /* Enough state for about 20,000 TLS connections. Both totals are well below the memory
+     * limit. */
+    .total_bytes_max = {[BUDGET_BUFFERS] = (size_t)48 << 20, [BUDGET_STATE] = (size_t)384 << 20},
+};
+
+/* The traffic between two measurements. It rises with the number of clients, which keeps the cost
+ * per byte constant. */
+#define TRAFFIC_BYTES            ((size_t)2 << 20)
+#define TRAFFIC_BYTES_PER_CLIENT 256
+#define LOG_MS                   60000
+
+static void measure_client(const struct downstream *client)
+{
+    if (client->connection == NULL)
+        return; /* A mirrored request; mirror.c has its own budget. */
+    size_t *bytes = stream_usage(client->connection)->bytes;
+    bytes[BUDGET_STATE] += sizeof(*client);
+    bytes[BUDGET_BUFFERS] += client->input.capacity_bytes + client->sent.capacity_bytes +
+                             client->response.capacity_bytes;
+    if (client->upstream != NULL)
+        bytes[BUDGET_BUFFERS] += stream_buffered_bytes(client->upstream);
+}
+
+static void report(struct http *http, size_t shed_count)
+{
+    uint64_t now_ms = uv_now(http->loop);
+    http->shed_count += shed_count;
+    if (http->shed_count == 0 || now_ms < http->next_log_ms)
+        return;
+    (void)fprintf(stderr, "ingress proxy: closed %zu connections that held too much memory\n",
+                  http->shed_count);
+    http->shed_count = 0;
+    http->next_log_ms = now_ms + LOG_MS;
+}
+
+void shed_connections(void *context)
+{
+    struct http *http = context;
+    const struct downstream *client;
+    size_t count, buffered_bytes = 0;
+    struct budget_usage *usages = stream_measure_begin(&count);
+    LIST_FOREACH (client, &http->clients, entry)
+        measure_client(client);
+    h2_measure(http);
+    for (size_t i = 0; i < count; i++)
+        buffered_bytes += usages[i].bytes[BUDGET_BUFFERS];
+    size_t shed_count = budget_choose(&budget, usages, count);
+    for (size_t i = 0; i < shed_count; i++)
+        stream_abort(usages[i].connection);
+    mem_free(usages);
+    report(http, shed_count);
+    /* Slow downloads are not hostile. Smaller reads let many more of them fit. */
+    stream_set_small_reads(buffered_bytes > budget.total_bytes_max[BUDGET_BUFFERS] / 4);
+    stream_after_traffic(TRAFFIC_BYTES + TRAFFIC_BYTES_PER_CLIENT * http->clients_count,
+                         shed_connections, http);
+}

@@ -1,0 +1,110 @@
+/* A TCP byte stream with optional TLS. Output that the kernel does not accept is buffered, so
+ * writers must check `stream_is_full` and wait.
+ *
+ * Callbacks run only from the event loop, never from within these functions, and never after
+ * `stream_close`. */
+#ifndef SHOAL_INGRESS_HTTP_STREAM_H
+#define SHOAL_INGRESS_HTTP_STREAM_H
+
+#include <stdbool.h>
+
+#include <uv.h>
+
+#include "base/buf.h"
+#include "routing/budget.h"
+
+struct stream;
+typedef struct ssl_st SSL;
+
+struct stream_events {
+    void *user;
+    void (*connected)(void *user); /* `stream_connect` succeeded. */
+    void (*received)(void *user, struct bytes data);
+    void (*drained)(void *user); /* The stream is no longer full. */
+    void (*ended)(void *user);   /* End of input, or an error. */
+};
+
+/* Accepts the next connection, or returns NULL. Takes ownership of `ssl`, a server session or NULL
+ * for plain TCP. */
+struct stream *stream_accept(uv_stream_t *listener, SSL *ssl, const struct stream_events *events);
+/* `ip` is an IPv4 address in host byte order. */
+struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
+                              const struct stream_events *events);
+/* Replaces the callbacks. */
+void stream_set_events(struct stream *stream, const struct stream_events *events);
+
+void stream_write(struct stream *stream, struct bytes data);
+/* Returns true if output is backed up because the peer is slow. */
+bool stream_is_full(const struct stream *stream);
+/* Returns the number of streams in this process with output that the kernel has not accepted
+ * yet. */
+size_t stream_sending_count(void);
+/* Stops reading until `stream_resume`. Data that was already read may still be delivered. */
+void stream_pause(struct stream *stream);
+void stream_resume(struct stream *stream);
+
+/* Flushes the output and then closes. Data that the peer does not read in time is dropped. */
+void stream_finish(struct stream *stream);
+void stream_close(struct stream *stream); /* Closes immediately. Accepts NULL. */
+
+/* A virtual stream within another connection (HTTP/2). Operations on the stream call these
+ * functions. Its events are delivered through `stream_part_*`, from the event loop. No function is
+ * called after `finish` or `close`. */
+struct stream_part {
+    void (*write)(void *user, struct bytes data);
+    bool (*is_full)(const void *user);
+    void (*pause)(void *user);
+    void (*resume)(void *user);
+    void (*finish)(void *user);
+    void (*close)(void *user);
+    size_t (*buffered_bytes)(const void *user); /* May be NULL. */
+};
+/* Creates a virtual stream. It has no callbacks until `stream_set_events`. */
+struct stream *stream_new_part(uv_loop_t *loop, const struct stream_part *part, void *user);
+void stream_part_connected(struct stream *stream);
+void stream_part_received(struct stream *stream, struct bytes data);
+void stream_part_drained(struct stream *stream);
+void stream_part_ended(struct stream *stream);
+
+/* Takes over a connected stream socket. No `connected` event follows. */
+struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *events);
+/* Sets how long sent data may stay unacknowledged or unread (TCP_USER_TIMEOUT). */
+void stream_set_timeout(struct stream *stream, int timeout_ms);
+
+/* State that belongs to a connection for as long as it is open, whoever receives its events. */
+struct stream_owner {
+    void (*closed)(struct stream_owner *owner); /* Called by `stream_close`, except for parts. */
+    void (*sent)(struct stream_owner *owner);   /* Called when TLS has sent data. */
+    bool is_preferred;                          /* See `struct budget_usage`. */
+};
+void stream_set_owner(struct stream *stream, struct stream_owner *owner);
+/* Returns NULL if none was set. */
+struct stream_owner *stream_owner(const struct stream *stream);
+
+/* ---- memory (load_shedding.c) */
+
+/* Returns the size of the stream's buffers. */
+size_t stream_buffered_bytes(const struct stream *stream);
+/* Limits each read from this stream to `size_bytes`. 0 restores the default. */
+void stream_limit_reads(struct stream *stream, size_t size_bytes);
+/* While set, all streams use small reads. */
+void stream_set_small_reads(bool small_reads);
+/* Records that an accepted stream has transferred part of a request or response. Accepts NULL. */
+void stream_note_progress(struct stream *stream);
+/* Calls `due` once, between two reads, after streams have carried another `size_bytes`. */
+void stream_after_traffic(size_t size_bytes, void (*due)(void *context), void *context);
+/* Counts bytes that no stream carried, such as decompressed headers, as traffic. */
+void stream_note_traffic(size_t size_bytes);
+/* Returns the memory usage of each open accepted stream, in an array that the caller frees. Until
+ * the array is reordered, `stream_usage` returns a stream's element so that callers can add to
+ * it. */
+struct budget_usage *stream_measure_begin(size_t *ret_count);
+struct budget_usage *stream_usage(const struct stream *stream);
+/* Terminates an accepted stream as if it had failed. Unlike the other functions, it calls
+ * `ended`. */
+void stream_abort(struct stream *stream);
+
+/* Formats the peer's address, such as "192.0.2.1" or "2001:db8::1". */
+void stream_peer(const struct stream *stream, char text[static 46]);
+
+#endif

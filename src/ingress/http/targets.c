@@ -1,0 +1,200 @@
+/* Builds the routing table from the agent's entries, and counts the requests of each route. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "http_internal.h"
+#include "ingress/feed.h"
+
+/* The routes of one Ingress as received. `struct route` and `canary` point into `value`. */
+struct route_set {
+    RB_ENTRY(route_set) node;
+    struct canary canary; /* `weight_total` is 0 unless this is a canary. */
+    uint8_t *value;
+    size_t value_bytes;
+    char key[];
+};
+
+static int compare_sets(const struct route_set *a, const struct route_set *b)
+{
+    return strcmp(a->key, b->key);
+}
+
+static int compare_targets(const struct target *a, const struct target *b)
+{
+    return strcmp(a->key, b->key);
+}
+
+RB_HEAD(route_sets, route_set);
+TREE_GENERATE(route_sets, route_set, node, compare_sets)
+TREE_GENERATE(targets, target, node, compare_targets)
+
+void targets_init(struct http *http)
+{
+    http->sets = MEM_NEW(struct route_sets);
+    RB_INIT(http->sets);
+    RB_INIT(&http->targets);
+}
+
+/* ---- counts */
+
+void target_count(struct target *target, unsigned status, uint64_t duration_ms)
+{
+    size_t bucket = 0;
+    while (bucket < INGRESS_BUCKETS_COUNT && duration_ms > ingress_buckets_ms[bucket])
+        bucket++;
+    target->codes[status / 100 < INGRESS_CODES_COUNT ? status / 100 : 0]++;
+    target->buckets[bucket]++;
+    target->duration_ms += duration_ms;
+    target->reported = false;
+}
+
+static void put_counts(const struct target *target, struct buf *frames)
+{
+    struct buf value = BUF_INIT;
+    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
+        ingress_put_u64(&value, target->codes[i]);
+    for (size_t i = 0; i <= INGRESS_BUCKETS_COUNT; i++)
+        ingress_put_u64(&value, target->buckets[i]);
+    ingress_put_u64(&value, target->duration_ms);
+    ingress_put_frame(frames, INGRESS_COUNTS,
+                      (struct bytes){(const uint8_t *)target->key, strlen(target->key)},
+                      (struct bytes){value.data, value.size_bytes});
+    buf_fini(&value);
+}
+
+void http_counts(struct http *http, bool all, struct buf *frames)
+{
+    struct target *target;
+    buf_append(frames, http->dropped.data, http->dropped.size_bytes);
+    buf_fini(&http->dropped);
+    RB_FOREACH (target, targets, &http->targets) {
+        if (target->reported && !all)
+            continue;
+        put_counts(target, frames);
+        target->reported = true;
+    }
+}
+
+/* ---- the table */
+
+static struct target *find_or_add(struct http *http, const char *set, const struct route *route,
+                                  const char *backend)
+{
+    struct buf key = BUF_INIT;
+    buf_printf(&key, "%s %s %s %s", set, route->host, route->path, backend);
+    struct target *target = mem_alloc(1, sizeof(*target) + key.size_bytes + 1);
+    memcpy(target->key, key.data, key.size_bytes);
+    buf_fini(&key);
+    struct target *old = RB_INSERT(targets, &http->targets, target);
+    if (old != NULL)
+        mem_free(target);
+    return old != NULL ? old : target;
+}
+
+void target_release(struct http *http, struct target *target)
+{
+    ASSERT(target->references > 0);
+    if (--target->references > 0)
+        return;
+    RB_REMOVE(targets, &http->targets, target);
+    ingress_put_frame(&http->dropped, INGRESS_COUNTS,
+                      (struct bytes){(const uint8_t *)target->key, strlen(target->key)},
+                      (struct bytes){0});
+    backend_release(http->backends, target->backend);
+    mem_free(target->replacement);
+    mem_free(target);
+}
+
+static struct route take_route(struct http *http, const char *set, const struct target *options,
+                               struct ingress_reader *reader)
+{
+    const char *host = ingress_take_string(reader), *path = ingress_take_string(reader);
+    bool exact = ingress_take_number(reader, 1) != 0;
+    enum ingress_redirect redirect = (enum ingress_redirect)ingress_take_number(reader, 1);
+    const char *backend_key = ingress_take_string(reader);
+    struct backend *backend = backends_hold(http->backends, backend_key);
+    const char *replacement = ingress_take_string(reader);
+    struct target *target =
+        find_or_add(http, set, &(struct route){.host = host, .path = path}, backend_key);
+    if (target->backend != NULL)
+        backend_release(http->backends, target->backend);
+    mem_free(target->replacement);
+    target->backend = backend;
+    target->replacement = replacement[0] != '\0' ? mem_strdup(replacement) : NULL;
+    target->replaces_all = ingress_take_number(reader, 1) != 0;
+    target->redirect = redirect;
+    target->pods_speak_h2 = options->pods_speak_h2;
+    target->body_bytes_max = options->body_bytes_max;
+    target->timeout_ms = options->timeout_ms;
+    target->references++;
+    return (struct route){.host = host, .path = path, .exact = exact, .target = target};
+}
+
+static void take_set(struct http *http, struct route_set *set, struct route **routes, size_t *count,
+                     size_t *capacity)
+{
+    struct ingress_reader reader = {set->value, set->value + set->value_bytes, false};
+    uint64_t order = ingress_take_number(&reader, 8);
+    struct target options = {.references = 0};
+    options.pods_speak_h2 = ingress_take_number(&reader, 1) != 0;
+    options.body_bytes_max = ingress_take_number(&reader, 8);
+    options.timeout_ms = ingress_take_number(&reader, 8);
+    const char *owner = ingress_take_string(&reader);
+    set->canary.weight_total = (uint32_t)ingress_take_number(&reader, 4);
+    set->canary.weight = (uint32_t)ingress_take_number(&reader, 4);
+    set->canary.mirrors = ingress_take_number(&reader, 1) != 0;
+    set->canary.header = ingress_take_string(&reader);
+    set->canary.header_value = ingress_take_string(&reader);
+    set->canary.cookie = ingress_take_string(&reader);
+    while (ingress_has_more(&reader)) {
+        struct route route = take_route(http, set->key, &options, &reader);
+        route.order = order;
+        route.owner = owner;
+        route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
+        MEM_GROW(*routes, *count, *capacity);
+        (*routes)[(*count)++] = route;
+    }
+}
+
+/* No route is looked up before `http_commit`, which runs in the same loop iteration. */
+bool http_set_routes(void *context, struct bytes key, struct bytes value)
+{
+    struct http *http = context;
+    struct route_set *set = mem_alloc(1, sizeof(*set) + key.size_bytes + 1);
+    memcpy(set->key, key.data, key.size_bytes);
+    struct route_set *old = RB_FIND(route_sets, http->sets, set);
+    if (old != NULL) {
+        RB_REMOVE(route_sets, http->sets, old);
+        mem_free(old->value);
+        mem_free(old);
+    }
+    http->routes_stale = true;
+    if (value.size_bytes == 0) {
+        mem_free(set);
+        return true;
+    }
+    set->value = mem_dup(value.data, value.size_bytes);
+    set->value_bytes = value.size_bytes;
+    RB_INSERT(route_sets, http->sets, set);
+    return true;
+}
+
+void http_commit(struct http *http)
+{
+    struct route *old = http->routes;
+    size_t old_count = http->routes_count, capacity = 0;
+    struct route_set *set;
+    certificates_reindex(http->certificates);
+    if (!http->routes_stale)
+        return;
+    http->routes_stale = false;
+    http->routes = NULL;
+    http->routes_count = 0;
+    RB_FOREACH (set, route_sets, http->sets)
+        take_set(http, set, &http->routes, &http->routes_count, &capacity);
+    http->found_count = routes_sort(http->routes, http->routes_count);
+    for (size_t i = 0; i < old_count; i++)
+        target_release(http, old[i].target);
+    mem_free(old);
+}

@@ -1,0 +1,87 @@
+/* The protocol between the agent and the ingress proxy: a stream of entries with a kind, a key and
+ * a value. A full table is sent between INGRESS_BEGIN and INGRESS_END and replaces all earlier
+ * entries. Changes follow it. An empty value removes its entry. The shim ensures that both sides
+ * are the same build, so the format may change at any time. */
+#ifndef SHOAL_INGRESS_FEED_H
+#define SHOAL_INGRESS_FEED_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+
+#define INGRESS_FRAME_BYTES_MAX ((size_t)4 << 20)
+#define INGRESS_HEADER_BYTES    7 /* Length of the rest (4), kind (1), key length (2). */
+
+enum ingress_frame_kind {
+    INGRESS_BEGIN = 1,
+    INGRESS_END,
+    /* Key: empty. Value: the cluster's domain as a string, "cluster.local". */
+    INGRESS_DOMAIN,
+    /* Key: a name in wire format (dns/name.h). Value: its records (dns/zone.h). */
+    INGRESS_NAME,
+    /* Key: any string that routes refer to. Value: for each pod, u32 IP, u16 port, and a u8 that is
+     * 1 if it gets new requests or 0 if it is draining. A pod that is no longer listed is gone, so
+     * its requests time out quickly. */
+    INGRESS_BACKEND,
+    /* Key: any string; it identifies these routes in the counters. Value: u64 order, u8 pods use
+     * HTTP/2, u64 maximum body size, u64 idle timeout in ms, string owner, u32 total weight (0
+     * unless this is a canary), u32 weight, u8 mirrors, and the strings header, header value and
+     * cookie (routing/canary.h). Then for each route: strings host and path, u8 exact, u8 `enum
+     * ingress_redirect`, strings backend and replacement ("" for none), u8 replaces the whole path
+     * (routing/routes.h). */
+    INGRESS_ROUTES,
+    /* Key: any string. Value: u64 order, strings owner, chain and key (PEM), then the host names to
+     * serve. A certificate serves only hosts of the same owner. If two match a host, the lower
+     * order wins. An empty chain only marks the hosts as TLS hosts. */
+    INGRESS_CERTIFICATE,
+    /* From the proxy to the agent: requests since the proxy started. Key: "ROUTES HOST PATH
+     * BACKEND". Value: u64 counts by first digit of the status (0 for no response), u64 counts by
+     * duration, and the u64 total in milliseconds. An empty value means that the route was
+     * removed. */
+    INGRESS_COUNTS,
+    /* Key: empty. Value: the node's /etc/resolv.conf, which the process cannot read itself. */
+    INGRESS_RESOLVER,
+    /* Key: empty. Value: a `struct cidr` for each range of proxies whose X-Forwarded-Proto is
+     * trusted. */
+    INGRESS_TRUSTED_PROXIES,
+    INGRESS_KINDS_COUNT,
+};
+
+/* Which plain HTTP requests a route redirects to HTTPS. */
+enum ingress_redirect { INGRESS_REDIRECT_NONE, INGRESS_REDIRECT_ALL, INGRESS_REDIRECT_TLS_HOSTS };
+
+#define INGRESS_CODES_COUNT   6
+#define INGRESS_BUCKETS_COUNT 11 /* An extra bucket holds slower requests. */
+extern const uint32_t ingress_buckets_ms[INGRESS_BUCKETS_COUNT];
+
+void ingress_put_frame(struct buf *out, enum ingress_frame_kind kind, struct bytes key,
+                       struct bytes value);
+
+struct ingress_frame {
+    enum ingress_frame_kind kind;
+    struct bytes key, value;
+};
+/* Parses the first frame of `input`. Sets `ret_size_bytes` to its size, or to 0 if it is
+ * incomplete. Returns false if it is malformed. */
+bool ingress_take_frame(struct bytes input, struct ingress_frame *ret_frame,
+                        size_t *ret_size_bytes);
+
+/* These append fields to a value. Strings are NUL-terminated, so that they can be used in place. */
+void ingress_put_u8(struct buf *value, uint8_t number);
+void ingress_put_u16(struct buf *value, uint16_t number);
+void ingress_put_u32(struct buf *value, uint32_t number);
+void ingress_put_u64(struct buf *value, uint64_t number);
+void ingress_put_string(struct buf *value, const char *text);
+
+/* Reads the fields of a value. Reading past the end sets `bad`; from then on, numbers are 0 and
+ * strings are "". */
+struct ingress_reader {
+    const uint8_t *at, *end;
+    bool bad;
+};
+bool ingress_has_more(const struct ingress_reader *reader);
+uint64_t ingress_take_number(struct ingress_reader *reader, size_t size_bytes);
+const char *ingress_take_string(struct ingress_reader *reader);
+
+#endif

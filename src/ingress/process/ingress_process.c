@@ -1,0 +1,189 @@
+#include "ingress/process.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <sys/prctl.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+
+#include "base/assert.h"
+#include "dns/dns_server.h"
+#include "http/http.h"
+#include "http/stream.h"
+#include "http/tls_memory.h"
+#include "sandbox.h"
+#include "table.h"
+
+/* The sockets passed by the shim (src/node/runtime/shim/ingress_proxy.c). A descriptor that is not
+ * a socket marks a missing one. */
+enum { FD_TABLE = 3, FD_DNS_UDP, FD_DNS_TCP, FD_HTTP, FD_HTTPS };
+
+/* How long a replaced process may take to finish its requests. */
+#define DRAIN_MS_MAX   ((uint64_t)3600 * 1000)
+#define DRAIN_CHECK_MS 100
+/* Interval between reports of the request counters. */
+#define REPORT_MS 1000
+
+/* No account has this user ID. The memory limit is a last resort, well above the budgets for
+ * clients and the table. */
+static const struct sandbox sandbox = {.uid = 64207, .memory_bytes_max = (size_t)1 << 30};
+
+struct ingress {
+    uv_loop_t loop;
+    uv_signal_t sigterm;
+    uv_timer_t drain;
+    uint64_t drained_ms; /* Deadline for draining. */
+    uv_timer_t report;
+    struct dns_server *dns_server;
+    struct http *http;
+    struct table *table;
+};
+
+static int socket_at(int fd)
+{
+    struct stat status;
+    return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? fd : -1;
+}
+
+/* ---- the table */
+
+static bool set_domain(void *context, struct bytes key, struct bytes value)
+{
+    struct ingress *ingress = context;
+    struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
+    (void)key;
+    if (value.size_bytes > 0)
+        dns_server_set_domain(ingress->dns_server, ingress_take_string(&reader));
+    return !reader.bad;
+}
+
+static bool set_resolver(void *context, struct bytes key, struct bytes value)
+{
+    struct ingress *ingress = context;
+    (void)key;
+    dns_server_set_resolver(ingress->dns_server, value);
+    return true;
+}
+
+static bool set_name(void *context, struct bytes key, struct bytes value)
+{
+    struct ingress *ingress = context;
+    struct dns_name name = {.size_bytes = (uint8_t)key.size_bytes};
+    if (key.size_bytes == 0 || key.size_bytes > DNS_NAME_BYTES_MAX ||
+        key.data[key.size_bytes - 1] != 0)
+        return false;
+    memcpy(name.data, key.data, key.size_bytes);
+    return dns_zone_set(dns_server_zone(ingress->dns_server), &name, value);
+}
+
+static void on_applied(void *context)
+{
+    http_commit(((struct ingress *)context)->http);
+}
+
+static void report_counts(struct ingress *ingress, bool all)
+{
+    struct buf frames = BUF_INIT;
+    http_counts(ingress->http, all, &frames);
+    table_send(ingress->table, (struct bytes){frames.data, frames.size_bytes});
+    buf_fini(&frames);
+}
+
+static void on_full_table(void *context)
+{
+    struct ingress *ingress = context;
+    dns_server_start(ingress->dns_server);
+    http_start(ingress->http);
+    report_counts(ingress, true); /* The table may be from a new agent. */
+}
+
+static void on_report(uv_timer_t *timer)
+{
+    report_counts(timer->data, false);
+}
+
+/* ---- draining; a new process shares the sockets */
+
+static void on_drain(uv_timer_t *timer)
+{
+    struct ingress *ingress = timer->data;
+    if ((dns_server_pending_count(ingress->dns_server) == 0 &&
+         http_clients_count(ingress->http) == 0 && stream_sending_count() == 0) ||
+        uv_now(&ingress->loop) >= ingress->drained_ms)
+        uv_stop(&ingress->loop);
+}
+
+static void on_sigterm(uv_signal_t *signal, int number)
+{
+    struct ingress *ingress = signal->data;
+    (void)number;
+    if (ingress->drained_ms != 0)
+        return;
+    ingress->drained_ms = uv_now(&ingress->loop) + DRAIN_MS_MAX;
+    table_stop(ingress->table);
+    dns_server_stop(ingress->dns_server);
+    http_stop(ingress->http);
+    ASSERT(uv_timer_start(&ingress->drain, on_drain, 0, DRAIN_CHECK_MS) == 0);
+}
+
+/* ---- startup */
+
+static void open_ingress(struct ingress *ingress, size_t files_max)
+{
+    uint64_t seed = 0;
+    ASSERT(getrandom(&seed, sizeof(seed), 0) == (ssize_t)sizeof(seed));
+    ASSERT(uv_loop_init(&ingress->loop) == 0);
+    ASSERT(uv_signal_init(&ingress->loop, &ingress->sigterm) == 0);
+    ASSERT(uv_timer_init(&ingress->loop, &ingress->drain) == 0);
+    ASSERT(uv_timer_init(&ingress->loop, &ingress->report) == 0);
+    ingress->sigterm.data = ingress->drain.data = ingress->report.data = ingress;
+    ASSERT(uv_timer_start(&ingress->report, on_report, REPORT_MS, REPORT_MS) == 0);
+    ASSERT(uv_signal_start(&ingress->sigterm, on_sigterm, SIGTERM) == 0);
+    ingress->dns_server =
+        dns_server_new(&ingress->loop, socket_at(FD_DNS_UDP), socket_at(FD_DNS_TCP), seed);
+    ingress->http =
+        http_new(&ingress->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS), files_max, seed);
+    const struct table_handlers handlers = {
+        .kinds = {[INGRESS_DOMAIN] = {set_domain, ingress},
+                  [INGRESS_RESOLVER] = {set_resolver, ingress},
+                  [INGRESS_NAME] = {set_name, ingress},
+                  [INGRESS_BACKEND] = {http_set_backend, ingress->http},
+                  [INGRESS_TRUSTED_PROXIES] = {http_set_trusted_proxies, ingress->http},
+                  [INGRESS_ROUTES] = {http_set_routes, ingress->http},
+                  [INGRESS_CERTIFICATE] = {http_set_certificate, ingress->http}},
+        .context = ingress,
+        .applied = on_applied,
+        .full_table = on_full_table,
+    };
+    ingress->table = table_new(&ingress->loop, FD_TABLE, &handlers);
+}
+
+bool ingress_wanted(int argc, char **argv)
+{
+    return argc == 2 && strcmp(argv[1], "edge") == 0 && socket_at(FD_TABLE) >= 0;
+}
+
+int ingress_main(void)
+{
+    static struct ingress ingress;
+    struct error error = ERROR_INIT;
+    size_t files_max = 0;
+    sigset_t
+        term; /* Blocked until its handler is installed (src/node/runtime/shim/ingress_proxy.c). */
+    sigemptyset(&term);
+    sigaddset(&term, SIGTERM);
+    (void)sigprocmask(SIG_SETMASK, &term, NULL);
+    (void)signal(SIGPIPE, SIG_IGN);
+    (void)prctl(PR_SET_NAME, "shoal-edge", 0, 0, 0);
+    if (sandbox_enter(&sandbox, &files_max, &error) < 0) {
+        (void)fprintf(stderr, "ingress proxy: %s\n", error.message);
+        return 1;
+    }
+    tls_memory_init();
+    open_ingress(&ingress, files_max);
+    (void)sigprocmask(SIG_UNBLOCK, &term, NULL);
+    (void)uv_run(&ingress.loop, UV_RUN_DEFAULT);
+    return 0;
+}

@@ -1,0 +1,50 @@
+/* Matches a request to a route by the most specific host, then the longest path. A lookup takes
+ * O(log routes) plus a scan of that host's routes. */
+#ifndef SHOAL_ROUTING_ROUTES_H
+#define SHOAL_ROUTING_ROUTES_H
+
+#include "base/buf.h"
+#include "routing/canary.h"
+
+#define ROUTE_HOST_BYTES_MAX 254
+
+struct route {
+    /* Lowercase: "www.example.com", "*.example.com" for any one label, or "" for every host. */
+    const char *host;
+    const char *path; /* Starts with "/", or is "" for a default route. */
+    bool exact;       /* If false, matches by prefix: "/a" matches "/a/b" but not "/ab". */
+    uint64_t order;   /* Among equal routes, the lowest order wins. */
+    void *target;
+    const char *owner; /* The namespace. It gets no requests for another namespace's hosts. */
+    /* For a canary, selects the requests that it takes from the route with the same host and path.
+     * It gets no others. NULL for an ordinary route. */
+    const struct canary *rules;
+    const struct route *canary; /* This route's canary, or NULL. Set by `routes_sort`. */
+};
+
+/* Sorts the routes for `routes_find`, and links each to its canary with the lowest order. Returns
+ * the number of ordinary routes; the canaries follow them. */
+size_t routes_sort(struct route *routes, size_t count);
+/* Normalizes a target, so that no alternative spelling of a path bypasses its route: "//a/./%62?c"
+ * becomes "/a/b?c" (RFC 3986 6.2.2). Returns `target` itself or data in `space`. */
+struct bytes routes_normalize(struct bytes target, struct buf *space);
+/* Normalizes a host name: lowercase, without a port or trailing dot. */
+void routes_clean_host(struct bytes host, char ret_name[static ROUTE_HOST_BYTES_MAX]);
+/* Returns the owner of the most specific host that matches and has routes, or NULL. */
+const char *routes_owner(const struct route *routes, size_t count, struct bytes host);
+/* Returns the matching route, or NULL. `count` is the result of `routes_sort`. `host` may include a
+ * port, and `target` a query. Only routes of the host's owner match; an unmatched path never falls
+ * through to another owner's wildcard. */
+const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
+                                struct bytes target);
+
+/* Returns true for the path of an HTTP-01 challenge (RFC 8555 8.3), which must work without TLS. It
+ * has a single plain segment after the prefix, so that no server takes it for another path. */
+bool routes_is_acme_challenge(struct bytes target);
+
+/* Appends the target with its whole path, or the part that the route matched, replaced. The query
+ * is kept. For route "/a" and replacement "/b/", "/a/c?d" becomes "/b/c?d". */
+void routes_rewrite(const struct route *route, const char *replacement, bool replaces_all,
+                    struct bytes target, struct buf *out);
+
+#endif

@@ -1,0 +1,4 @@
+routing_inc = include_directories('include')
+routing_lib = static_library('routing', files('anon_pool.c', 'balance.c', 'budget.c', 'canary.c', 'routes.c'),
+  include_directories: routing_inc, dependencies: [base_dep, http1_dep], c_args: gnu_source)
+routing_dep = declare_dependency(link_with: routing_lib, include_directories: routing_inc, dependencies: [base_dep, http1_dep])

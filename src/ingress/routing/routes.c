@@ -1,0 +1,263 @@
+#include "routing/routes.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Returns the length without trailing slashes, because "/a/" equals "/a" for pathType Prefix. */
+static size_t named_bytes(const char *path)
+{
+    size_t size_bytes = strlen(path);
+    while (size_bytes > 0 && path[size_bytes - 1] == '/')
+        size_bytes--;
+    return size_bytes;
+}
+
+static bool is_default(const struct route *route)
+{
+    return route->path[0] == '\0';
+}
+
+/* Orders by host, then longer paths first, then exact before prefix, with defaults last. */
+static int compare_places(const struct route *a, const struct route *b)
+{
+    int order = strcmp(a->host, b->host);
+    if (order != 0)
+        return order;
+    size_t a_bytes = a->exact ? strlen(a->path) : named_bytes(a->path);
+    size_t b_bytes = b->exact ? strlen(b->path) : named_bytes(b->path);
+    if (a_bytes != b_bytes)
+        return a_bytes > b_bytes ? -1 : 1;
+    order = memcmp(a->path, b->path, a_bytes);
+    if (order != 0)
+        return order;
+    if (a->exact != b->exact)
+        return a->exact ? -1 : 1;
+    return (int)is_default(a) - (int)is_default(b);
+}
+
+static int compare(const void *left, const void *right)
+{
+    const struct route *a = left, *b = right;
+    if ((a->rules != NULL) != (b->rules != NULL))
+        return a->rules != NULL ? 1 : -1;
+    int order = compare_places(a, b);
+    return order != 0 ? order : a->order < b->order ? -1 : a->order > b->order;
+}
+
+size_t routes_sort(struct route *routes, size_t count)
+{
+    size_t found_count = count, route = 0;
+    if (count > 0)
+        qsort(routes, count, sizeof(routes[0]), compare);
+    while (found_count > 0 && routes[found_count - 1].rules != NULL)
+        found_count--;
+    for (size_t i = found_count; i < count; i++) {
+        while (route < found_count && compare_places(&routes[route], &routes[i]) < 0)
+            route++;
+        if (route < found_count && compare_places(&routes[route], &routes[i]) == 0 &&
+            routes[route].canary == NULL && strcmp(routes[route].owner, routes[i].owner) == 0)
+            routes[route].canary = &routes[i];
+    }
+    return found_count;
+}
+
+static bool path_fits(const struct route *route, struct bytes path)
+{
+    size_t size_bytes = strlen(route->path);
+    if (route->exact)
+        return path.size_bytes == size_bytes && memcmp(path.data, route->path, size_bytes) == 0;
+    size_bytes = named_bytes(route->path);
+    return path.size_bytes >= size_bytes && memcmp(path.data, route->path, size_bytes) == 0 &&
+           (path.size_bytes == size_bytes || path.data[size_bytes] == '/');
+}
+
+/* Returns the index of the host's first route, or `count`. */
+static size_t first_of_host(const struct route *routes, size_t count, const char *host)
+{
+    size_t low = 0, high = count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (strcmp(routes[middle].host, host) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < count && strcmp(routes[low].host, host) == 0 ? low : count;
+}
+
+static const struct route *find_of_host(const struct route *routes, size_t count, size_t first,
+                                        const char *owner, struct bytes path)
+{
+    for (size_t i = first; i < count && strcmp(routes[i].host, routes[first].host) == 0; i++)
+        if (strcmp(routes[i].owner, owner) == 0 && path_fits(&routes[i], path))
+            return &routes[i];
+    return NULL;
+}
+
+void routes_clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX])
+{
+    size_t size_bytes = 0;
+    while (size_bytes < host.size_bytes && host.data[size_bytes] != ':' &&
+           size_bytes < ROUTE_HOST_BYTES_MAX - 1) {
+        uint8_t byte = host.data[size_bytes];
+        text[size_bytes++] = (char)(byte >= 'A' && byte <= 'Z' ? byte + ('a' - 'A') : byte);
+    }
+    if (size_bytes > 0 && text[size_bytes - 1] == '.')
+        size_bytes--;
+    text[size_bytes] = '\0';
+}
+
+/* Chooses between routes for a more specific and a less specific host. The first wins unless only
+ * it is a default. */
+static const struct route *better(const struct route *first, const struct route *second)
+{
+    return first == NULL || (is_default(first) && second != NULL && !is_default(second)) ? second
+                                                                                         : first;
+}
+
+static struct bytes path_of(struct bytes target)
+{
+    const uint8_t *query =
+        target.size_bytes > 0 ? memchr(target.data, '?', target.size_bytes) : NULL;
+    return (struct bytes){target.data,
+                          query != NULL ? (size_t)(query - target.data) : target.size_bytes};
+}
+
+/* The name itself, its wildcard, and the routes for every host. */
+#define LEVELS_COUNT 3
+
+/* Finds the first route of each level, or `count` if it has none. Returns the owner, or NULL. */
+static const char *find_levels(const struct route *routes, size_t count, struct bytes host,
+                               size_t ret_first[static LEVELS_COUNT])
+{
+    char name[ROUTE_HOST_BYTES_MAX];
+    routes_clean_host(host, name);
+    ret_first[0] = name[0] != '\0' && name[0] != '*' ? first_of_host(routes, count, name) : count;
+    ret_first[1] = count;
+    char *dot = strchr(name, '.');
+    if (dot != NULL && dot != name) {
+        dot[-1] = '*';
+        ret_first[1] = first_of_host(routes, count, dot - 1);
+    }
+    ret_first[2] = first_of_host(routes, count, "");
+    for (size_t i = 0; i < LEVELS_COUNT; i++)
+        if (ret_first[i] < count)
+            return routes[ret_first[i]].owner;
+    return NULL;
+}
+
+const char *routes_owner(const struct route *routes, size_t count, struct bytes host)
+{
+    size_t first[LEVELS_COUNT];
+    return find_levels(routes, count, host, first);
+}
+
+const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
+                                struct bytes target)
+{
+    size_t first[LEVELS_COUNT];
+    const struct route *route = NULL;
+    const char *owner = find_levels(routes, count, host, first);
+    for (size_t i = 0; i < LEVELS_COUNT && owner != NULL; i++)
+        route = better(route, find_of_host(routes, count, first[i], owner, path_of(target)));
+    return route;
+}
+
+bool routes_is_acme_challenge(struct bytes target)
+{
+    static const char prefix[] = "/.well-known/acme-challenge/";
+    static const char letters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+    struct bytes path = path_of(target);
+    size_t at = sizeof(prefix) - 1;
+    if (path.size_bytes <= at || memcmp(path.data, prefix, at) != 0 || path.data[at] == '.')
+        return false;
+    while (at < path.size_bytes && memchr(letters, path.data[at], sizeof(letters) - 1) != NULL)
+        at++;
+    return at == path.size_bytes;
+}
+
+/* ---- path normalization */
+
+static int hex_value(uint8_t byte)
+{
+    static const char digits[] = "0123456789abcdefABCDEF";
+    const char *digit = byte != 0 ? strchr(digits, byte) : NULL;
+    int index = digit != NULL ? (int)(digit - digits) : -1;
+    return index < 16 ? index : index - 6;
+}
+
+/* Returns the byte that is percent-encoded at `at`, or -1. */
+static int escaped_at(struct bytes path, size_t at)
+{
+    if (path.data[at] != '%' || at + 2 >= path.size_bytes)
+        return -1;
+    int high = hex_value(path.data[at + 1]), low = hex_value(path.data[at + 2]);
+    return high < 0 || low < 0 ? -1 : 16 * high + low;
+}
+
+/* Returns the unreserved character (RFC 3986 2.3) that is percent-encoded at `at`, or 0. */
+static uint8_t unreserved_at(struct bytes path, size_t at)
+{
+    int byte = escaped_at(path, at);
+    bool is_letter = (byte | 0x20) >= 'a' && (byte | 0x20) <= 'z';
+    bool is_mark = byte == '-' || byte == '.' || byte == '_' || byte == '~';
+    return is_letter || is_mark || (byte >= '0' && byte <= '9') ? (uint8_t)byte : 0;
+}
+
+/* Appends the segment with its slash. Empty and "." segments are dropped, but a trailing slash is
+ * kept. */
+static void put_segment(struct bytes segment, bool is_last, struct buf *out)
+{
+    bool is_dot = (segment.size_bytes == 1 && segment.data[0] == '.') ||
+                  (segment.size_bytes == 3 && unreserved_at(segment, 0) == '.');
+    bool decodes = true;
+    if (is_dot)
+        segment.size_bytes = 0;
+    if (segment.size_bytes > 0 || is_last)
+        buf_append_byte(out, '/');
+    for (size_t i = 0; i < segment.size_bytes; i++) {
+        uint8_t decoded = decodes ? unreserved_at(segment, i) : 0;
+        /* After a stray "%", decoded digits would form an escape that the client did not write. */
+        decodes = decodes && (segment.data[i] != '%' || escaped_at(segment, i) >= 0);
+        buf_append_byte(out, decoded != 0 ? decoded : segment.data[i]);
+        i += decoded != 0 ? 2 : 0;
+    }
+}
+
+static bool is_normal(struct bytes path)
+{
+    for (size_t i = 1; i < path.size_bytes; i++)
+        if (path.data[i] == '%' ||
+            (path.data[i - 1] == '/' && (path.data[i] == '/' || path.data[i] == '.')))
+            return false;
+    return true;
+}
+
+struct bytes routes_normalize(struct bytes target, struct buf *space)
+{
+    struct bytes path = path_of(target);
+    if (is_normal(path))
+        return target;
+    for (size_t begin = 1, end = 1; end <= path.size_bytes; end++) {
+        if (end < path.size_bytes && path.data[end] != '/')
+            continue;
+        put_segment((struct bytes){path.data + begin, end - begin}, end == path.size_bytes, space);
+        begin = end + 1;
+    }
+    buf_append(space, target.data + path.size_bytes, target.size_bytes - path.size_bytes);
+    return (struct bytes){space->data, space->size_bytes};
+}
+
+void routes_rewrite(const struct route *route, const char *replacement, bool replaces_all,
+                    struct bytes target, struct buf *out)
+{
+    size_t path_bytes = path_of(target).size_bytes;
+    size_t at = replaces_all ? path_bytes : named_bytes(route->path);
+    size_t replacement_bytes = strlen(replacement);
+    bool ends = replacement_bytes > 0 && replacement[replacement_bytes - 1] == '/';
+    buf_append(out, replacement, replacement_bytes);
+    if (ends && at < path_bytes && target.data[at] == '/')
+        at++;
+    buf_append(out, target.data + at, target.size_bytes - at);
+}

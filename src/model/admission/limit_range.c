@@ -1,0 +1,281 @@
+#include "model/admission/limit_range.h"
+
+#include <string.h>
+
+#include "base/buf.h"
+#include "base/json_text.h"
+#include "base/pod_rules.h"
+#include "decode/decoder.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "resource_amounts.h"
+#include "validation/checker.h"
+#include "validation/formats.h"
+
+static const char *const lists[] = {"initContainers", "containers"};
+
+/* Returns the object at `key`, creating it if it is missing. Returns NULL if the value is not an
+ * object. */
+static json_t *part(json_t *object, const char *key)
+{
+    json_t *value = json_object_get(object, key);
+    if (value == NULL && json_is_object(object)) {
+        value = model_json_require(json_object());
+        model_json_put(object, key, value);
+    }
+    return json_is_object(value) ? value : NULL;
+}
+
+/* ---- defaults */
+
+static void note(struct buf *notes, const char *resource, const char *what, const json_t *container)
+{
+    const char *name = model_json_text(container, "name");
+    buf_printf(notes, "%s%s %s for container %s", notes->size_bytes > 0 ? "; " : "", resource, what,
+               name != NULL ? name : "");
+}
+
+/* Adds the missing `defaults` to `list`. Skips resources in `given`, the user's limits, because a
+ * limit also sets the request. */
+static void fill(json_t *container, json_t *defaults, const char *list, const json_t *given,
+                 struct buf *notes)
+{
+    const char *resource = NULL;
+    json_t *amount = NULL;
+    json_object_foreach(defaults, resource, amount)
+    {
+        json_t *amounts = part(part(container, "resources"), list);
+        if (amounts == NULL || json_object_get(amounts, resource) != NULL ||
+            json_object_get(given, resource) != NULL)
+            continue;
+        model_json_put(amounts, resource, json_incref(amount));
+        note(notes, resource, strcmp(list, "limits") == 0 ? "limit" : "request", container);
+    }
+}
+
+static void complete_container(const json_t *item, json_t *container, struct buf *notes)
+{
+    json_t *given = json_copy(field_at(container, "resources.limits"));
+    fill(container, json_object_get(item, "default"), "limits", NULL, notes);
+    fill(container, json_object_get(item, "defaultRequest"), "requests", given, notes);
+    json_decref(given);
+}
+
+static void annotate(json_t *pod, const char *text)
+{
+    json_t *annotations = part(part(pod, "metadata"), "annotations");
+    if (annotations != NULL)
+        model_json_put(annotations, MODEL_ANNOTATION_LIMITS, json_string(text));
+}
+
+void model_limitrange_complete(const json_t *range, const struct model_kind_info *info,
+                               json_t *document)
+{
+    json_t *pod = model_pod_template(info, document);
+    const json_t *items = field_at(range, "spec.limits");
+    struct buf notes = BUF_INIT;
+    for (size_t l = 0; l < 2; l++) {
+        json_t *containers = json_object_get(json_object_get(pod, "spec"), lists[l]);
+        for (size_t i = 0; i < json_array_size(containers) && i < POD_CONTAINERS_MAX; i++)
+            for (size_t j = 0; j < json_array_size(items); j++)
+                complete_container(json_array_get(items, j), json_array_get(containers, i), &notes);
+    }
+    if (notes.size_bytes > 0) {
+        struct buf text = BUF_INIT;
+        buf_printf(&text, "LimitRanger plugin set: %s", buf_text(&notes));
+        annotate(pod, buf_text(&text));
+        buf_fini(&text);
+    }
+    buf_fini(&notes);
+}
+
+/* ---- existing pods */
+
+static void keep_container(const json_t *before, json_t *container)
+{
+    static const char *const amounts[] = {"limits", "requests"};
+    for (size_t i = 0; i < MODEL_COUNT(amounts); i++) {
+        const char *resource = NULL;
+        json_t *amount = NULL;
+        json_object_foreach(json_object_get(json_object_get(before, "resources"), amounts[i]),
+                            resource, amount)
+        {
+            json_t *to = part(part(container, "resources"), amounts[i]);
+            if (to != NULL && json_object_get(to, resource) == NULL)
+                model_json_put(to, resource, json_incref(amount));
+        }
+    }
+}
+
+void model_limitrange_keep(json_t *before, const struct model_kind_info *info, json_t *document)
+{
+    const json_t *old = model_pod_template(info, before);
+    json_t *new = model_pod_template(info, document);
+    const char *text = model_json_text(
+        json_object_get(json_object_get(old, "metadata"), "annotations"), MODEL_ANNOTATION_LIMITS);
+    for (size_t l = 0; l < 2 && text != NULL; l++) {
+        const json_t *containers = json_object_get(json_object_get(new, "spec"), lists[l]);
+        for (size_t i = 0; i < json_array_size(containers) && i < POD_CONTAINERS_MAX; i++) {
+            json_t *container = json_array_get(containers, i);
+            const char *name = model_json_text(container, "name");
+            if (name != NULL)
+                keep_container(field_find(json_object_get(json_object_get(old, "spec"), lists[l]),
+                                          "name", name),
+                               container);
+        }
+    }
+    if (text != NULL)
+        annotate(new, text);
+}
+
+/* ---- enforcement */
+
+struct range_check {
+    struct model_checker *checker;
+    const json_t *item;
+    const char *type;
+    size_t count;
+};
+
+/* The request and limit of one resource for a container or pod. */
+struct requested {
+    bool requests, limits; /* Whether each is set. */
+    uint64_t request_milli, limit_milli;
+};
+
+static void reject(struct range_check *range_check, const struct model_path *path,
+                   const char *bound, const char *resource, uint64_t bound_milli, const char *list,
+                   bool given, uint64_t milli)
+{
+    char most[MODEL_QUANTITY_TEXT_BYTES_MAX], is[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    const struct model_path *at =
+        MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(MODEL_PATH_KEY(path, "resources"), list), resource);
+    const char *what = strcmp(list, "limits") == 0 ? "limit" : "request";
+    (void)model_amount_format(resource, bound_milli, most);
+    range_check->count++;
+    if (given)
+        model_check_report(range_check->checker, at, MODEL_REASON_FORBIDDEN,
+                           "%s %s usage per %s is %s, but %s is %s", bound, resource,
+                           range_check->type, most, what, model_amount_format(resource, milli, is));
+    else
+        model_check_report(range_check->checker, at, MODEL_REASON_FORBIDDEN,
+                           "%s %s usage per %s is %s, but no %s is set", bound, resource,
+                           range_check->type, most, what);
+}
+
+/* As in Kubernetes, the request must reach the minimum and the limit must not exceed the
+ * maximum. */
+static void check_resource(struct range_check *range_check, const struct model_path *path,
+                           const char *resource, const struct requested *requested)
+{
+    const json_t *min = json_object_get(json_object_get(range_check->item, "min"), resource);
+    const json_t *max = json_object_get(json_object_get(range_check->item, "max"), resource);
+    const json_t *ratio =
+        json_object_get(json_object_get(range_check->item, "maxLimitRequestRatio"), resource);
+    uint64_t min_milli = model_amount_milli(min), max_milli = model_amount_milli(max);
+    if (min != NULL && (!requested->requests || requested->request_milli < min_milli))
+        reject(range_check, path, "minimum", resource, min_milli, "requests", requested->requests,
+               requested->request_milli);
+    if (max != NULL && (!requested->limits || requested->limit_milli > max_milli))
+        reject(range_check, path, "maximum", resource, max_milli, "limits", requested->limits,
+               requested->limit_milli);
+    if (ratio == NULL)
+        return;
+    /* Requires limit / request <= ratio, in thousandths. */
+    if (!requested->limits || !requested->requests || requested->request_milli == 0 ||
+        (__uint128_t)requested->limit_milli * 1000 >
+            (__uint128_t)requested->request_milli * model_amount_milli(ratio)) {
+        model_check_report(range_check->checker, MODEL_PATH_KEY(path, "resources"),
+                           MODEL_REASON_FORBIDDEN,
+                           "the %s limit per %s must be at most %s times the request", resource,
+                           range_check->type, json_text(ratio));
+        range_check->count++;
+    }
+}
+
+/* Calls `check_resource` for each resource that the item names. `get_amounts` reads the subject's
+ * request and limit. */
+static void check_all(struct range_check *range_check, const json_t *subject,
+                      const struct model_path *path,
+                      void (*get_amounts)(const json_t *subject, const char *resource,
+                                          struct requested *ret_requested))
+{
+    static const char *const bounds[] = {"max", "min", "maxLimitRequestRatio"};
+    for (size_t i = 0; i < MODEL_COUNT(bounds); i++) {
+        const char *resource = NULL;
+        json_t *amount = NULL;
+        json_object_foreach(json_object_get(range_check->item, bounds[i]), resource, amount)
+        {
+            struct requested requested;
+            bool seen = false;
+            for (size_t j = 0; j < i; j++)
+                seen = seen || json_object_get(json_object_get(range_check->item, bounds[j]),
+                                               resource) != NULL;
+            get_amounts(subject, resource, &requested);
+            if (!seen)
+                check_resource(range_check, path, resource, &requested);
+        }
+    }
+}
+
+static void container_amounts(const json_t *container, const char *resource,
+                              struct requested *ret_requested)
+{
+    ret_requested->requests =
+        model_container_amount(container, "requests", resource, &ret_requested->request_milli);
+    ret_requested->limits =
+        model_container_amount(container, "limits", resource, &ret_requested->limit_milli);
+}
+
+static void pod_amounts(const json_t *pod_spec, const char *resource,
+                        struct requested *ret_requested)
+{
+    const char *unset = NULL;
+    ret_requested->request_milli = model_pod_amount(pod_spec, "requests", resource, &unset);
+    ret_requested->requests = unset == NULL;
+    ret_requested->limit_milli = model_pod_amount(pod_spec, "limits", resource, &unset);
+    ret_requested->limits = unset == NULL;
+}
+
+/* A PVC gets exactly the storage that it requests, so the request is also its limit. */
+static void pvc_amounts(const json_t *claim_spec, const char *resource,
+                        struct requested *ret_requested)
+{
+    ret_requested->requests = ret_requested->limits =
+        model_container_amount(claim_spec, "requests", resource, &ret_requested->request_milli);
+    ret_requested->limit_milli = ret_requested->request_milli;
+}
+
+static void check_pod(struct range_check *range_check, const json_t *pod_spec,
+                      const struct model_path *path)
+{
+    if (strcmp(range_check->type, "Pod") == 0)
+        check_all(range_check, pod_spec, path, pod_amounts);
+    for (size_t l = 0; l < 2 && strcmp(range_check->type, "Container") == 0; l++) {
+        const json_t *containers = json_object_get(pod_spec, lists[l]);
+        for (size_t i = 0; i < json_array_size(containers); i++)
+            check_all(range_check, json_array_get(containers, i),
+                      MODEL_PATH_INDEX(MODEL_PATH_KEY(path, lists[l]), i), container_amounts);
+    }
+}
+
+size_t model_limitrange_check(const json_t *range, json_t *object,
+                              const struct model_kind_info *info, struct model_issues *issues)
+{
+    const json_t *items = field_at(range, "spec.limits");
+    struct model_checker checker;
+    struct model_path parts[MODEL_POD_KEYS_MAX + 2];
+    struct range_check range_check = {.checker = &checker};
+    model_checker_init(&checker, NULL, NULL, 0, issues);
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        range_check.item = json_array_get(items, i);
+        range_check.type = field_text(range_check.item, "type");
+        if (info->pod_keys != NULL)
+            check_pod(&range_check, json_object_get(model_pod_template(info, object), "spec"),
+                      model_check_pod_path(info, parts));
+        else if (strcmp(info->name, range_check.type) == 0)
+            check_all(&range_check, json_object_get(object, "spec"),
+                      MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"), pvc_amounts);
+    }
+    return range_check.count;
+}

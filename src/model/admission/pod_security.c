@@ -1,0 +1,477 @@
+#include "model/admission/pod_security.h"
+
+#include <string.h>
+
+#include "decode/decoder.h"
+#include "encoding/json/json.h"
+#include "model/decode/priority.h"
+#include "model/encoding/json_parser.h"
+#include "pod_security.h"
+#include "validation/checker.h"
+
+/* ---- the rules, with the order and names that Kubernetes uses */
+
+enum rule {
+    RULE_HOST_NETWORK,
+    RULE_HOST_PID,
+    RULE_HOST_IPC,
+    RULE_PRIVILEGED,
+    RULE_CAPABILITIES,
+    RULE_HOST_PATH,
+    RULE_HOST_PORT,
+    RULE_PROBE_HOST,
+    RULE_APP_ARMOR,
+    RULE_SE_LINUX,
+    RULE_PROC_MOUNT,
+    RULE_SECCOMP,
+    RULE_SYSCTLS,
+    RULE_HOST_PROCESS,
+    RULE_VOLUME_TYPES,
+    RULE_ESCALATION,
+    RULE_DROP_ALL,
+    RULE_NON_ROOT,
+    RULE_USER_ROOT,
+    RULE_SECCOMP_REQUIRED,
+    RULES_COUNT,
+};
+
+static const struct {
+    enum model_pod_security_level level; /* The lowest level that enforces it. */
+    uint32_t since;                      /* The minor version that introduced it. */
+    const char *name;
+    const char *fix;       /* How to fix a violation. */
+    const char *privilege; /* Its name for --forbid; NULL if nodes cannot forbid it. */
+} rules[RULES_COUNT] = {
+    [RULE_HOST_NETWORK] = {MODEL_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostNetwork",
+                           "hostNetwork"},
+    [RULE_HOST_PID] = {MODEL_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostPID",
+                       "hostPID"},
+    [RULE_HOST_IPC] = {MODEL_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostIPC",
+                       "hostIPC"},
+    [RULE_PRIVILEGED] = {MODEL_POD_SECURITY_BASELINE, 0, "privileged", "remove the field",
+                         "privileged"},
+    [RULE_CAPABILITIES] = {MODEL_POD_SECURITY_BASELINE, 0, "non-default capabilities",
+                           "add only default capabilities", "capabilities"},
+    [RULE_HOST_PATH] = {MODEL_POD_SECURITY_BASELINE, 0, "hostPath volumes",
+                        "use another volume type", "hostPath"},
+    [RULE_HOST_PORT] = {MODEL_POD_SECURITY_BASELINE, 0, "hostPort", "remove the field", "hostPort"},
+    [RULE_PROBE_HOST] = {MODEL_POD_SECURITY_BASELINE, 34, "probe or lifecycle host",
+                         "remove the field to use the pod's address", NULL},
+    [RULE_APP_ARMOR] = {MODEL_POD_SECURITY_BASELINE, 0, "forbidden AppArmor profile",
+                        "use RuntimeDefault or Localhost", NULL},
+    [RULE_SE_LINUX] = {MODEL_POD_SECURITY_BASELINE, 0, "seLinuxOptions",
+                       "remove user and role; type may be container_t, container_init_t, "
+                       "container_kvm_t or container_engine_t",
+                       NULL},
+    [RULE_PROC_MOUNT] = {MODEL_POD_SECURITY_BASELINE, 0, "procMount", "use Default", NULL},
+    [RULE_SECCOMP] = {MODEL_POD_SECURITY_BASELINE, 0, "seccompProfile",
+                      "use RuntimeDefault or Localhost", "seccomp"},
+    [RULE_SYSCTLS] = {MODEL_POD_SECURITY_BASELINE, 0, "forbidden sysctls", "use only safe sysctls",
+                      NULL},
+    [RULE_HOST_PROCESS] = {MODEL_POD_SECURITY_BASELINE, 0, "hostProcess", "remove the field", NULL},
+    [RULE_VOLUME_TYPES] = {MODEL_POD_SECURITY_RESTRICTED, 0, "restricted volume types",
+                           "use configMap, csi, downwardAPI, emptyDir, ephemeral, "
+                           "persistentVolumeClaim, projected or secret",
+                           NULL},
+    [RULE_ESCALATION] = {MODEL_POD_SECURITY_RESTRICTED, 8, "allowPrivilegeEscalation != false",
+                         "set it to false", NULL},
+    [RULE_DROP_ALL] = {MODEL_POD_SECURITY_RESTRICTED, 22, "unrestricted capabilities",
+                       "drop ALL, and add at most NET_BIND_SERVICE", NULL},
+    [RULE_NON_ROOT] = {MODEL_POD_SECURITY_RESTRICTED, 0, "runAsNonRoot != true",
+                       "set it to true for the container or the pod", NULL},
+    [RULE_USER_ROOT] = {MODEL_POD_SECURITY_RESTRICTED, 23, "runAsUser=0", "use a non-root user",
+                        NULL},
+    [RULE_SECCOMP_REQUIRED] =
+        {MODEL_POD_SECURITY_RESTRICTED, 19, "seccompProfile",
+         "set its type to RuntimeDefault or Localhost for the container or the pod", NULL},
+};
+
+/* ---- reporting */
+
+struct walk {
+    /* NULL if only `privileges` is needed. */
+    struct model_checker *checker;
+    const struct model_pod_security *security;
+    bool warning;
+    size_t count;
+    model_privileges_t privileges;
+};
+
+static void violate(struct walk *walk, enum rule rule, const struct model_path *path)
+{
+    if (rules[rule].privilege != NULL)
+        walk->privileges |= (model_privileges_t)1 << rule;
+    if (walk->checker == NULL || walk->security->level < rules[rule].level ||
+        walk->security->minor < rules[rule].since)
+        return;
+    struct buf level = BUF_INIT;
+    model_pod_security_format(walk->security, &level);
+    walk->count++;
+    if (walk->warning)
+        model_check_warn(walk->checker, path, "would violate PodSecurity \"%s\": %s; %s",
+                         buf_text(&level), rules[rule].name, rules[rule].fix);
+    else
+        model_check_report(walk->checker, path, MODEL_REASON_FORBIDDEN,
+                           "violates PodSecurity \"%s\": %s; %s", buf_text(&level),
+                           rules[rule].name, rules[rule].fix);
+    buf_fini(&level);
+}
+
+bool model_is_one_of(const char *text, const char *const *strings)
+{
+    for (; *strings != NULL; strings++)
+        if (strcmp(*strings, text) == 0)
+            return true;
+    return false;
+}
+
+static void forbid_true(struct walk *walk, enum rule rule, const json_t *object, const char *key,
+                        const struct model_path *path)
+{
+    if (json_is_true(json_object_get(object, key)))
+        violate(walk, rule, MODEL_PATH_KEY(path, key));
+}
+
+/* ---- pod and container securityContext */
+
+static void check_se_linux(struct walk *walk, const json_t *security, const struct model_path *path)
+{
+    static const char *const types[] = {
+        "", "container_t", "container_init_t", "container_kvm_t", "container_engine_t", NULL};
+    const json_t *options = json_object_get(security, "seLinuxOptions");
+    const char *type = model_json_text(options, "type");
+    const char *user = model_json_text(options, "user");
+    const char *role = model_json_text(options, "role");
+    if ((type != NULL && !model_is_one_of(type, types)) || (user != NULL && user[0] != '\0') ||
+        (role != NULL && role[0] != '\0'))
+        violate(walk, RULE_SE_LINUX, MODEL_PATH_KEY(path, "seLinuxOptions"));
+}
+
+static void check_security(struct walk *walk, const json_t *security, const struct model_path *path)
+{
+    static const char *const profiles[] = {"RuntimeDefault", "Localhost", NULL};
+    static const struct {
+        const char *key;
+        enum rule rule;
+    } kinds[] = {{"seccompProfile", RULE_SECCOMP}, {"appArmorProfile", RULE_APP_ARMOR}};
+    for (size_t i = 0; i < MODEL_COUNT(kinds); i++) {
+        const char *type = model_json_text(json_object_get(security, kinds[i].key), "type");
+        if (type != NULL && !model_is_one_of(type, profiles))
+            violate(walk, kinds[i].rule,
+                    MODEL_PATH_KEY(MODEL_PATH_KEY(path, kinds[i].key), "type"));
+    }
+    check_se_linux(walk, security, path);
+    forbid_true(walk, RULE_HOST_PROCESS, json_object_get(security, "windowsOptions"), "hostProcess",
+                MODEL_PATH_KEY(path, "windowsOptions"));
+}
+
+/* ---- containers */
+
+static void check_added(struct walk *walk, enum rule rule, const json_t *capabilities,
+                        const char *const *allowed, const struct model_path *path)
+{
+    const json_t *added = json_object_get(capabilities, "add");
+    for (size_t i = 0; i < json_array_size(added); i++) {
+        const char *name = json_string_value(json_array_get(added, i));
+        if (name != NULL && !model_is_one_of(name, allowed))
+            violate(walk, rule, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "add"), i));
+    }
+}
+
+static void check_capabilities(struct walk *walk, const json_t *security,
+                               const struct model_path *path)
+{
+    static const char *const usual[] = {
+        "AUDIT_WRITE",      "CHOWN",   "DAC_OVERRIDE", "FOWNER",  "FSETID", "KILL",       "MKNOD",
+        "NET_BIND_SERVICE", "SETFCAP", "SETGID",       "SETPCAP", "SETUID", "SYS_CHROOT", NULL};
+    static const char *const harmless[] = {"NET_BIND_SERVICE", NULL};
+    const json_t *capabilities = json_object_get(security, "capabilities");
+    const json_t *dropped = json_object_get(capabilities, "drop");
+    const struct model_path *at = MODEL_PATH_KEY(path, "capabilities");
+    bool drops_all = false;
+    check_added(walk, RULE_CAPABILITIES, capabilities, usual, at);
+    check_added(walk, RULE_DROP_ALL, capabilities, harmless, at);
+    for (size_t i = 0; i < json_array_size(dropped); i++) {
+        const char *name = json_string_value(json_array_get(dropped, i));
+        drops_all = drops_all || (name != NULL && strcmp(name, "ALL") == 0);
+    }
+    if (!drops_all)
+        violate(walk, RULE_DROP_ALL, MODEL_PATH_KEY(at, "drop"));
+}
+
+static void check_ports(struct walk *walk, const json_t *container, const struct model_path *path)
+{
+    const json_t *ports = json_object_get(container, "ports");
+    for (size_t i = 0; i < json_array_size(ports); i++)
+        if (json_integer_value(json_object_get(json_array_get(ports, i), "hostPort")) != 0)
+            violate(walk, RULE_HOST_PORT,
+                    MODEL_PATH_KEY(MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "ports"), i), "hostPort"));
+}
+
+static void check_hosts(struct walk *walk, const json_t *handlers, const char *handler,
+                        const struct model_path *path)
+{
+    static const char *const actions[] = {"httpGet", "tcpSocket"};
+    const struct model_path *at = MODEL_PATH_KEY(path, handler);
+    for (size_t i = 0; i < MODEL_COUNT(actions); i++) {
+        const json_t *action = json_object_get(json_object_get(handlers, handler), actions[i]);
+        const char *host = model_json_text(action, "host");
+        if (host != NULL && host[0] != '\0')
+            violate(walk, RULE_PROBE_HOST, MODEL_PATH_KEY(MODEL_PATH_KEY(at, actions[i]), "host"));
+    }
+}
+
+/* Checks the settings that the restricted level requires on the container or the pod. */
+static void check_required(struct walk *walk, const json_t *pod_security, const json_t *security,
+                           const struct model_path *path)
+{
+    const json_t *non_root = json_object_get(security, "runAsNonRoot");
+    if (non_root == NULL)
+        non_root = json_object_get(pod_security, "runAsNonRoot");
+    if (!json_is_true(non_root))
+        violate(walk, RULE_NON_ROOT, MODEL_PATH_KEY(path, "runAsNonRoot"));
+    if (json_object_get(security, "seccompProfile") == NULL &&
+        json_object_get(pod_security, "seccompProfile") == NULL)
+        violate(walk, RULE_SECCOMP_REQUIRED, MODEL_PATH_KEY(path, "seccompProfile"));
+    if (!json_is_false(json_object_get(security, "allowPrivilegeEscalation")))
+        violate(walk, RULE_ESCALATION, MODEL_PATH_KEY(path, "allowPrivilegeEscalation"));
+}
+
+/* Only an explicit runAsUser of 0 is a violation. */
+static void check_user(struct walk *walk, const json_t *security, const struct model_path *path)
+{
+    const json_t *user = json_object_get(security, "runAsUser");
+    if (json_is_integer(user) && json_integer_value(user) == 0)
+        violate(walk, RULE_USER_ROOT, MODEL_PATH_KEY(path, "runAsUser"));
+}
+
+static void check_container(struct walk *walk, const json_t *pod_security, const json_t *container,
+                            const struct model_path *path)
+{
+    static const char *const probes[] = {"livenessProbe", "readinessProbe", "startupProbe"};
+    static const char *const hooks[] = {"postStart", "preStop"};
+    const json_t *security = json_object_get(container, "securityContext");
+    const struct model_path *at = MODEL_PATH_KEY(path, "securityContext");
+    const char *proc = model_json_text(security, "procMount");
+    forbid_true(walk, RULE_PRIVILEGED, security, "privileged", at);
+    check_capabilities(walk, security, at);
+    check_ports(walk, container, path);
+    for (size_t i = 0; i < MODEL_COUNT(probes); i++)
+        check_hosts(walk, container, probes[i], path);
+    for (size_t i = 0; i < MODEL_COUNT(hooks); i++)
+        check_hosts(walk, json_object_get(container, "lifecycle"), hooks[i],
+                    MODEL_PATH_KEY(path, "lifecycle"));
+    if (proc != NULL && strcmp(proc, "Default") != 0)
+        violate(walk, RULE_PROC_MOUNT, MODEL_PATH_KEY(at, "procMount"));
+    check_security(walk, security, at);
+    check_required(walk, pod_security, security, at);
+    check_user(walk, security, at);
+}
+
+/* ---- pods */
+
+static void check_volumes(struct walk *walk, const json_t *spec, const struct model_path *path)
+{
+    static const char *const kinds[] = {"name",        "configMap", "csi",
+                                        "downwardAPI", "emptyDir",  "ephemeral",
+                                        "projected",   "secret",    "persistentVolumeClaim",
+                                        "image",       NULL};
+    json_t *volumes = json_object_get(spec, "volumes");
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        const struct model_path *at = MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "volumes"), i);
+        const char *kind;
+        json_t *source;
+        json_object_foreach(json_array_get(volumes, i), kind, source)
+        {
+            if (strcmp(kind, "hostPath") == 0)
+                violate(walk, RULE_HOST_PATH, MODEL_PATH_KEY(at, kind));
+            if (!model_is_one_of(kind, kinds))
+                violate(walk, RULE_VOLUME_TYPES, MODEL_PATH_KEY(at, kind));
+        }
+    }
+}
+
+static void check_sysctls(struct walk *walk, const json_t *security, const struct model_path *path)
+{
+    /* The safe sysctls of Kubernetes 1.0, 1.27, 1.29 and 1.32. */
+    static const char *const safe[] = {"kernel.shm_rmid_forced",
+                                       "net.ipv4.ip_local_port_range",
+                                       "net.ipv4.ip_unprivileged_port_start",
+                                       "net.ipv4.tcp_syncookies",
+                                       "net.ipv4.ping_group_range",
+                                       "net.ipv4.ip_local_reserved_ports",
+                                       "net.ipv4.tcp_keepalive_time",
+                                       "net.ipv4.tcp_fin_timeout",
+                                       "net.ipv4.tcp_keepalive_intvl",
+                                       "net.ipv4.tcp_keepalive_probes",
+                                       "net.ipv4.tcp_rmem",
+                                       "net.ipv4.tcp_wmem",
+                                       NULL};
+    const json_t *sysctls = json_object_get(security, "sysctls");
+    for (size_t i = 0; i < json_array_size(sysctls); i++) {
+        const char *name = model_json_text(json_array_get(sysctls, i), "name");
+        if (name == NULL || !model_is_one_of(name, safe))
+            violate(walk, RULE_SYSCTLS, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "sysctls"), i));
+    }
+}
+
+/* Older manifests select an AppArmor profile by annotation. */
+static void check_annotations(struct walk *walk, const json_t *pod, const struct model_path *path)
+{
+    static const char prefix[] = "container.apparmor.security.beta.kubernetes.io/";
+    const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations");
+    json_t *annotations = json_object_get(json_object_get(pod, "metadata"), "annotations");
+    const char *key;
+    json_t *value;
+    json_object_foreach(annotations, key, value)
+    {
+        const char *profile = json_string_value(value);
+        if (strncmp(key, prefix, sizeof(prefix) - 1) == 0 && profile != NULL &&
+            profile[0] != '\0' && strcmp(profile, "runtime/default") != 0 &&
+            strncmp(profile, "localhost/", 10) != 0)
+            violate(walk, RULE_APP_ARMOR, MODEL_PATH_MAP_KEY(at, key));
+    }
+}
+
+static void check_pod(struct walk *walk, const json_t *pod, const struct model_path *spec_path)
+{
+    static const char *const lists[] = {"initContainers", "containers", "ephemeralContainers"};
+    const json_t *spec = json_object_get(pod, "spec");
+    const json_t *security = json_object_get(spec, "securityContext");
+    const struct model_path *at = MODEL_PATH_KEY(spec_path, "securityContext");
+    forbid_true(walk, RULE_HOST_NETWORK, spec, "hostNetwork", spec_path);
+    forbid_true(walk, RULE_HOST_PID, spec, "hostPID", spec_path);
+    forbid_true(walk, RULE_HOST_IPC, spec, "hostIPC", spec_path);
+    check_security(walk, security, at);
+    check_sysctls(walk, security, at);
+    check_user(walk, security, at);
+    check_annotations(walk, pod, spec_path->parent);
+    check_volumes(walk, spec, spec_path);
+    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
+        const json_t *list = json_object_get(spec, lists[l]);
+        for (size_t i = 0; i < json_array_size(list); i++)
+            check_container(walk, security, json_array_get(list, i),
+                            MODEL_PATH_INDEX(MODEL_PATH_KEY(spec_path, lists[l]), i));
+    }
+}
+
+size_t model_pod_security_check(struct bytes canonical, const struct model_pod_security *security,
+                                bool warning, struct model_issues *issues)
+{
+    if (security->level == MODEL_POD_SECURITY_PRIVILEGED)
+        return 0;
+    model_json_prepare();
+    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    const char *api_version = model_json_text(root, "apiVersion");
+    const char *kind = model_json_text(root, "kind");
+    const struct model_kind_info *info =
+        api_version != NULL && kind != NULL ? model_kind_find_api(api_version, kind) : NULL;
+    struct model_checker checker;
+    struct walk walk = {.checker = &checker, .security = security, .warning = warning};
+    model_checker_init(&checker, NULL, NULL, 0, issues);
+    if (info != NULL && info->pod_keys != NULL) {
+        struct model_path parts[MODEL_POD_KEYS_MAX + 2];
+        check_pod(&walk, model_pod_template(info, root), model_check_pod_path(info, parts));
+    }
+    json_decref(root);
+    return walk.count;
+}
+
+/* ---- privileges */
+
+model_privileges_t model_pod_privileges(const json_t *pod)
+{
+    /* Privileges that imply others. */
+    static const struct {
+        enum rule requested, implied;
+    } implications[] = {{RULE_HOST_NETWORK, RULE_HOST_PORT},
+                        {RULE_PRIVILEGED, RULE_CAPABILITIES},
+                        {RULE_PRIVILEGED, RULE_SECCOMP}};
+    struct walk walk = {.checker = NULL};
+    check_pod(&walk, pod, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
+    for (size_t i = 0; i < MODEL_COUNT(implications); i++)
+        if ((walk.privileges >> implications[i].requested & 1) != 0)
+            walk.privileges |= (model_privileges_t)1 << implications[i].implied;
+    return walk.privileges;
+}
+
+/* Returns the pod or pod template of an object of any kind, or NULL. */
+static const json_t *pod_of(json_t *root)
+{
+    const char *api_version = model_json_text(root, "apiVersion");
+    const char *kind = model_json_text(root, "kind");
+    const struct model_kind_info *info =
+        api_version != NULL && kind != NULL ? model_kind_find_api(api_version, kind) : NULL;
+    return info != NULL && info->pod_keys != NULL ? model_pod_template(info, root) : NULL;
+}
+
+model_privileges_t model_privileges_of(struct bytes canonical)
+{
+    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    const json_t *pod = pod_of(root);
+    model_privileges_t privileges = pod != NULL ? model_pod_privileges(pod) : 0;
+    json_decref(root);
+    return privileges;
+}
+
+static bool has_nfs_volume(const json_t *spec)
+{
+    const json_t *volumes = json_object_get(spec, "volumes");
+    for (size_t i = 0; i < json_array_size(volumes); i++)
+        if (json_object_get(json_array_get(volumes, i), "nfs") != NULL)
+            return true;
+    return false;
+}
+
+bool model_needs_administrator(struct bytes canonical, struct buf *reason)
+{
+    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    const json_t *pod = pod_of(root), *spec = json_object_get(pod, "spec");
+    const char *priority = model_json_text(spec, "priorityClassName");
+    model_privileges_t privileges =
+        pod != NULL ? model_pod_privileges(pod) & ~((model_privileges_t)1 << RULE_HOST_PORT) : 0;
+    bool needs = true;
+    if (privileges != 0)
+        buf_printf(reason, "its pods use %s, which gives root access to the node",
+                   model_privilege_name(privileges));
+    else if (has_nfs_volume(spec))
+        buf_append_text(reason, "its pods have an nfs volume, which the node mounts as root (claim "
+                                "a PersistentVolume that an administrator created instead)");
+    else if (priority != NULL &&
+             model_priority_builtin_find(priority) < MODEL_PRIORITY_BUILTINS_COUNT)
+        buf_printf(reason, "the PriorityClass %s is reserved for the system (use another class)",
+                   priority);
+    else
+        needs = false;
+    json_decref(root);
+    return needs;
+}
+
+model_privileges_t model_privilege_find(const char *name)
+{
+    model_privileges_t all = 0;
+    for (int i = 0; i < RULES_COUNT; i++) {
+        if (rules[i].privilege == NULL)
+            continue;
+        all |= (model_privileges_t)1 << i;
+        if (strcmp(rules[i].privilege, name) == 0)
+            return (model_privileges_t)1 << i;
+    }
+    return strcmp(name, "all") == 0 ? all : 0;
+}
+
+const char *model_privilege_name(model_privileges_t privileges)
+{
+    for (int i = 0; i < RULES_COUNT; i++)
+        if ((privileges >> i & 1) != 0 && rules[i].privilege != NULL)
+            return rules[i].privilege;
+    return "";
+}
+
+void model_privileges_list(struct buf *text)
+{
+    for (int i = 0; i < RULES_COUNT; i++)
+        if (rules[i].privilege != NULL)
+            buf_printf(text, "%s, ", rules[i].privilege);
+    buf_append_text(text, "all");
+}

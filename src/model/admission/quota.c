@@ -1,0 +1,225 @@
+/* Follows "Resource Quotas" in the Kubernetes documentation and pkg/quota/v1/evaluator/core. */
+#include "model/admission/quota.h"
+
+#include <string.h>
+
+#include "base/json_text.h"
+#include "decode/decoder.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "resource_amounts.h"
+#include "schema/tables.h"
+
+#define CLASS_INFIX ".storageclass.storage.k8s.io/"
+
+/* ---- resource names */
+
+/* Splits "requests.cpu" into the list "requests" and the result "cpu". A bare "cpu" is a request.
+ * Returns NULL if it is not a container resource. */
+static const char *container_resource(const char *resource, const char **ret_list)
+{
+    static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
+    bool limit = strncmp(resource, "limits.", 7) == 0;
+    bool request = strncmp(resource, "requests.", 9) == 0;
+    const char *name = resource + (limit ? 7 : request ? 9 : 0);
+    *ret_list = limit ? "limits" : "requests";
+    for (size_t i = 0; i < MODEL_COUNT(plain); i++)
+        if (strcmp(name, plain[i]) == 0)
+            return name;
+    return request && strchr(name, '/') != NULL && strstr(name, CLASS_INFIX) == NULL ? name : NULL;
+}
+
+static const char *const counted[] = {
+    "pods",           "services",        "services.loadbalancers", "services.nodeports",
+    "secrets",        "configmaps",      "persistentvolumeclaims", "replicationcontrollers",
+    "resourcequotas", "requests.storage"};
+
+bool model_quota_counts(const char *resource)
+{
+    const char *list = NULL;
+    for (size_t i = 0; i < MODEL_COUNT(counted); i++)
+        if (strcmp(resource, counted[i]) == 0)
+            return true;
+    if (strncmp(resource, "count/", 6) == 0)
+        return model_kind_find(resource + 6) != NULL;
+    const char *class = strstr(resource, CLASS_INFIX);
+    if (class != NULL)
+        return strcmp(class + strlen(CLASS_INFIX), "requests.storage") == 0 ||
+               strcmp(class + strlen(CLASS_INFIX), "persistentvolumeclaims") == 0;
+    return container_resource(resource, &list) != NULL;
+}
+
+/* ---- scopes */
+
+/* Returns true if no container sets a CPU or memory request or limit. */
+static bool is_best_effort(const json_t *pod_spec)
+{
+    static const char *const lists[] = {"requests", "limits"}, *const resources[] = {"cpu",
+                                                                                     "memory"};
+    const char *unset = NULL;
+    for (size_t i = 0; i < 4; i++)
+        if (model_pod_amount(pod_spec, lists[i / 2], resources[i % 2], &unset) > 0)
+            return false;
+    return true;
+}
+
+static bool is_listed(const json_t *values, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(values); i++)
+        if (strcmp(json_text(json_array_get(values, i)), text) == 0)
+            return true;
+    return false;
+}
+
+static bool scope_holds(const char *scope, const json_t *expression, const json_t *pod_spec)
+{
+    const json_t *values = json_object_get(expression, "values");
+    const char *operator= field_text(expression, "operator");
+    const char *class = field_text(pod_spec, "priorityClassName");
+    if (strcmp(scope, "Terminating") == 0)
+        return json_object_get(pod_spec, "activeDeadlineSeconds") != NULL;
+    if (strcmp(scope, "NotTerminating") == 0)
+        return json_object_get(pod_spec, "activeDeadlineSeconds") == NULL;
+    if (strcmp(scope, "BestEffort") == 0)
+        return is_best_effort(pod_spec);
+    if (strcmp(scope, "NotBestEffort") == 0)
+        return !is_best_effort(pod_spec);
+    /* The remaining scope is PriorityClass. */
+    if (strcmp(operator, "In") == 0)
+        return is_listed(values, class);
+    if (strcmp(operator, "NotIn") == 0)
+        return !is_listed(values, class);
+    return (class[0] != '\0') == (strcmp(operator, "DoesNotExist") != 0);
+}
+
+static bool in_scope(const json_t *quota, const json_t *pod_spec)
+{
+    const json_t *scopes = field_at(quota, "spec.scopes");
+    const json_t *expressions = field_at(quota, "spec.scopeSelector.matchExpressions");
+    for (size_t i = 0; i < json_array_size(scopes); i++)
+        if (!scope_holds(json_text(json_array_get(scopes, i)), NULL, pod_spec))
+            return false;
+    for (size_t i = 0; i < json_array_size(expressions); i++) {
+        const json_t *expression = json_array_get(expressions, i);
+        if (!scope_holds(field_text(expression, "scopeName"), expression, pod_spec))
+            return false;
+    }
+    return true;
+}
+
+/* ---- usage */
+
+bool model_quota_reads(const struct model_kind_info *info)
+{
+    return info->pod_keys != NULL || strcmp(info->plural, "services") == 0 ||
+           strcmp(info->plural, "persistentvolumeclaims") == 0;
+}
+
+uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
+                          uint32_t nodes_count)
+{
+    const json_t *owner = object; /* The object that holds the template. */
+    if (info->pod_keys == NULL)
+        return 0;
+    if (info->pod_keys[0] == NULL)
+        return 1;
+    for (const char *const *key = info->pod_keys; key[1] != NULL; key++)
+        owner = json_object_get(owner, *key);
+    int64_t replicas = field_number(owner, "replicas", -1);
+    int64_t parallelism = field_number(owner, "parallelism", -1);
+    int64_t completions = field_number(owner, "completions", parallelism);
+    if (replicas >= 0)
+        return (uint32_t)replicas;
+    if (parallelism >= 0)
+        return (uint32_t)(completions < parallelism ? completions : parallelism);
+    return nodes_count;
+}
+
+static uint64_t service_usage(const json_t *service, const char *resource)
+{
+    const char *type = field_text(service, "spec.type");
+    bool balanced = strcmp(type, "LoadBalancer") == 0;
+    if (strcmp(resource, "services.loadbalancers") == 0)
+        return balanced ? 1000 : 0;
+    return balanced || strcmp(type, "NodePort") == 0
+               ? 1000 * json_array_size(field_at(service, "spec.ports"))
+               : 0;
+}
+
+static uint64_t pvc_usage(const json_t *claim, const char *resource)
+{
+    const char *class = strstr(resource, CLASS_INFIX);
+    const char *name = field_text(claim, "spec.storageClassName");
+    if (class != NULL &&
+        (strlen(name) != (size_t)(class - resource) || strncmp(name, resource, strlen(name)) != 0))
+        return 0;
+    const char *what = class != NULL ? class + strlen(CLASS_INFIX) : resource;
+    return strcmp(what, "requests.storage") == 0
+               ? model_amount_milli(field_at(claim, "spec.resources.requests.storage"))
+               : 1000;
+}
+
+/* Returns true if `resource` counts objects of this kind, as "count/jobs.batch" or its plural
+ * does. */
+static bool names_kind(const char *resource, const struct model_kind_info *info)
+{
+    if (strncmp(resource, "count/", 6) == 0)
+        return model_kind_find(resource + 6) == info;
+    return strcmp(resource, info->plural) == 0;
+}
+
+static uint64_t times(uint64_t milli, uint32_t count)
+{
+    return count > 0 && milli > UINT64_MAX / count ? UINT64_MAX : milli * count;
+}
+
+uint64_t model_quota_amount(const json_t *quota, const char *resource,
+                            const struct model_quota_object *object)
+{
+    const char *list = NULL, *unset = NULL;
+    const char *amount = container_resource(resource, &list);
+    bool pods = strcmp(resource, "pods") == 0 || strcmp(resource, "count/pods") == 0;
+    if (amount == NULL && !pods) {
+        if (strncmp(resource, "services.", 9) == 0)
+            return strcmp(object->info->plural, "services") == 0
+                       ? service_usage(object->json, resource)
+                       : 0;
+        if (strstr(resource, CLASS_INFIX) != NULL || strcmp(resource, "requests.storage") == 0)
+            return strcmp(object->info->plural, "persistentvolumeclaims") == 0
+                       ? pvc_usage(object->json, resource)
+                       : 0;
+        return names_kind(resource, object->info) ? 1000 : 0;
+    }
+    const json_t *pod_spec =
+        json_object_get(model_pod_template(object->info, object->json), "spec");
+    if (object->pods_count == 0 || !in_scope(quota, pod_spec))
+        return 0;
+    return times(pods ? 1000 : model_pod_amount(pod_spec, list, amount, &unset),
+                 object->pods_count);
+}
+
+const char *model_quota_unset_container(const json_t *quota, const char *resource,
+                                        const struct model_quota_object *object)
+{
+    const char *list = NULL, *unset = NULL;
+    const char *amount = container_resource(resource, &list);
+    const json_t *pod_spec =
+        json_object_get(model_pod_template(object->info, object->json), "spec");
+    /* As in Kubernetes, devices may be omitted, which means zero. */
+    if (amount == NULL || strchr(amount, '/') != NULL || object->pods_count == 0 ||
+        !in_scope(quota, pod_spec))
+        return NULL;
+    (void)model_pod_amount(pod_spec, list, amount, &unset);
+    return unset;
+}
+
+uint64_t model_quota_milli(const json_t *quantity)
+{
+    return model_amount_milli(quantity);
+}
+
+const char *model_quota_format(const char *resource, uint64_t milli,
+                               char text[static MODEL_QUANTITY_TEXT_BYTES_MAX])
+{
+    return model_amount_format(resource, milli, text);
+}

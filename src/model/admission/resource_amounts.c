@@ -1,0 +1,63 @@
+#include "resource_amounts.h"
+
+#include <string.h>
+
+#include "encoding/json/json.h"
+#include "validation/formats.h"
+
+uint64_t model_amount_milli(const json_t *quantity)
+{
+    uint64_t milli = 0;
+    const char *text = json_string_value(quantity);
+    if (text == NULL || model_quantity_parse_milli(text, &milli) != MODEL_QUANTITY_OK)
+        return 0;
+    return milli;
+}
+
+const char *model_amount_format(const char *resource, uint64_t milli,
+                                char text[static MODEL_QUANTITY_TEXT_BYTES_MAX])
+{
+    return model_resource_kind(resource) == MODEL_RESOURCE_BYTES
+               ? model_quantity_format_whole(milli / 1000, text)
+               : model_quantity_format_milli(milli, text);
+}
+
+bool model_container_amount(const json_t *container, const char *list, const char *resource,
+                            uint64_t *ret_milli)
+{
+    const json_t *resources = json_object_get(container, "resources");
+    const json_t *amount = json_object_get(json_object_get(resources, list), resource);
+    if (amount == NULL && strcmp(list, "requests") == 0)
+        amount = json_object_get(json_object_get(resources, "limits"), resource);
+    *ret_milli = model_amount_milli(amount);
+    return amount != NULL;
+}
+
+/* Adds with saturation. Each quantity is below 2^63. */
+static uint64_t add(uint64_t a, uint64_t b)
+{
+    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
+
+uint64_t model_pod_amount(const json_t *pod_spec, const char *list, const char *resource,
+                          const char **ret_unset)
+{
+    static const char *const lists[] = {"initContainers", "containers"};
+    uint64_t together = 0, most = 0;
+    *ret_unset = NULL;
+    for (size_t l = 0; l < 2; l++) {
+        const json_t *containers = json_object_get(pod_spec, lists[l]);
+        for (size_t i = 0; i < json_array_size(containers); i++) {
+            const json_t *container = json_array_get(containers, i);
+            uint64_t milli = 0;
+            if (!model_container_amount(container, list, resource, &milli))
+                *ret_unset = model_json_text(container, "name");
+            /* Sidecars keep running. Other init containers overlap only with earlier sidecars. */
+            if (l == 1 || model_json_text(container, "restartPolicy") != NULL)
+                together = add(together, milli);
+            else if (add(together, milli) > most)
+                most = add(together, milli);
+        }
+    }
+    return together > most ? together : most;
+}

@@ -1,0 +1,269 @@
+#include "decoder.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_parser.h"
+#include "model/units/quantity.h"
+#include "validation/formats.h"
+
+const char *const model_protocol_names[] = {"TCP", "UDP", "SCTP", NULL};
+const char *const model_restart_names[] = {"Always", "OnFailure", "Never", NULL};
+
+void model_decode_fail(struct model_decoder *decoder, const char *what)
+{
+    if (decoder->invalid_field[0] == '\0')
+        snprintf(decoder->invalid_field, sizeof(decoder->invalid_field), "%s",
+                 what[0] != '\0' ? what : "a key");
+}
+
+const char *model_decode_text(struct model_decoder *decoder, const json_t *object, const char *key)
+{
+    const json_t *value = json_object_get(object, key);
+    if (value == NULL)
+        return "";
+    if (!json_is_string(value)) {
+        model_decode_fail(decoder, key);
+        return "";
+    }
+    return model_arena_text(&decoder->arena, json_text(value), json_string_length(value));
+}
+
+int64_t model_decode_integer(struct model_decoder *decoder, const json_t *object, const char *key,
+                             int64_t missing, int64_t min, int64_t max)
+{
+    const json_t *value = json_object_get(object, key);
+    if (value == NULL)
+        return missing;
+    int64_t number = json_integer_value(value);
+    if (!json_is_integer(value) || number < min || number > max) {
+        model_decode_fail(decoder, key);
+        return missing;
+    }
+    return number;
+}
+
+bool model_decode_boolean(struct model_decoder *decoder, const json_t *object, const char *key,
+                          bool missing)
+{
+    const json_t *value = json_object_get(object, key);
+    if (value == NULL)
+        return missing;
+    if (!json_is_boolean(value))
+        model_decode_fail(decoder, key);
+    return json_is_true(value);
+}
+
+int model_decode_choice(struct model_decoder *decoder, const json_t *object, const char *key,
+                        const char *const *values, int missing)
+{
+    const json_t *value = json_object_get(object, key);
+    if (value == NULL)
+        return missing;
+    for (int i = 0; json_is_string(value) && values[i] != NULL; i++)
+        if (strcmp(values[i], json_text(value)) == 0)
+            return i;
+    model_decode_fail(decoder, key);
+    return missing;
+}
+
+json_t *model_decode_list(struct model_decoder *decoder, const json_t *object, const char *key)
+{
+    json_t *value = json_object_get(object, key);
+    if (value != NULL && !json_is_array(value))
+        model_decode_fail(decoder, key);
+    return value; /* jansson treats NULL as an empty list. */
+}
+
+json_t *model_decode_object(struct model_decoder *decoder, const json_t *object, const char *key)
+{
+    json_t *value = json_object_get(object, key);
+    if (value != NULL && !json_is_object(value))
+        model_decode_fail(decoder, key);
+    return value;
+}
+
+json_t *model_decode_item(struct model_decoder *decoder, const json_t *list, size_t index)
+{
+    json_t *item = json_array_get(list, index);
+    if (!json_is_object(item))
+        model_decode_fail(decoder, "a list item");
+    return item;
+}
+
+const char *const *model_decode_strings(struct model_decoder *decoder, const json_t *object,
+                                        const char *key, size_t *ret_count)
+{
+    const json_t *list = model_decode_list(decoder, object, key);
+    size_t count = json_array_size(list);
+    *ret_count = count;
+    if (count == 0)
+        return NULL;
+    const char **strings = MODEL_ARENA_ARRAY(&decoder->arena, const char *, count);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *item = json_array_get(list, i);
+        if (!json_is_string(item))
+            model_decode_fail(decoder, key);
+        strings[i] = json_is_string(item) ? model_arena_text(&decoder->arena, json_text(item),
+                                                             json_string_length(item))
+                                          : "";
+    }
+    return strings;
+}
+
+static int compare_pairs(const void *a, const void *b)
+{
+    return strcmp(((const struct model_pair *)a)->key, ((const struct model_pair *)b)->key);
+}
+
+struct model_pairs model_decode_pairs(struct model_decoder *decoder, const json_t *object,
+                                      const char *key)
+{
+    json_t *map = model_decode_object(decoder, object, key);
+    size_t count = json_object_size(map);
+    if (count == 0)
+        return (struct model_pairs){.items = NULL};
+    struct model_pair *pairs = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pair, count);
+    const char *name;
+    json_t *value;
+    size_t i = 0;
+    json_object_foreach(map, name, value)
+    {
+        pairs[i].key = model_arena_text(&decoder->arena, name, strlen(name));
+        pairs[i++].value = model_decode_text(decoder, map, name);
+    }
+    /* Keys are unique, so the order is total. */
+    qsort(pairs, count, sizeof(pairs[0]), compare_pairs);
+    return (struct model_pairs){.items = pairs, .count = count};
+}
+
+struct model_selector model_decode_selector(struct model_decoder *decoder, const json_t *object,
+                                            const char *key)
+{
+    static const char *const operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
+    json_t *selector = model_decode_object(decoder, object, key);
+    json_t *list = model_decode_list(decoder, selector, "matchExpressions");
+    struct model_selector decoded = {.match_labels =
+                                         model_decode_pairs(decoder, selector, "matchLabels"),
+                                     .expressions_count = json_array_size(list)};
+    if (decoded.expressions_count == 0)
+        return decoded;
+    struct model_selector_expression *expressions = MODEL_ARENA_ARRAY(
+        &decoder->arena, struct model_selector_expression, decoded.expressions_count);
+    for (size_t i = 0; i < decoded.expressions_count; i++) {
+        const json_t *item = model_decode_item(decoder, list, i);
+        expressions[i].key = model_decode_text(decoder, item, "key");
+        expressions[i].operator=(enum model_selector_operator)
+            model_decode_choice(decoder, item, "operator", operators, MODEL_SELECTOR_EXISTS);
+        expressions[i].values =
+            model_decode_strings(decoder, item, "values", &expressions[i].values_count);
+    }
+    decoded.expressions = expressions;
+    return decoded;
+}
+
+uint64_t model_decode_cpu(struct model_decoder *decoder, const json_t *map, const char *key)
+{
+    const json_t *value = json_object_get(map, key);
+    uint64_t milli = 0;
+    if (value != NULL &&
+        (!json_is_string(value) ||
+         model_quantity_parse_milli(json_text(value), &milli) != MODEL_QUANTITY_OK))
+        model_decode_fail(decoder, key);
+    return milli;
+}
+
+uint64_t model_decode_whole(struct model_decoder *decoder, const json_t *map, const char *key)
+{
+    const json_t *value = json_object_get(map, key);
+    uint64_t whole = 0;
+    if (value != NULL &&
+        (!json_is_string(value) ||
+         model_quantity_parse_whole(json_text(value), &whole) != MODEL_QUANTITY_OK))
+        model_decode_fail(decoder, key);
+    return whole;
+}
+
+static int compare_resources(const void *a, const void *b)
+{
+    return strcmp(((const struct model_resource *)a)->name,
+                  ((const struct model_resource *)b)->name);
+}
+
+const struct model_resource *model_decode_extended(struct model_decoder *decoder, json_t *map,
+                                                   size_t *ret_count)
+{
+    struct model_resource *resources = NULL;
+    size_t count = 0;
+    const char *name;
+    json_t *value;
+    json_object_foreach(map, name, value)
+    {
+        if (model_resource_kind(name) != MODEL_RESOURCE_COUNT)
+            continue;
+        if (resources == NULL)
+            resources =
+                MODEL_ARENA_ARRAY(&decoder->arena, struct model_resource, json_object_size(map));
+        uint64_t units = model_decode_whole(decoder, map, name);
+        if (units == 0)
+            continue;
+        resources[count].name = model_arena_text(&decoder->arena, name, strlen(name));
+        resources[count++].count = units;
+    }
+    if (count > 0)
+        qsort(resources, count, sizeof(resources[0]), compare_resources);
+    *ret_count = count;
+    return resources;
+}
+
+int64_t model_decode_host_port(struct model_decoder *decoder, const json_t *port, bool host_network)
+{
+    int64_t host_port = model_decode_integer(decoder, port, "hostPort", 0, 1, 65535);
+    return host_port == 0 && host_network
+               ? model_decode_integer(decoder, port, "containerPort", 0, 1, 65535)
+               : host_port;
+}
+
+json_t *model_pod_template(const struct model_kind_info *info, json_t *root)
+{
+    if (info->pod_keys == NULL)
+        return NULL;
+    for (const char *const *key = info->pod_keys; *key != NULL; key++)
+        root = json_object_get(root, *key);
+    return root;
+}
+
+int model_decode_begin(struct bytes canonical, struct model_decoder *ret_decoder, json_t **ret_root,
+                       enum model_kind *ret_kind, json_t **ret_template, struct error *error)
+{
+    model_json_prepare();
+    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    if (root == NULL)
+        return error_set(error, ERROR_CORRUPT, "stored object is not valid JSON");
+    const char *api_version = model_json_text(root, "apiVersion");
+    const char *kind = model_json_text(root, "kind");
+    const struct model_kind_info *info =
+        api_version != NULL && kind != NULL ? model_kind_find_api(api_version, kind) : NULL;
+    json_t *template = info != NULL ? model_pod_template(info, root) : NULL;
+    if (template == NULL || !json_is_object(json_object_get(template, "spec"))) {
+        json_decref(root);
+        return error_set(error, ERROR_CORRUPT, "stored object has no pod template");
+    }
+    *ret_decoder = (struct model_decoder){.invalid_field = ""};
+    *ret_root = root;
+    *ret_kind = info->kind;
+    *ret_template = template;
+    return 0;
+}
+
+int model_decode_end(struct model_decoder *decoder, struct error *error)
+{
+    if (decoder->invalid_field[0] == '\0')
+        return 0;
+    model_arena_free(decoder->arena.chunks);
+    return error_set(error, ERROR_CORRUPT, "stored object is corrupt: %s is invalid",
+                     decoder->invalid_field);
+}

@@ -1,0 +1,81 @@
+/* Helpers that decode canonical JSON into typed structs. The first invalid field is recorded in
+ * `invalid_field`, and invalid fields decode as empty, so callers check for errors only once at the
+ * end. */
+#ifndef SHOAL_MODEL_DECODE_DECODER_H
+#define SHOAL_MODEL_DECODE_DECODER_H
+
+#include <jansson.h>
+
+#include "arena.h"
+#include "base/buf.h"
+#include "base/error.h"
+#include "model/decode/workload.h"
+#include "model/kind.h"
+#include "model/types.h"
+
+struct model_decoder {
+    struct model_arena arena;
+    char invalid_field[64]; /* Name of the first invalid field, or "". */
+};
+
+/* Returns "" if the field is missing, because canonical documents omit empty strings. */
+const char *model_decode_text(struct model_decoder *decoder, const json_t *object, const char *key);
+/* Returns `missing` if the field is missing. The value must be between `min` and `max`. */
+int64_t model_decode_integer(struct model_decoder *decoder, const json_t *object, const char *key,
+                             int64_t missing, int64_t min, int64_t max);
+bool model_decode_boolean(struct model_decoder *decoder, const json_t *object, const char *key,
+                          bool missing);
+/* Returns the index of the field's value in `values`, or `missing` if the field is missing. */
+int model_decode_choice(struct model_decoder *decoder, const json_t *object, const char *key,
+                        const char *const *values, int missing);
+/* Returns NULL if the field is missing, which jansson treats as an empty list or object. */
+json_t *model_decode_list(struct model_decoder *decoder, const json_t *object, const char *key);
+json_t *model_decode_object(struct model_decoder *decoder, const json_t *object, const char *key);
+/* Returns a list item, and records an error if it is not an object. */
+json_t *model_decode_item(struct model_decoder *decoder, const json_t *list, size_t index);
+/* Decodes a list of strings into an array of `*ret_count` items. */
+const char *const *model_decode_strings(struct model_decoder *decoder, const json_t *object,
+                                        const char *key, size_t *ret_count);
+/* Decodes a map of strings. */
+struct model_pairs model_decode_pairs(struct model_decoder *decoder, const json_t *object,
+                                      const char *key);
+struct model_selector model_decode_selector(struct model_decoder *decoder, const json_t *object,
+                                            const char *key);
+
+/* Decodes a count or a percentage, such as 1 or "25%". */
+struct model_int_or_percent model_decode_int_or_percent(struct model_decoder *decoder,
+                                                        const json_t *object, const char *key);
+/* Decodes an update strategy: type, maxSurge and maxUnavailable. */
+struct model_strategy model_decode_strategy(struct model_decoder *decoder, const json_t *strategy);
+
+/* Decodes affinity and topologySpreadConstraints. `template_labels` must already be set. */
+void model_decode_affinity(struct model_decoder *decoder, const json_t *pod_spec,
+                           struct model_workload *workload);
+
+/* Decodes one resource of a limits or requests map, in millicores or whole units. Returns 0 if it
+ * is missing. */
+uint64_t model_decode_cpu(struct model_decoder *decoder, const json_t *map, const char *key);
+uint64_t model_decode_whole(struct model_decoder *decoder, const json_t *map, const char *key);
+/* Decodes the extended resources (devices) in the map. */
+const struct model_resource *model_decode_extended(struct model_decoder *decoder, json_t *map,
+                                                   size_t *ret_count);
+
+void model_decode_fail(struct model_decoder *decoder, const char *what);
+
+/* Returns the pod template within `root`, or NULL if the kind has none. */
+json_t *model_pod_template(const struct model_kind_info *info, json_t *root);
+
+/* Parses a canonical object and finds its kind and pod template. The caller owns `ret_root`.
+ * `ret_template` points into it and has "spec" and optionally "metadata". */
+int model_decode_begin(struct bytes canonical, struct model_decoder *ret_decoder, json_t **ret_root,
+                       enum model_kind *ret_kind, json_t **ret_template, struct error *error);
+/* Returns 0, or frees the decoder's memory and reports the invalid field. */
+int model_decode_end(struct model_decoder *decoder, struct error *error);
+
+/* Returns the effective host port. With hostNetwork, every container port is a host port. */
+int64_t model_decode_host_port(struct model_decoder *decoder, const json_t *port,
+                               bool host_network);
+
+extern const char *const model_restart_names[];
+
+#endif

@@ -1,0 +1,245 @@
+#include "model/decode/pod.h"
+
+#include "container.h"
+#include "decoder.h"
+#include "model/encoding/json_field.h"
+#include "pod/pvc_templates.h"
+#include "value_sources.h"
+
+#define ID_MAX 2147483647
+
+static void decode_volumes(struct model_decoder *decoder, const json_t *spec, struct model_pod *pod)
+{
+    static const char *const types[] = {
+        "",           "DirectoryOrCreate", "Directory", "FileOrCreate", "File", "Socket",
+        "CharDevice", "BlockDevice",       NULL};
+    static const char *const media[] = {"", "Memory", NULL};
+    const json_t *list = model_decode_list(decoder, spec, "volumes");
+    size_t count = json_array_size(list);
+    if (count == 0)
+        return;
+    struct model_volume *volumes = MODEL_ARENA_ARRAY(&decoder->arena, struct model_volume, count);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *item = model_decode_item(decoder, list, i);
+        const json_t *host = model_decode_object(decoder, item, "hostPath");
+        const json_t *empty = model_decode_object(decoder, item, "emptyDir");
+        const json_t *claim = model_decode_object(decoder, item, "persistentVolumeClaim");
+        const json_t *nfs = model_decode_object(decoder, item, "nfs");
+        const json_t *image = model_decode_object(decoder, item, "image");
+        const json_t *ephemeral = model_decode_object(decoder, item, "ephemeral");
+        volumes[i] = (struct model_volume){
+            .name = model_decode_text(decoder, item, "name"),
+            .kind = host != NULL    ? MODEL_VOLUME_HOST_PATH
+                    : claim != NULL ? MODEL_VOLUME_CLAIM
+                    : nfs != NULL   ? MODEL_VOLUME_NFS
+                    : image != NULL ? MODEL_VOLUME_IMAGE
+                                    : MODEL_VOLUME_EMPTY_DIR,
+            .claim = model_decode_text(decoder, claim, "claimName"),
+            .server = model_decode_text(decoder, nfs, "server"),
+            .path = model_decode_text(decoder, nfs, "path"),
+            .image = model_decode_text(decoder, image, "reference"),
+            .pull_policy = model_decode_pull_policy(decoder, image, "pullPolicy"),
+            .read_only =
+                model_decode_boolean(decoder, nfs != NULL ? nfs : claim, "readOnly", false),
+            .memory = model_decode_choice(decoder, empty, "medium", media, 0) == 1,
+            .size_limit_bytes = model_decode_whole(decoder, empty, "sizeLimit"),
+            .host_path = model_decode_text(decoder, host, "path"),
+            .host_path_type =
+                (enum model_host_path_type)model_decode_choice(decoder, host, "type", types, 0)};
+        if (ephemeral != NULL)
+            volumes[i].size_limit_bytes = model_decode_whole(
+                decoder, field_at(ephemeral, "volumeClaimTemplate.spec.resources.requests"),
+                "storage");
+        if (model_decode_files(decoder, item, &volumes[i]))
+            volumes[i].kind = MODEL_VOLUME_FILES;
+        else if (host == NULL && empty == NULL && claim == NULL && nfs == NULL && image == NULL &&
+                 ephemeral == NULL)
+            model_decode_fail(decoder, "volumes");
+    }
+    pod->volumes = volumes;
+    pod->volumes_count = count;
+}
+
+static const struct model_container *
+decode_containers(struct model_decoder *decoder, const json_t *spec, const char *key,
+                  const struct model_container_context *context, size_t *ret_count)
+{
+    const json_t *list = model_decode_list(decoder, spec, key);
+    *ret_count = json_array_size(list);
+    if (*ret_count == 0)
+        return NULL;
+    struct model_container *containers =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_container, *ret_count);
+    for (size_t i = 0; i < *ret_count; i++)
+        model_decode_container(decoder, context, model_decode_item(decoder, list, i),
+                               &containers[i]);
+    return containers;
+}
+
+static void decode_groups(struct model_decoder *decoder, const json_t *security,
+                          struct model_pod *pod)
+{
+    const json_t *list = model_decode_list(decoder, security, "supplementalGroups");
+    size_t count = json_array_size(list);
+    if (count == 0)
+        return;
+    int64_t *groups = MODEL_ARENA_ARRAY(&decoder->arena, int64_t, count);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *item = json_array_get(list, i);
+        groups[i] = json_integer_value(item);
+        if (!json_is_integer(item) || groups[i] < 0 || groups[i] > ID_MAX)
+            model_decode_fail(decoder, "supplementalGroups");
+    }
+    pod->supplemental_groups = groups;
+    pod->supplemental_groups_count = count;
+}
+
+/* Returns one line "IP<tab>name<tab>name" per alias, as the kubelet writes them. */
+static const char *decode_host_aliases(struct model_decoder *decoder, const json_t *spec)
+{
+    struct buf lines = BUF_INIT;
+    const json_t *list = model_decode_list(decoder, spec, "hostAliases");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *item = model_decode_item(decoder, list, i);
+        size_t names_count = 0;
+        const char *const *names = model_decode_strings(decoder, item, "hostnames", &names_count);
+        buf_append_text(&lines, model_decode_text(decoder, item, "ip"));
+        for (size_t j = 0; j < names_count; j++)
+            buf_printf(&lines, "\t%s", names[j]);
+        buf_append_byte(&lines, '\n');
+    }
+    const char *kept = model_arena_text(&decoder->arena, buf_text(&lines), lines.size_bytes);
+    buf_fini(&lines);
+    return kept;
+}
+
+static void decode_dns(struct model_decoder *decoder, const json_t *spec, struct model_pod *pod)
+{
+    static const char *const names[] = {"ClusterFirst", "Default", "None",
+                                        "ClusterFirstWithHostNet", NULL};
+    const json_t *config = model_decode_object(decoder, spec, "dnsConfig");
+    const json_t *options = model_decode_list(decoder, config, "options");
+    struct buf text = BUF_INIT;
+    int policy = model_decode_choice(decoder, spec, "dnsPolicy", names, MODEL_DNS_CLUSTER);
+    /* As in Kubernetes, ClusterFirst with hostNetwork uses the host's resolver. */
+    if (policy == MODEL_DNS_CLUSTER && pod->host_network)
+        policy = MODEL_DNS_HOST;
+    pod->dns.policy = policy > MODEL_DNS_NONE ? MODEL_DNS_CLUSTER : (enum model_dns_policy)policy;
+    pod->dns.servers.items =
+        model_decode_strings(decoder, config, "nameservers", &pod->dns.servers.count);
+    pod->dns.searches.items =
+        model_decode_strings(decoder, config, "searches", &pod->dns.searches.count);
+    for (size_t i = 0; i < json_array_size(options); i++) {
+        const json_t *option = model_decode_item(decoder, options, i);
+        const char *value = model_decode_text(decoder, option, "value");
+        buf_printf(&text, "%s%s%s%s", i > 0 ? " " : "", model_decode_text(decoder, option, "name"),
+                   value[0] != '\0' ? ":" : "", value);
+    }
+    pod->dns.options = model_arena_text(&decoder->arena, buf_text(&text), text.size_bytes);
+    buf_fini(&text);
+}
+
+static void decode_pull_secrets(struct model_decoder *decoder, const json_t *spec,
+                                struct model_pod *pod)
+{
+    const json_t *list = model_decode_list(decoder, spec, "imagePullSecrets");
+    size_t count = json_array_size(list);
+    if (count == 0)
+        return;
+    const char **names = MODEL_ARENA_ARRAY(&decoder->arena, const char *, count);
+    for (size_t i = 0; i < count; i++)
+        names[i] = model_decode_text(decoder, model_decode_item(decoder, list, i), "name");
+    pod->pull_secrets = (struct model_strings){.items = names, .count = count};
+}
+
+static void decode_sysctls(struct model_decoder *decoder, const json_t *security,
+                           struct model_pod *pod)
+{
+    const json_t *list = model_decode_list(decoder, security, "sysctls");
+    size_t count = json_array_size(list);
+    if (count == 0)
+        return;
+    struct model_pair *sysctls = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pair, count);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *item = model_decode_item(decoder, list, i);
+        sysctls[i] = (struct model_pair){.key = model_decode_text(decoder, item, "name"),
+                                         .value = model_decode_text(decoder, item, "value")};
+    }
+    pod->sysctls = sysctls;
+    pod->sysctls_count = count;
+}
+
+static void decode_spec(struct model_decoder *decoder, const json_t *spec, struct model_pod *pod)
+{
+    const json_t *security = model_decode_object(decoder, spec, "securityContext");
+    decode_volumes(decoder, spec, pod);
+    decode_groups(decoder, security, pod);
+    pod->fs_group = model_decode_integer(decoder, security, "fsGroup", MODEL_ID_NONE, 0, ID_MAX);
+    decode_pull_secrets(decoder, spec, pod);
+    decode_sysctls(decoder, security, pod);
+    pod->host_pid = model_decode_boolean(decoder, spec, "hostPID", false);
+    pod->host_ipc = model_decode_boolean(decoder, spec, "hostIPC", false);
+    pod->user_namespace = !model_decode_boolean(decoder, spec, "hostUsers", true);
+    pod->share_pids = model_decode_boolean(decoder, spec, "shareProcessNamespace", false);
+    pod->hosts = decode_host_aliases(decoder, spec);
+    pod->host_network = model_decode_boolean(decoder, spec, "hostNetwork", false);
+    decode_dns(decoder, spec, pod);
+    struct model_container_context context = {.pod_security = security,
+                                              .volumes = pod->volumes,
+                                              .volumes_count = pod->volumes_count,
+                                              .host_network = pod->host_network};
+    pod->init_containers =
+        decode_containers(decoder, spec, "initContainers", &context, &pod->init_containers_count);
+    pod->containers =
+        decode_containers(decoder, spec, "containers", &context, &pod->containers_count);
+    if (pod->containers_count == 0)
+        model_decode_fail(decoder, "containers");
+    pod->restart_policy = (enum model_restart_policy)model_decode_choice(
+        decoder, spec, "restartPolicy", model_restart_names, MODEL_RESTART_ALWAYS);
+    pod->grace_seconds = (uint32_t)model_decode_integer(
+        decoder, spec, "terminationGracePeriodSeconds", 30, 0, INT32_MAX);
+    pod->active_deadline_seconds =
+        (uint32_t)model_decode_integer(decoder, spec, "activeDeadlineSeconds", 0, 1, INT32_MAX);
+    pod->hostname = model_decode_text(decoder, spec, "hostname");
+    pod->subdomain = model_decode_text(decoder, spec, "subdomain");
+    pod->service_account = model_decode_text(decoder, spec, "serviceAccountName");
+    if (pod->service_account[0] == '\0')
+        pod->service_account = "default";
+    pod->no_service_links = !model_decode_boolean(decoder, spec, "enableServiceLinks", true);
+    if (json_object_get(spec, "automountServiceAccountToken") != NULL)
+        pod->token_mount = model_decode_boolean(decoder, spec, "automountServiceAccountToken", true)
+                               ? MODEL_MOUNT_ALWAYS
+                               : MODEL_MOUNT_NEVER;
+}
+
+int model_pod_decode(struct bytes canonical, struct model_pod *ret_pod, struct error *error)
+{
+    struct model_decoder decoder;
+    json_t *root, *template;
+    enum model_kind kind;
+    if (model_decode_begin(canonical, &decoder, &root, &kind, &template, error) != 0)
+        return -1;
+    const json_t *meta = model_decode_object(&decoder, template, "metadata");
+    struct model_pod pod = {
+        .namespace_name = model_decode_text(
+            &decoder, model_decode_object(&decoder, root, "metadata"), "namespace"),
+        .labels = model_decode_pairs(&decoder, meta, "labels"),
+        .annotations = model_decode_pairs(&decoder, meta, "annotations")};
+    model_claim_templates_complete(model_claim_templates(root), json_object_get(template, "spec"));
+    decode_spec(&decoder, json_object_get(template, "spec"), &pod);
+    /* A StatefulSet's pods get DNS names under its Service. */
+    if (pod.subdomain[0] == '\0')
+        pod.subdomain = model_decode_text(&decoder, json_object_get(root, "spec"), "serviceName");
+    json_decref(root);
+    if (model_decode_end(&decoder, error) != 0)
+        return -1;
+    pod.memory = decoder.arena.chunks;
+    *ret_pod = pod;
+    return 0;
+}
+
+void model_pod_fini(struct model_pod *pod)
+{
+    model_arena_free(pod->memory);
+    *pod = (struct model_pod){.memory = NULL};
+}

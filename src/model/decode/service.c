@@ -1,0 +1,190 @@
+#include "model/decode/service.h"
+#include "model/encoding/json_field.h"
+
+#include <string.h>
+
+#include "base/address.h"
+#include "decoder.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_parser.h"
+
+bool model_service_is_api(const char *namespace_name, const char *name)
+{
+    return strcmp(namespace_name, MODEL_API_SERVICE_NAMESPACE) == 0 &&
+           strcmp(name, MODEL_API_SERVICE_NAME) == 0;
+}
+
+static uint32_t decode_address(struct model_decoder *decoder, const char *text)
+{
+    struct address address;
+    struct error ignored = ERROR_INIT;
+    uint32_t ip = 0;
+    if (text[0] == '\0' || strcmp(text, "None") == 0)
+        return 0;
+    if (address_parse(text, 0, &address, &ignored) < 0 || !address_is_ipv4(&address))
+        model_decode_fail(decoder, "clusterIP");
+    for (size_t i = 12; i < sizeof(address.ip) && decoder->invalid_field[0] == '\0'; i++)
+        ip = ip << 8 | address.ip[i];
+    return ip;
+}
+
+static void decode_target(struct model_decoder *decoder, const json_t *item,
+                          struct model_service_port *port)
+{
+    bool named = json_is_string(json_object_get(item, "targetPort"));
+    port->target_name = named ? model_decode_text(decoder, item, "targetPort") : "";
+    if (!named)
+        port->target_port =
+            (uint16_t)model_decode_integer(decoder, item, "targetPort", port->port, 1, 65535);
+}
+
+static void decode_ports(struct model_decoder *decoder, const json_t *spec,
+                         struct model_service *service)
+{
+    const json_t *list = model_decode_list(decoder, spec, "ports");
+    size_t count = json_array_size(list);
+    if (count == 0)
+        return;
+    if (count > MODEL_SERVICE_PORTS_MAX) {
+        model_decode_fail(decoder, "ports");
+        return;
+    }
+    struct model_service_port *ports =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_service_port, count);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *item = model_decode_item(decoder, list, i);
+        ports[i] = (struct model_service_port){
+            .name = model_decode_text(decoder, item, "name"),
+            .protocol = (enum model_protocol)model_decode_choice(
+                decoder, item, "protocol", model_protocol_names, MODEL_PROTOCOL_TCP),
+            .port = (uint16_t)model_decode_integer(decoder, item, "port", 0, 1, 65535),
+            .node_port = (uint16_t)model_decode_integer(decoder, item, "nodePort", 0, 1, 65535),
+            .app_protocol = model_decode_text(decoder, item, "appProtocol")};
+        decode_target(decoder, item, &ports[i]);
+    }
+    service->ports = ports;
+    service->ports_count = count;
+}
+
+int model_service_decode(struct bytes canonical, struct model_service *ret_service,
+                         struct error *error)
+{
+    static const char *const types[] = {"ClusterIP", "NodePort", "LoadBalancer", "ExternalName",
+                                        NULL};
+    static const char *const affinities[] = {"None", "ClientIP", NULL};
+    static const char *const policies[] = {"Cluster", "Local", NULL};
+    struct model_decoder decoder = {.invalid_field = ""};
+    model_json_prepare();
+    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *spec = model_decode_object(&decoder, root, "spec");
+    const json_t *meta = model_decode_object(&decoder, root, "metadata");
+    if (spec == NULL || meta == NULL)
+        model_decode_fail(&decoder, "spec");
+    const char *cluster_ip = model_decode_text(&decoder, spec, "clusterIP");
+    struct model_service service = {
+        .namespace_name = model_decode_text(&decoder, meta, "namespace"),
+        .name = model_decode_text(&decoder, meta, "name"),
+        .type = (enum model_service_type)model_decode_choice(&decoder, spec, "type", types, 0),
+        .headless = strcmp(cluster_ip, "None") == 0,
+        .cluster_ip = decode_address(&decoder, cluster_ip),
+        .external_name = model_decode_text(&decoder, spec, "externalName"),
+        .selector = model_decode_pairs(&decoder, spec, "selector"),
+        .client_affinity =
+            model_decode_choice(&decoder, spec, "sessionAffinity", affinities, 0) == 1,
+        .publish_not_ready =
+            model_decode_boolean(&decoder, spec, "publishNotReadyAddresses", false),
+        .external_local =
+            model_decode_choice(&decoder, spec, "externalTrafficPolicy", policies, 0) == 1,
+        .internal_local =
+            model_decode_choice(&decoder, spec, "internalTrafficPolicy", policies, 0) == 1,
+    };
+    decode_ports(&decoder, spec, &service);
+    json_decref(root);
+    if (model_decode_end(&decoder, error) != 0)
+        return -1;
+    service.memory = decoder.arena.chunks;
+    *ret_service = service;
+    return 0;
+}
+
+void model_service_fini(struct model_service *service)
+{
+    model_arena_free(service->memory);
+    *service = (struct model_service){.memory = NULL};
+}
+
+/* ---- pods */
+
+static size_t ports_total(const json_t *containers)
+{
+    size_t total = 0;
+    for (size_t i = 0; i < json_array_size(containers); i++)
+        total += json_array_size(json_object_get(json_array_get(containers, i), "ports"));
+    return total;
+}
+
+static void decode_named_ports(struct model_decoder *decoder, const json_t *spec,
+                               struct model_pod_template *pod_template)
+{
+    const json_t *containers = model_decode_list(decoder, spec, "containers");
+    size_t total = ports_total(containers);
+    if (total == 0)
+        return;
+    pod_template->ports = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pod_template_port, total);
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *list = model_decode_list(decoder, json_array_get(containers, i), "ports");
+        for (size_t j = 0; j < json_array_size(list); j++) {
+            const json_t *item = model_decode_item(decoder, list, j);
+            const char *name = model_decode_text(decoder, item, "name");
+            if (name[0] == '\0')
+                continue;
+            pod_template->ports[pod_template->ports_count++] = (struct model_pod_template_port){
+                .name = name,
+                .protocol = (enum model_protocol)model_decode_choice(
+                    decoder, item, "protocol", model_protocol_names, MODEL_PROTOCOL_TCP),
+                .port =
+                    (uint16_t)model_decode_integer(decoder, item, "containerPort", 0, 1, 65535)};
+        }
+    }
+}
+
+int model_pod_template_decode(struct bytes canonical, struct model_pod_template *ret_template,
+                              struct error *error)
+{
+    struct model_decoder decoder;
+    json_t *root, *template;
+    enum model_kind kind;
+    if (model_decode_begin(canonical, &decoder, &root, &kind, &template, error) != 0)
+        return -1;
+    const json_t *spec = json_object_get(template, "spec");
+    struct model_pod_template pod_template = {
+        .labels = model_decode_pairs(&decoder, model_decode_object(&decoder, template, "metadata"),
+                                     "labels"),
+        .name_label = model_kind_info(kind)->name_label,
+        .index_label = model_kind_info(kind)->index_label,
+        .hostname = model_decode_text(&decoder, spec, "hostname"),
+        .host_prefix = "",
+        .subdomain = model_decode_text(&decoder, spec, "subdomain"),
+    };
+    /* A StatefulSet's pods get DNS names under its Service. */
+    if (pod_template.subdomain[0] == '\0')
+        pod_template.subdomain =
+            model_decode_text(&decoder, json_object_get(root, "spec"), "serviceName");
+    const struct model_kind_info *info = model_kind_info(kind);
+    if (info->has_indexed_hostnames != NULL && info->has_indexed_hostnames(root))
+        pod_template.host_prefix =
+            model_decode_text(&decoder, json_object_get(root, "metadata"), "name");
+    decode_named_ports(&decoder, spec, &pod_template);
+    json_decref(root);
+    if (model_decode_end(&decoder, error) != 0)
+        return -1;
+    pod_template.memory = decoder.arena.chunks;
+    *ret_template = pod_template;
+    return 0;
+}
+
+void model_pod_template_fini(struct model_pod_template *pod_template)
+{
+    model_arena_free(pod_template->memory);
+    *pod_template = (struct model_pod_template){.memory = NULL};
+}

@@ -1,0 +1,244 @@
+#include "value_sources.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/buf.h"
+#include "model/pod/config_refs.h"
+#include "model/units/quantity.h"
+
+#define MODE_DEFAULT 0644
+
+const char *const model_amount_names[] = {"limits.cpu",
+                                          "requests.cpu",
+                                          "limits.memory",
+                                          "requests.memory",
+                                          "limits.ephemeral-storage",
+                                          "requests.ephemeral-storage",
+                                          NULL};
+
+/* --- one value --- */
+
+static const struct {
+    const char *path;
+    enum model_value_source source;
+} field_paths[] = {
+    {"metadata.name", MODEL_VALUE_POD_NAME},
+    {"metadata.namespace", MODEL_VALUE_POD_NAMESPACE},
+    {"metadata.uid", MODEL_VALUE_POD_UID},
+    {"metadata.labels", MODEL_VALUE_POD_LABELS},
+    {"metadata.annotations", MODEL_VALUE_POD_ANNOTATIONS},
+    {"spec.nodeName", MODEL_VALUE_NODE_NAME},
+    {"spec.serviceAccountName", MODEL_VALUE_SERVICE_ACCOUNT},
+    {"status.hostIP", MODEL_VALUE_HOST_IP},
+    {"status.hostIPs", MODEL_VALUE_HOST_IP},
+    {"status.podIP", MODEL_VALUE_POD_IP},
+    {"status.podIPs", MODEL_VALUE_POD_IP},
+};
+
+/* Parses a path such as metadata.labels['key']. */
+static bool decode_subscript(struct model_decoder *decoder, const char *path, const char *prefix,
+                             const char **ret_key)
+{
+    size_t prefix_count = strlen(prefix), count = strlen(path);
+    if (strncmp(path, prefix, prefix_count) != 0 || count < prefix_count + 2 ||
+        strcmp(path + count - 2, "']") != 0)
+        return false;
+    *ret_key = model_arena_text(&decoder->arena, path + prefix_count, count - prefix_count - 2);
+    return true;
+}
+
+static void decode_field(struct model_decoder *decoder, const char *path, struct model_value *value)
+{
+    for (size_t i = 0; i < sizeof(field_paths) / sizeof(field_paths[0]); i++) {
+        if (strcmp(field_paths[i].path, path) == 0) {
+            value->source = field_paths[i].source;
+            return;
+        }
+    }
+    if (decode_subscript(decoder, path, "metadata.labels['", &value->text))
+        value->source = MODEL_VALUE_POD_LABEL;
+    else if (decode_subscript(decoder, path, "metadata.annotations['", &value->text))
+        value->source = MODEL_VALUE_POD_ANNOTATION;
+    else
+        model_decode_fail(decoder, "fieldPath");
+}
+
+static void decode_amount(struct model_decoder *decoder, const json_t *from,
+                          struct model_value *value)
+{
+    value->source = MODEL_VALUE_AMOUNT;
+    value->text = model_decode_text(decoder, from, "containerName");
+    value->amount = (enum model_amount_name)model_decode_choice(decoder, from, "resource",
+                                                                model_amount_names, 0);
+    bool is_cpu =
+        value->amount == MODEL_AMOUNT_CPU_LIMIT || value->amount == MODEL_AMOUNT_CPU_REQUEST;
+    value->divisor = is_cpu ? model_decode_cpu(decoder, from, "divisor")
+                            : model_decode_whole(decoder, from, "divisor");
+    if (value->divisor == 0)
+        value->divisor = is_cpu ? 1000 : 1;
+}
+
+const char *model_decode_reference(struct model_decoder *decoder, const char *plural,
+                                   const char *name)
+{
+    struct buf text = BUF_INIT;
+    buf_printf(&text, "%s/%s", plural, name);
+    const char *kept = model_arena_text(&decoder->arena, buf_text(&text), text.size_bytes);
+    buf_fini(&text);
+    if (name[0] == '\0')
+        model_decode_fail(decoder, "name");
+    return kept;
+}
+
+struct model_value model_decode_value(struct model_decoder *decoder, const json_t *from)
+{
+    static const struct {
+        const char *name, *plural;
+    } objects[] = {{"configMapKeyRef", "configmaps"}, {"secretKeyRef", "secrets"}};
+    struct model_value value = {.text = ""};
+    const json_t *amount = model_decode_object(decoder, from, "resourceFieldRef");
+    for (size_t i = 0; i < 2; i++) {
+        const json_t *key = model_decode_object(decoder, from, objects[i].name);
+        if (key == NULL)
+            continue;
+        value.source = MODEL_VALUE_KEY;
+        value.text = model_decode_text(decoder, key, "key");
+        value.object = model_decode_reference(decoder, objects[i].plural,
+                                              model_decode_text(decoder, key, "name"));
+        value.optional = model_decode_boolean(decoder, key, "optional", false);
+        return value;
+    }
+    if (amount != NULL)
+        decode_amount(decoder, amount, &value);
+    else
+        decode_field(
+            decoder,
+            model_decode_text(decoder, model_decode_object(decoder, from, "fieldRef"), "fieldPath"),
+            &value);
+    return value;
+}
+
+/* --- volumes --- */
+
+/* The sources shared by file volumes and projected volumes. */
+static const struct {
+    const char *name;
+    const char *plural; /* "" for the downward API. */
+    const char *object; /* The volume field that names the object. */
+} sources[] = {
+    {"configMap", "configmaps", "name"},
+    {"secret", "secrets", "secretName"},
+    {"downwardAPI", "", NULL},
+};
+#define SOURCES_COUNT (sizeof(sources) / sizeof(sources[0]))
+
+static struct model_volume_item decode_item(struct model_decoder *decoder, const json_t *json,
+                                            const char *object, bool optional, uint32_t mode)
+{
+    struct model_volume_item item = {
+        .path = model_decode_text(decoder, json, "path"),
+        .mode = (uint32_t)model_decode_integer(decoder, json, "mode", mode, 0, 0777)};
+    if (object == NULL)
+        item.value = model_decode_value(decoder, json);
+    else
+        item.value = (struct model_value){.source = MODEL_VALUE_KEY,
+                                          .text = model_decode_text(decoder, json, "key"),
+                                          .object = object,
+                                          .optional = optional};
+    return item;
+}
+
+/* Appends the items of one source, or all keys of its object if it lists no items. */
+static void decode_source(struct model_decoder *decoder, const json_t *json, const char *object,
+                          uint32_t mode, struct model_volume_item *items, size_t *count)
+{
+    const json_t *list = model_decode_list(decoder, json, "items");
+    bool optional = model_decode_boolean(decoder, json, "optional", false);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        items[(*count)++] =
+            decode_item(decoder, model_decode_item(decoder, list, i), object, optional, mode);
+    if (json_array_size(list) == 0 && object != NULL)
+        items[(*count)++] = (struct model_volume_item){
+            .mode = mode,
+            .value = {
+                .source = MODEL_VALUE_KEY, .text = "", .object = object, .optional = optional}};
+}
+
+/* The token itself is created on the node that runs the pod (model/pod/config_refs.h). */
+static void decode_token(struct model_decoder *decoder, const json_t *json, uint32_t mode,
+                         struct model_volume *volume, struct model_volume_item *items)
+{
+    struct buf name = BUF_INIT;
+    buf_printf(
+        &name, MODEL_CONFIG_TOKENS "%" PRIu64 "/%s",
+        (uint64_t)model_decode_integer(decoder, json, "expirationSeconds", 3600, 600, UINT32_MAX),
+        model_decode_text(decoder, json, "audience"));
+    items[volume->items_count++] = (struct model_volume_item){
+        .path = model_decode_text(decoder, json, "path"),
+        .mode = mode,
+        .value = {.source = MODEL_VALUE_KEY,
+                  .text = MODEL_CONFIG_TOKEN_KEY,
+                  .object = model_arena_text(&decoder->arena, buf_text(&name), name.size_bytes)}};
+    volume->secret = true;
+    buf_fini(&name);
+}
+
+/* Decodes the source in `json`. Returns false if there is none. */
+static bool decode_sources(struct model_decoder *decoder, const json_t *json, bool projected,
+                           uint32_t mode, struct model_volume *volume,
+                           struct model_volume_item *items)
+{
+    const json_t *token = model_decode_object(decoder, json, "serviceAccountToken");
+    if (projected && token != NULL) {
+        decode_token(decoder, token, mode, volume, items);
+        return true;
+    }
+    for (size_t i = 0; i < SOURCES_COUNT; i++) {
+        const json_t *source = model_decode_object(decoder, json, sources[i].name);
+        if (source == NULL)
+            continue;
+        const char *field = projected ? "name" : sources[i].object;
+        const char *object = NULL;
+        if (sources[i].plural[0] != '\0')
+            object = model_decode_reference(decoder, sources[i].plural,
+                                            model_decode_text(decoder, source, field));
+        volume->secret = volume->secret || strcmp(sources[i].plural, "secrets") == 0;
+        if (!projected)
+            mode = (uint32_t)model_decode_integer(decoder, source, "defaultMode", mode, 0, 0777);
+        decode_source(decoder, source, object, mode, items, &volume->items_count);
+        return true;
+    }
+    return false;
+}
+
+static size_t count_items(struct model_decoder *decoder, const json_t *json)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < SOURCES_COUNT; i++)
+        count += 1 + json_array_size(model_decode_list(
+                         decoder, model_decode_object(decoder, json, sources[i].name), "items"));
+    return count;
+}
+
+bool model_decode_files(struct model_decoder *decoder, const json_t *json,
+                        struct model_volume *volume)
+{
+    const json_t *projected = model_decode_object(decoder, json, "projected");
+    const json_t *list = model_decode_list(decoder, projected, "sources");
+    size_t count = count_items(decoder, json);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        count += count_items(decoder, json_array_get(list, i));
+    struct model_volume_item *items =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_volume_item, count);
+    uint32_t mode =
+        (uint32_t)model_decode_integer(decoder, projected, "defaultMode", MODE_DEFAULT, 0, 0777);
+    volume->items = items;
+    if (projected == NULL)
+        return decode_sources(decoder, json, false, mode, volume, items);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (!decode_sources(decoder, model_decode_item(decoder, list, i), true, mode, volume,
+                            items))
+            model_decode_fail(decoder, "sources");
+    return true;
+}

@@ -1,0 +1,403 @@
+#include "model/decode/workload.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admission/pod_security.h"
+#include "base/hash.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "decoder.h"
+#include "encoding/json/json.h"
+#include "model/object/finalizers.h"
+#include "pod/pvc_templates.h"
+
+#define TEMPLATE_HASH_SEED 0
+
+/* Computes in 64 bits so that percentages of large counts cannot overflow. */
+uint64_t model_int_or_percent_resolve(struct model_int_or_percent share, uint32_t total, bool up)
+{
+    if (!share.percent)
+        return share.amount;
+    uint64_t hundredths = (uint64_t)share.amount * total;
+    return (hundredths + (up ? 99 : 0)) / 100;
+}
+
+void model_strategy_resolve(const struct model_strategy *strategy, uint32_t replicas,
+                            uint32_t *ret_surge, uint32_t *ret_unavailable)
+{
+    if (strategy->recreate) {
+        *ret_surge = 0;
+        *ret_unavailable = replicas;
+        return;
+    }
+    uint64_t surge = model_int_or_percent_resolve(strategy->surge, replicas, true);
+    uint64_t unavailable = model_int_or_percent_resolve(strategy->unavailable, replicas, false);
+    if (surge == 0 && unavailable == 0)
+        unavailable = 1;
+    *ret_surge = (uint32_t)(surge > MODEL_REPLICAS_MAX ? MODEL_REPLICAS_MAX : surge);
+    *ret_unavailable = (uint32_t)(unavailable > replicas ? replicas : unavailable);
+}
+
+struct model_int_or_percent model_decode_int_or_percent(struct model_decoder *decoder,
+                                                        const json_t *object, const char *key)
+{
+    const json_t *value = json_object_get(object, key);
+    if (!json_is_string(value))
+        return (struct model_int_or_percent){
+            .amount = (uint32_t)model_decode_integer(decoder, object, key, 0, 0, INT32_MAX)};
+    const char *text = json_text(value);
+    size_t digits = strspn(text, "0123456789");
+    struct model_int_or_percent share = {.percent = true};
+    if (digits == 0 || digits > 4 || strcmp(text + digits, "%") != 0)
+        model_decode_fail(decoder, key);
+    for (size_t i = 0; i < digits && i < 4; i++)
+        share.amount = share.amount * 10 + (uint32_t)(text[i] - '0');
+    return share;
+}
+
+struct model_strategy model_decode_strategy(struct model_decoder *decoder, const json_t *strategy)
+{
+    static const char *const types[] = {"RollingUpdate", "Recreate", "OnDelete", NULL};
+    const json_t *rolling = model_decode_object(decoder, strategy, "rollingUpdate");
+    int type = model_decode_choice(decoder, strategy, "type", types, 0);
+    return (struct model_strategy){
+        .recreate = type == 1,
+        .on_delete = type == 2,
+        .surge = model_decode_int_or_percent(decoder, rolling, "maxSurge"),
+        .unavailable = model_decode_int_or_percent(decoder, rolling, "maxUnavailable")};
+}
+
+/* --- effective requests --- */
+
+/* Returns a container's request, which defaults to its limit. */
+static uint64_t effective(uint64_t request, uint64_t limit, const json_t *requests,
+                          const char *name)
+{
+    return json_object_get(requests, name) != NULL ? request : limit;
+}
+
+static void container_requests(struct model_decoder *decoder, json_t *container,
+                               struct model_requests *requests)
+{
+    json_t *resources = model_decode_object(decoder, container, "resources");
+    json_t *wanted = model_decode_object(decoder, resources, "requests");
+    json_t *limits = model_decode_object(decoder, resources, "limits");
+    requests->cpu_milli = effective(model_decode_cpu(decoder, wanted, "cpu"),
+                                    model_decode_cpu(decoder, limits, "cpu"), wanted, "cpu");
+    requests->memory_bytes =
+        effective(model_decode_whole(decoder, wanted, "memory"),
+                  model_decode_whole(decoder, limits, "memory"), wanted, "memory");
+    requests->ephemeral_bytes = effective(model_decode_whole(decoder, wanted, "ephemeral-storage"),
+                                          model_decode_whole(decoder, limits, "ephemeral-storage"),
+                                          wanted, "ephemeral-storage");
+    /* Validation ensures that device requests equal their limits. */
+    requests->extended = model_decode_extended(decoder, limits, &requests->extended_count);
+}
+
+static uint64_t add_bounded(uint64_t a, uint64_t b)
+{
+    return a > INT64_MAX - b ? INT64_MAX : a + b;
+}
+
+static uint64_t combine(uint64_t total, uint64_t more, bool sum)
+{
+    return sum ? add_bounded(total, more) : total > more ? total : more;
+}
+
+/* Merges two sorted lists of devices into a new one. */
+static void combine_extended(struct model_decoder *decoder, struct model_requests *total,
+                             const struct model_requests *more, bool sum)
+{
+    if (more->extended_count == 0)
+        return;
+    struct model_resource *merged = MODEL_ARENA_ARRAY(&decoder->arena, struct model_resource,
+                                                      total->extended_count + more->extended_count);
+    size_t count = 0, i = 0, j = 0;
+    while (i < total->extended_count || j < more->extended_count) {
+        int order = i == total->extended_count ? 1
+                    : j == more->extended_count
+                        ? -1
+                        : strcmp(total->extended[i].name, more->extended[j].name);
+        if (order < 0) {
+            merged[count++] = total->extended[i++];
+        } else if (order > 0) {
+            merged[count++] = more->extended[j++];
+        } else {
+            merged[count] = total->extended[i];
+            merged[count++].count =
+                combine(total->extended[i++].count, more->extended[j++].count, sum);
+        }
+    }
+    total->extended = merged;
+    total->extended_count = count;
+}
+
+static void combine_requests(struct model_decoder *decoder, struct model_requests *total,
+                             const struct model_requests *more, bool sum)
+{
+    total->cpu_milli = combine(total->cpu_milli, more->cpu_milli, sum);
+    total->memory_bytes = combine(total->memory_bytes, more->memory_bytes, sum);
+    total->ephemeral_bytes = combine(total->ephemeral_bytes, more->ephemeral_bytes, sum);
+    combine_extended(decoder, total, more, sum);
+}
+
+/* Follows "Resource sharing within containers" in the Kubernetes documentation. Each init container
+ * runs only with the earlier sidecars, so only the largest such total counts. Main containers run
+ * with all sidecars. */
+static struct model_requests pod_requests(struct model_decoder *decoder, const json_t *pod_spec)
+{
+    struct model_requests total = {.extended = NULL}, sidecars = total, largest = total;
+    const json_t *init = model_decode_list(decoder, pod_spec, "initContainers");
+    const json_t *main = model_decode_list(decoder, pod_spec, "containers");
+    for (size_t i = 0; i < json_array_size(init); i++) {
+        json_t *container = model_decode_item(decoder, init, i);
+        struct model_requests one = {.extended = NULL};
+        container_requests(decoder, container, &one);
+        if (json_object_get(container, "restartPolicy") != NULL)
+            combine_requests(decoder, &sidecars, &one, true);
+        else
+            combine_requests(decoder, &one, &sidecars, true);
+        combine_requests(decoder, &largest, &one, false);
+    }
+    for (size_t i = 0; i < json_array_size(main); i++) {
+        struct model_requests one = {.extended = NULL};
+        container_requests(decoder, model_decode_item(decoder, main, i), &one);
+        combine_requests(decoder, &total, &one, true);
+    }
+    combine_requests(decoder, &total, &sidecars, true);
+    combine_requests(decoder, &total, &largest, false);
+    return total;
+}
+
+/* --- placement --- */
+
+static size_t ports_total(const json_t *containers)
+{
+    size_t total = 0;
+    for (size_t i = 0; i < json_array_size(containers); i++)
+        total += json_array_size(json_object_get(json_array_get(containers, i), "ports"));
+    return total;
+}
+
+static void decode_host_ports(struct model_decoder *decoder, const json_t *pod_spec,
+                              struct model_workload *workload)
+{
+    const json_t *containers = model_decode_list(decoder, pod_spec, "containers");
+    size_t total = ports_total(containers);
+    if (total == 0)
+        return;
+    struct model_host_port *ports =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_host_port, total);
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *list = model_decode_list(decoder, json_array_get(containers, i), "ports");
+        for (size_t j = 0; j < json_array_size(list); j++) {
+            const json_t *port = model_decode_item(decoder, list, j);
+            int64_t number = model_decode_host_port(decoder, port, workload->host_network);
+            if (number == 0)
+                continue;
+            ports[workload->host_ports_count++] = (struct model_host_port){
+                .port = (uint16_t)number,
+                .protocol = (enum model_protocol)model_decode_choice(
+                    decoder, port, "protocol", model_protocol_names, MODEL_PROTOCOL_TCP),
+                .host_ip = model_decode_text(decoder, port, "hostIP")};
+        }
+    }
+    workload->host_ports = ports;
+}
+
+static void decode_tolerations(struct model_decoder *decoder, const json_t *pod_spec,
+                               struct model_workload *workload)
+{
+    static const char *const effects[] = {"", "NoSchedule", "PreferNoSchedule", "NoExecute", NULL};
+    static const char *const operators[] = {"Equal", "Exists", NULL};
+    const json_t *list = model_decode_list(decoder, pod_spec, "tolerations");
+    size_t count = json_array_size(list);
+    if (count == 0)
+        return;
+    struct model_toleration *tolerations =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_toleration, count);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *item = model_decode_item(decoder, list, i);
+        tolerations[i] = (struct model_toleration){
+            .key = model_decode_text(decoder, item, "key"),
+            .value = model_decode_text(decoder, item, "value"),
+            .exists = model_decode_choice(decoder, item, "operator", operators, 0) == 1,
+            .effect = (enum model_taint_effect)model_decode_choice(decoder, item, "effect", effects,
+                                                                   MODEL_TAINT_ANY),
+            .seconds = model_decode_integer(decoder, item, "tolerationSeconds",
+                                            MODEL_TOLERATE_FOREVER, INT64_MIN, INT64_MAX)};
+    }
+    workload->tolerations = tolerations;
+    workload->tolerations_count = count;
+}
+
+static int compare_claims(const void *a, const void *b)
+{
+    const struct model_claim_use *x = a, *y = b;
+    int order = strcmp(x->name, y->name);
+    return order != 0 ? order : (int)x->per_slot - (int)y->per_slot;
+}
+
+static void decode_claims(struct model_decoder *decoder, const json_t *pod_spec,
+                          const json_t *templates, struct model_workload *workload)
+{
+    const json_t *list = model_decode_list(decoder, pod_spec, "volumes");
+    size_t count = json_array_size(templates);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        count += json_object_get(json_array_get(list, i), "persistentVolumeClaim") != NULL;
+    if (count == 0)
+        return;
+    struct model_claim_use *claims =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_claim_use, count);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *volume = model_decode_item(decoder, list, i);
+        const json_t *claim = model_decode_object(decoder, volume, "persistentVolumeClaim");
+        if (claim != NULL &&
+            !model_claim_templates_have(templates, model_decode_text(decoder, volume, "name")))
+            claims[workload->claims_count++].name = model_decode_text(decoder, claim, "claimName");
+    }
+    for (size_t i = 0; i < json_array_size(templates); i++) {
+        const json_t *template = model_decode_item(decoder, templates, i);
+        claims[workload->claims_count++] = (struct model_claim_use){
+            .name = model_decode_text(decoder, model_decode_object(decoder, template, "metadata"),
+                                      "name"),
+            .per_slot = true};
+    }
+    qsort(claims, workload->claims_count, sizeof(*claims), compare_claims);
+    workload->claims = claims;
+}
+
+bool model_claim_of_slot(const struct model_workload *workload, const struct model_claim_use *use,
+                         uint32_t ordinal, struct model_key *ret_key)
+{
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    int length = use->per_slot
+                     ? snprintf(name, sizeof(name), "%s-%s-%u", use->name, workload->name, ordinal)
+                     : snprintf(name, sizeof(name), "%s", use->name);
+    return length > 0 && (size_t)length < sizeof(name) &&
+           model_key_set(ret_key, MODEL_KIND_PERSISTENTVOLUMECLAIM, workload->namespace_name, name);
+}
+
+/* Returns true if the pod has a volume with local data. Volumes from objects, images or NFS are
+ * recreated for the next pod. */
+static bool has_data(const json_t *pod_spec)
+{
+    static const char *const reproducible[] = {"configMap", "secret", "downwardAPI",
+                                               "projected", "nfs",    "image"};
+    const json_t *volumes = json_object_get(pod_spec, "volumes");
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        bool is_reproducible = false;
+        for (size_t j = 0; j < sizeof(reproducible) / sizeof(reproducible[0]); j++)
+            is_reproducible = is_reproducible ||
+                              json_object_get(json_array_get(volumes, i), reproducible[j]) != NULL;
+        if (!is_reproducible)
+            return true;
+    }
+    return false;
+}
+
+static bool is_annotated(const json_t *meta, const char *name, const char *value)
+{
+    const char *text = model_json_text(json_object_get(meta, "annotations"), name);
+    return text != NULL && strcmp(text, value) == 0;
+}
+
+static void decode_pod(struct model_decoder *decoder, const json_t *template,
+                       const json_t *claim_templates, struct model_workload *workload)
+{
+    const json_t *spec = json_object_get(template, "spec");
+    workload->template_labels =
+        model_decode_pairs(decoder, model_decode_object(decoder, template, "metadata"), "labels");
+    workload->host_network = model_decode_boolean(decoder, spec, "hostNetwork", false);
+    workload->user_namespace = !model_decode_boolean(decoder, spec, "hostUsers", true);
+    workload->privileges = model_pod_privileges(template);
+    workload->requests = pod_requests(decoder, spec);
+    decode_host_ports(decoder, spec, workload);
+    decode_tolerations(decoder, spec, workload);
+    workload->node_selector = model_decode_pairs(decoder, spec, "nodeSelector");
+    model_decode_affinity(decoder, spec, workload);
+    decode_claims(decoder, spec, claim_templates, workload);
+    workload->has_data = has_data(spec) || json_array_size(claim_templates) > 0;
+    workload->node_name = model_decode_text(decoder, spec, "nodeName");
+    workload->priority_class = model_decode_text(decoder, spec, "priorityClassName");
+    workload->grace_seconds = (uint32_t)model_decode_integer(
+        decoder, spec, "terminationGracePeriodSeconds", 30, 0, INT32_MAX);
+    workload->restart_policy = (enum model_restart_policy)model_decode_choice(
+        decoder, spec, "restartPolicy", model_restart_names, MODEL_RESTART_ALWAYS);
+}
+
+/* Includes a template's labels and annotations, but not a Pod's, which may change without a
+ * restart. */
+static uint64_t template_hash(bool is_pod, const json_t *template)
+{
+    static const char *const meta_keys[] = {"labels", "annotations"};
+    json_t *content = model_json_require(json_object());
+    for (size_t i = 0; i < 2 && !is_pod; i++) {
+        json_t *value = json_object_get(json_object_get(template, "metadata"), meta_keys[i]);
+        if (value != NULL)
+            model_json_put(content, meta_keys[i], json_incref(value));
+    }
+    model_json_put(content, "spec", json_incref(json_object_get(template, "spec")));
+    size_t size_bytes;
+    char *text = model_json_dump(content, &size_bytes);
+    uint64_t hash = hash64(text, size_bytes, TEMPLATE_HASH_SEED);
+    mem_free(text);
+    json_decref(content);
+    return hash;
+}
+
+int model_workload_decode(struct bytes canonical, struct model_workload *ret_workload,
+                          struct error *error)
+{
+    struct model_decoder decoder;
+    json_t *root, *template;
+    enum model_kind kind;
+    if (model_decode_begin(canonical, &decoder, &root, &kind, &template, error) != 0)
+        return -1;
+    const struct model_kind_info *info = model_kind_info(kind);
+    const json_t *meta = model_decode_object(&decoder, root, "metadata");
+    struct model_workload workload = {
+        .kind = kind,
+        .namespace_name = model_decode_text(&decoder, meta, "namespace"),
+        .name = model_decode_text(&decoder, meta, "name"),
+        .labels = model_decode_pairs(&decoder, meta, "labels"),
+        .replicas = 1,
+        .packs = is_annotated(meta, MODEL_ANNOTATION_PLACEMENT, "pack"),
+        .no_rebalance = is_annotated(meta, MODEL_ANNOTATION_REBALANCE, "never"),
+        .template_hash = template_hash(template == root, template),
+    };
+    const struct model_deletion deletion = model_deletion_of_metadata(meta);
+    workload.terminating = deletion.marked && (deletion.foreground || kind == MODEL_KIND_POD);
+    decode_pod(&decoder, template, model_claim_templates(root), &workload);
+    if (info->decode != NULL)
+        info->decode(&decoder, json_object_get(root, "spec"), &workload);
+    json_decref(root);
+    if (model_decode_end(&decoder, error) != 0)
+        return -1;
+    workload.memory = decoder.arena.chunks;
+    *ret_workload = workload;
+    return 0;
+}
+
+bool model_number_parse(const char *text, size_t size_bytes, int64_t *ret_number)
+{
+    bool negative = size_bytes > 0 && text[0] == '-';
+    int64_t number = 0;
+    if (size_bytes - negative == 0 || size_bytes - negative > 18)
+        return false;
+    for (size_t i = negative; i < size_bytes; i++) {
+        if (text[i] < '0' || text[i] > '9')
+            return false;
+        number = number * 10 + (text[i] - '0');
+    }
+    *ret_number = negative ? -number : number;
+    return true;
+}
+
+void model_workload_fini(struct model_workload *workload)
+{
+    model_arena_free(workload->memory);
+    *workload = (struct model_workload){.memory = NULL};
+}

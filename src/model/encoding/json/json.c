@@ -1,0 +1,97 @@
+#include "json.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/buf.h"
+#include "model/schema/limits.h"
+
+/* Any nonzero value. Zero would make jansson read system randomness. */
+#define HASH_SEED 0x5110a1
+
+void model_json_prepare(void)
+{
+    json_object_seed(HASH_SEED);
+}
+
+json_t *model_json_require(json_t *json)
+{
+    ASSERT(json != NULL);
+    return json;
+}
+
+void model_json_put(json_t *object, const char *key, json_t *value)
+{
+    int put = json_object_set_new_nocheck(object, key, value);
+    ASSERT(put == 0);
+}
+
+void model_json_push(json_t *array, json_t *value)
+{
+    int pushed = json_array_append_new(array, value);
+    ASSERT(pushed == 0);
+}
+
+const char *model_json_text(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+const char *model_json_type_name(const json_t *json)
+{
+    switch (json_typeof(json)) {
+    case JSON_OBJECT:
+        return "a map";
+    case JSON_ARRAY:
+        return "a list";
+    case JSON_STRING:
+        return "a string";
+    case JSON_INTEGER:
+    case JSON_REAL:
+        return "a number";
+    case JSON_TRUE:
+        return "true";
+    case JSON_FALSE:
+        return "false";
+    case JSON_NULL:
+        return "empty";
+    }
+    return "unknown";
+}
+
+static int append(const char *data, size_t size_bytes, void *context)
+{
+    buf_append(context, data, size_bytes);
+    return 0;
+}
+
+char *model_json_dump(const json_t *json, size_t *ret_size_bytes)
+{
+    struct buf text;
+    buf_init(&text, 0);
+    int dumped =
+        json_dump_callback(json, append, &text, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY);
+    ASSERT(dumped == 0 && !text.overflowed);
+    return (char *)buf_take(&text, ret_size_bytes);
+}
+
+bool model_json_contains(struct bytes canonical, const char *text, size_t rare_at)
+{
+    const uint8_t *at = canonical.data, *end = canonical.data + canonical.size_bytes;
+    const size_t text_bytes = strlen(text);
+    while (at < end && (at = memchr(at, text[rare_at], (size_t)(end - at))) != NULL) {
+        if ((size_t)(at - canonical.data) >= rare_at &&
+            (size_t)(end - at) >= text_bytes - rare_at &&
+            memcmp(at - rare_at, text, text_bytes) == 0)
+            return true;
+        at++;
+    }
+    return false;
+}
+
+json_t *model_json_parse(const char *text, size_t values_max)
+{
+    struct error ignored = ERROR_INIT;
+    return model_parse_bounded((struct bytes){(const uint8_t *)text, strlen(text)}, values_max,
+                               &ignored);
+}

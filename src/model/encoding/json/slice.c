@@ -1,0 +1,110 @@
+#include "model/encoding/json_slice.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/json_text.h"
+#include "json.h"
+
+/* Returns the offset after the string that starts at `at`. */
+static size_t skip_string(struct bytes text, size_t at)
+{
+    for (at++; at < text.size_bytes && text.data[at] != '"'; at++)
+        if (text.data[at] == '\\')
+            at++;
+    return at < text.size_bytes ? at + 1 : text.size_bytes;
+}
+
+/* Returns the value that starts at `begin` and ends at a comma or its parent's closing bracket. */
+static struct bytes value_at(struct bytes text, size_t begin)
+{
+    size_t depth = 0, at = begin;
+    ASSERT(begin <= text.size_bytes);
+    while (at < text.size_bytes) {
+        uint8_t c = text.data[at];
+        if (c == '"') {
+            at = skip_string(text, at);
+            continue;
+        }
+        bool closes = c == '}' || c == ']';
+        if (depth == 0 && (closes || c == ','))
+            break;
+        depth = depth + (c == '{' || c == '[') - closes;
+        at++;
+    }
+    return (struct bytes){text.data + begin, at - begin};
+}
+
+static bool has_at(struct bytes text, size_t at, char c)
+{
+    return at < text.size_bytes && text.data[at] == (uint8_t)c;
+}
+
+struct bytes slice_member(struct bytes object, const char *key)
+{
+    size_t key_bytes = strlen(key);
+    for (size_t at = 0; has_at(object, at, at == 0 ? '{' : ',') && has_at(object, at + 1, '"');) {
+        size_t colon = skip_string(object, at + 1);
+        if (!has_at(object, colon, ':'))
+            break;
+        struct bytes value = value_at(object, colon + 1);
+        if (colon == at + key_bytes + 3 && memcmp(object.data + at + 2, key, key_bytes) == 0)
+            return value;
+        at = colon + 1 + value.size_bytes;
+    }
+    return (struct bytes){.data = NULL};
+}
+
+struct bytes slice_annotation(struct bytes canonical, const char *name)
+{
+    return slice_member(slice_member(slice_member(canonical, "metadata"), "annotations"), name);
+}
+
+struct bytes slice_item(struct bytes list, size_t index)
+{
+    for (size_t at = 0; has_at(list, at, at == 0 ? '[' : ','); index--) {
+        struct bytes value = value_at(list, at + 1);
+        if (index == 0)
+            return value;
+        at += 1 + value.size_bytes;
+    }
+    return (struct bytes){.data = NULL};
+}
+
+static bool copy(const void *data, size_t size_bytes, char *text, size_t text_bytes)
+{
+    if (data == NULL || size_bytes >= text_bytes)
+        return false;
+    memcpy(text, data, size_bytes);
+    text[size_bytes] = '\0';
+    return true;
+}
+
+bool slice_text(struct bytes value, char *text, size_t text_bytes)
+{
+    ASSERT(text_bytes > 0);
+    text[0] = '\0';
+    if (value.size_bytes < 2 || value.data[0] != '"')
+        return false;
+    if (memchr(value.data, '\\', value.size_bytes) == NULL)
+        return copy(value.data + 1, value.size_bytes - 2, text, text_bytes);
+    json_t *json = slice_parse(value);
+    bool fits =
+        json_is_string(json) && copy(json_text(json), json_string_length(json), text, text_bytes);
+    json_decref(json);
+    return fits;
+}
+
+json_t *slice_parse(struct bytes value)
+{
+    if (value.size_bytes == 0)
+        return NULL;
+    model_json_prepare();
+    return json_loadb((const char *)value.data, value.size_bytes, JSON_DECODE_ANY, NULL);
+}
+
+bool slice_equal(struct bytes a, struct bytes b)
+{
+    return a.size_bytes > 0 && a.size_bytes == b.size_bytes &&
+           memcmp(a.data, b.data, a.size_bytes) == 0;
+}

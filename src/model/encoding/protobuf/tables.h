@@ -1,0 +1,56 @@
+/*
+ * The tables that scripts/generate-protobuf builds from proto/kubernetes.schema, which explains the
+ * forms and types. They contain no pointers, so a position-independent executable does not have to
+ * relocate them and they take no memory until they are read.
+ */
+#ifndef SHOAL_MODEL_ENCODING_PROTOBUF_TABLES_H
+#define SHOAL_MODEL_ENCODING_PROTOBUF_TABLES_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define PROTOBUF_NAME_BYTES_MAX 52 /* The generated file asserts that every name fits. */
+
+enum protobuf_form {
+    PROTOBUF_POINTER,
+    PROTOBUF_OMITEMPTY,
+    PROTOBUF_ALWAYS,
+    PROTOBUF_INLINE,
+    PROTOBUF_LIST,
+    PROTOBUF_MAP,
+};
+
+enum protobuf_type {
+    PROTOBUF_STRING,
+    PROTOBUF_BYTES,
+    PROTOBUF_BOOL,
+    PROTOBUF_INT32,
+    PROTOBUF_INT64,
+    PROTOBUF_QUANTITY,
+    PROTOBUF_INT_OR_STRING,
+    PROTOBUF_TIME,
+    PROTOBUF_MICRO_TIME,
+    PROTOBUF_RAW_JSON,
+    PROTOBUF_STRINGS,
+    PROTOBUF_MESSAGE,
+};
+
+struct protobuf_field {
+    char name[PROTOBUF_NAME_BYTES_MAX]; /* The JSON name. */
+    uint16_t number;
+    enum protobuf_form form;
+    enum protobuf_type type;
+    uint16_t message_index; /* Only for PROTOBUF_MESSAGE. */
+};
+
+struct protobuf_message {
+    char name[PROTOBUF_NAME_BYTES_MAX];
+    char api_version[PROTOBUF_NAME_BYTES_MAX]; /* Empty unless the message is a kind. */
+    uint16_t first_field_index, fields_count;
+};
+
+extern const struct protobuf_field model_protobuf_fields[];
+extern const struct protobuf_message model_protobuf_messages[];
+extern const size_t model_protobuf_messages_count;
+
+#endif

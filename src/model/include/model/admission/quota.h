@@ -1,0 +1,44 @@
+/* Computes an object's ResourceQuota usage, in thousandths. Kubernetes counts pods as they are
+ * created. Shoal counts all pods that an object may have, so that a write over quota fails
+ * immediately. */
+#ifndef SHOAL_MODEL_ADMISSION_QUOTA_H
+#define SHOAL_MODEL_ADMISSION_QUOTA_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "model/kind.h"
+#include "model/units/quantity.h"
+
+struct model_quota_object {
+    const struct model_kind_info *info;
+    json_t *json;        /* Canonical; NULL unless `model_quota_reads` is true. */
+    uint32_t pods_count; /* Current or potential pods; 0 if another object accounts for them. */
+};
+
+/* Returns true if usage depends on the contents of objects of this kind, not only on their
+ * number. */
+bool model_quota_reads(const struct model_kind_info *info);
+/* Returns how many pods a workload runs at once: its replicas, a Job's parallelism, or else
+ * `nodes_count`. Returns 0 for other kinds. */
+uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
+                          uint32_t nodes_count);
+
+/* Returns true if quotas support `resource`, such as "requests.cpu", "pods" or
+ * "count/jobs.batch". */
+bool model_quota_counts(const char *resource);
+/* Returns the object's usage of `resource`, or 0 if the quota's scopes exclude its pods. */
+uint64_t model_quota_amount(const json_t *quota, const char *resource,
+                            const struct model_quota_object *object);
+/* Returns the name of a container that does not specify a resource that the quota limits, or
+ * NULL. */
+const char *model_quota_unset_container(const json_t *quota, const char *resource,
+                                        const struct model_quota_object *object);
+
+uint64_t model_quota_milli(const json_t *quantity);
+/* Formats an amount, such as "500m", "1Gi" or "3". Returns `text`. */
+const char *model_quota_format(const char *resource, uint64_t milli,
+                               char text[static MODEL_QUANTITY_TEXT_BYTES_MAX]);
+
+#endif

@@ -1,0 +1,48 @@
+/* PodDisruptionBudget (policy/v1): computes how many of the selected pods may be evicted at once,
+ * as the Kubernetes disruption controller does. */
+#ifndef SHOAL_MODEL_DECODE_DISRUPTION_BUDGET_H
+#define SHOAL_MODEL_DECODE_DISRUPTION_BUDGET_H
+
+#include <jansson.h>
+
+#include "model/decode/workload.h"
+#include "model/types.h"
+
+struct model_budget {
+    bool selects; /* False if there is no selector, which matches no pods. */
+    struct model_selector selector;
+    bool is_max_unavailable; /* True if `share` is maxUnavailable, false if minAvailable. */
+    struct model_int_or_percent share;
+    bool always_evict_unhealthy; /* unhealthyPodEvictionPolicy: AlwaysAllow */
+    void *memory;
+};
+
+/* The pods that a budget selects. */
+struct model_budget_pods {
+    uint32_t count;
+    uint32_t wanted; /* Desired replicas of their workloads. */
+    uint32_t healthy_count;
+};
+
+/* The counts reported in `status`. */
+struct model_budget_state {
+    uint32_t expected;
+    uint32_t desired_healthy;
+    uint32_t healthy;
+    uint32_t allowed;
+};
+
+/* Decodes the object `budget`. Returns false, with nothing to free, if it is not canonical. */
+bool model_budget_decode(const json_t *budget, struct model_budget *ret_budget);
+void model_budget_fini(struct model_budget *budget);
+
+/* Returns true if the budget selects `pod`, an API object in the same namespace. */
+bool model_budget_selects(const struct model_budget *budget, const json_t *pod);
+struct model_budget_state model_budget_count(const struct model_budget *budget,
+                                             const struct model_budget_pods *pods);
+/* Returns true if a pod may be evicted. An unhealthy pod may also be evicted if the budget is met
+ * without it. */
+bool model_budget_allows(const struct model_budget *budget, const struct model_budget_state *state,
+                         bool pod_is_healthy);
+
+#endif

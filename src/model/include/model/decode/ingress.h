@@ -1,0 +1,115 @@
+/* Decodes an Ingress into plain routes for the proxy, resolving patterns and annotations. Input
+ * that is not canonical fails with ERROR_CORRUPT. */
+#ifndef SHOAL_MODEL_DECODE_INGRESS_H
+#define SHOAL_MODEL_DECODE_INGRESS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "model/object/canary.h"
+#include "model/types.h"
+
+/* The controller name that an IngressClass uses for Shoal. */
+#define MODEL_INGRESS_CONTROLLER "shoal.dev/ingress"
+#define MODEL_INGRESS_RULES_MAX  256
+#define MODEL_INGRESS_PATHS_MAX  256
+/* Length of a path or rewrite target. nginx limits a whole request line to 8 KiB. */
+#define MODEL_INGRESS_PATH_BYTES_MAX 4096
+
+/* Which requests without TLS are redirected to HTTPS. */
+enum model_ingress_redirect {
+    /* Requests for hosts in spec.tls of any Ingress in the namespace. */
+    MODEL_INGRESS_REDIRECT_TLS_HOSTS,
+    MODEL_INGRESS_REDIRECT_NONE,
+    MODEL_INGRESS_REDIRECT_ALL,
+};
+
+/* A host that appears in the routes. */
+struct model_ingress_host {
+    const char *name; /* Same format as a route's host. */
+    /* The name is "" and comes only from the default backend of an Ingress that lists other
+     * hosts. */
+    bool is_fallback;
+};
+
+struct model_ingress_route {
+    const char *host; /* "*.example.com" matches one label; "" matches every host. */
+    const char *path; /* Starts with "/"; "" for the default backend. */
+    bool exact;       /* False for a prefix match. */
+    const char *service, *port;
+    /* Replaces the matched prefix, or the whole path if `replaces_all`. "" leaves the path
+     * unchanged. */
+    const char *replacement;
+    bool replaces_all;
+};
+
+struct model_ingress_certificate {
+    const char *secret; /* "" if there is none. */
+    const char *const *hosts;
+    size_t hosts_count; /* 0 means the hosts of the routes. */
+    bool requires_tls;  /* Has a Secret, or ssl-redirect is "true". */
+};
+
+/* Selects the requests that go to a canary's Services instead of those of another Ingress with the
+ * same host and path. Unset rules are "" (routing/canary.h). */
+struct model_ingress_canary {
+    const char *header, *header_value, *cookie;
+    uint32_t weight, weight_total;   /* `weight_total` is 0 if this is not a canary. */
+    bool mirrors;                    /* Receives copies of requests; its responses are dropped. */
+    uint32_t errors_max_percent;     /* 100 means never stop. */
+    const char *stopped;             /* Why the canary was stopped (its weight is then 0), or "". */
+    struct model_canary_steps steps; /* If set, `weight` is 0 and the CanaryProgress supplies it. */
+};
+
+struct model_ingress {
+    const char *namespace_name, *name;
+    const char *class_name; /* "" if there is none. */
+    struct model_ingress_route *routes;
+    size_t routes_count;
+    struct model_ingress_host *hosts; /* Without duplicates. */
+    size_t hosts_count;
+    enum model_ingress_redirect redirect;
+    /* An access-control annotation of another controller that Shoal does not enforce, or "". */
+    const char *unenforced;
+    struct model_ingress_certificate *certificates;
+    size_t certificates_count;
+    bool backend_h2;         /* The backends use HTTP/2, as gRPC servers do. */
+    uint64_t body_bytes_max; /* UINT64_MAX if unlimited. */
+    uint64_t idle_timeout_ms;
+    struct model_ingress_canary canary;
+
+    void *memory;
+};
+
+int model_ingress_decode(struct bytes canonical, struct model_ingress *ret_ingress,
+                         struct error *error);
+/* Returns true if the canonical IngressClass names Shoal as its controller. */
+bool model_ingress_class_served(struct bytes body);
+void model_ingress_fini(struct model_ingress *ingress); /* Accepts a zeroed struct. */
+
+/* Parses an ingress-nginx path pattern such as "/api(/|$)(.*)", which captures the rest of the path
+ * as "$2". Returns false if `path` has regex characters but is not a known form. `ret_path_bytes`
+ * is the length of the literal prefix. `ret_rest` is the capture group with the rest, or 0. */
+bool model_ingress_pattern(const char *path, size_t *ret_path_bytes, int *ret_rest);
+/* Parses a rewrite-target. Returns false if it does not match the capture group `rest`. `ret_bytes`
+ * is the length of its literal prefix. `ret_all` is set if it replaces the whole path. */
+bool model_ingress_rewrite(const char *target, int rest, size_t *ret_bytes, bool *ret_all);
+/* Parses a percentage such as "5%", up to "100%". */
+bool model_ingress_percent(const char *text, uint32_t *ret_percent);
+/* Parses a size such as "8m", "512k", "1g" or "100". 0 means unlimited. */
+bool model_ingress_size(const char *text, uint64_t *ret_bytes);
+
+/* Default and minimum of canary-weight-total. ingress-nginx raises smaller values to this. */
+#define MODEL_INGRESS_WEIGHT_TOTAL 100
+
+/* An error rate such as "5%". Above it, the cluster stops the canary and records the reason in the
+ * canary-stopped annotation. Removing that annotation resumes the canary. */
+#define MODEL_ANNOTATION_CANARY_ERRORS  "shoal.dev/canary-max-errors"
+#define MODEL_ANNOTATION_CANARY_STOPPED "shoal.dev/canary-stopped"
+#define MODEL_ANNOTATION_CANARY_MIRROR  "shoal.dev/canary-mirror" /* true, false */
+
+#define MODEL_INGRESS_ANNOTATION "nginx.ingress.kubernetes.io/"
+
+#endif

@@ -1,0 +1,289 @@
+/* Everything that a node needs to run a pod, decoded from a canonical Pod or a workload's pod
+ * template. fieldRef references are left for the runtime to resolve. Input that is not canonical
+ * fails with ERROR_CORRUPT. The result is one allocation, freed by _fini. */
+#ifndef SHOAL_MODEL_DECODE_POD_H
+#define SHOAL_MODEL_DECODE_POD_H
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "base/pod_rules.h"
+#include "model/kind.h"
+#include "model/types.h"
+
+#define MODEL_ID_NONE (-1) /* runAsUser or runAsGroup is not set. */
+
+struct model_strings {
+    const char *const *items;
+    size_t count;
+};
+
+/* The source of an environment variable's or file's value. */
+enum model_value_source {
+    MODEL_VALUE_TEXT = 0,
+    MODEL_VALUE_POD_NAME,        /* metadata.name */
+    MODEL_VALUE_POD_NAMESPACE,   /* metadata.namespace */
+    MODEL_VALUE_POD_UID,         /* metadata.uid */
+    MODEL_VALUE_POD_LABEL,       /* metadata.labels['text'] */
+    MODEL_VALUE_POD_ANNOTATION,  /* metadata.annotations['text'] */
+    MODEL_VALUE_POD_LABELS,      /* All labels; files only. */
+    MODEL_VALUE_POD_ANNOTATIONS, /* All annotations; files only. */
+    MODEL_VALUE_NODE_NAME,       /* spec.nodeName */
+    MODEL_VALUE_SERVICE_ACCOUNT, /* spec.serviceAccountName */
+    MODEL_VALUE_HOST_IP,         /* status.hostIP, also status.hostIPs */
+    MODEL_VALUE_POD_IP,          /* status.podIP, also status.podIPs */
+    MODEL_VALUE_KEY,             /* A key of a ConfigMap or Secret. */
+    MODEL_VALUE_AMOUNT,          /* resourceFieldRef */
+};
+
+/* The resources that resourceFieldRef can select. */
+enum model_amount_name {
+    MODEL_AMOUNT_CPU_LIMIT = 0,
+    MODEL_AMOUNT_CPU_REQUEST,
+    MODEL_AMOUNT_MEMORY_LIMIT,
+    MODEL_AMOUNT_MEMORY_REQUEST,
+    MODEL_AMOUNT_EPHEMERAL_LIMIT,
+    MODEL_AMOUNT_EPHEMERAL_REQUEST,
+};
+
+struct model_value {
+    enum model_value_source source;
+    /* For TEXT, the value, which may refer to earlier variables as $(NAME) (model/pod/expand.h).
+     * For POD_LABEL, POD_ANNOTATION and KEY, the key. For AMOUNT, the container name, or "" for the
+     * current one. Otherwise "". */
+    const char *text;
+    const char *object; /* For KEY, the object as named in model/pod/config_refs.h: "secrets/db". */
+    bool optional;      /* For KEY, omit the variable or file if the key is missing. */
+    enum model_amount_name amount;
+    uint64_t divisor; /* For AMOUNT; in millicores for CPU. */
+};
+
+struct model_env {
+    const char *name;
+    struct model_value value;
+};
+
+/* An envFrom entry, which turns every key of an object into a variable. */
+struct model_env_from {
+    const char *prefix; /* Prepended to the names; may be "". */
+    const char *object; /* As in `model_value`. */
+    bool optional;
+};
+
+struct model_port {
+    const char *name; /* "" if unnamed. */
+    uint16_t container_port;
+    uint16_t host_port; /* 0 if there is none. */
+    const char *host_ip;
+    enum model_protocol protocol;
+};
+
+struct model_mount {
+    size_t volume; /* Index into `model_pod.volumes`. */
+    const char *path;
+    const char *sub_path;  /* Relative, without ".."; "" for the whole volume. */
+    bool sub_path_expands; /* subPathExpr: $(NAME) expands to a container variable. */
+    bool read_only;
+    bool is_shared; /* mountPropagation: Bidirectional */
+};
+
+enum model_pull_policy {
+    MODEL_PULL_IF_NOT_PRESENT = 0,
+    MODEL_PULL_ALWAYS,
+    MODEL_PULL_NEVER,
+};
+
+enum model_volume_kind {
+    MODEL_VOLUME_EMPTY_DIR = 0,
+    MODEL_VOLUME_HOST_PATH,
+    MODEL_VOLUME_FILES, /* configMap, secret, downwardAPI, projected */
+    MODEL_VOLUME_CLAIM, /* persistentVolumeClaim */
+    MODEL_VOLUME_NFS,
+    MODEL_VOLUME_IMAGE,
+};
+
+struct model_volume_item {
+    const char *path; /* Relative. If NULL, each key of `value.object` becomes a file. */
+    uint32_t mode;
+    struct model_value value;
+};
+
+/* hostPath.type, which is checked before the pod starts. */
+enum model_host_path_type {
+    MODEL_HOST_PATH_UNCHECKED = 0,
+    MODEL_HOST_PATH_DIRECTORY_OR_CREATE,
+    MODEL_HOST_PATH_DIRECTORY,
+    MODEL_HOST_PATH_FILE_OR_CREATE,
+    MODEL_HOST_PATH_FILE,
+    MODEL_HOST_PATH_SOCKET,
+    MODEL_HOST_PATH_CHAR_DEVICE,
+    MODEL_HOST_PATH_BLOCK_DEVICE,
+};
+
+struct model_volume {
+    const char *name;
+    enum model_volume_kind kind;
+    bool memory;               /* An emptyDir on tmpfs. */
+    uint64_t size_limit_bytes; /* For emptyDir; 0 if unlimited. */
+    const char *host_path;     /* For hostPath; absolute, without "..". */
+    enum model_host_path_type host_path_type;
+    const char *claim;                  /* Name of the PersistentVolumeClaim. */
+    const char *server, *path;          /* For NFS. */
+    const char *image;                  /* For image volumes. */
+    enum model_pull_policy pull_policy; /* For image volumes. */
+    bool read_only;                     /* For a PVC or NFS; applies to all containers. */
+    const struct model_volume_item
+        *items; /* For file volumes. Later items override earlier ones. */
+    size_t items_count;
+    bool secret; /* Some of the files come from a Secret. */
+};
+
+/* The action of a probe or lifecycle hook. */
+enum model_action_kind {
+    MODEL_ACTION_NONE = 0,
+    MODEL_ACTION_EXEC,
+    MODEL_ACTION_HTTP,
+    MODEL_ACTION_TCP,
+    MODEL_ACTION_GRPC,  /* Probes only. */
+    MODEL_ACTION_SLEEP, /* Hooks only. */
+};
+
+struct model_action {
+    enum model_action_kind kind;
+    struct model_strings command;     /* For exec. */
+    uint16_t port;                    /* For HTTP, TCP and gRPC. Named ports are resolved. */
+    const char *host;                 /* "" for the pod's address. */
+    const char *target;               /* The HTTP request target. */
+    const struct model_pair *headers; /* For HTTP, in manifest order. */
+    size_t headers_count;
+    bool tls;            /* The HTTP scheme is HTTPS. */
+    const char *service; /* For gRPC; "" for the whole server. */
+    uint32_t sleep_seconds;
+};
+
+struct model_probe {
+    struct model_action action;
+    uint32_t initial_delay_seconds;
+    uint32_t period_seconds;  /* At least 1. */
+    uint32_t timeout_seconds; /* At least 1. */
+    uint32_t success_threshold;
+    uint32_t failure_threshold;
+    int64_t grace_seconds; /* Overrides the pod's for liveness and startup; -1 if unset. */
+};
+
+struct model_security {
+    int64_t run_as_user;  /* MODEL_ID_NONE for the image's user. */
+    int64_t run_as_group; /* MODEL_ID_NONE for the image's or the user's primary group. */
+    bool run_as_non_root; /* Fail to start if the UID is 0. */
+    bool read_only_root;
+    bool no_new_privileges; /* allowPrivilegeEscalation: false */
+    bool privileged;
+    bool seccomp_unconfined;               /* If false, `seccomp_profile` or the default applies. */
+    const char *seccomp_profile;           /* A file on the node, or "". */
+    struct model_strings capabilities_add; /* Uppercase, without CAP_: "NET_ADMIN", "ALL". */
+    struct model_strings capabilities_drop;
+};
+
+/* 0 means unset. A missing request defaults to the limit. */
+struct model_container_resources {
+    uint64_t cpu_request_milli, cpu_limit_milli;
+    uint64_t memory_request_bytes, memory_limit_bytes;
+    uint64_t ephemeral_request_bytes, ephemeral_limit_bytes;
+    const struct model_resource *extended; /* Sorted by name. */
+    size_t extended_count;
+};
+
+struct model_container {
+    const char *name;
+    const char *image;
+    enum model_pull_policy pull_policy;
+    bool sidecar;             /* An init container that keeps running beside the main containers. */
+    bool input, input_once;   /* stdin and stdinOnce. */
+    bool terminal;            /* Its standard streams are a TTY. */
+    const char *message_path; /* terminationMessagePath */
+    struct model_strings command;  /* Empty for the image's entrypoint. */
+    struct model_strings args;     /* Empty for the image's arguments, unless `command` is set. */
+    const char *working_directory; /* "" for the image's default. */
+    const struct model_env_from *env_from; /* Applied before `env`. */
+    size_t env_from_count;
+    const struct model_env *env;
+    size_t env_count;
+    const struct model_port *ports;
+    size_t ports_count;
+    const struct model_mount *mounts; /* Parents come before children. */
+    size_t mounts_count;
+    struct model_container_resources resources;
+    struct model_security security; /* Includes the pod-level settings. */
+    struct model_probe startup, readiness, liveness;
+    struct model_action post_start, pre_stop;
+    const char *stop_signal; /* "SIGINT", or "" for the image's default. */
+};
+
+/* The DNS resolver that containers use. */
+enum model_dns_policy {
+    MODEL_DNS_CLUSTER, /* Cluster DNS, which forwards other names. */
+    MODEL_DNS_HOST,    /* The host's resolver. */
+    MODEL_DNS_NONE,    /* Only the settings in `model_dns`. */
+};
+struct model_dns {
+    enum model_dns_policy policy;
+    struct model_strings servers, searches;
+    const char *options; /* "ndots:2 edns0" */
+};
+
+/* automountServiceAccountToken: whether containers get a service account token. */
+enum model_token_mount {
+    MODEL_MOUNT_DEFAULT = 0, /* Use the service account's setting. */
+    MODEL_MOUNT_NEVER,
+    MODEL_MOUNT_ALWAYS,
+};
+
+struct model_pod {
+    const char *namespace_name;
+    struct model_pairs labels, annotations; /* For a workload, those of its pod template. */
+    const struct model_container
+        *init_containers; /* Run to completion in order, before `containers`. */
+    size_t init_containers_count;
+    const struct model_container *containers; /* At least one. */
+    size_t containers_count;
+    const struct model_volume *volumes;
+    size_t volumes_count;
+    enum model_restart_policy restart_policy;
+    uint32_t grace_seconds;
+    uint32_t active_deadline_seconds; /* 0 if unlimited. */
+    bool host_network, host_pid, host_ipc;
+    bool user_namespace;              /* hostUsers: false */
+    bool share_pids;                  /* shareProcessNamespace */
+    const struct model_pair *sysctls; /* In manifest order. */
+    size_t sysctls_count;
+    const char *hostname;        /* "" for the pod's name. */
+    const char *subdomain;       /* The Service under which the pod has a DNS name, or "". */
+    const char *service_account; /* "default" */
+    enum model_token_mount token_mount;
+    bool no_service_links;             /* enableServiceLinks: false */
+    struct model_strings pull_secrets; /* Names of Secrets with registry credentials. */
+    int64_t fs_group; /* Owns the volumes and includes all containers; or MODEL_ID_NONE. */
+    const int64_t *supplemental_groups;
+    size_t supplemental_groups_count;
+    const char *hosts; /* Lines for /etc/hosts from hostAliases, or "". */
+    struct model_dns dns;
+
+    void *memory; /* Owns everything above. */
+};
+
+int model_pod_decode(struct bytes canonical, struct model_pod *ret_pod, struct error *error);
+/* Appends the object with the per-pod fields of the pod at `place` set in its template. Returns
+ * false and appends nothing if all of its pods are identical. */
+bool model_pod_individualize(struct bytes canonical, const struct model_pod_identity *place,
+                             struct buf *ret_canonical);
+void model_pod_fini(struct model_pod *pod); /* Accepts a zeroed struct. */
+
+/* The Kubernetes QoS class, derived from CPU and memory requests and limits. */
+enum model_qos { MODEL_QOS_BEST_EFFORT, MODEL_QOS_BURSTABLE, MODEL_QOS_GUARANTEED };
+enum model_qos model_pod_qos(const struct model_pod *pod);
+/* Returns the value for /proc/PID/oom_score_adj, as the kubelet computes it
+ * (pkg/kubelet/qos/policy.go). BestEffort containers are killed first and Guaranteed ones last.
+ * `memory_bytes` is the memory available to all pods. */
+int32_t model_oom_score_adj(const struct model_pod *pod, const struct model_container *container,
+                            uint64_t memory_bytes);
+
+#endif

@@ -1,0 +1,28 @@
+/* PriorityClasses. A pod that fits on no node may preempt pods of lower priority. */
+#ifndef SHOAL_MODEL_DECODE_PRIORITY_H
+#define SHOAL_MODEL_DECODE_PRIORITY_H
+
+#include "base/buf.h"
+
+#define MODEL_PRIORITY_USER_MAX 1000000000 /* As in Kubernetes, higher values are reserved. */
+
+struct model_priority {
+    int32_t value;
+    bool preempts; /* preemptionPolicy: PreemptLowerPriority */
+};
+
+/* A built-in PriorityClass. */
+struct model_priority_builtin {
+    const char *name;
+    int32_t value;
+    const char *description;
+};
+#define MODEL_PRIORITY_BUILTINS_COUNT 2
+extern const struct model_priority_builtin model_priority_builtins[MODEL_PRIORITY_BUILTINS_COUNT];
+/* Returns the index of a built-in class, or MODEL_PRIORITY_BUILTINS_COUNT if there is none. */
+size_t model_priority_builtin_find(const char *name);
+
+/* Decodes a canonical PriorityClass. `ret_is_default` receives globalDefault. */
+struct model_priority model_priority_read(struct bytes canonical, bool *ret_is_default);
+
+#endif

@@ -1,0 +1,93 @@
+/* Decodes Services and the parts of pod templates that Services need. Input that is not canonical
+ * fails with ERROR_CORRUPT. Each struct is one allocation, freed by its _fini. */
+#ifndef SHOAL_MODEL_DECODE_SERVICE_H
+#define SHOAL_MODEL_DECODE_SERVICE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "model/types.h"
+
+/* The cluster IP range, 10.96.0.0/12, in host byte order. */
+#define MODEL_SERVICE_NETWORK     UINT32_C(0x0a600000)
+#define MODEL_SERVICE_PREFIX_BITS 12
+#define MODEL_NODE_PORT_MIN       30000
+#define MODEL_NODE_PORT_MAX       32767
+#define MODEL_SERVICE_PORTS_MAX   100
+
+/* The built-in Service for the API. Pods send their tokens to it, so no stored Service may use its
+ * name or address. Most Kubernetes clusters use the same address. */
+#define MODEL_API_SERVICE_NAMESPACE "default"
+#define MODEL_API_SERVICE_NAME      "kubernetes"
+#define MODEL_API_SERVICE_IP        (MODEL_SERVICE_NETWORK + 1)
+#define MODEL_API_SERVICE_IP_TEXT   "10.96.0.1"
+
+/* Returns true if these are the namespace and name of the API's Service. */
+bool model_service_is_api(const char *namespace_name, const char *name);
+
+enum model_service_type {
+    MODEL_SERVICE_CLUSTER_IP = 0,
+    MODEL_SERVICE_NODE_PORT,
+    MODEL_SERVICE_LOAD_BALANCER,
+    MODEL_SERVICE_EXTERNAL_NAME,
+};
+
+struct model_service_port {
+    const char *name; /* "" if unnamed, which only a single port may be. */
+    enum model_protocol protocol;
+    uint16_t port;
+    uint16_t node_port;       /* 0 if there is none. */
+    uint16_t target_port;     /* 0 if `target_name` is set. */
+    const char *target_name;  /* "" if `target_port` is set. */
+    const char *app_protocol; /* "" if unset. */
+};
+
+struct model_service {
+    const char *namespace_name;
+    const char *name;
+    enum model_service_type type;
+    bool headless;             /* clusterIP: None */
+    uint32_t cluster_ip;       /* Host byte order; 0 if there is none. */
+    const char *external_name; /* "" unless the type is ExternalName. */
+    struct model_pairs selector;
+    const struct model_service_port *ports;
+    size_t ports_count;
+    bool client_affinity; /* sessionAffinity: ClientIP */
+    bool publish_not_ready;
+    bool external_local, internal_local; /* The traffic policy is Local. */
+
+    void *memory;
+};
+
+/* `canonical` is one canonical Service. */
+int model_service_decode(struct bytes canonical, struct model_service *ret_service,
+                         struct error *error);
+void model_service_fini(struct model_service *service); /* Accepts a zeroed struct. */
+
+/* The parts of a pod template that Services and DNS need. */
+struct model_pod_template {
+    struct model_pairs labels;
+    /* Per-pod labels with the pod's name and slot number. NULL if there are none. */
+    const char *name_label, *index_label;
+    const char *hostname;    /* "" for the pod's name. */
+    const char *host_prefix; /* Precedes the slot number in an Indexed Job's hostnames, or "". */
+    const char *subdomain;   /* The headless Service under which the pod has a DNS name, or "". */
+    struct model_pod_template_port {
+        const char *name; /* Never "". */
+        enum model_protocol protocol;
+        uint16_t port;
+    } * ports; /* Named ports only. */
+    size_t ports_count;
+
+    void *memory;
+};
+
+/* `canonical` must be an object that has pods. */
+int model_pod_template_decode(struct bytes canonical, struct model_pod_template *ret_template,
+                              struct error *error);
+void model_pod_template_fini(struct model_pod_template *template);
+
+#endif

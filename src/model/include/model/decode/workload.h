@@ -1,0 +1,208 @@
+/* The parts of a workload that the core needs: replicas, resources, placement rules and update
+ * strategy. It is decoded from canonical bytes (model/validation/canonical.h), so all fields are
+ * validated and defaulted. Other input fails with ERROR_CORRUPT. The result is one allocation
+ * without JSON, freed by _fini. */
+#ifndef SHOAL_MODEL_DECODE_WORKLOAD_H
+#define SHOAL_MODEL_DECODE_WORKLOAD_H
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "model/kind.h"
+#include "model/types.h"
+
+/* Workload annotations that control placement. */
+#define MODEL_ANNOTATION_PLACEMENT "shoal.dev/placement" /* spread, pack */
+#define MODEL_ANNOTATION_REBALANCE "shoal.dev/rebalance" /* always, never */
+
+/* A larger count is assumed to be a typo. */
+#define MODEL_REPLICAS_MAX 100000
+
+/* maxSurge and maxUnavailable: a count, or a percentage of the replicas. */
+struct model_int_or_percent {
+    uint32_t amount;
+    bool percent;
+};
+
+struct model_strategy {
+    bool recreate;      /* False for RollingUpdate. */
+    bool on_delete;     /* DaemonSet or StatefulSet: users delete the old pods. */
+    uint32_t partition; /* StatefulSet: lower slots keep their current template. */
+    struct model_int_or_percent surge;
+    struct model_int_or_percent unavailable;
+};
+
+/* Converts a count or a percentage of `total` to a count, rounding up or down. */
+uint64_t model_int_or_percent_resolve(struct model_int_or_percent share, uint32_t total, bool up);
+
+/* Resolves the strategy to counts as Kubernetes does. Surge rounds up and unavailable rounds down.
+ * If both are 0, unavailable becomes 1 so that a rollout can progress. Recreate has no surge and
+ * allows all replicas to be unavailable. */
+void model_strategy_resolve(const struct model_strategy *strategy, uint32_t replicas,
+                            uint32_t *ret_surge, uint32_t *ret_unavailable);
+
+/* The operators of nodeAffinity. */
+enum model_node_operator {
+    MODEL_NODE_IN = 0,
+    MODEL_NODE_NOT_IN, /* Also matches if the label is missing. */
+    MODEL_NODE_EXISTS,
+    MODEL_NODE_DOES_NOT_EXIST,
+    MODEL_NODE_GREATER, /* Compares integers. */
+    MODEL_NODE_LESS,
+};
+
+struct model_node_requirement {
+    const char *key;
+    enum model_node_operator operator;
+    const char *const *values;
+    size_t values_count;
+    int64_t number; /* The operand of GREATER and LESS. */
+};
+
+/* All requirements must match. An empty term matches no node. */
+struct model_node_term {
+    const struct model_node_requirement *requirements;
+    size_t requirements_count;
+};
+
+/* Adds `weight` to the score of matching nodes. */
+struct model_node_preference {
+    struct model_node_term term;
+    uint32_t weight; /* 1 to 100 */
+};
+
+/* A podAffinity, podAntiAffinity or topologySpreadConstraints rule. A topology domain is the set of
+ * nodes with the same value of a label, such as the zone. */
+enum model_pod_rule_kind {
+    MODEL_RULE_AFFINITY,      /* A matching pod must be in the same domain. */
+    MODEL_RULE_ANTI_AFFINITY, /* No matching pod may be in the same domain. */
+    MODEL_RULE_SPREAD,        /* Matching pods must be spread evenly across domains. */
+};
+struct model_pod_rule {
+    enum model_pod_rule_kind kind;
+    bool required;
+    uint32_t weight; /* 1 to 100, for preferences. */
+    const char *topology_key;
+    /* The pods that the rule matches. */
+    bool counts_none;     /* There is no labelSelector. */
+    bool same_template;   /* Only pods of the same workload revision. */
+    bool other_templates; /* Only pods of other revisions or workloads. */
+    struct model_selector selector;
+    /* The namespaces to search. If neither a list nor a selector is set, the pod's own. */
+    const char *const *namespaces;
+    size_t namespaces_count;
+    bool selects_namespaces;
+    struct model_selector namespace_selector;
+    /* For spread rules: */
+    uint32_t skew_max;
+    uint32_t domains_min; /* With fewer domains, the global minimum is taken as 0. */
+    bool all_nodes;       /* Include nodes that nodeSelector or nodeAffinity excludes. */
+    bool honors_taints;   /* Exclude nodes whose taints are not tolerated. */
+};
+
+/* A Job's podFailurePolicy. The first matching rule decides the action for a failed pod. */
+enum model_failure_action {
+    MODEL_FAILURE_COUNT, /* The default. */
+    MODEL_FAILURE_IGNORE,
+    MODEL_FAILURE_FAIL_INDEX,
+    MODEL_FAILURE_FAIL_JOB,
+};
+struct model_failure_rule {
+    enum model_failure_action action;
+    bool on_disruption;    /* Matches disrupted pods instead of exit codes. */
+    const char *container; /* "" for any container. */
+    bool others;           /* Matches every nonzero code that is not listed. */
+    const int32_t *codes;
+    size_t codes_count;
+};
+
+/* The settings of a Job, whose pods run to completion. */
+struct model_job {
+    uint32_t parallelism;
+    uint32_t completions; /* Unused if `any_completes` is set. */
+    bool any_completes;   /* A work queue: the first success completes the Job. */
+    bool indexed;
+    bool gang;        /* All pods start together or not at all. */
+    bool has_results; /* Keep each index's termination message (grid.h). */
+    bool suspended;
+    uint32_t retries, retries_per_index, failed_indexes_max; /* UINT32_MAX if unlimited. */
+    uint32_t deadline_seconds;                               /* 0 if there is none. */
+    int64_t ttl_seconds;                                     /* -1 to keep the Job. */
+    const struct model_failure_rule *rules;
+    size_t rules_count;
+};
+
+/* A PersistentVolumeClaim that each pod uses. Lists of these are sorted by name. */
+struct model_claim_use {
+    const char *name;
+    /* Each slot has its own PVC from the template `name`. For example, "data" becomes "data-db-0"
+     * for the first pod of "db". */
+    bool per_slot;
+};
+
+struct model_workload {
+    enum model_kind kind; /* A kind that has pods. */
+    const char *namespace_name;
+    const char *name;
+    struct model_pairs labels; /* The workload's own labels. */
+    uint32_t replicas;         /* 1 for a Pod. */
+    uint32_t first_ordinal;    /* StatefulSet only. */
+    bool in_order;             /* StatefulSet: pods start and stop one at a time. */
+    bool paused;
+    bool terminating; /* Deleted and waiting for its pods to stop (model/object/finalizers.h). */
+    struct model_strategy strategy;
+    uint32_t min_ready_seconds;
+    uint32_t progress_deadline_seconds;
+    uint32_t revision_history_limit;
+    struct model_selector selector; /* Empty for a Pod. */
+    struct model_job run;
+
+    /* The remaining fields describe the workload's pods. */
+    /* `hash64` of the pod template (labels, annotations and spec), or of a Pod's spec. */
+    uint64_t template_hash;
+    struct model_pairs template_labels;
+    struct model_requests requests; /* Per pod. */
+    const struct model_host_port *host_ports;
+    size_t host_ports_count;
+    struct model_pairs node_selector;
+    const struct model_node_term *node_terms; /* One term must match; NULL allows any node. */
+    size_t node_terms_count;
+    const struct model_node_preference *node_preferences;
+    size_t node_preferences_count;
+    const struct model_pod_rule *pod_rules;
+    size_t pod_rules_count;
+    const struct model_toleration *tolerations;
+    size_t tolerations_count;
+    const char *node_name;      /* "" for any node. */
+    const char *priority_class; /* "" for the default class. */
+    const struct model_claim_use *claims;
+    size_t claims_count;
+    bool has_data;     /* Has volumes with data, such as emptyDir or hostPath. */
+    bool packs;        /* Fill one node before using the next. */
+    bool no_rebalance; /* Never move pods only to balance load. */
+    bool host_network;
+    bool user_namespace; /* hostUsers: false */
+    model_privileges_t privileges;
+    uint32_t grace_seconds;
+    enum model_restart_policy restart_policy;
+
+    void *memory; /* Owns everything above. */
+};
+
+/* Parses a label value as an integer of at most 18 digits. Returns false if it is not one. */
+bool model_number_parse(const char *text, size_t size_bytes, int64_t *ret_number);
+
+/* Decodes the labels of any canonical object. They are valid until `model_labels_free`. */
+struct model_pairs model_labels_decode(struct bytes canonical, void **ret_memory);
+void model_labels_free(void *memory);
+/* Returns true if the canonical object's labels match the selector. */
+bool model_selector_matches_object(const struct model_selector *selector, struct bytes canonical);
+
+/* `canonical` must be a canonical object of a kind that has pods. */
+int model_workload_decode(struct bytes canonical, struct model_workload *ret_workload,
+                          struct error *error);
+/* Builds the key of the PVC that a slot's pod uses. Returns false if the name is too long. */
+bool model_claim_of_slot(const struct model_workload *workload, const struct model_claim_use *use,
+                         uint32_t ordinal, struct model_key *ret_key);
+void model_workload_fini(struct model_workload *workload); /* Accepts a zeroed struct. */
+
+#endif

@@ -1,0 +1,12 @@
+/* Parses the JSON of stored objects. One write is parsed about twenty times on its way to a running
+ * pod, and jansson's parser takes 20 ns for each byte of a string (docs/adr/0059). */
+#ifndef SHOAL_MODEL_ENCODING_JSON_PARSER_H
+#define SHOAL_MODEL_ENCODING_JSON_PARSER_H
+
+#include <jansson.h>
+
+/* Returns the same as json_loadb() with JSON_REJECT_DUPLICATES for any input: a new reference, or
+ * NULL. Compact JSON, which is how objects are stored, is parsed 2 to 20 times faster. */
+json_t *model_stored_parse(const void *text, size_t size_bytes);
+
+#endif

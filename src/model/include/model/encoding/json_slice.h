@@ -1,0 +1,29 @@
+/* Finds values in canonical JSON without parsing it into a tree. Controllers read the owners of
+ * every object, and parsing whole pod templates would dominate their cost.
+ *
+ * A slice is the borrowed JSON text of one value, and is empty if the value is missing. JSON that
+ * is not compact gives wrong or empty slices, but never out-of-bounds ones. Each call is O(bytes up
+ * to the end of the value). */
+#ifndef SHOAL_MODEL_ENCODING_JSON_SLICE_H
+#define SHOAL_MODEL_ENCODING_JSON_SLICE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+/* Returns a member of an object. `key` must not need JSON escaping. */
+struct bytes slice_member(struct bytes object, const char *key);
+/* Returns an annotation of a whole Kubernetes object. */
+struct bytes slice_annotation(struct bytes canonical, const char *name);
+/* Returns item `index` of a list. */
+struct bytes slice_item(struct bytes list, size_t index);
+/* Copies a string value and adds a NUL. Returns false and sets `text` to "" if the value is not a
+ * string or does not fit. */
+bool slice_text(struct bytes value, char *text, size_t text_bytes);
+/* Returns true if both values exist and have the same bytes. */
+bool slice_equal(struct bytes a, struct bytes b);
+/* Parses the value into a new reference. Returns NULL if it is missing. */
+json_t *slice_parse(struct bytes value);
+
+#endif

@@ -1,0 +1,24 @@
+/*
+ * Decodes the protobuf form of Kubernetes objects, which clients written in Go send: "k8s\0", then
+ * an envelope with the type and the object. The type of every field comes from
+ * proto/kubernetes.schema. Pure, linear in the input, and within the limits of
+ * model/schema/limits.h.
+ */
+#ifndef SHOAL_MODEL_ENCODING_PROTOBUF_H
+#define SHOAL_MODEL_ENCODING_PROTOBUF_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+
+bool model_is_protobuf(struct bytes body);
+
+/* Returns, as a new reference, the document that the client would have sent as JSON. It is not yet
+ * validated, and includes fields that Shoal does not support. Fails with ERROR_INVALID or
+ * ERROR_LIMIT if the body is malformed, exceeds a limit, or has a kind or a nonzero field that the
+ * schema lacks. */
+int model_protobuf_read(struct bytes body, json_t **ret_document, struct error *error);
+
+#endif

@@ -1,0 +1,202 @@
+/* The supported kinds, the names that users type for them, and the keys under which objects are
+ * stored: "deployments.apps/default/web", "pods/default/x", "namespaces//prod". Nothing here
+ * allocates. */
+#ifndef SHOAL_MODEL_KIND_H
+#define SHOAL_MODEL_KIND_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/error.h"
+
+/* All kinds, as X(enum suffix, suffix of the `model_kind_*` table in src/model/kinds). The order is
+ * never stored or sent. */
+#define MODEL_KINDS(X)                                                                             \
+    X(POD, pod)                                                                                    \
+    X(DEPLOYMENT, deployment)                                                                      \
+    X(STATEFULSET, statefulset)                                                                    \
+    X(DAEMONSET, daemonset)                                                                        \
+    X(REPLICASET, replicaset)                                                                      \
+    X(REPLICATIONCONTROLLER, replicationcontroller)                                                \
+    X(CONTROLLERREVISION, controllerrevision)                                                      \
+    X(HORIZONTALPODAUTOSCALER, horizontalpodautoscaler)                                            \
+    X(SCALEDECISION, scaledecision)                                                                \
+    X(JOB, job)                                                                                    \
+    X(JOBPROGRESS, jobprogress)                                                                    \
+    X(CRONJOB, cronjob)                                                                            \
+    X(CRONJOBPROGRESS, cronjobprogress)                                                            \
+    X(PIPELINE, pipeline)                                                                          \
+    X(PIPELINERUN, pipelinerun)                                                                    \
+    X(PIPELINERUNPROGRESS, pipelinerunprogress)                                                    \
+    X(LOADEDIMAGE, loadedimage)                                                                    \
+    X(NAMESPACE, namespace)                                                                        \
+    X(LIMITRANGE, limitrange)                                                                      \
+    X(RESOURCEQUOTA, resourcequota)                                                                \
+    X(PODDISRUPTIONBUDGET, poddisruptionbudget)                                                    \
+    X(CONFIGMAP, configmap)                                                                        \
+    X(SERVICE, service)                                                                            \
+    X(ENDPOINTS, endpoints)                                                                        \
+    X(ENDPOINTSLICE, endpointslice)                                                                \
+    X(INGRESS, ingress)                                                                            \
+    X(INGRESSCLASS, ingressclass)                                                                  \
+    X(CANARYPROGRESS, canaryprogress)                                                              \
+    X(NETWORKPOLICY, networkpolicy)                                                                \
+    X(PRIORITYCLASS, priorityclass)                                                                \
+    X(SECRET, secret)                                                                              \
+    X(SERVICEACCOUNT, serviceaccount)                                                              \
+    X(ROLE, role)                                                                                  \
+    X(CLUSTERROLE, clusterrole)                                                                    \
+    X(ROLEBINDING, rolebinding)                                                                    \
+    X(CLUSTERROLEBINDING, clusterrolebinding)                                                      \
+    X(PERSISTENTVOLUMECLAIM, persistentvolumeclaim)                                                \
+    X(PERSISTENTVOLUME, persistentvolume)                                                          \
+    X(STORAGECLASS, storageclass)                                                                  \
+    X(VOLUMEBINDING, volumebinding)                                                                \
+    X(NODE, node)                                                                                  \
+    X(EVENT, event)
+
+enum model_kind {
+#define MODEL_KIND_CONSTANT(constant, table) MODEL_KIND_##constant,
+    MODEL_KINDS(MODEL_KIND_CONSTANT)
+#undef MODEL_KIND_CONSTANT
+        MODEL_KINDS_COUNT
+};
+
+#define MODEL_NAMESPACE_CHARS_MAX 63  /* RFC 1123 label */
+#define MODEL_NAME_CHARS_MAX      253 /* RFC 1123 subdomain */
+#define MODEL_KEY_TEXT_BYTES_MAX  (64 + 1 + MODEL_NAMESPACE_CHARS_MAX + 1 + MODEL_NAME_CHARS_MAX + 1)
+#define MODEL_NAMESPACE_DEFAULT   "default"
+#define MODEL_POD_KEYS_MAX        4 /* Deepest in a CronJob: spec.jobTemplate.spec.template. */
+
+/* Identifies one pod of a workload. */
+struct model_pod_identity {
+    const char *name;
+    uint32_t ordinal; /* Slot number. */
+};
+
+struct model_checker;
+struct model_column;
+struct model_decoder;
+struct model_schema_object;
+struct model_workload;
+
+/* An older API version of a kind that clients still use. The API server converts to and from it. */
+struct model_legacy_version {
+    const char *version;                /* "v1" */
+    const char *api_version;            /* "autoscaling/v1" */
+    void (*to_current)(json_t *object); /* Leaves invalid fields invalid. */
+    void (*from_current)(json_t *object);
+};
+
+/* Describes a kind. Behavior that differs between kinds belongs in a member here, not in a branch
+ * elsewhere. */
+struct model_kind_info {
+    enum model_kind kind;
+    const char *group;       /* "apps", or "" for the core group. */
+    const char *version;     /* "v1" */
+    const char *api_version; /* As written in a document: "v1", "apps/v1". */
+    const char *name;        /* "Deployment" */
+    const char *plural;      /* "deployments" */
+    const char *singular;    /* "deployment" */
+    const char *short_name;  /* "deploy"; NULL if there is none. */
+    /* Must be typed with its group ("images.shoal.dev"), because "images" is ambiguous. */
+    bool by_group_only;
+    const char *category; /* "all" if `get all` lists it, or NULL. */
+    bool namespaced;
+    bool writable;     /* Users may apply and delete it. */
+    bool scalable;     /* Has spec.replicas and the "scale" subresource. */
+    bool has_rollouts; /* A template change starts a rolling update. */
+    /* The kind that stores the history of the pod template for rollbacks: ControllerRevision, or
+     * ReplicaSet for a Deployment. NULL if no history is kept. If set, `decode` must read
+     * revisionHistoryLimit. */
+    const struct model_kind_info *revisions;
+    bool affects_placement; /* Its objects affect pod placement. */
+    bool sealed;            /* Its values are sealed before they are stored (api/vault.h). */
+    bool holds_data;        /* Holds up to MODEL_DATA_BYTES_MAX, more than other objects. */
+    bool name_is_label;     /* Names are RFC 1123 labels: no dots, at most 63 characters. */
+    bool name_is_segment;   /* Names may be any URL path segment: "system:auth-delegator". */
+    /* NULL-terminated path to the pod template, with at most MODEL_POD_KEYS_MAX keys. Empty for a
+     * Pod. NULL if the kind has no pods. */
+    const char *const *pod_keys;
+    bool has_indirect_pods; /* The pods belong to objects that it creates, such as a CronJob's Jobs.
+                             */
+    /* Returns a new array of the Jobs that the controller will create for `object`, as manifests,
+     * so that they can be checked against the writer's permissions. NULL if there are none or
+     * `pod_keys` covers them. */
+    json_t *(*jobs)(const json_t *object);
+    /* Decodes the fields of a canonical `spec` that the controller needs, except the pod template.
+     * May be NULL. */
+    void (*decode)(struct model_decoder *decoder, const json_t *spec,
+                   struct model_workload *ret_workload);
+    const struct model_legacy_version *legacy_version; /* NULL if there is none. */
+    /* Sets the fields that differ between pods of one template, such as a label or the hostname.
+     * `metadata` (with labels and annotations) and `pod_spec` belong to the pod. May be NULL. */
+    void (*individualize)(const json_t *object, const struct model_pod_identity *place,
+                          json_t *metadata, json_t *pod_spec);
+    /* Per-pod labels with the pod's name and slot number, by which a Service can select a single
+     * pod. NULL if the kind has none. */
+    const char *name_label, *index_label;
+    /* Returns true if pods default to the hostname "NAME-SLOT" instead of the pod name. May be
+     * NULL. */
+    bool (*has_indexed_hostnames)(const json_t *object);
+    const struct model_schema_object *schema; /* NULL if users cannot write this kind. */
+    /* Reports changes to immutable fields. May modify both canonical objects. NULL if all fields
+     * are mutable. */
+    void (*check_update)(struct model_checker *checker, json_t *before, json_t *after);
+    /* NULL-terminated fields that fieldSelector supports besides metadata.name and
+     * metadata.namespace. May be NULL. */
+    const char *const *selectable;
+    bool unnamed; /* Tables omit the "Name" column, because names are meaningless. */
+    const struct model_column *columns; /* The columns after "Name". */
+    size_t columns_count;
+};
+
+#define MODEL_KIND_DECLARATION(constant, table)                                                    \
+    extern const struct model_kind_info model_kind_##table;
+MODEL_KINDS(MODEL_KIND_DECLARATION)
+#undef MODEL_KIND_DECLARATION
+
+/* Returns the description of `kind`, which must be valid. Never NULL. */
+const struct model_kind_info *model_kind_info(enum model_kind kind);
+/* Returns true if objects of this kind directly own pods. */
+bool model_kind_is_workload(const struct model_kind_info *info);
+/* Looks up a kind as users type it, ignoring case: "po", "Pods", "deployments.apps",
+ * "deployments.v1.apps". Returns NULL if it is unknown. */
+const struct model_kind_info *model_kind_find(const char *typed);
+/* Looks up a document's exact apiVersion and kind. Returns NULL if they are unknown. */
+const struct model_kind_info *model_kind_find_api(const char *api_version, const char *kind);
+/* Returns true if `version` is the kind's current or legacy version. */
+bool model_kind_has_version(const struct model_kind_info *info, const char *version);
+/* Looks up the exact group ("" for core), version and plural of a request path. Returns NULL if
+ * they are unknown. */
+const struct model_kind_info *model_kind_find_resource(const char *group, const char *version,
+                                                       const char *plural);
+/* Returns the kind name closest to `typed` for "did you mean", or NULL if none is close. */
+const char *model_kind_suggest(const char *typed);
+
+/* Identifies an object. `namespace_name` is "" for cluster-scoped kinds. */
+struct model_key {
+    enum model_kind kind;
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    char name[MODEL_NAME_CHARS_MAX + 1];
+};
+
+/* Fills `key`. Returns false, leaving it unusable, if a part is too long, missing or contains '/',
+ * or if the namespace does not match the kind's scope. A NULL namespace means "". */
+bool model_key_set(struct model_key *key, enum model_kind kind, const char *namespace_name,
+                   const char *name);
+/* Formats the key as a NUL-terminated string. Returns `text`. */
+const char *model_key_format(const struct model_key *key,
+                             char text[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Parses a formatted key. Returns false if `text` is not in exactly that form. */
+bool model_key_parse(const char *text, struct model_key *ret_key);
+/* Returns the kind of a formatted key, or NULL if it is unknown. Cheap. */
+const struct model_kind_info *model_key_kind(const char *text);
+/* Formats the key prefix of a kind, restricted to `namespace_name` unless that is NULL:
+ * "deployments.apps/", "pods/default/". Returns `text`. */
+const char *model_key_prefix(const struct model_kind_info *info, const char *namespace_name,
+                             char text[static MODEL_KEY_TEXT_BYTES_MAX]);
+
+#endif

@@ -1,0 +1,110 @@
+/* The entry point for documents. Turns external YAML or JSON into validated canonical objects or a
+ * list of issues. No object is returned unless the whole file is valid. */
+#ifndef SHOAL_MODEL_LOAD_H
+#define SHOAL_MODEL_LOAD_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "model/encoding/yaml_reader.h"
+#include "model/kind.h"
+
+#define MODEL_ISSUES_PER_DOCUMENT_MAX 20 /* Applies separately to errors and warnings. */
+/* Size of a canonical object other than a Secret or ConfigMap. */
+#define MODEL_OBJECT_BYTES_MAX ((size_t)1 << 20)
+/* Decoded size of the data in a Secret or ConfigMap, as in Kubernetes. */
+#define MODEL_DATA_BYTES_MAX ((size_t)1 << 20)
+/* Size of a canonical Secret or ConfigMap. Base64 adds a third, and JSON escaping can double the
+ * data. Matches the wire limit (proto/gossip.toml, object.body). */
+#define MODEL_DATA_OBJECT_BYTES_MAX ((size_t)2304 << 10)
+
+/* The causes of a Kubernetes Status; see `model_reason_name`. */
+enum model_reason {
+    MODEL_REASON_REQUIRED = 0, /* FieldValueRequired */
+    MODEL_REASON_INVALID,      /* FieldValueInvalid */
+    MODEL_REASON_TYPE_INVALID, /* FieldValueTypeInvalid */
+    /* FieldValueNotSupported: not an allowed value, or not supported by Shoal. */
+    MODEL_REASON_NOT_SUPPORTED,
+    MODEL_REASON_DUPLICATE, /* FieldValueDuplicate */
+    MODEL_REASON_FORBIDDEN, /* FieldValueForbidden */
+    MODEL_REASON_TOO_LONG,  /* FieldValueTooLong */
+    MODEL_REASON_TOO_MANY,  /* FieldValueTooMany */
+    /* FieldValueInvalid. The API responds with 400 "strict decoding error". */
+    MODEL_REASON_UNKNOWN_FIELD,
+    MODEL_REASON_DOCUMENT, /* The whole document is invalid or too large. The path is "". */
+};
+
+const char *model_reason_name(enum model_reason reason);
+
+struct model_issue {
+    enum model_reason reason;
+    bool warning;    /* The document is still accepted. */
+    size_t document; /* Index in the file. */
+    struct model_position position;
+    char *path;    /* "spec.containers[0].image"; "" for the whole document. */
+    char *message; /* The problem and its fix, without the path. */
+};
+
+/* Issues in file order. Issues beyond the per-document limit are counted but not stored. */
+struct model_issues {
+    struct model_issue *items;
+    size_t count;
+    size_t errors_count; /* Includes dropped errors, but not warnings. */
+    size_t dropped_count;
+    size_t capacity;
+};
+
+void model_issues_fini(struct model_issues *issues);
+/* Appends an issue, such as "web.yaml:12:9: spec.replicas: ...". If `file` is NULL, appends only
+ * the path and message. */
+void model_issue_format(const struct model_issue *issue, const char *file, struct buf *text);
+
+/* A validated object. */
+struct model_object {
+    struct model_key key;
+    char *canonical; /* Compact JSON with sorted keys, NUL-terminated. */
+    size_t size_bytes;
+    struct model_position position;
+    json_t *source; /* The original document; NULL if not loaded from a file. */
+};
+
+struct model_objects {
+    struct model_object *items;
+    size_t count;
+    size_t capacity;
+};
+
+void model_object_fini(struct model_object *object);
+void model_objects_fini(struct model_objects *objects);
+
+/* Loads a YAML or JSON file. Returns 0 if it is valid, possibly with warnings. Otherwise returns -1
+ * with the errors in `ret_issues` and `ret_objects` empty. The caller always frees both.
+ * `namespace_default` defaults to "default" and `limits` to MODEL_LIMITS_DEFAULT. Duplicate objects
+ * are rejected. */
+int model_load(const void *text, size_t size_bytes, const char *namespace_default,
+               const struct model_limits *limits, struct model_objects *ret_objects,
+               struct model_issues *ret_issues);
+
+/* Like `model_load`, but for one parsed document such as a request body. Does not modify `json`. */
+int model_load_json(json_t *json, const char *namespace_default, struct model_object *ret_object,
+                    struct model_issues *ret_issues);
+
+/* How to handle unknown fields, like fieldValidation in Kubernetes. */
+enum model_unknown {
+    MODEL_UNKNOWN_REJECTED, /* Report an error. */
+    MODEL_UNKNOWN_WARNED,   /* Drop the field with a warning. */
+    MODEL_UNKNOWN_DROPPED,  /* Drop the field silently. */
+};
+int model_load_json_as(json_t *json, const char *namespace_default, enum model_unknown unknown,
+                       struct model_object *ret_object, struct model_issues *ret_issues);
+
+/* Checks that an update changes no immutable field, such as a Deployment's selector or a Pod's spec
+ * (except images, added tolerations and the grace period). Returns 0, or -1 with issues added. */
+int model_check_update(struct bytes canonical_old, struct bytes canonical_new,
+                       struct model_issues *issues);
+
+#endif

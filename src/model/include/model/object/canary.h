@@ -1,0 +1,39 @@
+/* Progressive canary releases. The Ingress lists the steps, and a controller records the current
+ * step in a CanaryProgress owned by the Ingress. Each proxy reads both objects. */
+#ifndef SHOAL_MODEL_OBJECT_CANARY_H
+#define SHOAL_MODEL_OBJECT_CANARY_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "model/kind.h"
+
+/* Increasing weights, each but the last followed by a pause: "5:10m, 25:30m, 100". */
+#define MODEL_ANNOTATION_CANARY_STEPS "shoal.dev/canary-steps"
+#define MODEL_CANARY_STEPS_MAX        20 /* Enough to reach 100 in steps of 5. */
+
+/* Invariant: weights increase, and only the last step has no pause. */
+struct model_canary_steps {
+    struct model_canary_step {
+        uint32_t weight;
+        uint64_t pause_ms;
+    } items[MODEL_CANARY_STEPS_MAX];
+    size_t count; /* 0 if the canary has a fixed weight. */
+};
+
+/* Parses the annotation. Fails with ERROR_INVALID, whose message describes the expected format. */
+int model_canary_steps_parse(const char *text, uint32_t weight_total,
+                             struct model_canary_steps *ret_steps, struct error *error);
+/* Returns the index of the last step whose weight is at most `weight`, or 0. Progress is stored as
+ * a weight so that editing the steps never skips one. `steps` must not be empty. */
+size_t model_canary_step_at(const struct model_canary_steps *steps, uint32_t weight);
+
+/* Returns the key of an Ingress's CanaryProgress, which is named after the Ingress's UID. */
+struct model_key model_canary_progress_key(const char *namespace_name,
+                                           const uint8_t uid[static 16]);
+/* Returns the weight that a canonical CanaryProgress has reached. */
+uint32_t model_canary_progress_weight(struct bytes progress);
+
+#endif

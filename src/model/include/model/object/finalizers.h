@@ -1,0 +1,34 @@
+/* Finalizers, as in Kubernetes. A deleted object is marked with metadata.deletionTimestamp and kept
+ * until metadata.finalizers is empty. All bodies are canonical. */
+#ifndef SHOAL_MODEL_OBJECT_FINALIZERS_H
+#define SHOAL_MODEL_OBJECT_FINALIZERS_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "base/time.h"
+
+/* A controller removes this finalizer once all dependents are gone. */
+#define MODEL_FINALIZER_FOREGROUND "foregroundDeletion"
+
+struct model_deletion {
+    bool marked;         /* Has a deletionTimestamp. */
+    bool has_finalizers; /* Still has finalizers. */
+    bool foreground;     /* Has MODEL_FINALIZER_FOREGROUND. */
+};
+
+struct model_deletion model_deletion_of_metadata(const json_t *metadata);
+/* Returns the deletion state. Cheap for objects without finalizers. */
+struct model_deletion model_deletion_of(struct bytes body);
+/* Appends the object with a deletionTimestamp. `foreground` also adds the foreground finalizer. */
+void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_ms,
+                         struct buf *ret_body);
+/* Appends `after`, an update of the terminating object `before`, with the same deletion mark. Fails
+ * with ERROR_INVALID if the update adds a finalizer. */
+int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
+                        struct error *error);
+/* Appends the object without `finalizer`. */
+void model_deletion_release(struct bytes body, const char *finalizer, struct buf *ret_body);
+
+#endif

@@ -1,0 +1,26 @@
+/* An autoscaler stores its replica count in a separate ScaleDecision object, so that controllers
+ * never modify what users write. The decision overrides the target's replicas unless a user has
+ * scaled the target to 0. */
+#ifndef SHOAL_MODEL_OBJECT_SCALE_DECISION_H
+#define SHOAL_MODEL_OBJECT_SCALE_DECISION_H
+
+#include "base/buf.h"
+#include "model/kind.h"
+
+/* Builds the name of the target's ScaleDecision, such as "deployment.web". Returns false if it is
+ * too long. */
+bool model_decision_name(const struct model_key *target,
+                         char ret_name[static MODEL_NAME_CHARS_MAX + 1]);
+/* Builds the key of the target's ScaleDecision. Returns false if the kind is not scalable or the
+ * name is too long. */
+bool model_decision_key(const char *target, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Builds the target's key from a ScaleDecision's key. Returns false for any other key. */
+bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Returns the effective replica count. `body` is the canonical ScaleDecision, or empty if there is
+ * none. */
+uint32_t model_decided_replicas(struct bytes body, uint32_t replicas);
+
+/* The Ingress or Service metric that autoscalers can use. */
+#define MODEL_METRIC_REQUESTS "requests-per-second"
+
+#endif

@@ -1,0 +1,39 @@
+/* Parses and evaluates label and field selectors from URLs and -l, such as "app=web,tier in (a,
+ * b),!old" and "metadata.name=x,status.phase!=Running". */
+#ifndef SHOAL_MODEL_OBJECT_SELECTORS_H
+#define SHOAL_MODEL_OBJECT_SELECTORS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "base/error.h"
+#include "model/kind.h"
+
+#define MODEL_QUERY_TERMS_MAX 64
+
+struct model_query_term {
+    char *key;    /* A label key or field path. */
+    bool negated; /* For !=, notin and !. */
+    bool exists;  /* Tests only whether the label exists. */
+    char **values;
+    size_t values_count;
+};
+
+/* All terms must match. A zeroed query matches everything. */
+struct model_query {
+    struct model_query_term labels[MODEL_QUERY_TERMS_MAX], fields[MODEL_QUERY_TERMS_MAX];
+    size_t labels_count, fields_count;
+};
+
+/* Parses the selectors; either may be NULL or "". Returns 0, or -1 with ERROR_INVALID and nothing
+ * to free. Selectable fields are metadata.name, metadata.namespace and those that the kind
+ * lists. */
+int model_query_parse(const struct model_kind_info *kind, const char *label_selector,
+                      const char *field_selector, struct model_query *ret_query,
+                      struct error *error);
+void model_query_fini(struct model_query *query); /* Accepts a zeroed struct. */
+
+/* Returns true if the API object matches. Missing fields compare as "". */
+bool model_query_matches(const struct model_query *query, const json_t *object);
+
+#endif

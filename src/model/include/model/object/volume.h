@@ -1,0 +1,125 @@
+/* Binds PersistentVolumeClaims to their data. A PVC is bound either to the node of its first pod,
+ * until it is moved, or to a network volume that every node can reach. A strong register decides
+ * the binding. Its value is copied to a VolumeBinding object so that every node can read it along
+ * with the PVC. */
+#ifndef SHOAL_MODEL_OBJECT_VOLUME_H
+#define SHOAL_MODEL_OBJECT_VOLUME_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+#include "base/time.h"
+#include "model/decode/workload.h"
+#include "model/kind.h"
+#include "model/table/column.h"
+#include "model/types.h"
+
+/* The CSI driver name of volumes that Shoal provisions. */
+#define MODEL_VOLUME_DRIVER "disk.shoal.dev"
+
+/* On a PVC created by `shoal volume snapshot`, the name of the source if it fits. */
+#define MODEL_LABEL_SNAPSHOT_OF "shoal.dev/snapshot-of"
+
+/* A PVC with this annotation gets no volume until it adopts one (`shoal volume adopt`). */
+#define MODEL_ANNOTATION_ADOPTING "shoal.dev/adopting"
+
+struct model_binding {
+    uint8_t claim_uid[16];
+    wall_ms_t claim_created_wall_ms; /* Of two PVCs with the same name, the newer one wins. */
+    uint64_t node;
+    char node_name[MODEL_NAMESPACE_CHARS_MAX + 1]; /* For display; may be truncated. */
+    char volume[MODEL_NAME_CHARS_MAX + 1];         /* Name of the PersistentVolume. */
+    /* The destination of a move in progress, or 0. No pod uses the PVC during a move. */
+    uint64_t moving_to;
+    char moving_to_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    bool anywhere; /* A network volume; `node` only records who bound it. */
+    /* Increases with each phase of a move, so that stale copies can be detected. */
+    uint32_t revision;
+    /* The last completed move, or 0: `node` received the data from `moved_from` and computed this
+     * digest (dirtree/stream.h) from its own disk. */
+    uint64_t moved_from, moved_digest;
+};
+
+/* Returns true if `stored`, the value of the PVC's register, is at least as new as the
+ * VolumeBinding `known`. Otherwise the register lost writes in a voter reset (proto/registers.md
+ * 4.6) and must be restored from `known`. */
+bool model_binding_is_current(const struct model_binding *stored,
+                              const struct model_binding *known);
+/* Returns true if the binding confirms the move that `node` sent with `digest` at `revision`, and
+ * the data is not being moved back. */
+bool model_binding_confirms_move(const struct model_binding *binding, uint64_t node,
+                                 uint32_t revision, uint64_t digest);
+
+/* A binding register is named "volume/" followed by the namespace and name from the key of the PVC
+ * or volume (model/object/binding_register.h). */
+#define MODEL_BINDING_REGISTER_BYTES MODEL_KEY_TEXT_BYTES_MAX
+const char *model_binding_register(const char *key, char text[static MODEL_BINDING_REGISTER_BYTES]);
+/* Builds the key of a PVC's VolumeBinding. Returns false if the name is too long. */
+bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
+                       char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Builds the key of the provisioned PersistentVolume from a VolumeBinding's key. Returns false for
+ * any other key. */
+bool model_binding_volume_key(const char *binding_key,
+                              char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Builds "pvc-UID", the name that Kubernetes gives to provisioned volumes. */
+void model_binding_volume_name(const uint8_t claim_uid[static 16],
+                               char ret_name[static MODEL_NAME_CHARS_MAX + 1]);
+
+/* Returns a new reference to the VolumeBinding's `spec`, which is also the register's value. */
+json_t *model_binding_encode(const struct model_binding *binding);
+/* Returns false if `spec` is not a valid binding. */
+bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding);
+/* Like `model_binding_decode`, but for a whole canonical object. */
+bool model_binding_read(struct bytes canonical, struct model_binding *ret_binding);
+
+/* ---- PVCs and PersistentVolumes */
+
+/* A bitmask of access modes, in schema order. */
+typedef uint32_t model_access_modes_t;
+#define MODEL_ACCESS_MANY     (UINT32_C(1) << 2) /* ReadWriteMany */
+#define MODEL_ACCESS_ONCE_POD (UINT32_C(1) << 3) /* ReadWriteOncePod */
+/* Returns the access modes of a canonical PVC. */
+model_access_modes_t model_claim_modes(struct bytes canonical);
+
+/* A decoded PersistentVolumeClaim. */
+struct model_claim {
+    uint64_t size_bytes;
+    model_access_modes_t modes;
+    const char *class;
+    bool class_is_empty; /* An explicit "" disables provisioning. */
+    const char *volume;  /* "" for any volume. */
+    const char *source;  /* The PVC in the same namespace to clone, or "". */
+    bool adopts;         /* Has MODEL_ANNOTATION_ADOPTING. */
+    bool selects;
+    struct model_selector selector;
+    void *memory;
+};
+/* A decoded PersistentVolume. */
+struct model_pv {
+    const char *name;
+    uint64_t size_bytes;
+    model_access_modes_t modes;
+    const char *class;
+    struct model_pairs labels;
+    bool is_provisioned; /* Its data is in a directory that Shoal manages. */
+    bool is_remote;      /* A network volume that all nodes can reach. */
+    /* The PVC that it is reserved for, or "". */
+    const char *claim_namespace, *claim_name, *claim_uid;
+    struct model_workload where; /* `node_terms` selects the nodes that have the volume. */
+    void *memory;
+};
+/* The decoders take canonical objects and return false for invalid ones. The _fini functions accept
+ * zeroed structs. */
+bool model_claim_decode(struct bytes canonical, struct model_claim *ret_claim);
+void model_claim_fini(struct model_claim *claim);
+bool model_pv_decode(struct bytes canonical, struct model_pv *ret_pv);
+void model_pv_fini(struct model_pv *disk);
+/* Returns true if the PVC with `key` and `uid` may bind to this volume under the Kubernetes
+ * rules. */
+bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
+                   const struct model_key *key, const char *uid);
+
+/* Appends a list of access modes, such as "RWO,RWX". */
+void model_cell_access_modes(const json_t *modes, struct model_cell *cell);
+
+#endif

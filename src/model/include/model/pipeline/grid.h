@@ -1,0 +1,40 @@
+/* Grid search: a pipeline step that runs once per combination of parameters, as an Indexed Job with
+ * one index per combination. `grid` is a list of {name, values}; the last parameter varies
+ * fastest. */
+#ifndef SHOAL_MODEL_PIPELINE_GRID_H
+#define SHOAL_MODEL_PIPELINE_GRID_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/error.h"
+
+/* JSON values in the annotation, counting parameter names and values. */
+#define MODEL_GRID_VALUES_MAX     1024
+#define MODEL_GRID_PARAMETERS_MAX 8
+#define MODEL_GRID_MAX            256 /* Combinations. */
+/* Output limit per combination, so that all outputs fit in one object. */
+#define MODEL_GRID_OUTPUTS_BYTES_MAX 512
+/* Annotation on a Job's pod template that holds the grid as JSON. */
+#define MODEL_ANNOTATION_GRID "shoal.dev/grid"
+
+/* Returns the number of combinations. Any result above MODEL_GRID_MAX means too many. */
+uint32_t model_grid_size(const json_t *grid);
+/* Returns the value of parameter number `at` in combination `index`, or NULL. */
+const char *model_grid_value(const json_t *grid, size_t at, uint32_t index);
+
+/* Substitutes the values of a combination for $(params.NAME) in a Job's pod template. Does nothing
+ * if the template lacks the annotation. */
+void model_grid_individualize(json_t *template, uint32_t index);
+/* Returns false if the values of the grid could make the template too large. */
+bool model_grid_fits(const json_t *template);
+
+/* Returns a new list with the parameters and outputs of each combination. `messages` maps each
+ * index, as a string, to its pod's termination message. */
+json_t *model_grid_results(const json_t *grid, const json_t *messages);
+/* Returns the borrowed result with the highest or lowest output, as selected by `best` ({max: NAME}
+ * or {min: NAME}). Returns NULL with ERROR_INVALID if no result has that numeric output. */
+json_t *model_grid_best(const json_t *best, const json_t *results, struct error *error);
+
+#endif

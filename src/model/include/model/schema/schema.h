@@ -1,0 +1,119 @@
+/* The schema tables, which drive validation, defaulting and merging. They list every Kubernetes
+ * field of the supported kinds, so an unknown field is always a user error. A test compares the
+ * tables with proto/kubernetes.schema. */
+#ifndef SHOAL_MODEL_SCHEMA_H
+#define SHOAL_MODEL_SCHEMA_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "model/encoding/yaml_reader.h"
+#include "model/kind.h"
+
+enum model_type {
+    MODEL_TYPE_ANY = 0, /* Not validated; only for unsupported fields. */
+    MODEL_TYPE_STRING,
+    MODEL_TYPE_BOOL,
+    MODEL_TYPE_INT,
+    MODEL_TYPE_QUANTITY,
+    MODEL_TYPE_INT_OR_STRING,
+    MODEL_TYPE_OBJECT,
+};
+
+enum model_shape {
+    MODEL_SHAPE_SINGLE = 0,
+    MODEL_SHAPE_LIST,
+    MODEL_SHAPE_MAP, /* User-defined string keys. */
+};
+
+enum model_support {
+    MODEL_SUPPORTED = 0,
+    MODEL_IGNORED,  /* Has no effect; kept with a warning. */
+    MODEL_REJECTED, /* Shoal cannot honor it; rejected with a reason. */
+    MODEL_SERVER,   /* Server-managed; dropped from user input. */
+};
+
+/* The required format of a string or map key. */
+enum model_format {
+    MODEL_FORMAT_ANY = 0,
+    MODEL_FORMAT_LABEL_NAME, /* RFC 1123 label */
+    MODEL_FORMAT_SUBDOMAIN,  /* RFC 1123 subdomain */
+    MODEL_FORMAT_DNS_NAME,   /* A subdomain with an optional trailing dot. */
+    MODEL_FORMAT_QUALIFIED,  /* Label key: [domain/]name. */
+    MODEL_FORMAT_ANNOTATION, /* A label key in any letter case. */
+    MODEL_FORMAT_LABEL_VALUE,
+    MODEL_FORMAT_PORT_NAME,
+    MODEL_FORMAT_ENV_NAME,
+    MODEL_FORMAT_IMAGE,
+    MODEL_FORMAT_PATH,       /* See `podrules_is_path`. */
+    MODEL_FORMAT_MOUNT_PATH, /* See `podrules_is_mount_path`; ":" is not allowed. */
+    MODEL_FORMAT_IP,
+    MODEL_FORMAT_HEADER_NAME,
+    MODEL_FORMAT_HEADER_VALUE,
+    MODEL_FORMAT_CAPABILITY,
+    MODEL_FORMAT_RESOURCE,     /* A container resource name. */
+    MODEL_FORMAT_AMOUNT,       /* A container resource name or a PVC's "storage". */
+    MODEL_FORMAT_PERCENT,      /* An int-or-string such as "25%". */
+    MODEL_FORMAT_PORT,         /* An int-or-string: 1-65535 or a port name. */
+    MODEL_FORMAT_CONFIG_KEY,   /* A ConfigMap key, usable as a file name. */
+    MODEL_FORMAT_BASE64,       /* RFC 4648 section 4, padded */
+    MODEL_FORMAT_FILE_PATH,    /* Relative, without "..". */
+    MODEL_FORMAT_PATH_SEGMENT, /* A URL path segment, without '/' or '%'. */
+    MODEL_FORMATS_COUNT,
+};
+
+struct model_schema_object;
+
+struct model_schema_field {
+    const char *name;
+    enum model_type type;
+    enum model_shape shape;
+    enum model_support support;
+    enum model_format format;     /* For strings. */
+    enum model_format key_format; /* For map keys. */
+    const struct model_schema_object *object;
+    bool required;
+    /* Keep a zero value (0, false, "", {}), because it differs from unset. */
+    bool keep_zero;
+    /* The quantity may have thousandths. Otherwise, its resource name decides. */
+    bool milli;
+    int64_t min, max;          /* For numbers. If both are 0, the type's range applies. */
+    uint32_t items_max;        /* For lists and maps; 0 for the default limit. */
+    uint32_t bytes_max;        /* For strings; 0 for the default limit. */
+    const char *const *values; /* The allowed strings, NULL-terminated. */
+    /* The default, in manifest syntax. For unsupported fields, the meaning of unset. */
+    const char *default_value;
+    const char *harmless; /* For unsupported fields, a value that matches Shoal's behavior. */
+    /* The field that identifies an item when lists are merged. "" means a set of strings, and NULL
+     * means that the list is replaced. Server-side apply also compares `merge_also`. */
+    const char *merge_key, *merge_also;
+    bool retain_keys;   /* Strategic merge patches use $retainKeys. */
+    bool atomic;        /* Server-side apply gives the whole map one owner. */
+    const char *reason; /* Why the field is not supported. */
+};
+
+struct model_checker;
+
+struct model_schema_object {
+    const char *name; /* The Kubernetes type name. */
+    const struct model_schema_field *fields;
+    size_t fields_count;
+    /* Validates relationships between fields. Runs only if all fields, including nested ones, are
+     * valid. It receives the normalized object with defaults and may add to it. May be NULL. */
+    void (*check)(struct model_checker *checker, json_t *object, const struct model_path *path);
+};
+
+/* Returns the named field, or NULL. */
+const struct model_schema_field *model_schema_find(const struct model_schema_object *object,
+                                                   const char *name);
+
+/* Return the limits that validation enforces: the entries of a list or map, and the bytes of each
+ * string. A field that sets no limit has a default, so no field is unbounded. */
+uint32_t model_schema_items_max(const struct model_schema_field *field);
+uint32_t model_schema_bytes_max(const struct model_schema_field *field);
+/* Returns the name under which OpenAPI publishes the format, such as "label-name". */
+const char *model_format_name(enum model_format format);
+
+#endif

@@ -1,0 +1,147 @@
+/* batch/v1 CronJob: creates Jobs on a schedule. */
+#include <string.h>
+
+#include "decode/decoder.h"
+#include "kinds/common.h"
+#include "model/units/timestamp.h"
+
+/* Job names add "-" and the scheduled minute, and must fit in a label value. */
+#define NAME_CHARS_MAX 52
+
+/* ---- cross-field validation */
+
+static void check_cronjob(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
+{
+    const char *name = model_json_text(json_object_get(object, "metadata"), "name");
+    if (name != NULL && strlen(name) > NAME_CHARS_MAX)
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "name"),
+                           MODEL_REASON_TOO_LONG,
+                           "must be at most %d characters: it is the prefix of its Jobs' names",
+                           NAME_CHARS_MAX);
+}
+
+/* ---- decoding */
+
+/* A suspended CronJob has no pods, so any user may suspend one that only administrators may
+ * start. */
+static void decode(struct model_decoder *decoder, const json_t *spec,
+                   struct model_workload *workload)
+{
+    workload->replicas = model_decode_boolean(decoder, spec, "suspend", false) ? 0 : 1;
+}
+
+/* ---- schema */
+
+static const struct model_schema_field template_fields[] = {
+    {.name = "metadata", .type = MODEL_TYPE_OBJECT, .object = &model_schema_template_meta},
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &model_schema_job_spec, .required = true},
+};
+static const struct model_schema_object schema_job_template = {"JobTemplateSpec", template_fields,
+                                                               MODEL_COUNT(template_fields), NULL};
+
+static const struct model_schema_field model_fields[] = {
+    {.name = "schedule", .type = MODEL_TYPE_STRING, .required = true},
+    {.name = "startingDeadlineSeconds",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_SECONDS_MAX},
+    {.name = "concurrencyPolicy",
+     .type = MODEL_TYPE_STRING,
+     .values = model_concurrency_policies,
+     .default_value = "Allow"},
+    {.name = "suspend", .type = MODEL_TYPE_BOOL, .keep_zero = true, .default_value = "false"},
+    {.name = "jobTemplate",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_job_template,
+     .required = true},
+    {.name = "successfulJobsHistoryLimit",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_HISTORY_MAX,
+     .default_value = "3"},
+    {.name = "failedJobsHistoryLimit",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_HISTORY_MAX,
+     .default_value = "1"},
+    {.name = "timeZone", .type = MODEL_TYPE_STRING},
+};
+static const struct model_schema_object schema_spec = {
+    "CronJobSpec", model_fields, MODEL_COUNT(model_fields), model_check_schedule};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+static const struct model_schema_object schema = {"CronJob", fields, MODEL_COUNT(fields),
+                                                  check_cronjob};
+
+/* ---- columns */
+
+static void fill_suspend(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, json_is_true(field_at(object, "spec.suspend")) ? "True" : "False");
+}
+
+static void fill_active(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_printf(&cell->text, "%zu", json_array_size(field_at(object, "status.active")));
+}
+
+static void fill_last(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const char *last = field_text(object, "status.lastScheduleTime");
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    if (last[0] != '\0')
+        buf_append_text(&cell->text, timestamp_format_age(last, now_wall_ms, text));
+}
+
+/* A jobTemplate has the same layout as a Job. */
+static void fill_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    model_cell_containers(field_at(object, "spec.jobTemplate"), now_wall_ms, cell);
+}
+
+static void fill_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    model_cell_images(field_at(object, "spec.jobTemplate"), now_wall_ms, cell);
+}
+
+static const struct model_column columns[] = {
+    {"Schedule", "string", false, NULL, "spec.schedule"},
+    {"Timezone", "string", false, NULL, "spec.timeZone"},
+    {"Suspend", "string", false, fill_suspend, NULL},
+    {"Active", "integer", false, fill_active, NULL},
+    {"Last Schedule", "string", false, fill_last, NULL},
+    MODEL_COLUMN_AGE,
+    {"Containers", "string", true, fill_containers, NULL},
+    {"Images", "string", true, fill_images, NULL},
+};
+
+static const char *const pod_keys[] = {"spec", "jobTemplate", "spec", "template", NULL};
+
+const struct model_kind_info model_kind_cronjob = {
+    .kind = MODEL_KIND_CRONJOB,
+    .group = "batch",
+    .version = "v1",
+    .api_version = "batch/v1",
+    .name = "CronJob",
+    .plural = "cronjobs",
+    .singular = "cronjob",
+    .short_name = "cj",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .pod_keys = pod_keys,
+    .has_indirect_pods = true,
+    .decode = decode,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

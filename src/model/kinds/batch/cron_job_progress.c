@@ -1,0 +1,20 @@
+/* shoal.dev/v1 CronJobProgress: the last scheduled time that a CronJob or Pipeline handled, so that
+ * no node starts that run again. The controller writes it, and it serves as the owner's status. */
+#include "kinds/common.h"
+
+static const struct model_column columns[] = {
+    {"Last Schedule", "string", false, NULL, "status.lastScheduleTime"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_cronjobprogress = {
+    .kind = MODEL_KIND_CRONJOBPROGRESS,
+    .group = "shoal.dev",
+    .version = "v1",
+    .api_version = "shoal.dev/v1",
+    .name = "CronJobProgress",
+    .plural = "cronjobprogresses",
+    .singular = "cronjobprogress",
+    .namespaced = true,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,486 @@
+/* batch/v1 Job: runs pods until a number of them complete successfully. */
+#include <stdio.h>
+#include <string.h>
+
+#include "decode/decoder.h"
+#include "kinds/common.h"
+#include "model/pipeline/grid.h"
+
+/* The controllers support no more slots per workload. */
+#define COMPLETIONS_MAX 10000
+#define RETRIES_MAX     1000
+
+/* ---- cross-field validation */
+
+/* Adds the job-name labels and the matching selector, as Kubernetes does. */
+static void put_labels(const json_t *job, json_t *spec)
+{
+    static const char *const labels[] = {"batch.kubernetes.io/job-name", "job-name"};
+    const char *name = model_json_text(json_object_get(job, "metadata"), "name");
+    json_t *template = json_object_get(spec, "template");
+    json_t *metadata = json_object_get(template, "metadata");
+    if (name == NULL || template == NULL)
+        return;
+    if (metadata == NULL) {
+        metadata = model_json_require(json_object());
+        model_json_put(template, "metadata", metadata);
+    }
+    json_t *pod_labels = json_object_get(metadata, "labels");
+    if (pod_labels == NULL) {
+        pod_labels = model_json_require(json_object());
+        model_json_put(metadata, "labels", pod_labels);
+    }
+    for (size_t i = 0; i < MODEL_COUNT(labels); i++)
+        model_json_put(pod_labels, labels[i], json_string(name));
+    model_json_put(spec, "selector", json_pack("{s:{s:s}}", "matchLabels", labels[0], name));
+}
+
+/* ---- gang scheduling: pods that start together and discover each other */
+
+#define GANG_NAME   "shoal.dev/gang"
+#define MASTER_PORT "29500" /* The default of torchrun. */
+
+static bool is_gang(const json_t *metadata)
+{
+    const json_t *annotations = json_object_get(metadata, "annotations");
+    const char *value = json_string_value(json_object_get(annotations, GANG_NAME));
+    return value != NULL && strcmp(value, "true") == 0;
+}
+
+/* Validates a gang. Its pods find the first pod through a Service named after the Job. */
+static void check_gang(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const json_t *spec = json_object_get(object, "spec");
+    const json_t *template = json_object_get(spec, "template");
+    const char *mode = model_json_text(spec, "completionMode");
+    const char *name = model_json_text(json_object_get(object, "metadata"), "name");
+    const struct model_path *here = MODEL_PATH_KEY(path, "spec");
+    if (!is_gang(json_object_get(object, "metadata")))
+        return;
+    if (mode == NULL || strcmp(mode, "Indexed") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(here, "completionMode"), MODEL_REASON_INVALID,
+                           "must be Indexed in a gang Job (" GANG_NAME "): each pod needs a rank");
+    if (json_integer_value(json_object_get(spec, "parallelism")) !=
+        json_integer_value(json_object_get(spec, "completions")))
+        model_check_report(checker, MODEL_PATH_KEY(here, "parallelism"), MODEL_REASON_INVALID,
+                           "must equal completions in a gang Job: all pods run at once");
+    if (name != NULL && (strchr(name, '.') != NULL || (name[0] >= '0' && name[0] <= '9')))
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "name"),
+                           MODEL_REASON_INVALID,
+                           "must start with a letter and contain no dots in a gang Job: it is also "
+                           "a Service name");
+    json_t *metadata = json_object_get(template, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    if (metadata == NULL)
+        return;
+    if (annotations == NULL) {
+        annotations = model_json_require(json_object());
+        model_json_put(metadata, "annotations", annotations);
+    }
+    model_json_put(annotations, GANG_NAME, json_string("true"));
+    json_t *pod_spec = json_object_get(template, "spec");
+    if (pod_spec != NULL && json_object_get(pod_spec, "subdomain") == NULL && name != NULL)
+        model_json_put(pod_spec, "subdomain", json_string(name));
+}
+
+static void check_job(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const char *name = model_json_text(json_object_get(object, "metadata"), "name");
+    if (name != NULL && strlen(name) > MODEL_NAMESPACE_CHARS_MAX)
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "name"),
+                           MODEL_REASON_TOO_LONG,
+                           "must be at most %d characters: it is used as a pod label",
+                           MODEL_NAMESPACE_CHARS_MAX);
+    put_labels(object, json_object_get(object, "spec"));
+    check_gang(checker, object, path);
+}
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const char *mode = model_json_text(object, "completionMode");
+    bool indexed = mode != NULL && strcmp(mode, "Indexed") == 0;
+    const json_t *completions = json_object_get(object, "completions");
+    const char *restart = model_json_text(
+        json_object_get(json_object_get(object, "template"), "spec"), "restartPolicy");
+    if (!model_grid_fits(json_object_get(object, "template")))
+        model_check_report(
+            checker, MODEL_PATH_KEY(path, "template"), MODEL_REASON_TOO_LONG,
+            "is too large after the grid values are substituted; use fewer references to them");
+    if (restart == NULL || strcmp(restart, "Always") == 0)
+        model_check_report(checker,
+                           MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec"),
+                                          "restartPolicy"),
+                           MODEL_REASON_NOT_SUPPORTED, "must be Never or OnFailure in a Job");
+    if (completions == NULL && json_object_get(object, "parallelism") == NULL)
+        model_json_put(object, "completions", json_integer(1));
+    if (json_object_get(object, "parallelism") == NULL)
+        model_json_put(object, "parallelism", json_integer(1));
+    if (indexed && json_object_get(object, "completions") == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "completions"), MODEL_REASON_REQUIRED,
+                           "is required when completionMode is Indexed");
+    if (json_object_get(object, "podFailurePolicy") != NULL && restart != NULL &&
+        strcmp(restart, "Never") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "podFailurePolicy"), MODEL_REASON_INVALID,
+                           "requires restartPolicy: Never");
+    if (!indexed && json_object_get(object, "backoffLimitPerIndex") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "backoffLimitPerIndex"),
+                           MODEL_REASON_FORBIDDEN,
+                           "is allowed only when completionMode is Indexed");
+    if (json_object_get(object, "backoffLimit") == NULL)
+        model_json_put(object, "backoffLimit",
+                       json_integer(json_object_get(object, "backoffLimitPerIndex") != NULL
+                                        ? MODEL_SECONDS_MAX
+                                        : 6));
+}
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    static const char *const fields[] = {"template", "completions", "completionMode",
+                                         "backoffLimitPerIndex"};
+    for (size_t i = 0; i < MODEL_COUNT(fields); i++)
+        model_check_unchanged(checker, before, after, fields[i],
+                              "delete the Job first or use another name");
+}
+
+/* ---- per-pod fields */
+
+#define INDEX_NAME     "batch.kubernetes.io/job-completion-index"
+#define INDEX_VARIABLE "JOB_COMPLETION_INDEX"
+
+static void add_variable(json_t *containers, const char *name, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        json_t *container = json_array_get(containers, i);
+        json_t *env = json_object_get(container, "env");
+        if (env == NULL) {
+            env = model_json_require(json_array());
+            model_json_put(container, "env", env);
+        }
+        if (field_find(env, "name", name) == NULL)
+            (void)json_array_insert_new(
+                env, 0, model_json_require(json_pack("{ssss}", "name", name, "value", text)));
+    }
+}
+
+static bool is_indexed(const json_t *job)
+{
+    return strcmp(field_text(job, "spec.completionMode"), "Indexed") == 0;
+}
+
+/* Sets the environment variables that torchrun, MPI and similar tools expect, assuming one process
+ * per pod. */
+static void join_gang(const json_t *object, const char *index, json_t *pod_spec)
+{
+    const char *name = field_text(object, "metadata.name");
+    char size[24], master[2 * MODEL_NAMESPACE_CHARS_MAX + 8];
+    (void)snprintf(size, sizeof(size), "%lld",
+                   (long long)field_number(object, "spec.completions", 1));
+    (void)snprintf(master, sizeof(master), "%s-0.%s", name, field_text(pod_spec, "subdomain"));
+    const char *const variables[][2] = {
+        {"MASTER_PORT", MASTER_PORT}, {"MASTER_ADDR", master}, {"LOCAL_WORLD_SIZE", "1"},
+        {"LOCAL_RANK", "0"},          {"WORLD_SIZE", size},    {"RANK", index},
+    };
+    for (size_t i = 0; i < MODEL_COUNT(variables); i++)
+        add_variable(json_object_get(pod_spec, "containers"), variables[i][0], variables[i][1]);
+}
+
+/* Gives each pod of an Indexed Job its index, which is also part of its hostname so that other pods
+ * can find it. */
+static void individualize(const json_t *object, const struct model_pod_identity *place,
+                          json_t *metadata, json_t *pod_spec)
+{
+    char index[12], hostname[MODEL_NAMESPACE_CHARS_MAX + sizeof(index) + 1];
+    if (!is_indexed(object))
+        return;
+    (void)snprintf(index, sizeof(index), "%u", place->ordinal);
+    (void)snprintf(hostname, sizeof(hostname), "%s-%s", field_text(object, "metadata.name"), index);
+    model_json_put(json_object_get(metadata, "labels"), INDEX_NAME, json_string(index));
+    model_json_put(json_object_get(metadata, "annotations"), INDEX_NAME, json_string(index));
+    if (json_object_get(pod_spec, "hostname") == NULL &&
+        strlen(hostname) <= MODEL_NAMESPACE_CHARS_MAX)
+        model_json_put(pod_spec, "hostname", json_string(hostname));
+    add_variable(json_object_get(pod_spec, "containers"), INDEX_VARIABLE, index);
+    add_variable(json_object_get(pod_spec, "initContainers"), INDEX_VARIABLE, index);
+    model_grid_individualize(field_at(object, "spec.template"), place->ordinal);
+    if (is_gang(json_object_get(object, "metadata")))
+        join_gang(object, index, pod_spec);
+}
+
+/* ---- decoding */
+
+static const char *const actions[] = {
+    [MODEL_FAILURE_COUNT] = "Count",
+    [MODEL_FAILURE_IGNORE] = "Ignore",
+    [MODEL_FAILURE_FAIL_INDEX] = "FailIndex",
+    [MODEL_FAILURE_FAIL_JOB] = "FailJob",
+    NULL,
+};
+static const char *const operators[] = {"In", "NotIn", NULL};
+
+static void decode_rule(struct model_decoder *decoder, const json_t *item,
+                        struct model_failure_rule *rule)
+{
+    const json_t *codes = model_decode_object(decoder, item, "onExitCodes");
+    const json_t *values = model_decode_list(decoder, codes, "values");
+    size_t count = json_array_size(values);
+    int32_t *list = count > 0 ? MODEL_ARENA_ARRAY(&decoder->arena, int32_t, count) : NULL;
+    for (size_t i = 0; i < count; i++)
+        list[i] = (int32_t)json_integer_value(json_array_get(values, i));
+    *rule = (struct model_failure_rule){
+        .action = (enum model_failure_action)model_decode_choice(decoder, item, "action", actions,
+                                                                 MODEL_FAILURE_COUNT),
+        .on_disruption = codes == NULL,
+        .container = model_decode_text(decoder, codes, "containerName"),
+        .others = model_decode_choice(decoder, codes, "operator", operators, 0) == 1,
+        .codes = list,
+        .codes_count = count,
+    };
+}
+
+static void decode_rules(struct model_decoder *decoder, const json_t *spec, struct model_job *run)
+{
+    const json_t *list =
+        model_decode_list(decoder, model_decode_object(decoder, spec, "podFailurePolicy"), "rules");
+    size_t count = json_array_size(list);
+    if (count == 0)
+        return;
+    struct model_failure_rule *rules =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_failure_rule, count);
+    for (size_t i = 0; i < count; i++)
+        decode_rule(decoder, model_decode_item(decoder, list, i), &rules[i]);
+    run->rules = rules;
+    run->rules_count = count;
+}
+
+static void decode(struct model_decoder *decoder, const json_t *spec,
+                   struct model_workload *workload)
+{
+    static const char *const modes[] = {"NonIndexed", "Indexed", NULL};
+    struct model_job *run = &workload->run;
+    run->parallelism =
+        (uint32_t)model_decode_integer(decoder, spec, "parallelism", 1, 0, COMPLETIONS_MAX);
+    run->completions =
+        (uint32_t)model_decode_integer(decoder, spec, "completions", 0, 0, COMPLETIONS_MAX);
+    run->any_completes = json_object_get(spec, "completions") == NULL;
+    run->indexed = model_decode_choice(decoder, spec, "completionMode", modes, 0) == 1;
+    run->gang = is_gang(json_object_get(json_object_get(spec, "template"), "metadata"));
+    run->has_results = json_object_get(field_at(spec, "template.metadata.annotations"),
+                                       MODEL_ANNOTATION_GRID) != NULL;
+    run->suspended = model_decode_boolean(decoder, spec, "suspend", false);
+    run->retries = (uint32_t)model_decode_integer(decoder, spec, "backoffLimit", 6, 0, INT32_MAX);
+    run->retries_per_index = (uint32_t)model_decode_integer(decoder, spec, "backoffLimitPerIndex",
+                                                            UINT32_MAX, 0, UINT32_MAX);
+    run->failed_indexes_max = (uint32_t)model_decode_integer(decoder, spec, "maxFailedIndexes",
+                                                             UINT32_MAX, 0, UINT32_MAX);
+    run->deadline_seconds = (uint32_t)model_decode_integer(decoder, spec, "activeDeadlineSeconds",
+                                                           0, 0, MODEL_SECONDS_MAX);
+    run->ttl_seconds =
+        model_decode_integer(decoder, spec, "ttlSecondsAfterFinished", -1, -1, MODEL_SECONDS_MAX);
+    decode_rules(decoder, spec, run);
+    workload->replicas = run->any_completes ? run->parallelism : run->completions;
+}
+
+/* ---- schema */
+
+static const char *const completion_modes[] = {"NonIndexed", "Indexed", NULL};
+static const char *const replacement_policies[] = {"TerminatingOrFailed", "Failed", NULL};
+
+static void check_rule(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    bool by_code = json_object_get(object, "onExitCodes") != NULL;
+    bool by_condition = json_object_get(object, "onPodConditions") != NULL;
+    if (by_code == by_condition)
+        model_check_report(checker, path, MODEL_REASON_INVALID,
+                           "must have either onExitCodes or onPodConditions");
+}
+
+static void check_codes(struct model_checker *checker, json_t *object,
+                        const struct model_path *path)
+{
+    const char *operator= model_json_text(object, "operator");
+    const json_t *values = json_object_get(object, "values");
+    for (size_t i = 0; i < json_array_size(values); i++)
+        if (json_integer_value(json_array_get(values, i)) == 0 && operator!= NULL &&
+                                                                      strcmp(operator, "In") == 0)
+            model_check_report(checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "values"), i),
+                               MODEL_REASON_INVALID, "must not be 0, which means success");
+}
+
+static const struct model_schema_field exit_codes[] = {
+    {.name = "containerName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "operator", .type = MODEL_TYPE_STRING, .values = operators, .required = true},
+    {.name = "values",
+     .type = MODEL_TYPE_INT,
+     .shape = MODEL_SHAPE_LIST,
+     .min = 0,
+     .max = 255,
+     .items_max = 255,
+     .required = true},
+};
+static const struct model_schema_object schema_exit_codes = {
+    "PodFailurePolicyOnExitCodesRequirement", exit_codes, MODEL_COUNT(exit_codes), check_codes};
+
+static const char *const condition_types[] = {"DisruptionTarget", NULL};
+static const char *const condition_statuses[] = {"True", NULL};
+static const struct model_schema_field pod_condition[] = {
+    {.name = "type", .type = MODEL_TYPE_STRING, .values = condition_types, .required = true},
+    {.name = "status",
+     .type = MODEL_TYPE_STRING,
+     .values = condition_statuses,
+     .default_value = "True"},
+};
+static const struct model_schema_object schema_pod_condition = {
+    "PodFailurePolicyOnPodConditionsPattern", pod_condition, MODEL_COUNT(pod_condition), NULL};
+
+static const struct model_schema_field failure_rule[] = {
+    {.name = "action", .type = MODEL_TYPE_STRING, .values = actions, .required = true},
+    {.name = "onExitCodes", .type = MODEL_TYPE_OBJECT, .object = &schema_exit_codes},
+    {.name = "onPodConditions",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_pod_condition,
+     .items_max = 20},
+};
+static const struct model_schema_object schema_failure_rule = {
+    "PodFailurePolicyRule", failure_rule, MODEL_COUNT(failure_rule), check_rule};
+
+static const struct model_schema_field failure_policy[] = {
+    {.name = "rules",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_failure_rule,
+     .items_max = 20,
+     .required = true},
+};
+static const struct model_schema_object schema_failure_policy = {"PodFailurePolicy", failure_policy,
+                                                                 MODEL_COUNT(failure_policy), NULL};
+
+static const struct model_schema_field job_spec[] = {
+    {.name = "parallelism",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = COMPLETIONS_MAX},
+    {.name = "completions",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = COMPLETIONS_MAX},
+    {.name = "activeDeadlineSeconds", .type = MODEL_TYPE_INT, .min = 1, .max = MODEL_SECONDS_MAX},
+    {.name = "selector", .support = MODEL_SERVER}, /* Derived from the name. */
+    {.name = "manualSelector",
+     .support = MODEL_REJECTED,
+     .harmless = "false",
+     .reason = "a Job always selects its pods by its name"},
+    {.name = "template",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_pod_template,
+     .required = true},
+    {.name = "backoffLimit",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_SECONDS_MAX},
+    {.name = "ttlSecondsAfterFinished",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_SECONDS_MAX},
+    {.name = "completionMode",
+     .type = MODEL_TYPE_STRING,
+     .values = completion_modes,
+     .default_value = "NonIndexed"},
+    {.name = "suspend", .type = MODEL_TYPE_BOOL},
+    {.name = "podFailurePolicy", .type = MODEL_TYPE_OBJECT, .object = &schema_failure_policy},
+    {.name = "backoffLimitPerIndex",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = RETRIES_MAX},
+    {.name = "maxFailedIndexes",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = COMPLETIONS_MAX},
+    {.name = "podReplacementPolicy", .type = MODEL_TYPE_STRING, .values = replacement_policies},
+    {.name = "managedBy",
+     .support = MODEL_REJECTED,
+     .harmless = "\"kubernetes.io/job-controller\"",
+     .reason = "external Job controllers cannot be used"},
+    {.name = "successPolicy",
+     .support = MODEL_REJECTED,
+     .reason = "a Job succeeds only when all of its completions succeed"},
+    {.name = "scheduling",
+     .support = MODEL_REJECTED,
+     .reason = "the pods of a Job are placed individually"},
+};
+
+const struct model_schema_object model_schema_job_spec = {"JobSpec", job_spec,
+                                                          MODEL_COUNT(job_spec), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &model_schema_job_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema = {"Job", fields, MODEL_COUNT(fields), check_job};
+
+/* ---- columns */
+
+static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    bool failed = strcmp(field_condition(object, "Failed"), "True") == 0;
+    bool complete = strcmp(field_condition(object, "Complete"), "True") == 0;
+    bool suspended = strcmp(field_condition(object, "Suspended"), "True") == 0;
+    buf_append_text(&cell->text, failed      ? "Failed"
+                                 : complete  ? "Complete"
+                                 : suspended ? "Suspended"
+                                             : "Running");
+    cell->tone = failed ? TONE_BAD : complete ? TONE_GOOD : TONE_NONE;
+}
+
+static void fill_completions(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    long long succeeded = (long long)field_number(object, "status.succeeded", 0);
+    (void)now_wall_ms;
+    if (field_at(object, "spec.completions") != NULL)
+        buf_printf(&cell->text, "%lld/%lld", succeeded,
+                   (long long)field_number(object, "spec.completions", 1));
+    else
+        buf_printf(&cell->text, "%lld/1 of %lld", succeeded,
+                   (long long)field_number(object, "spec.parallelism", 1));
+}
+
+static const struct model_column columns[] = {
+    {"Status", "string", false, fill_status, NULL},
+    {"Completions", "string", false, fill_completions, NULL},
+    {"Duration", "string", false, model_cell_duration, NULL},
+    MODEL_COLUMN_AGE,
+    MODEL_COLUMNS_TEMPLATE,
+    MODEL_COLUMN_SELECTOR,
+};
+
+static const char *const pod_keys[] = {"spec", "template", NULL};
+
+const struct model_kind_info model_kind_job = {
+    .kind = MODEL_KIND_JOB,
+    .group = "batch",
+    .version = "v1",
+    .api_version = "batch/v1",
+    .name = "Job",
+    .plural = "jobs",
+    .singular = "job",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .pod_keys = pod_keys,
+    .decode = decode,
+    .individualize = individualize,
+    .index_label = INDEX_NAME,
+    .has_indexed_hostnames = is_indexed,
+    .schema = &schema,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};

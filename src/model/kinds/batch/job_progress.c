@@ -1,0 +1,22 @@
+/* shoal.dev/v1 JobProgress: the finished completions of a Job, so that no node runs one again. The
+ * Job controller writes it. Per-pod records also use this kind (core/controllers/pods/permits.h).
+ */
+#include "kinds/common.h"
+
+static const struct model_column columns[] = {
+    {"Succeeded", "string", false, NULL, "succeeded"},
+    {"Result", "string", false, NULL, "result"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_jobprogress = {
+    .kind = MODEL_KIND_JOBPROGRESS,
+    .group = "shoal.dev",
+    .version = "v1",
+    .api_version = "shoal.dev/v1",
+    .name = "JobProgress",
+    .plural = "jobprogresses",
+    .singular = "jobprogress",
+    .namespaced = true,
+    MODEL_LIST(columns),
+};

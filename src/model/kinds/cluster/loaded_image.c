@@ -1,0 +1,34 @@
+/* shoal.dev/v1 LoadedImage: maps an image name that no registry has to its manifest. The node that
+ * loaded the image, manually or from a pipeline step, writes it (src/agent/images/loaded_images.h).
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "kinds/common.h"
+#include "model/pipeline/pipeline.h"
+
+void model_loaded_image_key(const char *name, struct model_key *ret_key)
+{
+    *ret_key = (struct model_key){.kind = MODEL_KIND_LOADEDIMAGE};
+    (void)snprintf(ret_key->name, sizeof(ret_key->name), "%016llx",
+                   (unsigned long long)hash64(name, strlen(name), 0));
+}
+
+static const struct model_column columns[] = {
+    {"Image", "string", false, NULL, "image"},
+    {"Manifest", "string", false, NULL, "manifest"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_loadedimage = {
+    .kind = MODEL_KIND_LOADEDIMAGE,
+    .group = "shoal.dev",
+    .version = "v1",
+    .api_version = "shoal.dev/v1",
+    .name = "LoadedImage",
+    .plural = "images",
+    .singular = "image",
+    .by_group_only = true,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,57 @@
+/* core/v1 Namespace: a scope for object names. Deleting it deletes the objects in it. */
+#include "admission/pod_security.h"
+#include "kinds/common.h"
+
+/* Kubernetes labels each namespace with its name, so that selectors can find it. */
+static void check_labels(struct model_checker *checker, json_t *object,
+                         const struct model_path *path)
+{
+    json_t *meta = json_object_get(object, "metadata");
+    const char *name = model_json_text(meta, "name");
+    if (name == NULL)
+        return;
+    json_t *labels = json_object_get(meta, "labels");
+    model_check_pod_security_labels(checker, labels,
+                                    MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "labels"));
+    if (labels == NULL) {
+        labels = model_json_require(json_object());
+        model_json_put(meta, "labels", labels);
+    }
+    model_json_put(labels, "kubernetes.io/metadata.name", json_string(name));
+}
+
+static const struct model_schema_field model_fields[] = {
+    {.name = "finalizers", .shape = MODEL_SHAPE_LIST, .support = MODEL_SERVER},
+};
+
+static const struct model_schema_object schema_spec = {"NamespaceSpec", model_fields,
+                                                       MODEL_COUNT(model_fields), NULL};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema = {"Namespace", fields, MODEL_COUNT(fields),
+                                                  check_labels};
+
+static const struct model_column columns[] = {
+    {"Status", "string", false, NULL, "status.phase"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_namespace = {
+    .kind = MODEL_KIND_NAMESPACE,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "Namespace",
+    .plural = "namespaces",
+    .singular = "namespace",
+    .short_name = "ns",
+    .name_is_label = true,
+    .writable = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,157 @@
+/* core/v1 Node: a node of the cluster, derived from membership. Users may edit its labels and
+ * taints. */
+#include <string.h>
+
+#include "kinds/common.h"
+#include "model/units/display.h"
+#include "model/validation/node.h"
+#include "validation/formats.h"
+
+static void fill_status(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const char *ready = field_condition(node, "Ready");
+    (void)now_wall_ms;
+    bool is_ready = strcmp(ready, "True") == 0;
+    buf_append_text(&cell->text, is_ready ? "Ready" : ready[0] != '\0' ? "NotReady" : "Unknown");
+    if (field_true(node, "spec.unschedulable"))
+        buf_append_text(&cell->text, ",SchedulingDisabled");
+    cell->tone = is_ready ? TONE_GOOD : TONE_BAD;
+}
+
+/* Shows the node-role.kubernetes.io/ROLE labels, as kubectl does. */
+static void fill_roles(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    static const char prefix[] = "node-role.kubernetes.io/";
+    const char *key = NULL;
+    json_t *value = NULL;
+    (void)now_wall_ms;
+    json_object_foreach(field_at(node, "metadata.labels"), key, value)
+    {
+        if (strncmp(key, prefix, strlen(prefix)) == 0)
+            buf_printf(&cell->text, "%s%s", cell->text.size_bytes > 0 ? "," : "",
+                       key + strlen(prefix));
+    }
+}
+
+static void fill_address(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *address = field_find(field_at(node, "status.addresses"), "type", "InternalIP");
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, field_text(address, "address"));
+}
+
+static void fill_external(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *address = field_find(field_at(node, "status.addresses"), "type", "ExternalIP");
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, field_text(address, "address"));
+}
+
+static void fill_used(const json_t *node, const char *resource, struct model_cell *cell)
+{
+    char text[2 * MODEL_AMOUNT_TEXT_BYTES_MAX];
+    buf_append_text(
+        &cell->text,
+        model_amount_used(resource, field_text(field_at(node, "status.shoal.allocated"), resource),
+                          field_text(field_at(node, "status.allocatable"), resource), text, NULL));
+}
+
+static void fill_cpu(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    fill_used(node, "cpu", cell);
+}
+
+static void fill_memory(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    fill_used(node, "memory", cell);
+}
+
+static void fill_pods(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    fill_used(node, "pods", cell);
+}
+
+static const struct model_column columns[] = {
+    {"Status", "string", false, fill_status, NULL},
+    {"Roles", "string", false, fill_roles, NULL},
+    MODEL_COLUMN_AGE,
+    {"Version", "string", false, NULL, "status.nodeInfo.kubeletVersion"},
+    {"Internal-IP", "string", true, fill_address, NULL},
+    {"External-IP", "string", true, fill_external, NULL},
+    {"OS-Image", "string", true, NULL, "status.nodeInfo.osImage"},
+    {"Kernel-Version", "string", true, NULL, "status.nodeInfo.kernelVersion"},
+    {"Container-Runtime", "string", true, NULL, "status.nodeInfo.containerRuntimeVersion"},
+    /* Shoal adds the membership state and the allocated resources. */
+    {"State", "string", true, NULL, "status.shoal.state"},
+    {"CPU", "string", true, fill_cpu, NULL},
+    {"Memory", "string", true, fill_memory, NULL},
+    {"Pods", "string", true, fill_pods, NULL},
+};
+
+/* ---- labels and taints */
+
+static int check_text(const char *field, enum model_format format, const char *text,
+                      struct error *error)
+{
+    return text != NULL && model_format_fits(format, text)
+               ? 0
+               : error_set(error, ERROR_INVALID, "%s: \"%.80s\" must be %s", field,
+                           text != NULL ? text : "?", model_format_expected(format));
+}
+
+static int check_taint(const json_t *taint, struct error *error)
+{
+    static const char *const effects[] = {"NoSchedule", "PreferNoSchedule", "NoExecute"};
+    const char *effect = field_text(taint, "effect");
+    if (check_text("spec.taints[].key", MODEL_FORMAT_QUALIFIED, field_text(taint, "key"), error) <
+            0 ||
+        check_text("spec.taints[].value", MODEL_FORMAT_LABEL_VALUE, field_text(taint, "value"),
+                   error) < 0)
+        return -1;
+    for (size_t i = 0; i < MODEL_COUNT(effects); i++)
+        if (strcmp(effects[i], effect) == 0)
+            return 0;
+    return error_set(error, ERROR_INVALID,
+                     "spec.taints[].effect: must be NoSchedule, PreferNoSchedule or NoExecute, "
+                     "not \"%.80s\"",
+                     effect);
+}
+
+int model_node_check_labels_and_taints(const json_t *node, struct error *error)
+{
+    json_t *labels = field_at(node, "metadata.labels"), *value = NULL;
+    const json_t *taints = field_at(node, "spec.taints");
+    const char *name = NULL;
+    if (json_object_size(labels) > MODEL_NODE_LABELS_MAX)
+        return error_set(error, ERROR_INVALID, "metadata.labels: must have at most %d items",
+                         MODEL_NODE_LABELS_MAX);
+    if (json_array_size(taints) > MODEL_NODE_TAINTS_MAX)
+        return error_set(error, ERROR_INVALID, "spec.taints: must have at most %d items",
+                         MODEL_NODE_TAINTS_MAX);
+    json_object_foreach(labels, name, value)
+    {
+        if (check_text("metadata.labels", MODEL_FORMAT_QUALIFIED, name, error) < 0 ||
+            check_text("metadata.labels", MODEL_FORMAT_LABEL_VALUE, model_json_text(labels, name),
+                       error) < 0)
+            return -1;
+    }
+    for (size_t i = 0; i < json_array_size(taints); i++)
+        if (check_taint(json_array_get(taints, i), error) < 0)
+            return -1;
+    return 0;
+}
+
+const struct model_kind_info model_kind_node = {
+    .kind = MODEL_KIND_NODE,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "Node",
+    .plural = "nodes",
+    .singular = "node",
+    .short_name = "no",
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,229 @@
+#include "common.h"
+
+#include <string.h>
+
+#include "base/address.h"
+#include "base/json_text.h"
+#include "decode/decoder.h"
+#include "model/decode/service.h"
+#include "model/units/cron.h"
+#include "model/units/timestamp.h"
+
+/* ---- fields */
+
+static const struct model_schema_field reference[] = {
+    {.name = "kind", .type = MODEL_TYPE_STRING},
+    {.name = "namespace", .type = MODEL_TYPE_STRING},
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "uid", .type = MODEL_TYPE_STRING},
+    {.name = "apiVersion", .type = MODEL_TYPE_STRING},
+    {.name = "resourceVersion", .type = MODEL_TYPE_STRING},
+    {.name = "fieldPath", .type = MODEL_TYPE_STRING},
+};
+
+const struct model_schema_object model_schema_object_reference = {"ObjectReference", reference,
+                                                                  MODEL_COUNT(reference), NULL};
+
+/* ---- columns */
+
+void model_column_fill(const struct model_column *column, const json_t *object,
+                       wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    buf_clear(&cell->text);
+    cell->tone = TONE_NONE;
+    if (column->fill != NULL) {
+        column->fill(object, now_wall_ms, cell);
+    } else {
+        const json_t *value = field_at(object, column->path);
+        if (json_is_integer(value))
+            buf_printf(&cell->text, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
+        else if (json_is_boolean(value))
+            buf_append_text(&cell->text, json_is_true(value) ? "true" : "false");
+        else if (json_is_string(value))
+            buf_append_text(&cell->text, json_text(value));
+        else if (strcmp(column->type, "integer") == 0)
+            buf_append_text(&cell->text, "0");
+        else if (strcmp(column->type, "boolean") == 0)
+            buf_append_text(&cell->text, "false");
+    }
+    if (cell->text.size_bytes == 0)
+        buf_append_text(&cell->text, "<none>");
+}
+
+void model_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    buf_append_text(
+        &cell->text,
+        timestamp_format_age(field_text(object, "metadata.creationTimestamp"), now_wall_ms, text));
+}
+
+void model_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const char *start = field_text(object, "status.startTime");
+    const char *end = field_text(object, "status.completionTime");
+    uint64_t start_ms = 0, end_ms = now_wall_ms;
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    if (start[0] == '\0' || !timestamp_parse(start, &start_ms) ||
+        (end[0] != '\0' && !timestamp_parse(end, &end_ms)))
+        return;
+    buf_append_text(&cell->text, duration_format(end_ms > start_ms ? end_ms - start_ms : 0, text));
+}
+
+static void join(const json_t *object, const char *key, struct model_cell *cell)
+{
+    const json_t *list = field_at(object, "spec.template.spec.containers");
+    for (size_t i = 0; i < json_array_size(list); i++)
+        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", field_text(json_array_get(list, i), key));
+}
+
+void model_cell_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    join(object, "name", cell);
+}
+
+void model_cell_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    join(object, "image", cell);
+}
+
+void model_cell_pairs(json_t *pairs, struct model_cell *cell)
+{
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach(pairs, key, value)
+    {
+        const char *text = json_string_value(value);
+        buf_printf(&cell->text, "%s%s=%s", cell->text.size_bytes > 0 ? "," : "", key,
+                   text != NULL ? text : "");
+    }
+}
+
+void model_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    model_cell_pairs(field_selector(object), cell);
+}
+
+/* ---- checks */
+
+/* Appends the first label that the selector requires but `labels` lacks. Appends nothing if only an
+ * expression fails. */
+static void describe_mismatch(const struct model_selector *selector,
+                              const struct model_pairs *labels, struct buf *text)
+{
+    for (size_t i = 0; i < selector->match_labels.count; i++) {
+        const struct model_pair *wanted = &selector->match_labels.items[i];
+        const char *value = model_pairs_get(labels, wanted->key);
+        if (value == NULL || strcmp(value, wanted->value) != 0) {
+            buf_printf(text, ", which requires %s: %s", wanted->key, wanted->value);
+            return;
+        }
+    }
+}
+
+void model_check_selection(struct model_checker *checker, const json_t *object,
+                           const struct model_path *path)
+{
+    const json_t *template = json_object_get(object, "template");
+    struct model_decoder decoder = {.invalid_field = ""};
+    struct model_selector selector = model_decode_selector(&decoder, object, "selector");
+    struct model_pairs labels =
+        model_decode_pairs(&decoder, json_object_get(template, "metadata"), "labels");
+    if (decoder.invalid_field[0] == '\0' && !model_selector_matches(&selector, &labels)) {
+        struct buf detail;
+        buf_init(&detail, 1024);
+        describe_mismatch(&selector, &labels, &detail);
+        const struct model_path *meta =
+            MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "metadata");
+        model_check_report(checker, MODEL_PATH_KEY(meta, "labels"), MODEL_REASON_INVALID,
+                           "do not match spec.selector%s", buf_text(&detail));
+        buf_fini(&detail);
+    }
+    model_arena_free(decoder.arena.chunks);
+}
+
+void model_check_unchanged(struct model_checker *checker, const json_t *before, const json_t *after,
+                           const char *field, const char *why)
+{
+    json_t *was = json_object_get(json_object_get(before, "spec"), field);
+    json_t *is = json_object_get(json_object_get(after, "spec"), field);
+    if (was != is && !json_equal(was, is))
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"), field),
+                           MODEL_REASON_INVALID, "field is immutable; %s", why);
+}
+
+/* Returns why `address` cannot be an endpoint, or NULL. As in Kubernetes (ValidateEndpointIP),
+ * host-local addresses are rejected because they differ on each node. A cluster IP would have to be
+ * translated twice. */
+static const char *problem_of(const struct address *address)
+{
+    const uint8_t *ip = address->ip + 12;
+    uint32_t number = (uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3];
+    if (!address_is_ipv4(address))
+        return "must be an IPv4 address; Services do not support IPv6";
+    if (number >> (32 - MODEL_SERVICE_PREFIX_BITS) ==
+        MODEL_SERVICE_NETWORK >> (32 - MODEL_SERVICE_PREFIX_BITS))
+        return "is a cluster IP; use the address of one of the Service's endpoints";
+    if (ip[0] == 0 || ip[0] == 127 || ip[0] >= 224 || (ip[0] == 169 && ip[1] == 254))
+        return "is not reachable from all nodes";
+    return NULL;
+}
+
+void model_check_endpoint_address(struct model_checker *checker, const json_t *address,
+                                  const struct model_path *path)
+{
+    const char *text = json_string_value(address);
+    struct address parsed;
+    struct error ignored = ERROR_INIT;
+    if (text == NULL || address_parse(text, 0, &parsed, &ignored) < 0 || parsed.port != 0)
+        return; /* Schema validation has already reported it. */
+    const char *problem = problem_of(&parsed);
+    if (problem != NULL)
+        model_check_report(checker, path, MODEL_REASON_INVALID, "'%.*s' %s", MODEL_SHOWN_CHARS_MAX,
+                           text, problem);
+}
+
+const char *const model_concurrency_policies[] = {"Allow", "Forbid", "Replace", NULL};
+
+void model_check_schedule(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
+{
+    const char *text = model_json_text(object, "schedule");
+    const char *zone = model_json_text(object, "timeZone");
+    struct model_schedule schedule;
+    struct error error = ERROR_INIT;
+    if (text != NULL && model_schedule_parse(text, &schedule, &error) < 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "schedule"), MODEL_REASON_INVALID, "%s",
+                           error.message);
+    if (zone != NULL && model_schedule_set_zone(&schedule, zone, &error) < 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "timeZone"), MODEL_REASON_INVALID, "%s",
+                           error.message);
+}
+
+void model_check_data_size(struct model_checker *checker, size_t size_bytes,
+                           const struct model_path *path)
+{
+    if (size_bytes > MODEL_DATA_BYTES_MAX)
+        model_check_report(checker, MODEL_PATH_KEY(path, "data"), MODEL_REASON_TOO_LONG,
+                           "Too long: may not be more than %zu bytes", MODEL_DATA_BYTES_MAX);
+}
+
+/* ---- updates */
+
+void model_check_immutable(struct model_checker *checker, const json_t *before, const json_t *after,
+                           const char *const *fields, size_t count, const char *kind)
+{
+    if (!json_is_true(json_object_get(before, "immutable")))
+        return;
+    for (size_t i = 0; i < count; i++) {
+        const json_t *was = json_object_get(before, fields[i]);
+        const json_t *is = json_object_get(after, fields[i]);
+        if (was != is && !json_equal(was, is))
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, fields[i]),
+                               MODEL_REASON_FORBIDDEN,
+                               "the %s is immutable; create a new one with another name", kind);
+    }
+}

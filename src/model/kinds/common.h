@@ -1,0 +1,78 @@
+/* Fields, columns and checks that several kinds share. */
+#ifndef SHOAL_MODEL_KINDS_COMMON_H
+#define SHOAL_MODEL_KINDS_COMMON_H
+
+#include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "model/table/column.h"
+#include "schema/tables.h"
+#include "validation/checker.h"
+
+#define MODEL_SECONDS_MAX 2147483647
+
+/* The fields that every user-writable kind starts and ends with. */
+#define MODEL_FIELDS_BEGIN                                                                         \
+    {.name = "apiVersion", .type = MODEL_TYPE_STRING, .required = true},                           \
+        {.name = "kind", .type = MODEL_TYPE_STRING, .required = true},                             \
+    {                                                                                              \
+        .name = "metadata", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_meta,        \
+        .default_value = "{}"                                                                      \
+    }
+#define MODEL_FIELD_STATUS                                                                         \
+    {                                                                                              \
+        .name = "status", .support = MODEL_SERVER                                                  \
+    }
+
+/* A workload's pod template: metadata and spec. */
+extern const struct model_schema_object model_schema_pod_template;
+extern const struct model_schema_object model_schema_job_spec;
+/* core/v1 ObjectReference. */
+extern const struct model_schema_object model_schema_object_reference;
+
+/* Reports an error if the selector does not match the template's labels. */
+void model_check_selection(struct model_checker *checker, const json_t *object,
+                           const struct model_path *path);
+/* Reports an error if `field` of the spec changed. `why` tells the user what to do instead. */
+void model_check_unchanged(struct model_checker *checker, const json_t *before, const json_t *after,
+                           const char *field, const char *why);
+
+/* Reports an error if `size_bytes`, the decoded size of a Secret or ConfigMap, is too large. */
+void model_check_data_size(struct model_checker *checker, size_t size_bytes,
+                           const struct model_path *path);
+
+/* Reports each of `fields` that changed if `before` is marked immutable. */
+void model_check_immutable(struct model_checker *checker, const json_t *before, const json_t *after,
+                           const char *const *fields, size_t count, const char *kind);
+
+/* Reports an error if `address` cannot be a Service endpoint. */
+void model_check_endpoint_address(struct model_checker *checker, const json_t *address,
+                                  const struct model_path *path);
+
+/* Validates the schedule and timeZone fields of a spec. */
+void model_check_schedule(struct model_checker *checker, json_t *object,
+                          const struct model_path *path);
+extern const char *const model_concurrency_policies[];
+#define MODEL_HISTORY_MAX 1000 /* Finished runs to keep. */
+
+/* Fill functions for columns. */
+void model_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+/* Shows the time from status.startTime to status.completionTime or now. */
+void model_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_cell_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_cell_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+/* Appends pairs as "a=1,b=2". */
+void model_cell_pairs(json_t *pairs, struct model_cell *cell);
+
+/* clang-format off */
+#define MODEL_COLUMN_AGE {"Age", "string", false, model_cell_age, NULL}
+/* Workload columns for `get -o wide`. */
+#define MODEL_COLUMNS_TEMPLATE                                                                      \
+    {"Containers", "string", true, model_cell_containers, NULL},                                    \
+    {"Images", "string", true, model_cell_images, NULL}
+#define MODEL_COLUMN_SELECTOR {"Selector", "string", true, model_cell_selector, NULL}
+/* clang-format on */
+
+#define MODEL_LIST(array) .array = (array), .array##_count = MODEL_COUNT(array)
+
+#endif

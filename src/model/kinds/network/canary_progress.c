@@ -1,0 +1,20 @@
+/* shoal.dev/v1 CanaryProgress: the step that a canary has reached (model/object/canary.h). Written
+ * by the canary controller. */
+#include "kinds/common.h"
+
+static const struct model_column columns[] = {
+    {"Ingress", "string", false, NULL, "status.ingress"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_canaryprogress = {
+    .kind = MODEL_KIND_CANARYPROGRESS,
+    .group = "shoal.dev",
+    .version = "v1",
+    .api_version = "shoal.dev/v1",
+    .name = "CanaryProgress",
+    .plural = "canaryprogresses",
+    .singular = "canaryprogress",
+    .namespaced = true,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,161 @@
+/* discovery.k8s.io/v1 EndpointSlice: backends with the same ports for the Service in the label
+ * kubernetes.io/service-name. Slices for pods are generated, and users write the others. */
+#include <string.h>
+
+#include "kinds/common.h"
+#include "model/decode/endpoints.h"
+
+/* ---- schema */
+
+static const struct model_schema_field conditions[] = {
+    {.name = "ready", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "serving", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "terminating", .type = MODEL_TYPE_BOOL},
+};
+static const struct model_schema_object schema_conditions = {"EndpointConditions", conditions,
+                                                             MODEL_COUNT(conditions), NULL};
+
+static void check_endpoint(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
+{
+    const json_t *addresses = json_object_get(object, "addresses");
+    for (size_t i = 0; i < json_array_size(addresses); i++)
+        model_check_endpoint_address(checker, json_array_get(addresses, i),
+                                     MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "addresses"), i));
+}
+
+static const struct model_schema_field endpoint[] = {
+    /* Additional addresses have no defined meaning, and kube-proxy ignores them. */
+    {.name = "addresses",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .format = MODEL_FORMAT_IP,
+     .items_max = 1,
+     .required = true},
+    {.name = "conditions", .type = MODEL_TYPE_OBJECT, .object = &schema_conditions},
+    {.name = "hostname", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "targetRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_reference},
+    {.name = "deprecatedTopology", .support = MODEL_IGNORED, .reason = "use nodeName instead"},
+    {.name = "nodeName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "zone", .type = MODEL_TYPE_STRING},
+    {.name = "hints",
+     .support = MODEL_IGNORED,
+     .reason = "clients in every zone use all endpoints"},
+};
+static const struct model_schema_object schema_endpoint = {"Endpoint", endpoint,
+                                                           MODEL_COUNT(endpoint), check_endpoint};
+
+static const struct model_schema_field port[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "protocol",
+     .type = MODEL_TYPE_STRING,
+     .values = model_protocol_names,
+     .default_value = "TCP"},
+    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
+};
+/* Kubernetes calls this EndpointPort, which collides with the core/v1 type. */
+static const struct model_schema_object schema_port = {"EndpointSlicePort", port, MODEL_COUNT(port),
+                                                       NULL};
+
+static void check_slice(struct model_checker *checker, json_t *object,
+                        const struct model_path *path)
+{
+    const char *type = model_json_text(object, "addressType");
+    const json_t *labels = json_object_get(json_object_get(object, "metadata"), "labels");
+    if (type != NULL && strcmp(type, "IPv4") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "addressType"), MODEL_REASON_NOT_SUPPORTED,
+                           "must be IPv4%s",
+                           strcmp(type, "FQDN") == 0
+                               ? "; for a DNS name, create a Service of type ExternalName"
+                               : "; Services do not support IPv6");
+    if (json_object_get(labels, MODEL_LABEL_SERVICE_NAME) == NULL &&
+        model_check_has_no_errors(checker))
+        model_check_warn(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "labels"),
+                         "the label %s is missing, so the slice belongs to no Service",
+                         MODEL_LABEL_SERVICE_NAME);
+}
+
+static const char *const types[] = {"IPv4", "IPv6", "FQDN", NULL};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "endpoints",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_endpoint,
+     .items_max = MODEL_ENDPOINTS_MAX},
+    {.name = "ports",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_port,
+     .items_max = MODEL_SERVICE_PORTS_MAX},
+    {.name = "addressType", .type = MODEL_TYPE_STRING, .values = types, .required = true},
+};
+static const struct model_schema_object schema = {"EndpointSlice", fields, MODEL_COUNT(fields),
+                                                  check_slice};
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    if (!json_equal(json_object_get(before, "addressType"), json_object_get(after, "addressType")))
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "addressType"),
+                           MODEL_REASON_INVALID,
+                           "field is immutable; create a new slice with another name");
+}
+
+/* ---- columns */
+
+/* The number that kubectl shows. */
+#define SHOWN_MAX 3
+
+static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *ports = json_object_get(object, "ports");
+    size_t count = json_array_size(ports);
+    (void)now_wall_ms;
+    for (size_t i = 0; i < count && i < SHOWN_MAX; i++)
+        buf_printf(&cell->text, "%s%lld", i > 0 ? "," : "",
+                   (long long)field_number(json_array_get(ports, i), "port", 0));
+    if (count == 0)
+        buf_append_text(&cell->text, "<unset>");
+    if (count > SHOWN_MAX)
+        buf_printf(&cell->text, " + %zu more...", count - SHOWN_MAX);
+}
+
+static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *endpoints = json_object_get(object, "endpoints");
+    size_t count = json_array_size(endpoints);
+    (void)now_wall_ms;
+    for (size_t i = 0; i < count && i < SHOWN_MAX; i++) {
+        const json_t *addresses = json_object_get(json_array_get(endpoints, i), "addresses");
+        const char *address = json_string_value(json_array_get(addresses, 0));
+        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", address != NULL ? address : "");
+    }
+    if (count == 0)
+        buf_append_text(&cell->text, "<unset>");
+    if (count > SHOWN_MAX)
+        buf_printf(&cell->text, " + %zu more...", count - SHOWN_MAX);
+}
+
+static const struct model_column columns[] = {
+    {"AddressType", "string", false, NULL, "addressType"},
+    {"Ports", "string", false, fill_ports, NULL},
+    {"Endpoints", "string", false, fill_endpoints, NULL},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_endpointslice = {
+    .kind = MODEL_KIND_ENDPOINTSLICE,
+    .group = "discovery.k8s.io",
+    .version = "v1",
+    .api_version = "discovery.k8s.io/v1",
+    .name = "EndpointSlice",
+    .plural = "endpointslices",
+    .singular = "endpointslice",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,114 @@
+/* core/v1 Endpoints: the backends of the Service with the same name. They are derived from pods if
+ * the Service has a selector, and written by users otherwise. */
+#include "model/decode/endpoints.h"
+#include "kinds/common.h"
+
+/* ---- schema */
+
+static void check_address(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
+{
+    model_check_endpoint_address(checker, json_object_get(object, "ip"),
+                                 MODEL_PATH_KEY(path, "ip"));
+}
+
+static const struct model_schema_field address_fields[] = {
+    {.name = "ip", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_IP, .required = true},
+    {.name = "targetRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_reference},
+    {.name = "hostname", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "nodeName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+};
+static const struct model_schema_object schema_address = {
+    "EndpointAddress", address_fields, MODEL_COUNT(address_fields), check_address};
+
+static const struct model_schema_field port[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "protocol",
+     .type = MODEL_TYPE_STRING,
+     .values = model_protocol_names,
+     .default_value = "TCP"},
+    {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
+};
+static const struct model_schema_object schema_port = {"EndpointPort", port, MODEL_COUNT(port),
+                                                       NULL};
+
+#define ADDRESSES(name_)                                                                           \
+    {                                                                                              \
+        .name = (name_), .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
+        .object = &schema_address, .items_max = MODEL_ENDPOINTS_MAX                                \
+    }
+
+static const struct model_schema_field subset_fields[] = {
+    ADDRESSES("addresses"),
+    ADDRESSES("notReadyAddresses"),
+    {.name = "ports",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_port,
+     .items_max = MODEL_SERVICE_PORTS_MAX},
+};
+static const struct model_schema_object schema_subset = {"EndpointSubset", subset_fields,
+                                                         MODEL_COUNT(subset_fields), NULL};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "subsets",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_subset,
+     .items_max = MODEL_ENDPOINT_GROUPS_MAX},
+};
+static const struct model_schema_object schema = {"Endpoints", fields, MODEL_COUNT(fields), NULL};
+
+/* ---- columns */
+
+/* The number that kubectl shows. */
+#define SHOWN_MAX 3
+
+static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *subsets = json_object_get(object, "subsets");
+    size_t count = 0;
+    (void)now_wall_ms;
+    for (size_t i = 0; i < json_array_size(subsets); i++) {
+        const json_t *subset = json_array_get(subsets, i);
+        const json_t *addresses = json_object_get(subset, "addresses");
+        const json_t *ports = json_object_get(subset, "ports");
+        size_t ports_count = json_array_size(ports);
+        for (size_t j = 0; j < json_array_size(addresses) * (ports_count > 0 ? ports_count : 1);
+             j++) {
+            const json_t *address =
+                json_array_get(addresses, ports_count > 0 ? j / ports_count : j);
+            if (count++ >= SHOWN_MAX)
+                continue;
+            buf_printf(&cell->text, "%s%s", count > 1 ? "," : "", field_text(address, "ip"));
+            if (ports_count > 0)
+                buf_printf(
+                    &cell->text, ":%lld",
+                    (long long)field_number(json_array_get(ports, j % ports_count), "port", 0));
+        }
+    }
+    if (count > SHOWN_MAX)
+        buf_printf(&cell->text, " + %zu more...", count - SHOWN_MAX);
+}
+
+static const struct model_column columns[] = {
+    {"Endpoints", "string", false, fill_endpoints, NULL},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_endpoints = {
+    .kind = MODEL_KIND_ENDPOINTS,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "Endpoints",
+    .plural = "endpoints",
+    .singular = "endpoints",
+    .short_name = "ep",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

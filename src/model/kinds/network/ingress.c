@@ -1,0 +1,438 @@
+/* networking.k8s.io/v1 Ingress: routes HTTP requests to Services by host and path. */
+#include "model/decode/ingress.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "kinds/common.h"
+#include "validation/foreign_annotations.h"
+#include "validation/formats.h"
+
+/* ---- ingress-nginx annotations, which are common in real manifests */
+
+/* Returns true if `text` is safe to put in an HTTP request line. */
+static bool is_path_text(const char *text)
+{
+    size_t length = 0;
+    while ((unsigned char)text[length] > ' ' && text[length] != 0x7f)
+        length++;
+    return text[length] == '\0' && length <= MODEL_INGRESS_PATH_BYTES_MAX;
+}
+
+static bool is_flag(const char *text)
+{
+    return strcmp(text, "true") == 0 || strcmp(text, "false") == 0;
+}
+
+static bool is_number(const char *text)
+{
+    size_t length = strlen(text);
+    return length > 0 && length < 7 && strspn(text, "0123456789") == length;
+}
+
+static bool is_size(const char *text)
+{
+    uint64_t bytes;
+    return model_ingress_size(text, &bytes);
+}
+
+static bool is_total(const char *text)
+{
+    return is_number(text) && strtoul(text, NULL, 10) >= MODEL_INGRESS_WEIGHT_TOTAL;
+}
+
+/* Returns true for a valid header or cookie name. */
+static bool is_name(const char *text)
+{
+    static const char letters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
+    size_t length = strlen(text);
+    return length > 0 && length <= 128 && strspn(text, letters) == length;
+}
+
+/* Returns true for a valid header value without surrounding spaces. */
+static bool is_header_value(const char *text)
+{
+    size_t length = strlen(text);
+    for (size_t i = 0; i < length; i++)
+        if (text[i] < ' ' || text[i] > '~')
+            return false;
+    return length > 0 && length <= 1024 && text[0] != ' ' && text[length - 1] != ' ';
+}
+
+#define FLAG    is_flag, "must be \"true\" or \"false\""
+#define SECONDS is_number, "must be a number of seconds, such as \"60\""
+#define NAME    is_name, "must consist of letters, digits, '-' and '_'"
+
+/* Annotations that would be unsafe to ignore are rejected. Unlisted ones cause a warning. */
+static const struct {
+    const char *name; /* A trailing "-" matches any suffix. */
+    bool (*fits)(const char *value);
+    /* The error for an invalid value, or if `fits` is NULL, why it is not supported. */
+    const char *reason;
+} annotations[] = {
+    {"rewrite-target", is_path_text, "must be a path of at most 4096 bytes, without spaces"},
+    {"use-regex", FLAG},
+    {"ssl-redirect", FLAG},
+    {"force-ssl-redirect", FLAG},
+    {"proxy-body-size", is_size, "must be a size, such as \"8m\""},
+    {"proxy-read-timeout", SECONDS},
+    {"proxy-send-timeout", SECONDS},
+    {"canary", FLAG},
+    {"canary-weight", is_number, "must be an integer, such as \"20\""},
+    {"canary-weight-total", is_total, "must be an integer from 100 to 999999"},
+    {"canary-by-header", NAME},
+    {"canary-by-header-value", is_header_value,
+     "must be a header value: ASCII without surrounding spaces"},
+    {"canary-by-cookie", NAME},
+    {"canary-by-header-pattern", NULL,
+     "headers can only be matched exactly; use canary-by-header-value"},
+    {"auth-", NULL, "requests would not be authenticated"},
+    {"whitelist-source-range", NULL, "requests from every address would be allowed"},
+    {"allowlist-source-range", NULL, "requests from every address would be allowed"},
+    {"denylist-source-range", NULL, "requests from every address would be allowed"},
+    {"permanent-redirect", NULL, "requests would not be redirected"},
+    {"temporal-redirect", NULL, "requests would not be redirected"},
+    {"configuration-snippet", NULL, "the ingress proxy is not nginx"},
+    {"server-snippet", NULL, "the ingress proxy is not nginx"},
+};
+
+static void check_annotation(struct model_checker *checker, const char *name, const char *value,
+                             const struct model_path *path)
+{
+    size_t i = 0;
+    for (; i < MODEL_COUNT(annotations); i++) {
+        size_t length = strlen(annotations[i].name);
+        if (strcmp(name, annotations[i].name) == 0 ||
+            (annotations[i].name[length - 1] == '-' &&
+             strncmp(name, annotations[i].name, length) == 0))
+            break;
+    }
+    if (i == MODEL_COUNT(annotations)) {
+        bool known = strcmp(value, "HTTP") == 0 || strcmp(value, "GRPC") == 0;
+        if (strcmp(name, "backend-protocol") != 0 || !known)
+            model_check_warn(checker, path, "is ignored");
+    } else if (annotations[i].fits == NULL) {
+        model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED, "is not supported: %s",
+                           annotations[i].reason);
+    } else if (!annotations[i].fits(value)) {
+        model_check_report(checker, path, MODEL_REASON_INVALID, "%s", annotations[i].reason);
+    }
+}
+
+static void check_steps(struct model_checker *checker, const char *text, bool has_weight,
+                        uint32_t weight_total, const struct model_path *path)
+{
+    struct model_canary_steps steps;
+    struct error error = ERROR_INIT;
+    if (has_weight)
+        model_check_report(checker, path, MODEL_REASON_FORBIDDEN,
+                           "cannot be set together with canary-weight");
+    else if (model_canary_steps_parse(text, weight_total, &steps, &error) < 0)
+        model_check_report(checker, path, MODEL_REASON_INVALID, "%s", error.message);
+}
+
+static void check_canary(struct model_checker *checker, const json_t *pairs,
+                         const struct model_path *path)
+{
+    const char *canary = model_json_text(pairs, MODEL_INGRESS_ANNOTATION "canary");
+    const char *weight = model_json_text(pairs, MODEL_INGRESS_ANNOTATION "canary-weight");
+    const char *total = model_json_text(pairs, MODEL_INGRESS_ANNOTATION "canary-weight-total");
+    const char *header = model_json_text(pairs, MODEL_INGRESS_ANNOTATION "canary-by-header");
+    const char *value = model_json_text(pairs, MODEL_INGRESS_ANNOTATION "canary-by-header-value");
+    const char *errors = model_json_text(pairs, MODEL_ANNOTATION_CANARY_ERRORS);
+    const char *mirror = model_json_text(pairs, MODEL_ANNOTATION_CANARY_MIRROR);
+    const char *steps = model_json_text(pairs, MODEL_ANNOTATION_CANARY_STEPS);
+    unsigned long most = total != NULL ? strtoul(total, NULL, 10) : MODEL_INGRESS_WEIGHT_TOTAL;
+    if (weight != NULL && model_check_has_no_errors(checker) && strtoul(weight, NULL, 10) > most)
+        model_check_report(
+            checker, MODEL_PATH_MAP_KEY(path, MODEL_INGRESS_ANNOTATION "canary-weight"),
+            MODEL_REASON_INVALID, "must not exceed canary-weight-total, which is %lu", most);
+    if (value != NULL && header == NULL)
+        model_check_report(
+            checker, MODEL_PATH_MAP_KEY(path, MODEL_INGRESS_ANNOTATION "canary-by-header-value"),
+            MODEL_REASON_INVALID, "requires canary-by-header, which names the header");
+    if (steps != NULL)
+        check_steps(checker, steps, weight != NULL, (uint32_t)most,
+                    MODEL_PATH_MAP_KEY(path, MODEL_ANNOTATION_CANARY_STEPS));
+    if (canary == NULL &&
+        (weight != NULL || steps != NULL || header != NULL || errors != NULL || mirror != NULL))
+        model_check_warn(
+            checker, path,
+            "a canary also requires " MODEL_INGRESS_ANNOTATION
+            "canary: \"true\"; without it, this Ingress gets all requests for its paths");
+}
+
+static void check_annotations(struct model_checker *checker, const json_t *object,
+                              const struct model_path *path)
+{
+    static const char prefix[] = MODEL_INGRESS_ANNOTATION;
+    json_t *pairs = json_object_get(json_object_get(object, "metadata"), "annotations");
+    const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations");
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach(pairs, key, value)
+    {
+        if (strncmp(key, prefix, sizeof(prefix) - 1) == 0)
+            check_annotation(checker, key + sizeof(prefix) - 1, json_text(value),
+                             MODEL_PATH_MAP_KEY(at, key));
+    }
+    check_canary(checker, pairs, at);
+    model_check_foreign_annotations(checker, object, true, path);
+}
+
+/* ---- cross-field validation */
+
+static void check_backend(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
+{
+    if (json_object_get(object, "service") == NULL && model_check_has_no_errors(checker))
+        model_check_report(checker, MODEL_PATH_KEY(path, "service"), MODEL_REASON_REQUIRED,
+                           "is required, for example {name: web, port: {number: 80}}");
+}
+
+static void check_port(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    bool named = json_object_get(object, "name") != NULL;
+    bool numbered = json_object_get(object, "number") != NULL;
+    if (named == numbered && model_check_has_no_errors(checker))
+        model_check_report(checker, path, named ? MODEL_REASON_FORBIDDEN : MODEL_REASON_REQUIRED,
+                           "must have either the number or the name of a Service port");
+}
+
+static void check_path(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const char *text = model_json_text(object, "path"), *type = model_json_text(object, "pathType");
+    const struct model_path *at = MODEL_PATH_KEY(path, "path");
+    bool exact = type != NULL && strcmp(type, "Exact") == 0;
+    size_t path_bytes;
+    int rest;
+    if (text == NULL && exact)
+        model_check_report(checker, at, MODEL_REASON_REQUIRED,
+                           "is required when pathType is Exact");
+    if (text == NULL)
+        return;
+    if (text[0] != '/' || strstr(text, "//") != NULL || strstr(text, "/./") != NULL ||
+        strstr(text, "/../") != NULL || strpbrk(text, "?#") != NULL || !is_path_text(text))
+        model_check_report(checker, at, MODEL_REASON_INVALID,
+                           "'%.*s' must be a plain path that starts with '/'",
+                           MODEL_SHOWN_CHARS_MAX, text);
+    else if (!model_ingress_pattern(text, &path_bytes, &rest) ||
+             (exact && text[path_bytes] != '\0'))
+        model_check_report(
+            checker, at, MODEL_REASON_NOT_SUPPORTED,
+            "'%.*s' is an unsupported pattern; use a plain path, optionally followed by (/|$)(.*)",
+            MODEL_SHOWN_CHARS_MAX, text);
+}
+
+static void check_host(struct model_checker *checker, const char *host,
+                       const struct model_path *path)
+{
+    const char *plain = host != NULL && strncmp(host, "*.", 2) == 0 ? host + 2 : host;
+    if (host != NULL && (!model_format_fits(MODEL_FORMAT_SUBDOMAIN, plain) ||
+                         model_format_fits(MODEL_FORMAT_IP, plain)))
+        model_check_report(checker, path, MODEL_REASON_INVALID,
+                           "'%.*s' must be a hostname, such as www.example.com or *.example.com; "
+                           "omit it to match all hosts",
+                           MODEL_SHOWN_CHARS_MAX, host);
+}
+
+static void check_rule(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    check_host(checker, model_json_text(object, "host"), MODEL_PATH_KEY(path, "host"));
+}
+
+static void check_tls(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const json_t *hosts = json_object_get(object, "hosts");
+    const struct model_path *at = MODEL_PATH_KEY(path, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        check_host(checker, json_text(json_array_get(hosts, i)), MODEL_PATH_INDEX(at, i));
+    if (json_object_get(object, "secretName") == NULL)
+        model_check_warn(
+            checker, path,
+            "has no secretName and there is no default certificate, so these hosts are "
+            "served without TLS");
+}
+
+static void check_rewrite(struct model_checker *checker, const json_t *object, const json_t *paths,
+                          const struct model_path *path)
+{
+    const json_t *meta = json_object_get(object, "metadata");
+    const char *target = model_json_text(json_object_get(meta, "annotations"),
+                                         MODEL_INGRESS_ANNOTATION "rewrite-target");
+    size_t bytes;
+    int rest;
+    bool all;
+    for (size_t i = 0; i < json_array_size(paths) && target != NULL; i++) {
+        const char *text = model_json_text(json_array_get(paths, i), "path");
+        if (text != NULL && model_ingress_pattern(text, &bytes, &rest) &&
+            !model_ingress_rewrite(target, rest, &bytes, &all))
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(path, i), "path"),
+                               MODEL_REASON_INVALID,
+                               "does not match rewrite-target '%.*s', which must end with the "
+                               "path's last capture group, such as /$2 for /api(/|$)(.*)",
+                               MODEL_SHOWN_CHARS_MAX, target);
+    }
+}
+
+static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const json_t *spec = json_object_get(object, "spec");
+    const json_t *rules = json_object_get(spec, "rules");
+    const struct model_path *at = MODEL_PATH_KEY(path, "spec");
+    const struct model_path *list = MODEL_PATH_KEY(at, "rules");
+    check_annotations(checker, object, path);
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const struct model_path *http = MODEL_PATH_KEY(MODEL_PATH_INDEX(list, i), "http");
+        const json_t *rule = json_object_get(json_array_get(rules, i), "http");
+        check_rewrite(checker, object, json_object_get(rule, "paths"),
+                      MODEL_PATH_KEY(http, "paths"));
+    }
+    if (json_array_size(rules) == 0 && json_object_get(spec, "defaultBackend") == NULL &&
+        model_check_has_no_errors(checker))
+        model_check_report(checker, at, MODEL_REASON_REQUIRED,
+                           "must have rules or a defaultBackend");
+}
+
+/* ---- schema */
+
+static const char *const path_types[] = {"Exact", "Prefix", "ImplementationSpecific", NULL};
+
+static const struct model_schema_field port[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "number", .type = MODEL_TYPE_INT, .min = 1, .max = 65535},
+};
+static const struct model_schema_object schema_port = {"ServiceBackendPort", port,
+                                                       MODEL_COUNT(port), check_port};
+
+static const struct model_schema_field service[] = {
+    {.name = "name",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_LABEL_NAME,
+     .required = true},
+    {.name = "port", .type = MODEL_TYPE_OBJECT, .object = &schema_port, .required = true},
+};
+static const struct model_schema_object schema_service = {"IngressServiceBackend", service,
+                                                          MODEL_COUNT(service), NULL};
+
+static const struct model_schema_field backend[] = {
+    {.name = "resource", .support = MODEL_REJECTED, .reason = "backends must be Services"},
+    {.name = "service", .type = MODEL_TYPE_OBJECT, .object = &schema_service},
+};
+static const struct model_schema_object schema_backend = {"IngressBackend", backend,
+                                                          MODEL_COUNT(backend), check_backend};
+
+static const struct model_schema_field path_fields[] = {
+    {.name = "path", .type = MODEL_TYPE_STRING},
+    {.name = "backend", .type = MODEL_TYPE_OBJECT, .object = &schema_backend, .required = true},
+    {.name = "pathType", .type = MODEL_TYPE_STRING, .values = path_types, .required = true},
+};
+static const struct model_schema_object schema_path = {"HTTPIngressPath", path_fields,
+                                                       MODEL_COUNT(path_fields), check_path};
+
+static const struct model_schema_field http[] = {
+    {.name = "paths",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_path,
+     .items_max = MODEL_INGRESS_PATHS_MAX,
+     .required = true},
+};
+static const struct model_schema_object schema_http = {"HTTPIngressRuleValue", http,
+                                                       MODEL_COUNT(http), NULL};
+
+static const struct model_schema_field rule[] = {
+    {.name = "host", .type = MODEL_TYPE_STRING},
+    {.name = "http", .type = MODEL_TYPE_OBJECT, .object = &schema_http},
+};
+static const struct model_schema_object schema_rule = {"IngressRule", rule, MODEL_COUNT(rule),
+                                                       check_rule};
+
+static const struct model_schema_field tls[] = {
+    {.name = "hosts",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .items_max = MODEL_INGRESS_RULES_MAX},
+    {.name = "secretName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+};
+static const struct model_schema_object schema_tls = {"IngressTLS", tls, MODEL_COUNT(tls),
+                                                      check_tls};
+
+static const struct model_schema_field ingress_spec[] = {
+    {.name = "defaultBackend", .type = MODEL_TYPE_OBJECT, .object = &schema_backend},
+    {.name = "tls",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_tls,
+     .items_max = MODEL_INGRESS_RULES_MAX},
+    {.name = "rules",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_rule,
+     .items_max = MODEL_INGRESS_RULES_MAX},
+    {.name = "ingressClassName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+};
+static const struct model_schema_object schema_spec = {"IngressSpec", ingress_spec,
+                                                       MODEL_COUNT(ingress_spec), NULL};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+static const struct model_schema_object schema = {"Ingress", fields, MODEL_COUNT(fields), check};
+
+/* ---- columns */
+
+static void fill_hosts(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *rules = field_at(object, "spec.rules");
+    (void)now_wall_ms;
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const char *host = field_text(json_array_get(rules, i), "host");
+        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", host[0] != '\0' ? host : "*");
+    }
+    if (cell->text.size_bytes == 0)
+        buf_append_text(&cell->text, "*");
+}
+
+static void fill_address(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *list = field_at(object, "status.loadBalancer.ingress");
+    (void)now_wall_ms;
+    for (size_t i = 0; i < json_array_size(list); i++)
+        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "",
+                   field_text(json_array_get(list, i), "ip"));
+}
+
+static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_append_text(&cell->text,
+                    json_array_size(field_at(object, "spec.tls")) > 0 ? "80, 443" : "80");
+}
+
+static const struct model_column columns[] = {
+    {"Class", "string", false, NULL, "spec.ingressClassName"},
+    {"Hosts", "string", false, fill_hosts, NULL},
+    {"Address", "string", false, fill_address, NULL},
+    {"Ports", "string", false, fill_ports, NULL},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_ingress = {
+    .kind = MODEL_KIND_INGRESS,
+    .group = "networking.k8s.io",
+    .version = "v1",
+    .api_version = "networking.k8s.io/v1",
+    .name = "Ingress",
+    .plural = "ingresses",
+    .singular = "ingress",
+    .short_name = "ing",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

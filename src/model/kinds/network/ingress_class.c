@@ -1,0 +1,40 @@
+/* networking.k8s.io/v1 IngressClass: names the controller that serves Ingresses of this class. */
+#include "kinds/common.h"
+#include "model/decode/ingress.h"
+
+static const struct model_schema_field class_spec[] = {
+    {.name = "controller",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_ANNOTATION,
+     .default_value = MODEL_INGRESS_CONTROLLER},
+    {.name = "parameters",
+     .support = MODEL_IGNORED,
+     .reason = "configure each Ingress with annotations"},
+};
+static const struct model_schema_object schema_spec = {"IngressClassSpec", class_spec,
+                                                       MODEL_COUNT(class_spec), NULL};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .default_value = "{}"},
+};
+static const struct model_schema_object schema = {"IngressClass", fields, MODEL_COUNT(fields),
+                                                  NULL};
+
+static const struct model_column columns[] = {
+    {"Controller", "string", false, NULL, "spec.controller"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_ingressclass = {
+    .kind = MODEL_KIND_INGRESSCLASS,
+    .group = "networking.k8s.io",
+    .version = "v1",
+    .api_version = "networking.k8s.io/v1",
+    .name = "IngressClass",
+    .plural = "ingressclasses",
+    .singular = "ingressclass",
+    .writable = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

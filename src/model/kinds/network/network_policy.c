@@ -1,0 +1,197 @@
+/* networking.k8s.io/v1 NetworkPolicy: restricts traffic to and from pods
+ * (model/decode/network_policy.h). */
+#include "model/decode/network_policy.h"
+#include "base/json_text.h"
+#include "kinds/common.h"
+
+#define RULES_MAX 256
+#define PEERS_MAX 256
+#define PORTS_MAX 64
+
+static const char *const types[] = {"Ingress", "Egress", NULL};
+
+/* ---- IP blocks */
+
+static void check_block(struct model_checker *checker, json_t *object,
+                        const struct model_path *path)
+{
+    const json_t *cidr = json_object_get(object, "cidr"), *except;
+    struct model_subnet whole = {0}, part;
+    size_t i;
+    if (!json_is_string(cidr))
+        return; /* Schema validation reports it. */
+    bool is_ipv6 = model_subnet_is_ipv6(json_text(cidr));
+    if (!is_ipv6 && !model_subnet_parse(json_text(cidr), &whole)) {
+        model_check_report(checker, MODEL_PATH_KEY(path, "cidr"), MODEL_REASON_INVALID,
+                           "'%s' is not a CIDR, such as 10.1.0.0/16", json_text(cidr));
+        return;
+    }
+    json_array_foreach(json_object_get(object, "except"), i, except)
+    {
+        const char *text = json_text(except);
+        bool is_inside =
+            model_subnet_parse(text, &part)
+                ? !is_ipv6 && part.prefix_bits > whole.prefix_bits &&
+                      (((uint64_t)part.network ^ whole.network) >> (32 - whole.prefix_bits)) == 0
+                : is_ipv6 && model_subnet_is_ipv6(text);
+        if (!is_inside)
+            model_check_report(checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "except"), i),
+                               MODEL_REASON_INVALID, "'%s' must be a CIDR within %s", text,
+                               json_text(cidr));
+    }
+}
+
+static const struct model_schema_field block_fields[] = {
+    {.name = "cidr", .type = MODEL_TYPE_STRING, .required = true},
+    {.name = "except",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .items_max = PEERS_MAX},
+};
+static const struct model_schema_object schema_block = {"IPBlock", block_fields,
+                                                        MODEL_COUNT(block_fields), check_block};
+
+/* ---- peers and ports */
+
+static void check_peer(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    bool selects = json_object_get(object, "podSelector") != NULL ||
+                   json_object_get(object, "namespaceSelector") != NULL;
+    bool is_block = json_object_get(object, "ipBlock") != NULL;
+    if (selects && is_block)
+        model_check_report(checker, MODEL_PATH_KEY(path, "ipBlock"), MODEL_REASON_FORBIDDEN,
+                           "cannot be set together with selectors; use a separate list item");
+    else if (!selects && !is_block && model_check_has_no_errors(checker))
+        model_check_report(checker, path, MODEL_REASON_REQUIRED,
+                           "must have podSelector, namespaceSelector or ipBlock");
+}
+
+static const struct model_schema_field peer_fields[] = {
+    {.name = "podSelector",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_label_selector,
+     .keep_zero = true},
+    {.name = "namespaceSelector",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_label_selector,
+     .keep_zero = true},
+    {.name = "ipBlock", .type = MODEL_TYPE_OBJECT, .object = &schema_block},
+};
+static const struct model_schema_object schema_peer = {"NetworkPolicyPeer", peer_fields,
+                                                       MODEL_COUNT(peer_fields), check_peer};
+
+static void check_port(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const json_t *port = json_object_get(object, "port"), *end = json_object_get(object, "endPort");
+    if (end == NULL || !model_check_has_no_errors(checker))
+        return;
+    if (!json_is_integer(port))
+        model_check_report(checker, MODEL_PATH_KEY(path, "endPort"), MODEL_REASON_FORBIDDEN,
+                           "requires a numeric port as the start of the range");
+    else if (json_integer_value(end) < json_integer_value(port))
+        model_check_report(checker, MODEL_PATH_KEY(path, "endPort"), MODEL_REASON_INVALID,
+                           "must not be less than port");
+}
+
+static const struct model_schema_field port_fields[] = {
+    {.name = "protocol",
+     .type = MODEL_TYPE_STRING,
+     .values = model_protocol_names,
+     .default_value = "TCP"},
+    {.name = "port", .type = MODEL_TYPE_INT_OR_STRING, .format = MODEL_FORMAT_PORT},
+    {.name = "endPort", .type = MODEL_TYPE_INT, .min = 1, .max = 65535},
+};
+static const struct model_schema_object schema_port = {"NetworkPolicyPort", port_fields,
+                                                       MODEL_COUNT(port_fields), check_port};
+
+/* ---- rules */
+
+#define PORTS                                                                                      \
+    {                                                                                              \
+        .name = "ports", .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
+        .object = &schema_port, .items_max = PORTS_MAX                                             \
+    }
+#define PEERS(name_)                                                                               \
+    {                                                                                              \
+        .name = (name_), .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
+        .object = &schema_peer, .items_max = PEERS_MAX                                             \
+    }
+static const struct model_schema_field ingress_fields[] = {PORTS, PEERS("from")};
+static const struct model_schema_object schema_ingress = {
+    "NetworkPolicyIngressRule", ingress_fields, MODEL_COUNT(ingress_fields), NULL};
+static const struct model_schema_field egress_fields[] = {PORTS, PEERS("to")};
+static const struct model_schema_object schema_egress = {"NetworkPolicyEgressRule", egress_fields,
+                                                         MODEL_COUNT(egress_fields), NULL};
+
+/* Defaults policyTypes as Kubernetes does. */
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    (void)checker;
+    (void)path;
+    if (json_array_size(json_object_get(object, "policyTypes")) > 0)
+        return;
+    json_t *given = json_pack("[s]", types[0]);
+    if (json_array_size(json_object_get(object, "egress")) > 0)
+        (void)json_array_append_new(given, json_string(types[1]));
+    (void)json_object_set_new(object, "policyTypes", given);
+}
+
+static const struct model_schema_field model_fields[] = {
+    {.name = "podSelector",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_label_selector,
+     .keep_zero = true,
+     .default_value = "{}"},
+    {.name = "ingress",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_ingress,
+     .items_max = RULES_MAX},
+    {.name = "egress",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_egress,
+     .items_max = RULES_MAX},
+    {.name = "policyTypes",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .values = types,
+     .items_max = 2},
+};
+static const struct model_schema_object schema_spec = {"NetworkPolicySpec", model_fields,
+                                                       MODEL_COUNT(model_fields), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .default_value = "{}"},
+};
+static const struct model_schema_object schema = {"NetworkPolicy", fields, MODEL_COUNT(fields),
+                                                  NULL};
+
+/* ---- columns */
+
+static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    model_cell_pairs(field_at(object, "spec.podSelector.matchLabels"), cell);
+}
+
+static const struct model_column columns[] = {
+    {"Pod-Selector", "string", false, fill_selector, NULL},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_networkpolicy = {
+    .kind = MODEL_KIND_NETWORKPOLICY,
+    .group = "networking.k8s.io",
+    .version = "v1",
+    .api_version = "networking.k8s.io/v1",
+    .name = "NetworkPolicy",
+    .plural = "networkpolicies",
+    .singular = "networkpolicy",
+    .short_name = "netpol",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,342 @@
+/* core/v1 Service: a stable address and DNS name for the pods that match its selector. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/address.h"
+#include "kinds/common.h"
+#include "model/decode/service.h"
+#include "validation/foreign_annotations.h"
+#include "validation/formats.h"
+
+/* ---- cross-field validation */
+
+static bool is(const json_t *object, const char *key, const char *value)
+{
+    const char *text = model_json_text(object, key);
+    return text != NULL && strcmp(text, value) == 0;
+}
+
+static bool has_node_ports(const json_t *spec)
+{
+    return is(spec, "type", "NodePort") || is(spec, "type", "LoadBalancer");
+}
+
+static void check_port(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const json_t *port = json_object_get(object, "port");
+    (void)checker;
+    (void)path;
+    if (json_object_get(object, "targetPort") == NULL && json_is_integer(port))
+        model_json_put(object, "targetPort", json_integer(json_integer_value(port)));
+}
+
+/* Reports a name, port or nodePort that an earlier port already uses. */
+static void check_unique(struct model_checker *checker, const json_t *ports, size_t index,
+                         const struct model_path *path)
+{
+    static const char *const fields[] = {"name", "port", "nodePort"};
+    const json_t *port = json_array_get(ports, index);
+    for (size_t field = 0; field < MODEL_COUNT(fields); field++) {
+        const json_t *value = json_object_get(port, fields[field]);
+        for (size_t i = 0; value != NULL && i < index; i++) {
+            const json_t *other = json_array_get(ports, i);
+            if (!json_equal(value, json_object_get(other, fields[field])) ||
+                (field > 0 && !json_equal(json_object_get(port, "protocol"),
+                                          json_object_get(other, "protocol"))))
+                continue;
+            model_check_report(checker,
+                               MODEL_PATH_KEY(MODEL_PATH_INDEX(path, index), fields[field]),
+                               MODEL_REASON_DUPLICATE, "is already used by ports[%zu]", i);
+            break;
+        }
+    }
+}
+
+static void check_ports(struct model_checker *checker, const json_t *spec,
+                        const struct model_path *path)
+{
+    const json_t *ports = json_object_get(spec, "ports");
+    size_t count = json_array_size(ports);
+    if (count == 0 && !is(spec, "type", "ExternalName") && !is(spec, "clusterIP", "None") &&
+        model_check_has_no_errors(checker))
+        model_check_report(checker, MODEL_PATH_KEY(path, "ports"), MODEL_REASON_REQUIRED,
+                           "is required, for example [{port: 80}]");
+    for (size_t i = 0; i < count; i++) {
+        const struct model_path *list = MODEL_PATH_KEY(path, "ports");
+        const json_t *port = json_array_get(ports, i);
+        if (count > 1 && json_object_get(port, "name") == NULL)
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(list, i), "name"),
+                               MODEL_REASON_REQUIRED, "is required when there are several ports");
+        const json_t *node_port = json_object_get(port, "nodePort");
+        if (node_port != NULL && json_integer_value(node_port) < MODEL_NODE_PORT_MIN)
+            model_check_report(
+                checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(list, i), "nodePort"),
+                MODEL_REASON_INVALID, "must be between %d and %d, not %" JSON_INTEGER_FORMAT,
+                MODEL_NODE_PORT_MIN, MODEL_NODE_PORT_MAX, json_integer_value(node_port));
+        if (node_port != NULL && !has_node_ports(spec))
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(list, i), "nodePort"),
+                               MODEL_REASON_FORBIDDEN,
+                               "is allowed only when type is NodePort or LoadBalancer");
+        check_unique(checker, ports, i, list);
+    }
+}
+
+static void check_address(struct model_checker *checker, const json_t *spec,
+                          const struct model_path *path)
+{
+    const char *text = model_json_text(spec, "clusterIP");
+    struct address address;
+    struct error ignored = ERROR_INIT;
+    if (text == NULL)
+        return;
+    if (strcmp(text, "None") == 0) {
+        if (!is(spec, "type", "ClusterIP"))
+            model_check_report(checker, MODEL_PATH_KEY(path, "clusterIP"), MODEL_REASON_INVALID,
+                               "can be None only when type is ClusterIP");
+        return;
+    }
+    bool fits = address_parse(text, 0, &address, &ignored) == 0 && address_is_ipv4(&address) &&
+                address.port == 0 && address.ip[12] == 10 && (address.ip[13] & 0xf0) == 96;
+    if (is(spec, "type", "ExternalName"))
+        model_check_report(checker, MODEL_PATH_KEY(path, "clusterIP"), MODEL_REASON_FORBIDDEN,
+                           "is not allowed when type is ExternalName");
+    else if (!fits)
+        model_check_report(checker, MODEL_PATH_KEY(path, "clusterIP"), MODEL_REASON_INVALID,
+                           "'%.*s' must be None or an address in 10.96.0.0/12; omit it to allocate "
+                           "one automatically",
+                           MODEL_SHOWN_CHARS_MAX, text);
+}
+
+/* Validates and drops clusterIPs and ipFamilies, which exported manifests contain but which repeat
+ * other fields. */
+static void check_families(struct model_checker *checker, json_t *spec,
+                           const struct model_path *path)
+{
+    const json_t *addresses = json_object_get(spec, "clusterIPs");
+    const json_t *families = json_object_get(spec, "ipFamilies");
+    const char *family = json_string_value(json_array_get(families, 0));
+    if (family != NULL && strcmp(family, "IPv4") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "ipFamilies"), MODEL_REASON_NOT_SUPPORTED,
+                           "must start with IPv4; Services do not support IPv6");
+    if (json_array_size(addresses) > 0 && json_object_get(spec, "clusterIP") == NULL)
+        model_json_put(spec, "clusterIP", json_incref(json_array_get(addresses, 0)));
+    if (json_array_size(addresses) > 0 &&
+        !json_equal(json_array_get(addresses, 0), json_object_get(spec, "clusterIP")))
+        model_check_report(checker, MODEL_PATH_KEY(path, "clusterIPs"), MODEL_REASON_INVALID,
+                           "the first item must equal clusterIP");
+    (void)json_object_del(spec, "clusterIPs"); /* The API adds it back on reads. */
+    (void)json_object_del(spec, "ipFamilies");
+}
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    bool external = is(object, "type", "ExternalName");
+    bool named = json_object_get(object, "externalName") != NULL;
+    if (external && !named)
+        model_check_report(checker, MODEL_PATH_KEY(path, "externalName"), MODEL_REASON_REQUIRED,
+                           "is required when type is ExternalName");
+    if (!external && named)
+        model_check_report(checker, MODEL_PATH_KEY(path, "externalName"), MODEL_REASON_FORBIDDEN,
+                           "is allowed only when type is ExternalName");
+    if (!has_node_ports(object) && json_object_get(object, "externalTrafficPolicy") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "externalTrafficPolicy"),
+                           MODEL_REASON_FORBIDDEN,
+                           "is allowed only when type is NodePort or LoadBalancer");
+    if (has_node_ports(object) && json_object_get(object, "externalTrafficPolicy") == NULL)
+        model_json_put(object, "externalTrafficPolicy", json_string("Cluster"));
+    if (!external && json_object_get(object, "internalTrafficPolicy") == NULL)
+        model_json_put(object, "internalTrafficPolicy", json_string("Cluster"));
+    check_families(checker, object, path);
+    check_address(checker, object, path);
+    check_ports(checker, object, path);
+}
+
+static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    model_check_foreign_annotations(checker, object, false, path);
+}
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    const json_t *was = json_object_get(before, "spec"), *now = json_object_get(after, "spec");
+    if (!is(was, "type", "ExternalName") && !is(now, "type", "ExternalName"))
+        model_check_unchanged(checker, before, after, "clusterIP",
+                              "delete the Service first or use another name");
+}
+
+/* ---- schema */
+
+static const char *const protocols[] = {"TCP", "UDP", "SCTP", NULL};
+static const char *const types[] = {"ClusterIP", "NodePort", "LoadBalancer", "ExternalName", NULL};
+static const char *const affinities[] = {"None", "ClientIP", NULL};
+static const char *const policies[] = {"Cluster", "Local", NULL};
+static const char *const families[] = {"IPv4", "IPv6", NULL};
+
+static const struct model_schema_field port[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "protocol", .type = MODEL_TYPE_STRING, .values = protocols, .default_value = "TCP"},
+    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "targetPort", .type = MODEL_TYPE_INT_OR_STRING, .format = MODEL_FORMAT_PORT},
+    {.name = "nodePort",
+     .type = MODEL_TYPE_INT,
+     .min = 0, /* 0 means any; `check_ports` checks the minimum. */
+     .max = MODEL_NODE_PORT_MAX},
+    {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
+};
+
+static const struct model_schema_object schema_port = {"ServicePort", port, MODEL_COUNT(port),
+                                                       check_port};
+
+#define REASON_NODE_ADDRESSES "a Service's external addresses are always the node addresses"
+
+static const struct model_schema_field service_spec[] = {
+    {.name = "ports",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_port,
+     .items_max = MODEL_SERVICE_PORTS_MAX,
+     .merge_key = "port"},
+    {.name = "selector",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_QUALIFIED,
+     .format = MODEL_FORMAT_LABEL_VALUE},
+    {.name = "clusterIP", .type = MODEL_TYPE_STRING},
+    {.name = "type", .type = MODEL_TYPE_STRING, .values = types, .default_value = "ClusterIP"},
+    {.name = "externalIPs",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .reason = REASON_NODE_ADDRESSES "; use type LoadBalancer or NodePort"},
+    {.name = "sessionAffinity",
+     .type = MODEL_TYPE_STRING,
+     .values = affinities,
+     .default_value = "None"},
+    {.name = "loadBalancerIP",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_IGNORED,
+     .reason = REASON_NODE_ADDRESSES},
+    {.name = "loadBalancerSourceRanges",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .reason = "clients cannot be filtered by address"},
+    {.name = "externalName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_DNS_NAME},
+    {.name = "externalTrafficPolicy", .type = MODEL_TYPE_STRING, .values = policies},
+    {.name = "healthCheckNodePort",
+     .type = MODEL_TYPE_INT,
+     .support = MODEL_IGNORED,
+     .reason = "no external load balancer is provisioned"},
+    {.name = "publishNotReadyAddresses", .type = MODEL_TYPE_BOOL},
+    {.name = "sessionAffinityConfig",
+     .support = MODEL_IGNORED,
+     .harmless = "{\"clientIP\":{\"timeoutSeconds\":10800}}",
+     .reason = "the pod is chosen by client address without a timeout; clients may move when pods "
+               "are added or removed"},
+    {.name = "ipFamilyPolicy",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_IGNORED,
+     .default_value = "SingleStack",
+     .harmless = "\"PreferDualStack\"",
+     .reason = "Services have only IPv4 addresses"},
+    {.name = "clusterIPs", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST, .items_max = 2},
+    {.name = "ipFamilies",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .values = families,
+     .items_max = 2},
+    {.name = "allocateLoadBalancerNodePorts",
+     .type = MODEL_TYPE_BOOL,
+     .keep_zero = true,
+     .support = MODEL_IGNORED,
+     .default_value = "true",
+     .reason = "a LoadBalancer always has node ports"},
+    {.name = "loadBalancerClass",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_IGNORED,
+     .reason = REASON_NODE_ADDRESSES},
+    {.name = "internalTrafficPolicy", .type = MODEL_TYPE_STRING, .values = policies},
+    {.name = "trafficDistribution",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_IGNORED,
+     .reason = "traffic is spread evenly over all pods"},
+};
+
+static const struct model_schema_object schema_spec = {"ServiceSpec", service_spec,
+                                                       MODEL_COUNT(service_spec), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema = {"Service", fields, MODEL_COUNT(fields), check};
+
+/* ---- columns */
+
+static void fill_address(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, field_text(object, "spec.clusterIP"));
+}
+
+static void fill_external(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *list = field_at(object, "status.loadBalancer.ingress");
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, field_text(object, "spec.externalName"));
+    for (size_t i = 0; i < json_array_size(list); i++)
+        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "",
+                   field_text(json_array_get(list, i), "ip"));
+    if (cell->text.size_bytes == 0 && is(json_object_get(object, "spec"), "type", "LoadBalancer"))
+        buf_append_text(&cell->text, "<pending>");
+}
+
+static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *ports = field_at(object, "spec.ports");
+    (void)now_wall_ms;
+    for (size_t i = 0; i < json_array_size(ports); i++) {
+        const json_t *item = json_array_get(ports, i);
+        long long node_port = field_number(item, "nodePort", 0);
+        buf_printf(&cell->text, "%s%lld", i > 0 ? "," : "",
+                   (long long)field_number(item, "port", 0));
+        if (node_port != 0)
+            buf_printf(&cell->text, ":%lld", node_port);
+        buf_printf(&cell->text, "/%s", field_text(item, "protocol"));
+    }
+}
+
+static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    model_cell_pairs(field_at(object, "spec.selector"), cell);
+}
+
+static const struct model_column columns[] = {
+    {"Type", "string", false, NULL, "spec.type"},
+    {"Cluster-IP", "string", false, fill_address, NULL},
+    {"External-IP", "string", false, fill_external, NULL},
+    {"Port(s)", "string", false, fill_ports, NULL},
+    MODEL_COLUMN_AGE,
+    {"Selector", "string", true, fill_selector, NULL},
+};
+
+const struct model_kind_info model_kind_service = {
+    .kind = MODEL_KIND_SERVICE,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "Service",
+    .plural = "services",
+    .singular = "service",
+    .short_name = "svc",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .name_is_label = true,
+    .schema = &schema,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};

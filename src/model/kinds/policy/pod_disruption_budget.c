@@ -1,0 +1,98 @@
+/* policy/v1 PodDisruptionBudget: limits how many pods may be evicted during node maintenance
+ * (model/decode/disruption_budget.h). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "kinds/common.h"
+
+static const char *const policies[] = {"IfHealthyBudget", "AlwaysAllow", NULL};
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    static const char *const names[] = {"minAvailable", "maxUnavailable"};
+    size_t given_count = 0;
+    for (size_t i = 0; i < MODEL_COUNT(names); i++) {
+        const json_t *share = json_object_get(object, names[i]);
+        given_count += share != NULL;
+        if (json_is_string(share) && strtol(json_text(share), NULL, 10) > 100)
+            model_check_report(checker, MODEL_PATH_KEY(path, names[i]), MODEL_REASON_INVALID,
+                               "must not be more than 100%%");
+    }
+    if (given_count == 2)
+        model_check_report(checker, MODEL_PATH_KEY(path, "maxUnavailable"), MODEL_REASON_INVALID,
+                           "cannot be set together with minAvailable");
+    else if (given_count == 0 && model_check_has_no_errors(checker))
+        model_check_report(checker, path, MODEL_REASON_REQUIRED,
+                           "must have minAvailable or maxUnavailable, such as maxUnavailable: 1");
+}
+
+static const struct model_schema_field model_fields[] = {
+    {.name = "minAvailable",
+     .type = MODEL_TYPE_INT_OR_STRING,
+     .format = MODEL_FORMAT_PERCENT,
+     .keep_zero = true},
+    {.name = "selector",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_label_selector,
+     .keep_zero = true},
+    {.name = "maxUnavailable",
+     .type = MODEL_TYPE_INT_OR_STRING,
+     .format = MODEL_FORMAT_PERCENT,
+     .keep_zero = true},
+    {.name = "unhealthyPodEvictionPolicy", .type = MODEL_TYPE_STRING, .values = policies},
+};
+static const struct model_schema_object schema_spec = {"PodDisruptionBudgetSpec", model_fields,
+                                                       MODEL_COUNT(model_fields), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+static const struct model_schema_object schema = {"PodDisruptionBudget", fields,
+                                                  MODEL_COUNT(fields), NULL};
+
+/* ---- columns */
+
+static void fill(const json_t *share, struct model_cell *cell)
+{
+    if (json_is_integer(share))
+        buf_printf(&cell->text, "%" JSON_INTEGER_FORMAT, json_integer_value(share));
+    else
+        buf_append_text(&cell->text, json_is_string(share) ? json_text(share) : "N/A");
+}
+
+static void fill_available(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    fill(field_at(object, "spec.minAvailable"), cell);
+}
+
+static void fill_unavailable(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    fill(field_at(object, "spec.maxUnavailable"), cell);
+}
+
+static const struct model_column columns[] = {
+    {"Min Available", "string", false, fill_available, NULL},
+    {"Max Unavailable", "string", false, fill_unavailable, NULL},
+    {"Allowed Disruptions", "integer", false, NULL, "status.disruptionsAllowed"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_poddisruptionbudget = {
+    .kind = MODEL_KIND_PODDISRUPTIONBUDGET,
+    .group = "policy",
+    .version = "v1",
+    .api_version = "policy/v1",
+    .name = "PodDisruptionBudget",
+    .plural = "poddisruptionbudgets",
+    .singular = "poddisruptionbudget",
+    .short_name = "pdb",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,63 @@
+/* scheduling.k8s.io/v1 PriorityClass: decides which pods may preempt others. */
+#include "kinds/common.h"
+#include "model/decode/priority.h"
+
+static const char *const policies[] = {"PreemptLowerPriority", "Never", NULL};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "value",
+     .type = MODEL_TYPE_INT,
+     .min = INT32_MIN,
+     .max = MODEL_PRIORITY_USER_MAX,
+     .required = true,
+     .keep_zero = true},
+    {.name = "globalDefault", .type = MODEL_TYPE_BOOL},
+    {.name = "description", .type = MODEL_TYPE_STRING},
+    {.name = "preemptionPolicy",
+     .type = MODEL_TYPE_STRING,
+     .values = policies,
+     .default_value = "PreemptLowerPriority"},
+};
+
+/* As in Kubernetes, value and preemptionPolicy are immutable, because existing pods rely on
+ * them. */
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    static const char *const fixed[] = {"value", "preemptionPolicy"};
+    for (size_t i = 0; i < MODEL_COUNT(fixed); i++)
+        if (!json_equal(json_object_get(before, fixed[i]), json_object_get(after, fixed[i])))
+            model_check_report(checker, MODEL_PATH_KEY(NULL, fixed[i]), MODEL_REASON_INVALID,
+                               "field is immutable; delete the class and create it again");
+}
+
+static const struct model_schema_object schema = {"PriorityClass", fields, MODEL_COUNT(fields),
+                                                  NULL};
+
+static void fill_default(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, field_true(object, "globalDefault") ? "true" : "false");
+}
+
+static const struct model_column columns[] = {
+    {"Value", "integer", false, NULL, "value"},
+    {"Global-Default", "boolean", false, fill_default, NULL},
+    MODEL_COLUMN_AGE,
+    {"PreemptionPolicy", "string", false, NULL, "preemptionPolicy"},
+};
+
+const struct model_kind_info model_kind_priorityclass = {
+    .kind = MODEL_KIND_PRIORITYCLASS,
+    .group = "scheduling.k8s.io",
+    .version = "v1",
+    .api_version = "scheduling.k8s.io/v1",
+    .name = "PriorityClass",
+    .plural = "priorityclasses",
+    .singular = "priorityclass",
+    .short_name = "pc",
+    .writable = true,
+    .schema = &schema,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};

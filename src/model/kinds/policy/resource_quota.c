@@ -1,0 +1,131 @@
+/* core/v1 ResourceQuota: limits the total resources of a namespace (model/admission/quota.h). */
+#include <string.h>
+
+#include "base/json_text.h"
+#include "kinds/common.h"
+#include "model/admission/quota.h"
+
+static const char *const scopes[] = {"Terminating",   "NotTerminating", "BestEffort",
+                                     "NotBestEffort", "PriorityClass",  NULL};
+static const char *const operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
+
+static void check_expression(struct model_checker *checker, json_t *object,
+                             const struct model_path *path)
+{
+    const char *operator= field_text(object, "operator");
+    bool valued = strcmp(operator, "In") == 0 || strcmp(operator, "NotIn") == 0;
+    if (valued && strcmp(field_text(object, "scopeName"), "PriorityClass") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "operator"), MODEL_REASON_INVALID,
+                           "must be Exists for a scope other than PriorityClass");
+    else if (valued != (json_array_size(json_object_get(object, "values")) > 0) &&
+             model_check_has_no_errors(checker))
+        model_check_report(checker, MODEL_PATH_KEY(path, "values"), MODEL_REASON_INVALID,
+                           valued ? "is required when operator is In or NotIn"
+                                  : "must be empty when operator is Exists or DoesNotExist");
+}
+
+static const struct model_schema_field expression[] = {
+    {.name = "scopeName", .type = MODEL_TYPE_STRING, .values = scopes, .required = true},
+    {.name = "operator", .type = MODEL_TYPE_STRING, .values = operators, .required = true},
+    {.name = "values", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST, .items_max = 100},
+};
+static const struct model_schema_object schema_expression = {
+    "ScopedResourceSelectorRequirement", expression, MODEL_COUNT(expression), check_expression};
+
+static const struct model_schema_field selector[] = {
+    {.name = "matchExpressions",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_expression,
+     .items_max = 20},
+};
+static const struct model_schema_object schema_selector = {"ScopeSelector", selector,
+                                                           MODEL_COUNT(selector), NULL};
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const char *resource = NULL;
+    json_t *amount = NULL;
+    json_object_foreach(json_object_get(object, "hard"), resource, amount)
+    {
+        if (!model_quota_counts(resource))
+            model_check_report(checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, "hard"), resource),
+                               MODEL_REASON_NOT_SUPPORTED,
+                               "is not a supported quota resource; examples are requests.cpu, "
+                               "limits.memory, pods, services and count/deployments.apps");
+    }
+}
+
+static const struct model_schema_field model_fields[] = {
+    {.name = "hard",
+     .type = MODEL_TYPE_QUANTITY,
+     .shape = MODEL_SHAPE_MAP,
+     .keep_zero = true,
+     .items_max = 256},
+    {.name = "scopes",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .values = scopes,
+     .items_max = 20},
+    {.name = "scopeSelector", .type = MODEL_TYPE_OBJECT, .object = &schema_selector},
+};
+static const struct model_schema_object schema_spec = {"ResourceQuotaSpec", model_fields,
+                                                       MODEL_COUNT(model_fields), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+static const struct model_schema_object schema = {"ResourceQuota", fields, MODEL_COUNT(fields),
+                                                  NULL};
+
+/* ---- columns */
+
+/* Shows usage and limits, such as "pods: 2/10, requests.cpu: 1/4". */
+static void fill(const json_t *object, bool limits, struct model_cell *cell)
+{
+    const json_t *used = field_at(object, "status.used");
+    const char *resource = NULL;
+    json_t *hard = NULL;
+    json_object_foreach(field_at(object, "spec.hard"), resource, hard)
+    {
+        const char *amount = json_string_value(json_object_get(used, resource));
+        if ((strncmp(resource, "limits.", 7) == 0) == limits)
+            buf_printf(&cell->text, "%s%s: %s/%s", cell->text.size_bytes > 0 ? ", " : "", resource,
+                       amount != NULL ? amount : "?", json_text(hard));
+    }
+}
+
+static void fill_requests(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    fill(object, false, cell);
+}
+
+static void fill_limits(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    fill(object, true, cell);
+}
+
+static const struct model_column columns[] = {
+    {"Request", "string", false, fill_requests, NULL},
+    {"Limit", "string", false, fill_limits, NULL},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_resourcequota = {
+    .kind = MODEL_KIND_RESOURCEQUOTA,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "ResourceQuota",
+    .plural = "resourcequotas",
+    .singular = "resourcequota",
+    .short_name = "quota",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

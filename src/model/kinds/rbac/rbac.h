@@ -1,0 +1,47 @@
+/* Definitions shared by the four rbac.authorization.k8s.io/v1 kinds. */
+#ifndef SHOAL_MODEL_KINDS_RBAC_H
+#define SHOAL_MODEL_KINDS_RBAC_H
+
+#include "kinds/common.h"
+
+#define MODEL_RBAC_GROUP "rbac.authorization.k8s.io"
+
+extern const struct model_schema_object model_schema_policy_rule;
+extern const struct model_schema_object model_schema_subject;
+extern const struct model_schema_object model_schema_role_ref;
+
+/* Validates and defaults a binding's subjects. A service account needs a namespace unless the
+ * binding is namespaced. */
+void model_rbac_check_subjects(struct model_checker *checker, json_t *object,
+                               const struct model_path *path, bool namespaced);
+/* The `check_update` of both binding kinds. roleRef is immutable. */
+void model_rbac_check_update(struct model_checker *checker, json_t *before, json_t *after);
+
+/* Columns. */
+void model_rbac_fill_role(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_rbac_fill_users(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_rbac_fill_groups(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_rbac_fill_accounts(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+
+/* clang-format off */
+#define MODEL_RBAC_ROLE_COLUMNS                                                                     \
+    {"Created At", "date", false, NULL, "metadata.creationTimestamp"}
+#define MODEL_RBAC_BINDING_FIELDS                                                                   \
+    {.name = "subjects",                                                                           \
+     .type = MODEL_TYPE_OBJECT,                                                                     \
+     .shape = MODEL_SHAPE_LIST,                                                                     \
+     .object = &model_schema_subject,                                                               \
+     .items_max = 1000},                                                                           \
+    {.name = "roleRef",                                                                            \
+     .type = MODEL_TYPE_OBJECT,                                                                     \
+     .object = &model_schema_role_ref,                                                              \
+     .required = true}
+#define MODEL_RBAC_BINDING_COLUMNS                                                                  \
+    {"Role", "string", false, model_rbac_fill_role, NULL},                                          \
+    MODEL_COLUMN_AGE,                                                                               \
+    {"Users", "string", true, model_rbac_fill_users, NULL},                                         \
+    {"Groups", "string", true, model_rbac_fill_groups, NULL},                                       \
+    {"ServiceAccounts", "string", true, model_rbac_fill_accounts, NULL}
+/* clang-format on */
+
+#endif

@@ -1,0 +1,47 @@
+/* core/v1 ServiceAccount: the identity that pods use with the API. */
+#include "base/pod_rules.h"
+#include "kinds/common.h"
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "secrets",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &model_schema_object_reference,
+     .merge_key = "name"},
+    {.name = "imagePullSecrets",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &model_schema_local_reference,
+     .items_max = POD_PULL_SECRETS_MAX},
+    {.name = "automountServiceAccountToken", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+};
+
+static const struct model_schema_object schema = {"ServiceAccount", fields, MODEL_COUNT(fields),
+                                                  NULL};
+
+static void fill_secrets(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_printf(&cell->text, "%zu", json_array_size(json_object_get(object, "secrets")));
+}
+
+static const struct model_column columns[] = {
+    {"Secrets", "integer", false, fill_secrets, NULL},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_serviceaccount = {
+    .kind = MODEL_KIND_SERVICEACCOUNT,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "ServiceAccount",
+    .plural = "serviceaccounts",
+    .singular = "serviceaccount",
+    .short_name = "sa",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

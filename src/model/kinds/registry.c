@@ -1,0 +1,187 @@
+#include "model/kind.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "model/validation/name.h"
+#include "model/validation/suggest.h"
+#include "validation/formats.h"
+
+static const struct model_kind_info *const kinds[MODEL_KINDS_COUNT] = {
+#define MODEL_KIND_ENTRY(constant, table) [MODEL_KIND_##constant] = &model_kind_##table,
+    MODEL_KINDS(MODEL_KIND_ENTRY)
+#undef MODEL_KIND_ENTRY
+};
+
+const struct model_kind_info *model_kind_info(enum model_kind kind)
+{
+    ASSERT((unsigned)kind < MODEL_KINDS_COUNT);
+    return kinds[kind];
+}
+
+bool model_kind_is_workload(const struct model_kind_info *info)
+{
+    return info->pod_keys != NULL && !info->has_indirect_pods;
+}
+
+static bool equal_ignoring_case(const char *a, size_t a_count, const char *b)
+{
+    if (strlen(b) != a_count)
+        return false;
+    for (size_t i = 0; i < a_count; i++) {
+        char c = a[i];
+        if (c >= 'A' && c <= 'Z')
+            c = (char)(c - 'A' + 'a');
+        char d = b[i];
+        if (d >= 'A' && d <= 'Z')
+            d = (char)(d - 'A' + 'a');
+        if (c != d)
+            return false;
+    }
+    return true;
+}
+
+/* `rest` is what follows the first dot: "apps", "v1.apps", or for the core group "v1" or nothing.
+ */
+static bool qualifier_fits(const struct model_kind_info *info, const char *rest)
+{
+    if (equal_ignoring_case(rest, strlen(rest), info->group))
+        return true;
+    size_t version_count = strlen(info->version);
+    if (strncmp(rest, info->version, version_count) != 0)
+        return false;
+    rest += version_count;
+    return rest[0] == '\0'
+               ? info->group[0] == '\0'
+               : rest[0] == '.' && equal_ignoring_case(rest + 1, strlen(rest + 1), info->group);
+}
+
+const struct model_kind_info *model_kind_find(const char *typed)
+{
+    size_t word_count = strcspn(typed, ".");
+    for (size_t i = 0; i < MODEL_KINDS_COUNT; i++) {
+        const struct model_kind_info *info = kinds[i];
+        if (!equal_ignoring_case(typed, word_count, info->plural) &&
+            !equal_ignoring_case(typed, word_count, info->singular) &&
+            (info->short_name == NULL || !equal_ignoring_case(typed, word_count, info->short_name)))
+            continue;
+        if (typed[word_count] == '\0' ? !info->by_group_only
+                                      : qualifier_fits(info, typed + word_count + 1))
+            return info;
+    }
+    return NULL;
+}
+
+const struct model_kind_info *model_kind_find_api(const char *api_version, const char *kind)
+{
+    for (size_t i = 0; i < MODEL_KINDS_COUNT; i++)
+        if (strcmp(kinds[i]->api_version, api_version) == 0 && strcmp(kinds[i]->name, kind) == 0)
+            return kinds[i];
+    return NULL;
+}
+
+bool model_kind_has_version(const struct model_kind_info *info, const char *version)
+{
+    return strcmp(info->version, version) == 0 ||
+           (info->legacy_version != NULL && strcmp(info->legacy_version->version, version) == 0);
+}
+
+const struct model_kind_info *model_kind_find_resource(const char *group, const char *version,
+                                                       const char *plural)
+{
+    for (size_t i = 0; i < MODEL_KINDS_COUNT; i++)
+        if (strcmp(kinds[i]->group, group) == 0 && model_kind_has_version(kinds[i], version) &&
+            strcmp(kinds[i]->plural, plural) == 0)
+            return kinds[i];
+    return NULL;
+}
+
+const char *model_kind_suggest(const char *typed)
+{
+    struct model_nearest nearest;
+    model_nearest_init(&nearest, typed);
+    for (size_t i = 0; i < MODEL_KINDS_COUNT; i++) {
+        if (kinds[i]->by_group_only)
+            continue;
+        model_nearest_offer(&nearest, kinds[i]->plural);
+        model_nearest_offer(&nearest, kinds[i]->singular);
+        if (kinds[i]->short_name != NULL)
+            model_nearest_offer(&nearest, kinds[i]->short_name);
+    }
+    return nearest.best;
+}
+
+bool model_is_namespace_name(const char *text)
+{
+    return model_format_fits(MODEL_FORMAT_LABEL_NAME, text);
+}
+
+/* Names that Shoal derives, such as those of pods, need not be well-formed subdomains. */
+bool model_may_be_name(const struct model_kind_info *info, const char *text)
+{
+    if (info->name_is_segment || !info->writable)
+        return model_format_fits(MODEL_FORMAT_PATH_SEGMENT, text);
+    return text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-.")] == '\0';
+}
+
+bool model_key_set(struct model_key *key, enum model_kind kind, const char *namespace_name,
+                   const char *name)
+{
+    const struct model_kind_info *info = model_kind_info(kind);
+    if (namespace_name == NULL)
+        namespace_name = "";
+    size_t namespace_count = strlen(namespace_name), name_count = strlen(name);
+    if (name_count == 0 || name_count > MODEL_NAME_CHARS_MAX ||
+        namespace_count > MODEL_NAMESPACE_CHARS_MAX || info->namespaced != (namespace_count > 0) ||
+        strchr(namespace_name, '/') != NULL || strchr(name, '/') != NULL)
+        return false;
+    *key = (struct model_key){.kind = kind};
+    memcpy(key->namespace_name, namespace_name, namespace_count);
+    memcpy(key->name, name, name_count);
+    return true;
+}
+
+const char *model_key_format(const struct model_key *key,
+                             char text[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    const struct model_kind_info *info = model_kind_info(key->kind);
+    snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, "%s%s%s/%s/%s", info->plural,
+             info->group[0] != '\0' ? "." : "", info->group, key->namespace_name, key->name);
+    return text;
+}
+
+const struct model_kind_info *model_key_kind(const char *text)
+{
+    size_t resource_chars = strcspn(text, "/.");
+    size_t group_chars = text[resource_chars] == '.' ? strcspn(text + resource_chars + 1, "/") : 0;
+    const char *group = text + resource_chars + (group_chars > 0);
+    for (size_t i = 0; i < MODEL_KINDS_COUNT; i++)
+        if (strncmp(kinds[i]->plural, text, resource_chars) == 0 &&
+            kinds[i]->plural[resource_chars] == '\0' &&
+            strncmp(kinds[i]->group, group, group_chars) == 0 &&
+            kinds[i]->group[group_chars] == '\0')
+            return kinds[i];
+    return NULL;
+}
+
+const char *model_key_prefix(const struct model_kind_info *info, const char *namespace_name,
+                             char text[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    (void)snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, "%s%s%s/%s%s", info->plural,
+                   info->group[0] != '\0' ? "." : "", info->group,
+                   namespace_name != NULL ? namespace_name : "", namespace_name != NULL ? "/" : "");
+    return text;
+}
+
+bool model_key_parse(const char *text, struct model_key *ret_key)
+{
+    const struct model_kind_info *info = model_key_kind(text);
+    const char *slash = strchr(text, '/');
+    const char *slash2 = slash != NULL ? strchr(slash + 1, '/') : NULL;
+    if (info == NULL || slash2 == NULL || slash2 - slash - 1 > MODEL_NAMESPACE_CHARS_MAX)
+        return false;
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1] = "";
+    memcpy(namespace_name, slash + 1, (size_t)(slash2 - slash - 1));
+    return model_key_set(ret_key, info->kind, namespace_name, slash2 + 1);
+}

@@ -1,0 +1,150 @@
+/* Based on the Kubernetes "Deprecated API Migration Guide" and the conversions in pkg/apis. Where
+ * only defaults differed, the current defaults apply. */
+#include "removed_versions.h"
+
+#include <string.h>
+
+#include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+
+static void rename_member(json_t *object, const char *before, const char *after)
+{
+    json_t *value = json_object_get(object, before);
+    if (value == NULL || json_object_get(object, after) != NULL)
+        return;
+    (void)json_object_set(object, after, value);
+    (void)json_object_del(object, before);
+}
+
+/* ---- apps: the selector defaulted to the template's labels */
+
+static void update_selector(json_t *object)
+{
+    json_t *spec = json_object_get(object, "spec");
+    json_t *labels = field_at(spec, "template.metadata.labels");
+    (void)json_object_del(spec, "templateGeneration"); /* A server-managed counter. */
+    if (json_is_object(spec) && json_object_get(spec, "selector") == NULL && labels != NULL)
+        model_json_put(
+            spec, "selector",
+            model_json_require(json_pack("{s:o}", "matchLabels", json_deep_copy(labels))));
+}
+
+/* ---- Ingress: { serviceName, servicePort } became { service: { name, port } } */
+
+/* Must be idempotent, because YAML aliases can share one backend. */
+static void update_backend(json_t *backend)
+{
+    json_t *name = json_object_get(backend, "serviceName");
+    json_t *port = json_object_get(backend, "servicePort");
+    if (name == NULL && port == NULL)
+        return;
+    json_t *service = model_json_require(json_object());
+    if (name != NULL)
+        model_json_put(service, "name", json_incref(name));
+    if (port != NULL)
+        model_json_put(service, "port",
+                       model_json_require(
+                           json_pack("{s:O}", json_is_integer(port) ? "number" : "name", port)));
+    (void)json_object_del(backend, "serviceName");
+    (void)json_object_del(backend, "servicePort");
+    model_json_put(backend, "service", service);
+}
+
+static void update_ingress(json_t *object)
+{
+    json_t *spec = json_object_get(object, "spec");
+    json_t *rules = json_object_get(spec, "rules");
+    rename_member(spec, "backend", "defaultBackend");
+    update_backend(json_object_get(spec, "defaultBackend"));
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        json_t *paths = field_at(json_array_get(rules, i), "http.paths");
+        for (size_t j = 0; j < json_array_size(paths); j++) {
+            json_t *path = json_array_get(paths, j);
+            update_backend(json_object_get(path, "backend"));
+            if (json_is_object(path) && json_object_get(path, "pathType") == NULL)
+                model_json_put(path, "pathType", json_string("ImplementationSpecific"));
+        }
+    }
+}
+
+/* ---- HorizontalPodAutoscaler: v2beta1 had no separate target object */
+
+static void update_metrics(json_t *object)
+{
+    static const char *const targets[][3] = {
+        {"targetAverageUtilization", "averageUtilization", "Utilization"},
+        {"targetAverageValue", "averageValue", "AverageValue"},
+    };
+    json_t *metrics = field_at(object, "spec.metrics");
+    for (size_t i = 0; i < json_array_size(metrics); i++) {
+        json_t *resource = json_object_get(json_array_get(metrics, i), "resource");
+        for (size_t j = 0; j < sizeof(targets) / sizeof(targets[0]); j++) {
+            json_t *value = json_object_get(resource, targets[j][0]);
+            if (value == NULL)
+                continue;
+            model_json_put(resource, "target",
+                           model_json_require(json_pack("{s:s, s:O}", "type", targets[j][2],
+                                                        targets[j][1], value)));
+            (void)json_object_del(resource, targets[j][0]);
+        }
+    }
+}
+
+/* ---- removed versions */
+
+static const struct {
+    const char *kind, *api_version;
+    void (*update)(json_t *object); /* NULL if the fields are unchanged. */
+} versions[] = {
+    {"Deployment", "extensions/v1beta1", update_selector},
+    {"Deployment", "apps/v1beta1", update_selector},
+    {"Deployment", "apps/v1beta2", NULL},
+    {"DaemonSet", "extensions/v1beta1", update_selector},
+    {"DaemonSet", "apps/v1beta2", NULL},
+    {"ReplicaSet", "extensions/v1beta1", update_selector},
+    {"ReplicaSet", "apps/v1beta2", NULL},
+    {"StatefulSet", "apps/v1beta1", update_selector},
+    {"StatefulSet", "apps/v1beta2", NULL},
+    {"Ingress", "extensions/v1beta1", update_ingress},
+    {"Ingress", "networking.k8s.io/v1beta1", update_ingress},
+    {"IngressClass", "networking.k8s.io/v1beta1", NULL},
+    {"CronJob", "batch/v1beta1", NULL},
+    {"HorizontalPodAutoscaler", "autoscaling/v2beta1", update_metrics},
+    {"HorizontalPodAutoscaler", "autoscaling/v2beta2", NULL},
+    {"PodDisruptionBudget", "policy/v1beta1", NULL},
+    {"Role", "rbac.authorization.k8s.io/v1beta1", NULL},
+    {"RoleBinding", "rbac.authorization.k8s.io/v1beta1", NULL},
+    {"ClusterRole", "rbac.authorization.k8s.io/v1beta1", NULL},
+    {"ClusterRoleBinding", "rbac.authorization.k8s.io/v1beta1", NULL},
+    {"PriorityClass", "scheduling.k8s.io/v1beta1", NULL},
+    {"StorageClass", "storage.k8s.io/v1beta1", NULL},
+};
+
+#define VERSIONS_COUNT (sizeof(versions) / sizeof(versions[0]))
+
+/* Returns the index in `versions`, or VERSIONS_COUNT. */
+static size_t find(const char *api_version, const char *kind)
+{
+    size_t i = 0;
+    while (i < VERSIONS_COUNT && (strcmp(versions[i].kind, kind) != 0 ||
+                                  strcmp(versions[i].api_version, api_version) != 0))
+        i++;
+    return i;
+}
+
+const struct model_kind_info *model_removed_version_find(const char *api_version, const char *kind)
+{
+    return find(api_version, kind) < VERSIONS_COUNT ? model_kind_find(kind) : NULL;
+}
+
+bool model_removed_version_convert(json_t *object, const struct model_kind_info *info)
+{
+    const char *api_version = model_json_text(object, "apiVersion");
+    size_t i = api_version != NULL ? find(api_version, info->name) : VERSIONS_COUNT;
+    if (i == VERSIONS_COUNT)
+        return false;
+    if (versions[i].update != NULL)
+        versions[i].update(object);
+    model_json_put(object, "apiVersion", json_string(info->api_version));
+    return true;
+}

@@ -1,0 +1,84 @@
+/* core/v1 ConfigMap: strings and binary data that pods use as environment variables and files. */
+#include "base/base64.h"
+#include "base/json_text.h"
+#include "kinds/common.h"
+
+/* The keys of both maps become files in one directory, so they must not overlap. */
+static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const char *key = NULL;
+    json_t *value = NULL;
+    struct buf binary = BUF_INIT;
+    size_t size_bytes = 0;
+    json_object_foreach(json_object_get(object, "data"), key, value)
+    {
+        size_bytes += json_string_length(value);
+    }
+    json_object_foreach(json_object_get(object, "binaryData"), key, value)
+    {
+        buf_clear(&binary);
+        base64_decode(json_text(value), &binary);
+        size_bytes += binary.size_bytes;
+        if (json_object_get(json_object_get(object, "data"), key) != NULL)
+            model_check_report(checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, "binaryData"), key),
+                               MODEL_REASON_DUPLICATE, "duplicates a key in data");
+    }
+    buf_fini(&binary);
+    model_check_data_size(checker, size_bytes, path);
+}
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    static const char *const fixed[] = {"data", "binaryData", "immutable"};
+    model_check_immutable(checker, before, after, fixed, MODEL_COUNT(fixed), "ConfigMap");
+}
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "data",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_CONFIG_KEY,
+     .items_max = MODEL_DATA_KEYS_MAX,
+     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
+    {.name = "binaryData",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_CONFIG_KEY,
+     .format = MODEL_FORMAT_BASE64,
+     .items_max = MODEL_DATA_KEYS_MAX,
+     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
+    {.name = "immutable", .type = MODEL_TYPE_BOOL},
+};
+
+static const struct model_schema_object schema = {"ConfigMap", fields, MODEL_COUNT(fields), check};
+
+static void fill_data(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_printf(&cell->text, "%zu",
+               json_object_size(json_object_get(object, "data")) +
+                   json_object_size(json_object_get(object, "binaryData")));
+}
+
+static const struct model_column columns[] = {
+    {"Data", "integer", false, fill_data, NULL},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_configmap = {
+    .kind = MODEL_KIND_CONFIGMAP,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "ConfigMap",
+    .plural = "configmaps",
+    .singular = "configmap",
+    .short_name = "cm",
+    .namespaced = true,
+    .writable = true,
+    .holds_data = true,
+    .schema = &schema,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};

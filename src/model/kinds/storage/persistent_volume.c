@@ -1,0 +1,188 @@
+/* core/v1 PersistentVolume: the storage behind a PVC. Shoal provisions one when the first pod of an
+ * unbound PVC starts. Users write others for existing directories. */
+#include <string.h>
+
+#include "kinds/common.h"
+#include "model/object/volume.h"
+
+/* ---- schema */
+
+static const struct model_schema_field local[] = {
+    {.name = "path", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_PATH, .required = true},
+    {.name = "fsType",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .reason = "block devices are not mounted; mount the device on the node and use its directory"},
+};
+static const struct model_schema_object schema_local = {"LocalVolumeSource", local,
+                                                        MODEL_COUNT(local), NULL};
+
+#define NO_NETWORK                                                                                 \
+    "nfs is the only network storage; omit the PersistentVolume to provision its claim on "        \
+    "a node's disk"
+
+static void check_driver(struct model_checker *checker, json_t *object,
+                         const struct model_path *path)
+{
+    const char *driver = model_json_text(object, "driver");
+    if (driver != NULL && strcmp(driver, MODEL_VOLUME_DRIVER) != 0)
+        model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED, NO_NETWORK);
+}
+
+#define DRIVER_IGNORED(name_)                                                                      \
+    {                                                                                              \
+        .name = (name_), .support = MODEL_IGNORED, .reason = "a local directory does not use it"   \
+    }
+static const struct model_schema_field driver[] = {
+    {.name = "driver", .type = MODEL_TYPE_STRING, .required = true},
+    {.name = "volumeHandle", .type = MODEL_TYPE_STRING, .required = true},
+    DRIVER_IGNORED("readOnly"),
+    DRIVER_IGNORED("fsType"),
+    DRIVER_IGNORED("volumeAttributes"),
+    DRIVER_IGNORED("controllerPublishSecretRef"),
+    DRIVER_IGNORED("nodeStageSecretRef"),
+    DRIVER_IGNORED("nodePublishSecretRef"),
+    DRIVER_IGNORED("controllerExpandSecretRef"),
+    DRIVER_IGNORED("nodeExpandSecretRef"),
+};
+static const struct model_schema_object schema_driver = {"CSIPersistentVolumeSource", driver,
+                                                         MODEL_COUNT(driver), check_driver};
+
+static const struct model_schema_field affinity[] = {
+    {.name = "required", .type = MODEL_TYPE_OBJECT, .object = &model_schema_node_selector},
+};
+static const struct model_schema_object schema_affinity = {"VolumeNodeAffinity", affinity,
+                                                           MODEL_COUNT(affinity), NULL};
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    bool is_local = json_object_get(object, "local") != NULL;
+    bool is_nfs = json_object_get(object, "nfs") != NULL;
+    const json_t *options = json_object_get(object, "mountOptions");
+    int sources = is_local + (json_object_get(object, "hostPath") != NULL) +
+                  (json_object_get(object, "csi") != NULL) + is_nfs;
+    model_check_volume_modes(checker, object, path);
+    model_check_storage(checker, json_object_get(object, "capacity"),
+                        MODEL_PATH_KEY(path, "capacity"));
+    if (!model_check_has_no_errors(checker))
+        return;
+    if (sources != 1)
+        model_check_report(checker, path, MODEL_REASON_REQUIRED,
+                           "must have exactly one source: hostPath, local or nfs");
+    else if (is_local && json_object_get(object, "nodeAffinity") == NULL)
+        model_check_report(
+            checker, MODEL_PATH_KEY(path, "nodeAffinity"), MODEL_REASON_REQUIRED,
+            "is required for a local volume, to select the node that has the directory");
+    if (is_nfs)
+        model_check_nfs_options(checker, options, MODEL_PATH_KEY(path, "mountOptions"));
+    else if (options != NULL)
+        model_check_warn(checker, MODEL_PATH_KEY(path, "mountOptions"),
+                         "ignored: mount options do not apply to a local directory");
+}
+
+#define SOURCE_REJECTED(name_)                                                                     \
+    {                                                                                              \
+        .name = (name_), .support = MODEL_REJECTED, .reason = NO_NETWORK                           \
+    }
+
+static const char *const policies[] = {"Retain", "Delete", "Recycle", NULL};
+
+static const struct model_schema_field model_fields[] = {
+    {.name = "capacity", .type = MODEL_TYPE_QUANTITY, .shape = MODEL_SHAPE_MAP},
+    SOURCE_REJECTED("gcePersistentDisk"),
+    SOURCE_REJECTED("awsElasticBlockStore"),
+    {.name = "hostPath", .type = MODEL_TYPE_OBJECT, .object = &model_schema_host_path},
+    SOURCE_REJECTED("glusterfs"),
+    {.name = "nfs", .type = MODEL_TYPE_OBJECT, .object = &model_schema_nfs},
+    SOURCE_REJECTED("rbd"),
+    SOURCE_REJECTED("iscsi"),
+    SOURCE_REJECTED("cinder"),
+    SOURCE_REJECTED("cephfs"),
+    SOURCE_REJECTED("fc"),
+    SOURCE_REJECTED("flocker"),
+    SOURCE_REJECTED("flexVolume"),
+    SOURCE_REJECTED("azureFile"),
+    SOURCE_REJECTED("vsphereVolume"),
+    SOURCE_REJECTED("quobyte"),
+    SOURCE_REJECTED("azureDisk"),
+    SOURCE_REJECTED("photonPersistentDisk"),
+    SOURCE_REJECTED("portworxVolume"),
+    SOURCE_REJECTED("scaleIO"),
+    {.name = "local", .type = MODEL_TYPE_OBJECT, .object = &schema_local},
+    SOURCE_REJECTED("storageos"),
+    {.name = "csi", .type = MODEL_TYPE_OBJECT, .object = &schema_driver},
+    {.name = "accessModes",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .values = model_access_modes,
+     .items_max = 4},
+    {.name = "claimRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_reference},
+    {.name = "persistentVolumeReclaimPolicy",
+     .type = MODEL_TYPE_STRING,
+     .values = policies,
+     .default_value = "Retain"},
+    {.name = "storageClassName", .type = MODEL_TYPE_STRING},
+    {.name = "mountOptions", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST, .items_max = 32},
+    {.name = "volumeMode",
+     .type = MODEL_TYPE_STRING,
+     .values = model_volume_modes,
+     .default_value = "Filesystem"},
+    {.name = "nodeAffinity", .type = MODEL_TYPE_OBJECT, .object = &schema_affinity},
+    {.name = "volumeAttributesClassName",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_IGNORED,
+     .reason = "local disks have no volume attributes"},
+};
+static const struct model_schema_object schema_spec = {"PersistentVolumeSpec", model_fields,
+                                                       MODEL_COUNT(model_fields), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+static const struct model_schema_object schema = {"PersistentVolume", fields, MODEL_COUNT(fields),
+                                                  NULL};
+
+/* ---- columns */
+
+static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    model_cell_access_modes(field_at(object, "spec.accessModes"), cell);
+}
+
+static void fill_claim(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const char *name = field_text(object, "spec.claimRef.name");
+    (void)now_wall_ms;
+    if (name[0] != '\0')
+        buf_printf(&cell->text, "%s/%s", field_text(object, "spec.claimRef.namespace"), name);
+}
+
+static const struct model_column columns[] = {
+    {"Capacity", "string", false, NULL, "spec.capacity.storage"},
+    {"Access Modes", "string", false, fill_modes, NULL},
+    {"Reclaim Policy", "string", false, NULL, "spec.persistentVolumeReclaimPolicy"},
+    {"Status", "string", false, NULL, "status.phase"},
+    {"Claim", "string", false, fill_claim, NULL},
+    {"StorageClass", "string", false, NULL, "spec.storageClassName"},
+    {"Reason", "string", false, NULL, "status.reason"},
+    MODEL_COLUMN_AGE,
+    {"VolumeMode", "string", true, NULL, "spec.volumeMode"},
+};
+
+const struct model_kind_info model_kind_persistentvolume = {
+    .kind = MODEL_KIND_PERSISTENTVOLUME,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "PersistentVolume",
+    .plural = "persistentvolumes",
+    .singular = "persistentvolume",
+    .short_name = "pv",
+    .writable = true,
+    .affects_placement = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

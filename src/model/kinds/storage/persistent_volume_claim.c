@@ -1,0 +1,74 @@
+/* core/v1 PersistentVolumeClaim: storage that outlives the pods which use it. */
+#include <stdio.h>
+#include <string.h>
+
+#include "kinds/common.h"
+#include "model/object/volume.h"
+#include "model/units/quantity.h"
+
+static uint64_t size_of(const json_t *claim)
+{
+    uint64_t bytes = 0;
+    (void)model_quantity_parse_whole(field_text(claim, "spec.resources.requests.storage"), &bytes);
+    return bytes;
+}
+
+/* As in Kubernetes, a PVC can grow but cannot change otherwise. */
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    static const char *const fixed[] = {"accessModes",  "selector",   "storageClassName",
+                                        "volumeMode",   "volumeName", "dataSource",
+                                        "dataSourceRef"};
+    for (size_t i = 0; i < MODEL_COUNT(fixed); i++)
+        model_check_unchanged(checker, before, after, fixed[i],
+                              "create a new claim and copy the data");
+    if (size_of(after) < size_of(before))
+        model_check_report(checker,
+                           MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"), "resources"),
+                           MODEL_REASON_INVALID, "the storage request cannot be decreased");
+}
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_claim_spec,
+     .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema = {"PersistentVolumeClaim", fields,
+                                                  MODEL_COUNT(fields), model_check_claim};
+
+static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    model_cell_access_modes(field_at(object, "status.accessModes"), cell);
+}
+
+static const struct model_column columns[] = {
+    {"Status", "string", false, NULL, "status.phase"},
+    {"Volume", "string", false, NULL, "spec.volumeName"},
+    {"Capacity", "string", false, NULL, "status.capacity.storage"},
+    {"Access Modes", "string", false, fill_modes, NULL},
+    {"StorageClass", "string", false, NULL, "spec.storageClassName"},
+    MODEL_COLUMN_AGE,
+    {"VolumeMode", "string", true, NULL, "spec.volumeMode"},
+};
+
+const struct model_kind_info model_kind_persistentvolumeclaim = {
+    .kind = MODEL_KIND_PERSISTENTVOLUMECLAIM,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "PersistentVolumeClaim",
+    .plural = "persistentvolumeclaims",
+    .singular = "persistentvolumeclaim",
+    .short_name = "pvc",
+    .namespaced = true,
+    .writable = true,
+    .affects_placement = true,
+    .schema = &schema,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};

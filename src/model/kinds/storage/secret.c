@@ -1,0 +1,193 @@
+/* core/v1 Secret: sensitive data that pods use as environment variables and files. It is never
+ * written to disk in plaintext. */
+#include <string.h>
+
+#include "base/base64.h"
+#include "base/json_text.h"
+#include "kinds/common.h"
+#include "model/schema/limits.h"
+
+/* ---- types */
+
+/* The keys that each Secret type requires, as in Kubernetes. */
+static const struct {
+    const char *type;
+    const char *keys[3]; /* NULL-terminated. */
+    bool one_is_enough;
+    bool json;
+} types[] = {
+    {"kubernetes.io/tls", {"tls.crt", "tls.key"}, false, false},
+    {"kubernetes.io/dockerconfigjson", {".dockerconfigjson"}, false, true},
+    {"kubernetes.io/dockercfg", {".dockercfg"}, false, true},
+    {"kubernetes.io/basic-auth", {"username", "password"}, true, false},
+    {"kubernetes.io/ssh-auth", {"ssh-privatekey"}, false, false},
+};
+
+static void check_json(struct model_checker *checker, const char *encoded,
+                       const struct model_path *path)
+{
+    struct buf text = BUF_INIT;
+    base64_decode(encoded, &text);
+    struct error ignored = ERROR_INIT;
+    json_t *json = model_parse_bounded((struct bytes){text.data, text.size_bytes},
+                                       MODEL_OBJECT_VALUES_MAX, &ignored);
+    if (!json_is_object(json))
+        model_check_report(checker, path, MODEL_REASON_INVALID,
+                           "must be a base64-encoded Docker configuration in JSON");
+    json_decref(json);
+    buf_fini(&text);
+}
+
+#define ACCOUNT_ANNOTATION "kubernetes.io/service-account.name"
+
+static void check_type(struct model_checker *checker, const json_t *object,
+                       const struct model_path *path)
+{
+    const char *type = model_json_text(object, "type");
+    const json_t *data = json_object_get(object, "data");
+    const struct model_path *at = MODEL_PATH_KEY(path, "data");
+    const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
+    if (type != NULL && strcmp(type, "kubernetes.io/service-account-token") == 0 &&
+        model_json_text(annotations, ACCOUNT_ANNOTATION) == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations"),
+                           MODEL_REASON_REQUIRED,
+                           "must name the token's service account in " ACCOUNT_ANNOTATION);
+    for (size_t i = 0; i < MODEL_COUNT(types) && type != NULL; i++) {
+        size_t found = 0;
+        const char *missing = NULL;
+        if (strcmp(types[i].type, type) != 0)
+            continue;
+        for (const char *const *key = types[i].keys; *key != NULL; key++) {
+            const char *value = model_json_text(data, *key);
+            found += value != NULL;
+            if (value == NULL)
+                missing = *key;
+            else if (types[i].json)
+                check_json(checker, value, MODEL_PATH_MAP_KEY(at, *key));
+        }
+        if (missing != NULL && !(types[i].one_is_enough && found > 0) &&
+            model_check_has_no_errors(checker))
+            model_check_report(checker, MODEL_PATH_MAP_KEY(at, missing), MODEL_REASON_REQUIRED,
+                               "is required for type %s", type);
+    }
+}
+
+/* ---- the object */
+
+/* Merges the write-only stringData into data and normalizes the base64 encoding. Returns the
+ * decoded size. */
+static size_t normalize_data(json_t *object)
+{
+    json_t *data = json_object_get(object, "data"),
+           *strings = json_object_get(object, "stringData");
+    json_t *normalized = model_json_require(json_object());
+    size_t size_bytes = 0;
+    const char *key = NULL;
+    json_t *value = NULL;
+    struct buf bytes = BUF_INIT, text = BUF_INIT;
+    json_object_foreach(data, key, value)
+    {
+        buf_clear(&bytes);
+        buf_clear(&text);
+        base64_decode(json_text(value), &bytes);
+        base64_encode((struct bytes){bytes.data, bytes.size_bytes}, &text);
+        size_bytes += json_object_get(strings, key) == NULL ? bytes.size_bytes : 0;
+        model_json_put(normalized, key, json_string(buf_text(&text)));
+    }
+    json_object_foreach(strings, key, value)
+    {
+        const struct bytes plain = {(const uint8_t *)json_text(value), json_string_length(value)};
+        buf_clear(&text);
+        base64_encode(plain, &text);
+        size_bytes += plain.size_bytes;
+        model_json_put(normalized, key, json_string(buf_text(&text)));
+    }
+    buf_fini(&bytes);
+    buf_fini(&text);
+    (void)json_object_del(object, "stringData");
+    (void)json_object_del(object, "data");
+    if (json_object_size(normalized) > 0)
+        model_json_put(object, "data", normalized);
+    else
+        json_decref(normalized);
+    return size_bytes;
+}
+
+static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    model_check_data_size(checker, normalize_data(object), path);
+    check_type(checker, object, path);
+}
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    static const char *const fixed[] = {"data", "immutable"};
+    model_check_immutable(checker, before, after, fixed, MODEL_COUNT(fixed), "Secret");
+    const char *was = model_json_text(before, "type"), *is = model_json_text(after, "type");
+    if (was != NULL && is != NULL && strcmp(was, is) != 0)
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "type"), MODEL_REASON_INVALID,
+                           "field is immutable (currently %.*s); delete the Secret first",
+                           MODEL_SHOWN_CHARS_MAX, was);
+}
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "data",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_CONFIG_KEY,
+     .format = MODEL_FORMAT_BASE64,
+     .items_max = MODEL_DATA_KEYS_MAX,
+     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
+    {.name = "type", .type = MODEL_TYPE_STRING, .default_value = "Opaque"},
+    {.name = "stringData",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_CONFIG_KEY,
+     .items_max = MODEL_DATA_KEYS_MAX,
+     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
+    {.name = "immutable", .type = MODEL_TYPE_BOOL},
+};
+
+static const struct model_schema_object schema = {"Secret", fields, MODEL_COUNT(fields), check};
+
+/* ---- columns */
+
+static void fill_type(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const char *type = model_json_text(object, "type");
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, type != NULL ? type : "");
+}
+
+static void fill_data(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_printf(&cell->text, "%zu", json_object_size(json_object_get(object, "data")));
+}
+
+static const struct model_column columns[] = {
+    {"Type", "string", false, fill_type, NULL},
+    {"Data", "string", false, fill_data, NULL},
+    MODEL_COLUMN_AGE,
+};
+
+static const char *const selectable[] = {"type", NULL};
+
+const struct model_kind_info model_kind_secret = {
+    .kind = MODEL_KIND_SECRET,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "Secret",
+    .plural = "secrets",
+    .singular = "secret",
+    .namespaced = true,
+    .writable = true,
+    .sealed = true,
+    .holds_data = true,
+    .schema = &schema,
+    .check_update = check_update,
+    .selectable = selectable,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,67 @@
+/* storage.k8s.io/v1 StorageClass: sets the reclaim policy for PVCs of this class. Data is stored on
+ * a node's disk regardless of the provisioner. */
+#include "kinds/common.h"
+
+static const char *const policies[] = {"Delete", "Retain", NULL};
+static const char *const binding_modes[] = {"WaitForFirstConsumer", "Immediate", NULL};
+
+#define REASON_LOCAL_DISK "volumes are directories on the node that runs the pod"
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "provisioner", .type = MODEL_TYPE_STRING, .required = true},
+    {.name = "parameters",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .support = MODEL_IGNORED,
+     .reason = REASON_LOCAL_DISK},
+    {.name = "reclaimPolicy",
+     .type = MODEL_TYPE_STRING,
+     .values = policies,
+     .default_value = "Delete"},
+    {.name = "mountOptions",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_IGNORED,
+     .reason = REASON_LOCAL_DISK},
+    {.name = "allowVolumeExpansion", .type = MODEL_TYPE_BOOL},
+    {.name = "volumeBindingMode",
+     .type = MODEL_TYPE_STRING,
+     .values = binding_modes,
+     .default_value = "Immediate"},
+    {.name = "allowedTopologies",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_IGNORED,
+     .reason = "the first pod determines the node; give the pod a nodeSelector"},
+};
+static const struct model_schema_object schema = {"StorageClass", fields, MODEL_COUNT(fields),
+                                                  NULL};
+
+static void fill_expansion(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, field_true(object, "allowVolumeExpansion") ? "true" : "false");
+}
+
+static const struct model_column columns[] = {
+    {"Provisioner", "string", false, NULL, "provisioner"},
+    {"ReclaimPolicy", "string", false, NULL, "reclaimPolicy"},
+    {"VolumeBindingMode", "string", false, NULL, "volumeBindingMode"},
+    {"AllowVolumeExpansion", "string", false, fill_expansion, NULL},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_storageclass = {
+    .kind = MODEL_KIND_STORAGECLASS,
+    .group = "storage.k8s.io",
+    .version = "v1",
+    .api_version = "storage.k8s.io/v1",
+    .name = "StorageClass",
+    .plural = "storageclasses",
+    .singular = "storageclass",
+    .short_name = "sc",
+    .writable = true,
+    .affects_placement = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

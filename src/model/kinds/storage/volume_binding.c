@@ -1,0 +1,22 @@
+/* shoal.dev/v1 VolumeBinding: the node that has a PersistentVolumeClaim's data
+ * (model/object/volume.h). It is created when the first pod that uses the PVC starts. */
+#include "kinds/common.h"
+
+static const struct model_column columns[] = {
+    {"Node", "string", false, NULL, "spec.nodeName"},
+    {"Volume", "string", false, NULL, "spec.volume"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_volumebinding = {
+    .kind = MODEL_KIND_VOLUMEBINDING,
+    .group = "shoal.dev",
+    .version = "v1",
+    .api_version = "shoal.dev/v1",
+    .name = "VolumeBinding",
+    .plural = "volumebindings",
+    .singular = "volumebinding",
+    .namespaced = true,
+    .affects_placement = true,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,121 @@
+#include "model/schema/unsupported_kinds.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "model/kind.h"
+
+#define ADMISSION "admissionregistration.k8s.io"
+
+static const struct model_unsupported kinds[] = {
+    {"", "v1", "PodTemplate", "podtemplates", NULL, false},
+    {"certificates.k8s.io", "v1", "CertificateSigningRequest", "certificatesigningrequests", "csr",
+     true},
+    {"node.k8s.io", "v1", "RuntimeClass", "runtimeclasses", NULL, true},
+    {"storage.k8s.io", "v1", "CSIDriver", "csidrivers", NULL, true},
+    {"storage.k8s.io", "v1", "CSINode", "csinodes", NULL, true},
+    {"storage.k8s.io", "v1", "VolumeAttachment", "volumeattachments", NULL, true},
+    {"apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", "crd",
+     true},
+    {ADMISSION, "v1", "MutatingWebhookConfiguration", "mutatingwebhookconfigurations", NULL, true},
+    {ADMISSION, "v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations", NULL,
+     true},
+};
+#define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
+
+#define ADVICE_INGRESS  "use an Ingress for hosts, paths and certificates; every node serves it"
+#define ADVICE_SNAPSHOT "use `shoal volume snapshot CLAIM` to copy a claim's data to a new claim"
+
+/* Alternatives to unsupported kinds. This includes kinds that discovery does not list, because
+ * Kubernetes removed them or only administrators write them. */
+static const struct {
+    const char *kind, *instead;
+} advice[] = {
+    {"APIService", "requests are not forwarded to other API servers; pod CPU and memory usage is "
+                   "already served at metrics.k8s.io"},
+    {"CSIDriver", "storage drivers are not supported"},
+    {"CertificateSigningRequest", "use `shoal access create NAME` to create credentials"},
+    {"CustomResourceDefinition",
+     "operators are not supported; write the Deployments and Services that they would create"},
+    {"DeviceClass", "request devices in a container's resource limits"},
+    {"FlowSchema", "each agent already serves its clients fairly"},
+    {"GRPCRoute", ADVICE_INGRESS},
+    {"Gateway", ADVICE_INGRESS},
+    {"GatewayClass", ADVICE_INGRESS},
+    {"HTTPRoute", ADVICE_INGRESS},
+    {"Lease", "leases are created by programs, not by manifests"},
+    {"MutatingAdmissionPolicy", "CEL policies are not evaluated"},
+    {"MutatingWebhookConfiguration",
+     "webhooks are not called; add the fields that the webhook would set to the manifest"},
+    {"PodPreset", "it was removed from Kubernetes; set the variables in the pod template"},
+    {"PodSecurityPolicy", "it was removed from Kubernetes; label the namespace "
+                          "pod-security.kubernetes.io/enforce: baseline or restricted"},
+    {"PriorityLevelConfiguration", "each agent already serves its clients fairly"},
+    {"ResourceClaim", "request devices in a container's resource limits"},
+    {"ResourceClaimTemplate", "request devices in a container's resource limits"},
+    {"RuntimeClass", "all containers use the same runtime; remove runtimeClassName"},
+    {"ValidatingAdmissionPolicy", "CEL policies are not evaluated; use the namespace label "
+                                  "pod-security.kubernetes.io/enforce to reject privileged pods"},
+    {"ValidatingAdmissionPolicyBinding", "CEL policies are not evaluated"},
+    {"ValidatingWebhookConfiguration", "webhooks are not called; use roles and the namespace label "
+                                       "pod-security.kubernetes.io/enforce to restrict writes"},
+    {"VolumeSnapshot", ADVICE_SNAPSHOT},
+    {"VolumeSnapshotClass", ADVICE_SNAPSHOT},
+    {"VolumeSnapshotContent", ADVICE_SNAPSHOT},
+};
+
+const char *model_unsupported_advice(const char *kind)
+{
+    for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++)
+        if (strcmp(advice[i].kind, kind) == 0)
+            return advice[i].instead;
+    return NULL;
+}
+
+const struct model_unsupported *model_unsupported_next(size_t *index)
+{
+    while (*index < KINDS_COUNT) {
+        const struct model_unsupported *unsupported = &kinds[(*index)++];
+        if (model_kind_find_resource(unsupported->group, unsupported->version,
+                                     unsupported->plural) == NULL)
+            return unsupported;
+    }
+    return NULL;
+}
+
+const struct model_unsupported *model_unsupported_find(const char *name)
+{
+    const struct model_unsupported *unsupported = NULL;
+    for (size_t index = 0; (unsupported = model_unsupported_next(&index)) != NULL;)
+        if (strcmp(unsupported->name, name) == 0)
+            return unsupported;
+    return NULL;
+}
+
+const struct model_unsupported *model_unsupported_find_typed(const char *typed)
+{
+    const struct model_unsupported *unsupported = NULL;
+    size_t length = strcspn(typed, ".");
+    const char *group = typed[length] == '.' ? typed + length + 1 : "";
+    for (size_t index = 0; (unsupported = model_unsupported_next(&index)) != NULL;) {
+        const char *const words[] = {unsupported->plural, unsupported->name,
+                                     unsupported->short_name};
+        for (size_t i = 0; i < 3; i++)
+            if (words[i] != NULL && strlen(words[i]) == length &&
+                strncasecmp(words[i], typed, length) == 0 &&
+                (group[0] == '\0' || strcasecmp(group, unsupported->group) == 0))
+                return unsupported;
+    }
+    return NULL;
+}
+
+const struct model_unsupported *
+model_unsupported_find_resource(const char *group, const char *version, const char *plural)
+{
+    const struct model_unsupported *unsupported = NULL;
+    for (size_t index = 0; (unsupported = model_unsupported_next(&index)) != NULL;)
+        if (strcmp(unsupported->group, group) == 0 && strcmp(unsupported->version, version) == 0 &&
+            strcmp(unsupported->plural, plural) == 0)
+            return unsupported;
+    return NULL;
+}

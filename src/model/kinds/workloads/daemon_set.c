@@ -1,0 +1,279 @@
+/* apps/v1 DaemonSet: runs one pod on every eligible node, including nodes that join later. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "decode/decoder.h"
+#include "kinds/common.h"
+
+/* Tolerations that every DaemonSet gets, as in Kubernetes, so that monitoring and networking pods
+ * keep running on unhealthy nodes. */
+static const struct {
+    const char *key;
+    const char *effect;
+    enum model_taint_effect effect_kind;
+    bool host_network; /* Only for pods with hostNetwork. */
+} automatic[] = {
+    {"node.kubernetes.io/not-ready", "NoExecute", MODEL_TAINT_NO_EXECUTE, false},
+    {"node.kubernetes.io/unreachable", "NoExecute", MODEL_TAINT_NO_EXECUTE, false},
+    {"node.kubernetes.io/disk-pressure", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, false},
+    {"node.kubernetes.io/memory-pressure", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, false},
+    {"node.kubernetes.io/pid-pressure", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, false},
+    {"node.kubernetes.io/unschedulable", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, false},
+    {"node.kubernetes.io/network-unavailable", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, true},
+};
+
+/* ---- cross-field validation */
+
+static long amount_of(const json_t *share)
+{
+    const char *text = json_string_value(share);
+    return text != NULL ? strtol(text, NULL, 10) : (long)json_integer_value(share);
+}
+
+/* Surge is impossible with host ports, because two pods on one node cannot use the same port. */
+static void check_surge(struct model_checker *checker, const json_t *object,
+                        const struct model_path *path)
+{
+    const struct model_path *rolling =
+        MODEL_PATH_KEY(MODEL_PATH_KEY(path, "updateStrategy"), "rollingUpdate");
+    const json_t *containers = field_at(object, "template.spec.containers");
+    bool has_port = field_true(object, "template.spec.hostNetwork");
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *ports = json_object_get(json_array_get(containers, i), "ports");
+        for (size_t k = 0; k < json_array_size(ports); k++)
+            has_port = has_port || field_number(json_array_get(ports, k), "hostPort", 0) > 0;
+    }
+    if (has_port && amount_of(field_at(object, "updateStrategy.rollingUpdate.maxSurge")) > 0)
+        model_check_report(
+            checker, MODEL_PATH_KEY(rolling, "maxSurge"), MODEL_REASON_INVALID,
+            "must be 0 when pods use hostPort or hostNetwork: two of them cannot run "
+            "on the same node");
+}
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const json_t *template = json_object_get(object, "template");
+    const json_t *pod_spec = json_object_get(template, "spec");
+    const struct model_path *pod = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec");
+    const char *restart = model_json_text(pod_spec, "restartPolicy");
+    if (json_object_get(object, "selector") != NULL && template != NULL &&
+        model_check_has_no_errors(checker))
+        model_check_selection(checker, object, path);
+    if (restart != NULL && strcmp(restart, "Always") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "restartPolicy"),
+                           MODEL_REASON_NOT_SUPPORTED, "must be Always in a DaemonSet");
+    if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "activeDeadlineSeconds"),
+                           MODEL_REASON_FORBIDDEN, "is not allowed in a DaemonSet");
+    check_surge(checker, object, path);
+}
+
+static void check_strategy(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
+{
+    const char *type = model_json_text(object, "type");
+    (void)checker, (void)path;
+    if ((type == NULL || strcmp(type, "RollingUpdate") == 0) &&
+        json_object_get(object, "rollingUpdate") == NULL)
+        model_json_put(object, "rollingUpdate",
+                       json_pack("{s:i, s:i}", "maxSurge", 0, "maxUnavailable", 1));
+}
+
+/* As in Kubernetes, exactly one of maxUnavailable and maxSurge must be nonzero. */
+static void check_rolling_update(struct model_checker *checker, json_t *object,
+                                 const struct model_path *path)
+{
+    static const char *const names[] = {"maxUnavailable", "maxSurge"};
+    long amounts[2];
+    for (size_t i = 0; i < 2; i++) {
+        const json_t *share = json_object_get(object, names[i]);
+        amounts[i] = amount_of(share);
+        if (json_is_string(share) && amounts[i] > 100)
+            model_check_report(checker, MODEL_PATH_KEY(path, names[i]), MODEL_REASON_INVALID,
+                               "must not be more than 100%%");
+    }
+    if (amounts[0] == 0 && amounts[1] == 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "maxUnavailable"), MODEL_REASON_INVALID,
+                           "must not be 0 when maxSurge is 0: no pod could be replaced");
+    else if (amounts[0] != 0 && amounts[1] != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "maxSurge"), MODEL_REASON_INVALID,
+                           "must be 0 unless maxUnavailable is set to 0 (its default is 1)");
+}
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    model_check_unchanged(checker, before, after, "selector",
+                          "delete the DaemonSet first or use another name");
+}
+
+/* ---- decoding */
+
+static void add_tolerations(struct model_decoder *decoder, struct model_workload *workload)
+{
+    size_t count = workload->tolerations_count;
+    struct model_toleration *all =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_toleration, count + MODEL_COUNT(automatic));
+    for (size_t i = 0; i < count; i++)
+        all[i] = workload->tolerations[i];
+    for (size_t i = 0; i < MODEL_COUNT(automatic); i++)
+        if (workload->host_network || !automatic[i].host_network)
+            all[count++] = (struct model_toleration){.key = automatic[i].key,
+                                                     .value = "",
+                                                     .exists = true,
+                                                     .effect = automatic[i].effect_kind,
+                                                     .seconds = MODEL_TOLERATE_FOREVER};
+    workload->tolerations = all;
+    workload->tolerations_count = count;
+}
+
+static void decode(struct model_decoder *decoder, const json_t *spec,
+                   struct model_workload *workload)
+{
+    workload->strategy =
+        model_decode_strategy(decoder, model_decode_object(decoder, spec, "updateStrategy"));
+    workload->min_ready_seconds =
+        (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
+    workload->revision_history_limit =
+        (uint32_t)model_decode_integer(decoder, spec, "revisionHistoryLimit", 10, 0, INT32_MAX);
+    workload->selector = model_decode_selector(decoder, spec, "selector");
+    add_tolerations(decoder, workload);
+}
+
+/* Adds the automatic tolerations to each pod, so that users see them as in Kubernetes. */
+static void individualize(const json_t *object, const struct model_pod_identity *place,
+                          json_t *metadata, json_t *pod_spec)
+{
+    json_t *tolerations = json_object_get(pod_spec, "tolerations");
+    bool host_network = field_true(pod_spec, "hostNetwork");
+    (void)object, (void)place, (void)metadata;
+    if (tolerations == NULL) {
+        tolerations = model_json_require(json_array());
+        model_json_put(pod_spec, "tolerations", tolerations);
+    }
+    for (size_t i = 0; i < MODEL_COUNT(automatic); i++)
+        if (host_network || !automatic[i].host_network)
+            (void)json_array_append_new(
+                tolerations,
+                model_json_require(json_pack("{s:s, s:s, s:s}", "key", automatic[i].key, "operator",
+                                             "Exists", "effect", automatic[i].effect)));
+}
+
+/* ---- schema */
+
+static const char *const strategy_types[] = {"RollingUpdate", "OnDelete", NULL};
+
+static const struct model_schema_field rolling_update[] = {
+    {.name = "maxUnavailable",
+     .type = MODEL_TYPE_INT_OR_STRING,
+     .format = MODEL_FORMAT_PERCENT,
+     .keep_zero = true,
+     .default_value = "1"},
+    {.name = "maxSurge",
+     .type = MODEL_TYPE_INT_OR_STRING,
+     .format = MODEL_FORMAT_PERCENT,
+     .default_value = "0"},
+};
+
+static const struct model_schema_object schema_rolling_update = {
+    "RollingUpdateDaemonSet", rolling_update, MODEL_COUNT(rolling_update), check_rolling_update};
+
+static const struct model_schema_field strategy[] = {
+    {.name = "type",
+     .type = MODEL_TYPE_STRING,
+     .values = strategy_types,
+     .default_value = "RollingUpdate"},
+    {.name = "rollingUpdate", .type = MODEL_TYPE_OBJECT, .object = &schema_rolling_update},
+};
+
+static const struct model_schema_object schema_strategy = {"DaemonSetUpdateStrategy", strategy,
+                                                           MODEL_COUNT(strategy), check_strategy};
+
+static const struct model_schema_field daemonset_spec[] = {
+    {.name = "selector",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_label_selector,
+     .required = true},
+    {.name = "template",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_pod_template,
+     .required = true},
+    {.name = "updateStrategy",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_strategy,
+     .default_value = "{}"},
+    {.name = "minReadySeconds", .type = MODEL_TYPE_INT, .min = 0, .max = MODEL_SECONDS_MAX},
+    {.name = "revisionHistoryLimit",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_SECONDS_MAX,
+     .default_value = "10"},
+};
+
+static const struct model_schema_object schema_daemonset_spec = {
+    "DaemonSetSpec", daemonset_spec, MODEL_COUNT(daemonset_spec), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_daemonset_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema = {"DaemonSet", fields, MODEL_COUNT(fields), NULL};
+
+/* ---- columns */
+
+static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    json_t *pairs = field_at(object, "spec.template.spec.nodeSelector");
+    if (json_object_size(pairs) > 0)
+        model_cell_pairs(pairs, cell);
+    else
+        buf_append_text(&cell->text, "<none>");
+}
+
+static void fill_ready(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    int64_t ready = field_number(object, "status.numberReady", 0);
+    (void)now_wall_ms;
+    buf_printf(&cell->text, "%lld", (long long)ready);
+    cell->tone =
+        ready >= field_number(object, "status.desiredNumberScheduled", 0) ? TONE_GOOD : TONE_WARN;
+}
+
+static const struct model_column columns[] = {
+    {"Desired", "integer", false, NULL, "status.desiredNumberScheduled"},
+    {"Current", "integer", false, NULL, "status.currentNumberScheduled"},
+    {"Ready", "integer", false, fill_ready, NULL},
+    {"Up-to-date", "integer", false, NULL, "status.updatedNumberScheduled"},
+    {"Available", "integer", false, NULL, "status.numberAvailable"},
+    {"Node Selector", "string", false, fill_selector, NULL},
+    MODEL_COLUMN_AGE,
+    MODEL_COLUMNS_TEMPLATE,
+    MODEL_COLUMN_SELECTOR,
+};
+
+static const char *const pod_keys[] = {"spec", "template", NULL};
+
+const struct model_kind_info model_kind_daemonset = {
+    .kind = MODEL_KIND_DAEMONSET,
+    .group = "apps",
+    .version = "v1",
+    .api_version = "apps/v1",
+    .name = "DaemonSet",
+    .plural = "daemonsets",
+    .singular = "daemonset",
+    .short_name = "ds",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .has_rollouts = true,
+    .revisions = &model_kind_controllerrevision,
+    .pod_keys = pod_keys,
+    .decode = decode,
+    .individualize = individualize,
+    .schema = &schema,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,228 @@
+/* apps/v1 Deployment: runs replicas of a pod, with rolling updates when the template changes. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "decode/decoder.h"
+#include "kinds/common.h"
+#include "model/object/revision.h"
+
+/* ---- cross-field validation */
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    if (json_object_get(object, "selector") != NULL &&
+        json_object_get(object, "template") != NULL && model_check_has_no_errors(checker))
+        model_check_selection(checker, object, path);
+    const struct model_path *pod = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec");
+    const char *restart = model_json_text(
+        json_object_get(json_object_get(object, "template"), "spec"), "restartPolicy");
+    if (restart != NULL && strcmp(restart, "Always") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "restartPolicy"),
+                           MODEL_REASON_NOT_SUPPORTED, "must be Always in a Deployment");
+    if (json_object_get(json_object_get(json_object_get(object, "template"), "spec"),
+                        "activeDeadlineSeconds") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "activeDeadlineSeconds"),
+                           MODEL_REASON_FORBIDDEN, "is not allowed in a Deployment");
+    json_int_t deadline = json_integer_value(json_object_get(object, "progressDeadlineSeconds"));
+    json_int_t ready = json_integer_value(json_object_get(object, "minReadySeconds"));
+    if (deadline <= ready)
+        model_check_report(
+            checker, MODEL_PATH_KEY(path, "progressDeadlineSeconds"), MODEL_REASON_INVALID,
+            "must be greater than minReadySeconds, which is %" JSON_INTEGER_FORMAT, ready);
+}
+
+/* Drops the revision annotation. The API computes it on each read, so it is not stored. */
+static void check_deployment(struct model_checker *checker, json_t *object,
+                             const struct model_path *path)
+{
+    json_t *metadata = json_object_get(object, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    (void)checker, (void)path;
+    if (annotations != NULL && json_object_del(annotations, MODEL_ANNOTATION_REVISION) == 0 &&
+        json_object_size(annotations) == 0)
+        (void)json_object_del(metadata, "annotations");
+}
+
+static void check_strategy(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
+{
+    const char *type = model_json_text(object, "type");
+    bool recreate = type != NULL && strcmp(type, "Recreate") == 0;
+    const json_t *rolling = json_object_get(object, "rollingUpdate");
+    if (recreate && rolling != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "rollingUpdate"), MODEL_REASON_FORBIDDEN,
+                           "is not allowed when type is Recreate");
+    else if (!recreate && rolling == NULL)
+        model_json_put(object, "rollingUpdate",
+                       json_pack("{ssss}", "maxSurge", "25%", "maxUnavailable", "25%"));
+}
+
+/* Returns true for 0 and "0%". */
+static bool is_zero(const json_t *share)
+{
+    const char *text = json_string_value(share);
+    return text != NULL ? text[strspn(text, "0")] == '%'
+                        : json_is_integer(share) && json_integer_value(share) == 0;
+}
+
+static void check_rolling_update(struct model_checker *checker, json_t *object,
+                                 const struct model_path *path)
+{
+    const json_t *unavailable = json_object_get(object, "maxUnavailable");
+    const char *text = json_string_value(unavailable);
+    if (text != NULL && strtol(text, NULL, 10) > 100)
+        model_check_report(checker, MODEL_PATH_KEY(path, "maxUnavailable"), MODEL_REASON_INVALID,
+                           "must not be more than 100%%");
+    if (is_zero(unavailable) && is_zero(json_object_get(object, "maxSurge")))
+        model_check_report(checker, MODEL_PATH_KEY(path, "maxUnavailable"), MODEL_REASON_INVALID,
+                           "must not be 0 when maxSurge is 0: no pod could be replaced");
+}
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    model_check_unchanged(checker, before, after, "selector",
+                          "delete the Deployment first or use another name");
+}
+
+static void decode(struct model_decoder *decoder, const json_t *spec,
+                   struct model_workload *workload)
+{
+    workload->replicas =
+        (uint32_t)model_decode_integer(decoder, spec, "replicas", 1, 0, MODEL_REPLICAS_MAX);
+    workload->paused = model_decode_boolean(decoder, spec, "paused", false);
+    workload->strategy =
+        model_decode_strategy(decoder, model_decode_object(decoder, spec, "strategy"));
+    workload->min_ready_seconds =
+        (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
+    workload->progress_deadline_seconds =
+        (uint32_t)model_decode_integer(decoder, spec, "progressDeadlineSeconds", 600, 0, INT32_MAX);
+    workload->revision_history_limit =
+        (uint32_t)model_decode_integer(decoder, spec, "revisionHistoryLimit", 10, 0, INT32_MAX);
+    workload->selector = model_decode_selector(decoder, spec, "selector");
+}
+
+/* ---- schema */
+
+static const char *const strategy_types[] = {"RollingUpdate", "Recreate", NULL};
+
+static const struct model_schema_field rolling_update[] = {
+    {.name = "maxUnavailable",
+     .type = MODEL_TYPE_INT_OR_STRING,
+     .format = MODEL_FORMAT_PERCENT,
+     .keep_zero = true,
+     .default_value = "25%"},
+    {.name = "maxSurge",
+     .type = MODEL_TYPE_INT_OR_STRING,
+     .format = MODEL_FORMAT_PERCENT,
+     .keep_zero = true,
+     .default_value = "25%"},
+};
+
+static const struct model_schema_object schema_rolling_update = {
+    "RollingUpdateDeployment", rolling_update, MODEL_COUNT(rolling_update), check_rolling_update};
+
+static const struct model_schema_field strategy[] = {
+    {.name = "type",
+     .type = MODEL_TYPE_STRING,
+     .values = strategy_types,
+     .default_value = "RollingUpdate"},
+    {.name = "rollingUpdate", .type = MODEL_TYPE_OBJECT, .object = &schema_rolling_update},
+};
+
+static const struct model_schema_object schema_strategy = {"DeploymentStrategy", strategy,
+                                                           MODEL_COUNT(strategy), check_strategy};
+
+static const struct model_schema_field deployment_spec[] = {
+    {.name = "replicas",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_REPLICAS_MAX,
+     .default_value = "1"},
+    {.name = "selector",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_label_selector,
+     .required = true},
+    {.name = "template",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_pod_template,
+     .required = true},
+    {.name = "strategy",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_strategy,
+     .retain_keys = true,
+     .default_value = "{}"},
+    {.name = "minReadySeconds", .type = MODEL_TYPE_INT, .min = 0, .max = MODEL_SECONDS_MAX},
+    {.name = "revisionHistoryLimit",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_SECONDS_MAX,
+     .default_value = "10"},
+    {.name = "paused", .type = MODEL_TYPE_BOOL},
+    {.name = "progressDeadlineSeconds",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_SECONDS_MAX,
+     .default_value = "600"},
+};
+
+static const struct model_schema_object schema_deployment_spec = {
+    "DeploymentSpec", deployment_spec, MODEL_COUNT(deployment_spec), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_deployment_spec,
+     .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema = {"Deployment", fields, MODEL_COUNT(fields),
+                                                  check_deployment};
+
+/* ---- columns */
+
+static void fill_ready(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    int64_t desired = field_number(object, "spec.replicas", 1);
+    int64_t ready = field_number(object, "status.readyReplicas", 0);
+    (void)now_wall_ms;
+    buf_printf(&cell->text, "%lld/%lld", (long long)ready, (long long)desired);
+    cell->tone = ready >= desired ? TONE_GOOD : TONE_WARN;
+}
+
+static const struct model_column columns[] = {
+    {"Ready", "string", false, fill_ready, NULL},
+    {"Up-to-date", "integer", false, NULL, "status.updatedReplicas"},
+    {"Available", "integer", false, NULL, "status.availableReplicas"},
+    MODEL_COLUMN_AGE,
+    MODEL_COLUMNS_TEMPLATE,
+    MODEL_COLUMN_SELECTOR,
+};
+
+static const char *const pod_keys[] = {"spec", "template", NULL};
+
+const struct model_kind_info model_kind_deployment = {
+    .kind = MODEL_KIND_DEPLOYMENT,
+    .group = "apps",
+    .version = "v1",
+    .api_version = "apps/v1",
+    .name = "Deployment",
+    .plural = "deployments",
+    .singular = "deployment",
+    .short_name = "deploy",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .scalable = true,
+    .has_rollouts = true,
+    .revisions = &model_kind_replicaset,
+    .pod_keys = pod_keys,
+    .decode = decode,
+    .schema = &schema,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,441 @@
+/* autoscaling/v2 HorizontalPodAutoscaler: scales a workload by CPU usage, memory usage or the
+ * request rate at the proxies. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "kinds/common.h"
+#include "kinds/removed_versions.h"
+#include "model/decode/workload.h"
+#include "model/object/scale_decision.h"
+#include "model/schema/limits.h"
+
+#define NOT_METERED                                                                                \
+    "only pod CPU, pod memory and the request rate of an Ingress or Service are measured; use "    \
+    "type Object with the metric " MODEL_METRIC_REQUESTS
+
+/* ---- cross-field validation */
+
+static void check_target_kind(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
+{
+    const char *version = model_json_text(object, "apiVersion");
+    const char *kind = model_json_text(object, "kind");
+    if (kind == NULL)
+        return;
+    if (version == NULL)
+        version = "apps/v1";
+    const struct model_kind_info *info = model_kind_find_api(version, kind);
+    /* As in Kubernetes, the version of the target does not matter. */
+    if (info == NULL && model_removed_version_find(version, kind) != NULL) {
+        info = model_removed_version_find(version, kind);
+        model_json_put(object, "apiVersion", json_string(info->api_version));
+    }
+    if (model_check_has_no_errors(checker) && (info == NULL || !info->scalable))
+        model_check_report(checker, MODEL_PATH_KEY(path, "kind"), MODEL_REASON_NOT_SUPPORTED,
+                           "must be a scalable kind, such as Deployment in apps/v1");
+}
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    json_int_t least = json_integer_value(json_object_get(object, "minReplicas"));
+    json_int_t most = json_integer_value(json_object_get(object, "maxReplicas"));
+    if (model_check_has_no_errors(checker) && most < least)
+        model_check_report(checker, MODEL_PATH_KEY(path, "maxReplicas"), MODEL_REASON_INVALID,
+                           "must not be less than minReplicas, which is %" JSON_INTEGER_FORMAT,
+                           least);
+}
+
+static void check_metric(struct model_checker *checker, json_t *object,
+                         const struct model_path *path)
+{
+    const char *type = model_json_text(object, "type");
+    bool requests = type != NULL && strcmp(type, "Object") == 0;
+    if (!model_check_has_no_errors(checker) || type == NULL)
+        return;
+    if (json_object_get(object, requests ? "object" : "resource") == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, requests ? "object" : "resource"),
+                           MODEL_REASON_REQUIRED, "is required when type is %s", type);
+    if (json_object_get(object, requests ? "resource" : "object") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, requests ? "resource" : "object"),
+                           MODEL_REASON_FORBIDDEN, "is not allowed when type is %s", type);
+}
+
+static void check_described(struct model_checker *checker, json_t *object,
+                            const struct model_path *path)
+{
+    const char *version = model_json_text(object, "apiVersion");
+    const struct model_kind_info *info =
+        model_kind_find_api(version != NULL ? version : "v1", model_json_text(object, "kind"));
+    if (model_check_has_no_errors(checker) && info != &model_kind_ingress &&
+        info != &model_kind_service)
+        model_check_report(checker, MODEL_PATH_KEY(path, "kind"), MODEL_REASON_NOT_SUPPORTED,
+                           "must be Ingress in networking.k8s.io/v1 or Service in v1: requests are "
+                           "counted only for these kinds");
+}
+
+/* Checks that a target sets `wanted` to a positive value and does not set `other`. */
+static void check_amount(struct model_checker *checker, const json_t *object,
+                         const struct model_path *path, const char *wanted, const char *other)
+{
+    const char *type = model_json_text(object, "type");
+    if (json_object_get(object, wanted) == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, wanted), MODEL_REASON_REQUIRED,
+                           "is required when type is %s", type);
+    /* Quantities are already normalized and nonnegative. */
+    if (strcmp(field_text(object, wanted), "0") == 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, wanted), MODEL_REASON_INVALID,
+                           "must be greater than 0");
+    if (json_object_get(object, other) != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, other), MODEL_REASON_FORBIDDEN,
+                           "is not allowed when type is %s", type);
+}
+
+static void check_requests_target(struct model_checker *checker, json_t *object,
+                                  const struct model_path *path)
+{
+    const char *type = model_json_text(object, "type");
+    if (!model_check_has_no_errors(checker) || type == NULL)
+        return;
+    if (strcmp(type, "Value") == 0)
+        check_amount(checker, object, path, "value", "averageValue");
+    else
+        check_amount(checker, object, path, "averageValue", "value");
+}
+
+static void check_target(struct model_checker *checker, json_t *object,
+                         const struct model_path *path)
+{
+    const char *type = model_json_text(object, "type");
+    if (!model_check_has_no_errors(checker) || type == NULL)
+        return;
+    if (strcmp(type, "Utilization") == 0)
+        check_amount(checker, object, path, "averageUtilization", "averageValue");
+    else
+        check_amount(checker, object, path, "averageValue", "averageUtilization");
+}
+
+/* Rejects an empty list of policies, as Kubernetes does. A missing list means the defaults. */
+static void check_rules(struct model_checker *checker, json_t *object,
+                        const struct model_path *path)
+{
+    const json_t *given = model_check_raw_field(checker, "policies");
+    (void)object;
+    if (json_is_array(given) && json_array_size(given) == 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "policies"), MODEL_REASON_REQUIRED,
+                           "must have at least one policy; omit it for the defaults, or set "
+                           "selectPolicy: Disabled to turn off scaling");
+}
+
+/* ---- autoscaling/v1, whose only metric is CPU utilization */
+
+/* Fields that v1 lacks are carried in annotations, so that they survive a replace by a v1
+ * client. */
+static const char *const kept[] = {"metrics", "behavior"};
+#define KEPT_PREFIX "autoscaling.alpha.kubernetes.io/"
+
+static json_t *cpu_metric(json_t *percent)
+{
+    return json_pack("{s:s, s:{s:s, s:{s:s, s:O}}}", "type", "Resource", "resource", "name", "cpu",
+                     "target", "type", "Utilization", "averageUtilization", percent);
+}
+
+static bool is_cpu_metric(const json_t *metric)
+{
+    return strcmp(field_text(metric, "resource.name"), "cpu") == 0 &&
+           field_at(metric, "resource.target.averageUtilization") != NULL;
+}
+
+static void to_current(json_t *object)
+{
+    json_t *spec = json_object_get(object, "spec");
+    json_t *annotations = field_at(object, "metadata.annotations");
+    json_t *percent = json_object_get(spec, "targetCPUUtilizationPercentage");
+    (void)json_object_set_new(object, "apiVersion", json_string("autoscaling/v2"));
+    for (size_t i = 0; i < MODEL_COUNT(kept); i++) {
+        char key[64];
+        (void)snprintf(key, sizeof(key), "%s%s", KEPT_PREFIX, kept[i]);
+        const char *text = json_string_value(json_object_get(annotations, key));
+        json_t *value = text != NULL ? model_json_parse(text, MODEL_OBJECT_VALUES_MAX) : NULL;
+        if (value != NULL)
+            (void)json_object_set_new(spec, kept[i], value);
+        (void)json_object_del(annotations, key);
+    }
+    if (percent == NULL)
+        return;
+    json_t *metrics = json_object_get(spec, "metrics");
+    if (!json_is_array(metrics)) {
+        (void)json_object_set_new(spec, "metrics", json_array());
+        metrics = json_object_get(spec, "metrics");
+    }
+    (void)json_array_insert_new(metrics, 0, cpu_metric(percent));
+    (void)json_object_del(spec, "targetCPUUtilizationPercentage");
+}
+
+static void keep(json_t *object, const char *name, const json_t *value)
+{
+    json_t *metadata = json_object_get(object, "metadata");
+    char key[64];
+    size_t size_bytes = 0;
+    if (json_object_size(value) == 0 && json_array_size(value) == 0)
+        return;
+    if (json_object_get(metadata, "annotations") == NULL)
+        (void)json_object_set_new(metadata, "annotations", json_object());
+    (void)snprintf(key, sizeof(key), "%s%s", KEPT_PREFIX, name);
+    char *text = model_json_dump(value, &size_bytes);
+    (void)json_object_set_new(json_object_get(metadata, "annotations"), key, json_string(text));
+    mem_free(text);
+}
+
+static void from_current(json_t *object)
+{
+    json_t *spec = json_object_get(object, "spec"), *status = json_object_get(object, "status");
+    json_t *metrics = json_object_get(spec, "metrics");
+    const json_t *current = json_object_get(status, "currentMetrics");
+    (void)json_object_set_new(object, "apiVersion", json_string("autoscaling/v1"));
+    for (size_t i = 0; i < json_array_size(metrics); i++) {
+        const json_t *metric = json_array_get(metrics, i);
+        json_t *used = field_at(json_array_get(current, i), "resource.current.averageUtilization");
+        if (!is_cpu_metric(metric))
+            continue;
+        (void)json_object_set(spec, "targetCPUUtilizationPercentage",
+                              field_at(metric, "resource.target.averageUtilization"));
+        if (used != NULL)
+            (void)json_object_set(status, "currentCPUUtilizationPercentage", used);
+        (void)json_array_remove(metrics, i);
+        break;
+    }
+    for (size_t i = 0; i < MODEL_COUNT(kept); i++) {
+        keep(object, kept[i], json_object_get(spec, kept[i]));
+        (void)json_object_del(spec, kept[i]);
+    }
+    (void)json_object_del(status, "currentMetrics");
+    (void)json_object_del(status, "conditions");
+}
+
+/* ---- schema */
+
+static const char *const metric_types[] = {"Resource", "Object", NULL};
+static const char *const metric_names[] = {MODEL_METRIC_REQUESTS, NULL};
+static const char *const requests_target_types[] = {"Value", "AverageValue", NULL};
+static const char *const resources[] = {"cpu", "memory", NULL};
+static const char *const target_types[] = {"Utilization", "AverageValue", NULL};
+static const char *const policy_types[] = {"Pods", "Percent", NULL};
+static const char *const choices[] = {"Max", "Min", "Disabled", NULL};
+
+static const struct model_schema_field reference[] = {
+    {.name = "kind", .type = MODEL_TYPE_STRING, .required = true},
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, .required = true},
+    {.name = "apiVersion", .type = MODEL_TYPE_STRING},
+};
+static const struct model_schema_object schema_reference = {
+    "CrossVersionObjectReference", reference, MODEL_COUNT(reference), check_target_kind};
+
+static const struct model_schema_field target[] = {
+    {.name = "type", .type = MODEL_TYPE_STRING, .values = target_types, .required = true},
+    {.name = "value",
+     .type = MODEL_TYPE_QUANTITY,
+     .support = MODEL_REJECTED,
+     .reason = "resource metrics are averaged per pod; use averageValue"},
+    {.name = "averageValue", .type = MODEL_TYPE_QUANTITY, .milli = true},
+    {.name = "averageUtilization", .type = MODEL_TYPE_INT, .min = 1, .max = 1000000},
+};
+static const struct model_schema_object schema_target = {"MetricTarget", target,
+                                                         MODEL_COUNT(target), check_target};
+
+static const struct model_schema_field resource[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .values = resources, .required = true},
+    {.name = "target", .type = MODEL_TYPE_OBJECT, .object = &schema_target, .required = true},
+};
+static const struct model_schema_object schema_resource = {"ResourceMetricSource", resource,
+                                                           MODEL_COUNT(resource), NULL};
+
+static const struct model_schema_object schema_described = {
+    "CrossVersionObjectReference", reference, MODEL_COUNT(reference), check_described};
+
+static const struct model_schema_field requests_target[] = {
+    {.name = "type", .type = MODEL_TYPE_STRING, .values = requests_target_types, .required = true},
+    {.name = "value", .type = MODEL_TYPE_QUANTITY, .milli = true},
+    {.name = "averageValue", .type = MODEL_TYPE_QUANTITY, .milli = true},
+    {.name = "averageUtilization",
+     .support = MODEL_REJECTED,
+     .reason = "a request rate has no utilization; use averageValue"},
+};
+static const struct model_schema_object schema_requests_target = {
+    "MetricTarget", requests_target, MODEL_COUNT(requests_target), check_requests_target};
+
+static const struct model_schema_field identifier[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .values = metric_names, .required = true},
+    {.name = "selector",
+     .support = MODEL_REJECTED,
+     .reason = "an Ingress or Service has only one request metric"},
+};
+static const struct model_schema_object schema_identifier = {"MetricIdentifier", identifier,
+                                                             MODEL_COUNT(identifier), NULL};
+
+static const struct model_schema_field requests[] = {
+    {.name = "describedObject",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_described,
+     .required = true},
+    {.name = "target",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_requests_target,
+     .required = true},
+    {.name = "metric", .type = MODEL_TYPE_OBJECT, .object = &schema_identifier, .required = true},
+};
+static const struct model_schema_object schema_requests = {"ObjectMetricSource", requests,
+                                                           MODEL_COUNT(requests), NULL};
+
+static const struct model_schema_field metric[] = {
+    {.name = "type", .type = MODEL_TYPE_STRING, .values = metric_types, .required = true},
+    {.name = "object", .type = MODEL_TYPE_OBJECT, .object = &schema_requests},
+    {.name = "pods", .support = MODEL_REJECTED, .reason = NOT_METERED},
+    {.name = "resource", .type = MODEL_TYPE_OBJECT, .object = &schema_resource},
+    {.name = "external", .support = MODEL_REJECTED, .reason = NOT_METERED},
+    {.name = "containerResource",
+     .support = MODEL_REJECTED,
+     .reason = "usage is measured per pod, not per container; use resource"},
+};
+static const struct model_schema_object schema_metric = {"MetricSpec", metric, MODEL_COUNT(metric),
+                                                         check_metric};
+
+static const struct model_schema_field policy[] = {
+    {.name = "type", .type = MODEL_TYPE_STRING, .values = policy_types, .required = true},
+    {.name = "value", .type = MODEL_TYPE_INT, .min = 1, .max = MODEL_SECONDS_MAX, .required = true},
+    {.name = "periodSeconds", .type = MODEL_TYPE_INT, .min = 1, .max = 1800, .required = true},
+};
+static const struct model_schema_object schema_policy = {"HPAScalingPolicy", policy,
+                                                         MODEL_COUNT(policy), NULL};
+
+static const struct model_schema_field rules[] = {
+    {.name = "selectPolicy", .type = MODEL_TYPE_STRING, .values = choices, .default_value = "Max"},
+    {.name = "policies",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_policy,
+     .items_max = 8},
+    {.name = "stabilizationWindowSeconds",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = 3600},
+    {.name = "tolerance", .type = MODEL_TYPE_QUANTITY, .milli = true},
+};
+static const struct model_schema_object schema_rules = {"HPAScalingRules", rules,
+                                                        MODEL_COUNT(rules), check_rules};
+
+static const struct model_schema_field behavior[] = {
+    {.name = "scaleUp", .type = MODEL_TYPE_OBJECT, .object = &schema_rules},
+    {.name = "scaleDown", .type = MODEL_TYPE_OBJECT, .object = &schema_rules},
+};
+static const struct model_schema_object schema_behavior = {"HorizontalPodAutoscalerBehavior",
+                                                           behavior, MODEL_COUNT(behavior), NULL};
+
+static const struct model_schema_field autoscaler_spec[] = {
+    {.name = "scaleTargetRef",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_reference,
+     .required = true},
+    {.name = "minReplicas",
+     .type = MODEL_TYPE_INT,
+     .min = 1,
+     .max = MODEL_REPLICAS_MAX,
+     .default_value = "1"},
+    {.name = "maxReplicas",
+     .type = MODEL_TYPE_INT,
+     .min = 1,
+     .max = MODEL_REPLICAS_MAX,
+     .required = true},
+    {.name = "metrics",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_metric,
+     .items_max = 8,
+     .default_value = "[{\"type\":\"Resource\",\"resource\":{\"name\":\"cpu\",\"target\":{\"type\":"
+                      "\"Utilization\",\"averageUtilization\":80}}}]"},
+    {.name = "behavior", .type = MODEL_TYPE_OBJECT, .object = &schema_behavior},
+};
+static const struct model_schema_object schema_spec = {
+    "HorizontalPodAutoscalerSpec", autoscaler_spec, MODEL_COUNT(autoscaler_spec), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema = {"HorizontalPodAutoscaler", fields,
+                                                  MODEL_COUNT(fields), NULL};
+
+/* ---- legacy version */
+
+static const struct model_legacy_version legacy_version = {.version = "v1",
+                                                           .api_version = "autoscaling/v1",
+                                                           .to_current = to_current,
+                                                           .from_current = from_current};
+
+/* ---- columns */
+
+static void fill_reference(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_printf(&cell->text, "%s/%s", field_text(object, "spec.scaleTargetRef.kind"),
+               field_text(object, "spec.scaleTargetRef.name"));
+}
+
+static void put_value(const json_t *value, struct buf *text)
+{
+    const json_t *share = json_object_get(value, "averageUtilization");
+    if (share != NULL)
+        buf_printf(text, "%" JSON_INTEGER_FORMAT "%%", json_integer_value(share));
+    else if (field_text(value, "averageValue")[0] != '\0')
+        buf_append_text(text, field_text(value, "averageValue"));
+    else if (field_text(value, "value")[0] != '\0')
+        buf_append_text(text, field_text(value, "value"));
+    else
+        buf_append_text(text, "<unknown>");
+}
+
+/* Shows current and target values, such as "cpu: 35%/80%". */
+static void fill_targets(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    const json_t *metrics = field_at(object, "spec.metrics");
+    const json_t *current = field_at(object, "status.currentMetrics");
+    (void)now_wall_ms;
+    for (size_t i = 0; i < json_array_size(metrics); i++) {
+        const json_t *wanted = json_array_get(metrics, i), *is = json_array_get(current, i);
+        bool counted = json_object_get(wanted, "object") != NULL;
+        buf_printf(&cell->text, "%s%s: ", i > 0 ? ", " : "",
+                   field_text(wanted, counted ? "object.metric.name" : "resource.name"));
+        put_value(field_at(is, counted ? "object.current" : "resource.current"), &cell->text);
+        buf_append_byte(&cell->text, '/');
+        put_value(field_at(wanted, counted ? "object.target" : "resource.target"), &cell->text);
+    }
+}
+
+static const struct model_column columns[] = {
+    {"Reference", "string", false, fill_reference, NULL},
+    {"Targets", "string", false, fill_targets, NULL},
+    {"MinPods", "integer", false, NULL, "spec.minReplicas"},
+    {"MaxPods", "integer", false, NULL, "spec.maxReplicas"},
+    {"Replicas", "integer", false, NULL, "status.currentReplicas"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_horizontalpodautoscaler = {
+    .kind = MODEL_KIND_HORIZONTALPODAUTOSCALER,
+    .group = "autoscaling",
+    .version = "v2",
+    .api_version = "autoscaling/v2",
+    .name = "HorizontalPodAutoscaler",
+    .plural = "horizontalpodautoscalers",
+    .singular = "horizontalpodautoscaler",
+    .short_name = "hpa",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .legacy_version = &legacy_version,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,166 @@
+/* core/v1 Pod: containers that run together on one node. */
+#include "kinds/common.h"
+#include "model/pod/status.h"
+
+/* ---- updates */
+
+/* Follows ValidatePodUpdate in Kubernetes, except that activeDeadlineSeconds cannot change. */
+#define POD_UPDATE_MESSAGE                                                                         \
+    "pod updates may only change images, add tolerations or change "                               \
+    "terminationGracePeriodSeconds; delete the pod first"
+
+/* Reports the innermost field that differs. Either value may be NULL. */
+static void report_difference(struct model_checker *checker, json_t *before, json_t *after,
+                              const struct model_path *path)
+{
+    if (json_is_object(before) && json_is_object(after)) {
+        const char *key;
+        json_t *value;
+        json_object_foreach(after, key, value)
+        {
+            json_t *earlier = json_object_get(before, key);
+            if (earlier == NULL || !json_equal(earlier, value)) {
+                report_difference(checker, earlier, value, MODEL_PATH_KEY(path, key));
+                return;
+            }
+        }
+        json_object_foreach(before, key, value)
+        {
+            if (json_object_get(after, key) == NULL) {
+                report_difference(checker, value, NULL, MODEL_PATH_KEY(path, key));
+                return;
+            }
+        }
+    }
+    if (json_is_array(before) && json_is_array(after) &&
+        json_array_size(before) == json_array_size(after)) {
+        for (size_t i = 0; i < json_array_size(after); i++) {
+            json_t *earlier = json_array_get(before, i), *later = json_array_get(after, i);
+            if (!json_equal(earlier, later)) {
+                report_difference(checker, earlier, later, MODEL_PATH_INDEX(path, i));
+                return;
+            }
+        }
+    }
+    model_check_report(checker, path, MODEL_REASON_FORBIDDEN, POD_UPDATE_MESSAGE);
+}
+
+static bool contains(const json_t *list, json_t *item)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_equal(json_array_get(list, i), item))
+            return true;
+    return false;
+}
+
+/* Resets the mutable fields of `after` to their values in `before`. */
+static void undo_allowed(json_t *before, json_t *after)
+{
+    static const char *const lists[] = {"containers", "initContainers"};
+    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
+        const json_t *was = json_object_get(before, lists[l]);
+        const json_t *is = json_object_get(after, lists[l]);
+        for (size_t i = 0; i < json_array_size(is) && i < json_array_size(was); i++) {
+            json_t *image = json_object_get(json_array_get(was, i), "image");
+            if (image != NULL)
+                json_object_set(json_array_get(is, i), "image", image);
+        }
+    }
+    json_t *tolerations = json_object_get(before, "tolerations");
+    bool all_there = true;
+    for (size_t i = 0; i < json_array_size(tolerations); i++)
+        all_there = all_there &&
+                    contains(json_object_get(after, "tolerations"), json_array_get(tolerations, i));
+    if (all_there && tolerations != NULL)
+        json_object_set(after, "tolerations", tolerations);
+    else if (all_there)
+        json_object_del(after, "tolerations");
+    json_t *grace = json_object_get(before, "terminationGracePeriodSeconds");
+    if (grace != NULL)
+        json_object_set(after, "terminationGracePeriodSeconds", grace);
+}
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    json_t *was = json_object_get(before, "spec"), *is = json_object_get(after, "spec");
+    undo_allowed(was, is);
+    if (!json_equal(was, is))
+        report_difference(checker, was, is, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
+}
+
+/* ---- schema */
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &model_schema_pod_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema = {"Pod", fields, MODEL_COUNT(fields),
+                                                  model_check_pod};
+
+/* ---- columns */
+
+static void fill_ready(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    struct pod_state state;
+    pod_state_of(pod, now_wall_ms, &state);
+    buf_printf(&cell->text, "%zu/%zu", state.ready_count, state.containers_count);
+}
+
+static void fill_status(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    struct pod_state state;
+    pod_state_of(pod, now_wall_ms, &state);
+    buf_append_text(&cell->text, state.status);
+    cell->tone = state.tone;
+}
+
+static void fill_restarts(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    struct pod_state state;
+    pod_state_of(pod, now_wall_ms, &state);
+    buf_printf(&cell->text, "%lld", (long long)state.restarts);
+    if (state.restarted[0] != '\0')
+        buf_printf(&cell->text, " (%s ago)", state.restarted);
+}
+
+static const struct model_column columns[] = {
+    {"Ready", "string", false, fill_ready, NULL},
+    {"Status", "string", false, fill_status, NULL},
+    {"Restarts", "string", false, fill_restarts, NULL},
+    MODEL_COLUMN_AGE,
+    {"IP", "string", true, NULL, "status.podIP"},
+    {"Node", "string", true, NULL, "spec.nodeName"},
+    {"Nominated Node", "string", true, NULL, "status.nominatedNodeName"},
+    {"Readiness Gates", "string", true, NULL, "status.readinessGates"}, /* Always empty. */
+};
+
+static const char *const pod_keys[] = {NULL};
+
+static const char *const selectable[] = {"spec.nodeName",
+                                         "spec.restartPolicy",
+                                         "spec.schedulerName",
+                                         "spec.serviceAccountName",
+                                         "status.phase",
+                                         "status.podIP",
+                                         NULL};
+
+const struct model_kind_info model_kind_pod = {
+    .kind = MODEL_KIND_POD,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "Pod",
+    .plural = "pods",
+    .singular = "pod",
+    .short_name = "po",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .pod_keys = pod_keys,
+    .schema = &schema,
+    .check_update = check_update,
+    .selectable = selectable,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,197 @@
+/* apps/v1 ReplicaSet and core/v1 ReplicationController: run a fixed number of identical pods. A
+ * template change affects only pods created later. ReplicaSets owned by a Deployment are only
+ * revision records and have no pods (model/object/revision.h). */
+#include <string.h>
+
+#include "decode/decoder.h"
+#include "kinds/common.h"
+
+/* ---- cross-field validation */
+
+static void check_pods(struct model_checker *checker, const json_t *object,
+                       const struct model_path *path)
+{
+    const struct model_path *pod = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec");
+    const json_t *pod_spec = field_at(object, "template.spec");
+    const char *restart = model_json_text(pod_spec, "restartPolicy");
+    if (restart != NULL && strcmp(restart, "Always") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "restartPolicy"),
+                           MODEL_REASON_NOT_SUPPORTED,
+                           "must be Always; use a Job for pods that run to completion");
+    if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "activeDeadlineSeconds"),
+                           MODEL_REASON_FORBIDDEN, "is not allowed for long-running pods");
+}
+
+static void check_set(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    if (json_object_get(object, "selector") != NULL &&
+        json_object_get(object, "template") != NULL && model_check_has_no_errors(checker))
+        model_check_selection(checker, object, path);
+    check_pods(checker, object, path);
+}
+
+/* A ReplicationController's selector is a plain map that defaults to the template's labels. */
+static void check_controller(struct model_checker *checker, json_t *object,
+                             const struct model_path *path)
+{
+    json_t *labels = field_at(object, "template.metadata.labels"), *value = NULL;
+    const char *name = NULL;
+    if (json_object_size(labels) == 0 && json_object_get(object, "template") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "template"), MODEL_REASON_REQUIRED,
+                           "must have metadata.labels, which are used to select the pods");
+    else if (json_object_size(json_object_get(object, "selector")) == 0 && labels != NULL)
+        model_json_put(object, "selector", json_deep_copy(labels));
+    json_object_foreach(json_object_get(object, "selector"), name, value)
+    {
+        if (labels != NULL && !json_equal(value, json_object_get(labels, name)))
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "selector"), name),
+                               MODEL_REASON_INVALID,
+                               "does not match spec.template.metadata.labels");
+    }
+    check_pods(checker, object, path);
+}
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    model_check_unchanged(checker, before, after, "selector",
+                          "delete the ReplicaSet first or use another name");
+}
+
+/* ---- decoding */
+
+static void decode_count(struct model_decoder *decoder, const json_t *spec,
+                         struct model_workload *workload)
+{
+    /* A Deployment's revisions have no replicas field and no pods. */
+    workload->replicas =
+        (uint32_t)model_decode_integer(decoder, spec, "replicas", 0, 0, MODEL_REPLICAS_MAX);
+    workload->min_ready_seconds =
+        (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
+    /* When a pod must leave its node, start its replacement first. */
+    workload->strategy.surge = (struct model_int_or_percent){.amount = 1};
+}
+
+static void decode_set(struct model_decoder *decoder, const json_t *spec,
+                       struct model_workload *workload)
+{
+    decode_count(decoder, spec, workload);
+    workload->selector = model_decode_selector(decoder, spec, "selector");
+}
+
+static void decode_controller(struct model_decoder *decoder, const json_t *spec,
+                              struct model_workload *workload)
+{
+    decode_count(decoder, spec, workload);
+    workload->selector.match_labels = model_decode_pairs(decoder, spec, "selector");
+}
+
+/* ---- schema */
+
+/* clang-format off */
+#define FIELD_REPLICAS                                                                             \
+    {.name = "replicas", .type = MODEL_TYPE_INT, .keep_zero = true, .min = 0,          \
+     .max = MODEL_REPLICAS_MAX, .default_value = "1"}
+#define FIELD_TEMPLATE                                                                             \
+    {.name = "template", .type = MODEL_TYPE_OBJECT,                                    \
+     .object = &model_schema_pod_template, .required = true}
+#define FIELD_READY                                                                                \
+    {.name = "minReadySeconds", .type = MODEL_TYPE_INT, .min = 0,                      \
+     .max = MODEL_SECONDS_MAX}
+/* clang-format on */
+
+static const struct model_schema_field set_spec[] = {
+    FIELD_REPLICAS,
+    {.name = "selector",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_label_selector,
+     .required = true},
+    FIELD_TEMPLATE,
+    FIELD_READY,
+};
+
+static const struct model_schema_field controller_spec[] = {
+    FIELD_REPLICAS,
+    {.name = "selector",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_QUALIFIED,
+     .format = MODEL_FORMAT_LABEL_VALUE,
+     .atomic = true},
+    FIELD_TEMPLATE,
+    FIELD_READY,
+};
+
+static const struct model_schema_object schema_set_spec = {"ReplicaSetSpec", set_spec,
+                                                           MODEL_COUNT(set_spec), check_set};
+static const struct model_schema_object schema_controller_spec = {
+    "ReplicationControllerSpec", controller_spec, MODEL_COUNT(controller_spec), check_controller};
+
+static const struct model_schema_field set_fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_set_spec, .required = true},
+    MODEL_FIELD_STATUS,
+};
+static const struct model_schema_field controller_fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_controller_spec,
+     .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema_set = {"ReplicaSet", set_fields,
+                                                      MODEL_COUNT(set_fields), NULL};
+static const struct model_schema_object schema_controller = {
+    "ReplicationController", controller_fields, MODEL_COUNT(controller_fields), NULL};
+
+static const struct model_column columns[] = {
+    {"Desired", "integer", false, NULL, "spec.replicas"},
+    {"Current", "integer", false, NULL, "status.replicas"},
+    {"Ready", "integer", false, NULL, "status.readyReplicas"},
+    MODEL_COLUMN_AGE,
+    MODEL_COLUMNS_TEMPLATE,
+    MODEL_COLUMN_SELECTOR,
+};
+
+static const char *const pod_keys[] = {"spec", "template", NULL};
+
+const struct model_kind_info model_kind_replicaset = {
+    .kind = MODEL_KIND_REPLICASET,
+    .group = "apps",
+    .version = "v1",
+    .api_version = "apps/v1",
+    .name = "ReplicaSet",
+    .plural = "replicasets",
+    .singular = "replicaset",
+    .short_name = "rs",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .scalable = true,
+    .pod_keys = pod_keys,
+    .decode = decode_set,
+    .schema = &schema_set,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};
+
+const struct model_kind_info model_kind_replicationcontroller = {
+    .kind = MODEL_KIND_REPLICATIONCONTROLLER,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "ReplicationController",
+    .plural = "replicationcontrollers",
+    .singular = "replicationcontroller",
+    .short_name = "rc",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .scalable = true,
+    .pod_keys = pod_keys,
+    .decode = decode_controller,
+    .schema = &schema_controller,
+    MODEL_LIST(columns),
+};

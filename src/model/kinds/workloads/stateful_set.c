@@ -1,0 +1,333 @@
+/* apps/v1 StatefulSet: pods with stable names. At most one pod with each name runs at a time. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "decode/decoder.h"
+#include "kinds/common.h"
+#include "pod/pvc_templates.h"
+
+#define LABEL_NAME  "statefulset.kubernetes.io/pod-name"
+#define LABEL_INDEX "apps.kubernetes.io/pod-index"
+/* The highest ordinal, which matches the controllers' slot limit. */
+#define INDEX_MAX 9999
+
+/* ---- cross-field validation */
+
+/* Pod names are used as labels and hostnames, so they are limited to 63 characters. */
+static void check_statefulset(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
+{
+    const char *name = model_json_text(json_object_get(object, "metadata"), "name");
+    const json_t *spec = json_object_get(object, "spec");
+    char last[24];
+    json_int_t start =
+        json_integer_value(json_object_get(json_object_get(spec, "ordinals"), "start"));
+    json_int_t replicas = json_integer_value(json_object_get(spec, "replicas"));
+    json_int_t index = start + (replicas > 0 ? replicas - 1 : 0);
+    int chars = snprintf(last, sizeof(last), "-%" JSON_INTEGER_FORMAT, index);
+    const struct model_path *spec_path = MODEL_PATH_KEY(path, "spec");
+    if (name != NULL &&
+        (strchr(name, '.') != NULL || strlen(name) + (size_t)chars > MODEL_NAMESPACE_CHARS_MAX))
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "name"),
+                           MODEL_REASON_INVALID,
+                           "must be at most %d characters and contain no dots: pod hostnames add a "
+                           "suffix such as %s",
+                           MODEL_NAMESPACE_CHARS_MAX - chars, last);
+    if (index > INDEX_MAX)
+        model_check_report(checker, MODEL_PATH_KEY(spec_path, "replicas"), MODEL_REASON_INVALID,
+                           "the last pod would have index %" JSON_INTEGER_FORMAT
+                           "; the maximum is %d",
+                           index, INDEX_MAX);
+}
+
+static void check_claim_names(struct model_checker *checker, const json_t *templates,
+                              const struct model_path *path)
+{
+    json_t *seen = model_json_require(json_object());
+    for (size_t i = 0; i < json_array_size(templates); i++) {
+        const char *name = field_text(json_array_get(templates, i), "metadata.name");
+        if (name[0] != '\0' && json_object_get(seen, name) != NULL)
+            model_check_report(
+                checker,
+                MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_INDEX(path, i), "metadata"), "name"),
+                MODEL_REASON_DUPLICATE, "name '%s' is already used by another template", name);
+        model_json_put(seen, name, json_true());
+    }
+    json_decref(seen);
+}
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const json_t *template = json_object_get(object, "template");
+    const json_t *pod_spec = json_object_get(template, "spec");
+    const struct model_path *pod = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec");
+    const char *restart = model_json_text(pod_spec, "restartPolicy");
+    if (json_object_get(object, "selector") != NULL && template != NULL &&
+        model_check_has_no_errors(checker))
+        model_check_selection(checker, object, path);
+    check_claim_names(checker, json_object_get(object, "volumeClaimTemplates"),
+                      MODEL_PATH_KEY(path, "volumeClaimTemplates"));
+    if (restart != NULL && strcmp(restart, "Always") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "restartPolicy"),
+                           MODEL_REASON_NOT_SUPPORTED, "must be Always in a StatefulSet");
+    if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "activeDeadlineSeconds"),
+                           MODEL_REASON_FORBIDDEN, "is not allowed in a StatefulSet");
+}
+
+static void check_strategy(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
+{
+    const char *type = model_json_text(object, "type");
+    bool on_delete = type != NULL && strcmp(type, "OnDelete") == 0;
+    if (on_delete && json_object_get(object, "rollingUpdate") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "rollingUpdate"), MODEL_REASON_INVALID,
+                           "is allowed only when type is RollingUpdate");
+    else if (!on_delete && json_object_get(object, "rollingUpdate") == NULL)
+        model_json_put(object, "rollingUpdate", json_pack("{s:i}", "partition", 0));
+}
+
+static void check_rolling_update(struct model_checker *checker, json_t *object,
+                                 const struct model_path *path)
+{
+    const json_t *unavailable = json_object_get(object, "maxUnavailable");
+    const char *text = json_string_value(unavailable);
+    long amount = text != NULL ? strtol(text, NULL, 10) : (long)json_integer_value(unavailable);
+    if (unavailable != NULL && (amount == 0 || (text != NULL && amount > 100)))
+        model_check_report(checker, MODEL_PATH_KEY(path, "maxUnavailable"), MODEL_REASON_INVALID,
+                           "must be at least 1 pod or 1%%, and at most 100%%");
+}
+
+/* The fields that define a pod's identity are immutable. */
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    static const char *const fields[] = {"selector", "serviceName", "podManagementPolicy",
+                                         "volumeClaimTemplates"};
+    for (size_t i = 0; i < MODEL_COUNT(fields); i++)
+        model_check_unchanged(checker, before, after, fields[i],
+                              "delete the StatefulSet first or use another name");
+}
+
+/* ---- decoding */
+
+static void decode(struct model_decoder *decoder, const json_t *spec,
+                   struct model_workload *workload)
+{
+    static const char *const policies[] = {"OrderedReady", "Parallel", NULL};
+    const json_t *strategy = model_decode_object(decoder, spec, "updateStrategy");
+    workload->replicas =
+        (uint32_t)model_decode_integer(decoder, spec, "replicas", 1, 0, MODEL_REPLICAS_MAX);
+    workload->strategy = model_decode_strategy(decoder, strategy);
+    workload->strategy.partition = (uint32_t)model_decode_integer(
+        decoder, model_decode_object(decoder, strategy, "rollingUpdate"), "partition", 0, 0,
+        INT32_MAX);
+    workload->in_order =
+        model_decode_choice(decoder, spec, "podManagementPolicy", policies, 0) == 0;
+    workload->first_ordinal = (uint32_t)model_decode_integer(
+        decoder, model_decode_object(decoder, spec, "ordinals"), "start", 0, 0, INDEX_MAX);
+    workload->min_ready_seconds =
+        (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
+    workload->revision_history_limit =
+        (uint32_t)model_decode_integer(decoder, spec, "revisionHistoryLimit", 10, 0, INT32_MAX);
+    workload->selector = model_decode_selector(decoder, spec, "selector");
+}
+
+static void individualize(const json_t *object, const struct model_pod_identity *place,
+                          json_t *metadata, json_t *pod_spec)
+{
+    const char *service = field_text(object, "spec.serviceName");
+    json_t *labels = json_object_get(metadata, "labels");
+    char index[12];
+    (void)snprintf(index, sizeof(index), "%u", place->ordinal);
+    model_json_put(labels, LABEL_NAME, json_string(place->name));
+    model_json_put(labels, LABEL_INDEX, json_string(index));
+    model_json_put(pod_spec, "hostname", json_string(place->name));
+    if (service[0] != '\0')
+        model_json_put(pod_spec, "subdomain", json_string(service));
+    model_claim_templates_mount(model_claim_templates(object), place->name, pod_spec);
+}
+
+/* ---- schema */
+
+static const char *const strategy_types[] = {"RollingUpdate", "OnDelete", NULL};
+static const char *const management_policies[] = {"OrderedReady", "Parallel", NULL};
+
+static const struct model_schema_field rolling_update[] = {
+    {.name = "partition",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_SECONDS_MAX,
+     .default_value = "0"},
+    {.name = "maxUnavailable",
+     .type = MODEL_TYPE_INT_OR_STRING,
+     .format = MODEL_FORMAT_PERCENT,
+     .keep_zero = true},
+};
+
+static const struct model_schema_object schema_rolling_update = {
+    "RollingUpdateStatefulSetStrategy", rolling_update, MODEL_COUNT(rolling_update),
+    check_rolling_update};
+
+static const struct model_schema_field strategy[] = {
+    {.name = "type",
+     .type = MODEL_TYPE_STRING,
+     .values = strategy_types,
+     .default_value = "RollingUpdate"},
+    {.name = "rollingUpdate", .type = MODEL_TYPE_OBJECT, .object = &schema_rolling_update},
+};
+
+static const struct model_schema_object schema_strategy = {"StatefulSetUpdateStrategy", strategy,
+                                                           MODEL_COUNT(strategy), check_strategy};
+
+static const struct model_schema_field ordinals[] = {
+    {.name = "start", .type = MODEL_TYPE_INT, .min = 0, .max = INDEX_MAX},
+};
+
+static const struct model_schema_object schema_ordinals = {"StatefulSetOrdinals", ordinals,
+                                                           MODEL_COUNT(ordinals), NULL};
+
+/* Like Kubernetes, default apiVersion and kind in PVC templates. */
+static const char *const claim_versions[] = {"v1", NULL};
+static const char *const claim_kinds[] = {"PersistentVolumeClaim", NULL};
+
+static const struct model_schema_field claim_template[] = {
+    {.name = "apiVersion",
+     .type = MODEL_TYPE_STRING,
+     .values = claim_versions,
+     .default_value = "v1"},
+    {.name = "kind",
+     .type = MODEL_TYPE_STRING,
+     .values = claim_kinds,
+     .default_value = "PersistentVolumeClaim"},
+    {.name = "metadata",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_claim_template_meta,
+     .required = true},
+    {.name = "spec",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_claim_spec,
+     .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema_claim_template = {
+    "PersistentVolumeClaim", claim_template, MODEL_COUNT(claim_template), model_check_claim};
+
+static const char *const retention_policies[] = {"Retain", "Delete", NULL};
+
+static const struct model_schema_field retention[] = {
+    {.name = "whenDeleted",
+     .type = MODEL_TYPE_STRING,
+     .values = retention_policies,
+     .default_value = "Retain"},
+    {.name = "whenScaled",
+     .type = MODEL_TYPE_STRING,
+     .values = retention_policies,
+     .default_value = "Retain"},
+};
+
+static const struct model_schema_object schema_retention = {
+    "StatefulSetPersistentVolumeClaimRetentionPolicy", retention, MODEL_COUNT(retention), NULL};
+
+static const struct model_schema_field statefulset_spec[] = {
+    {.name = "replicas",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_REPLICAS_MAX,
+     .default_value = "1"},
+    {.name = "selector",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_label_selector,
+     .required = true},
+    {.name = "template",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_pod_template,
+     .required = true},
+    {.name = "volumeClaimTemplates",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_claim_template,
+     .items_max = MODEL_CLAIM_TEMPLATES_MAX},
+    {.name = "serviceName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "podManagementPolicy",
+     .type = MODEL_TYPE_STRING,
+     .values = management_policies,
+     .default_value = "OrderedReady"},
+    {.name = "updateStrategy",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_strategy,
+     .default_value = "{}"},
+    {.name = "revisionHistoryLimit",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = MODEL_SECONDS_MAX,
+     .default_value = "10"},
+    {.name = "minReadySeconds", .type = MODEL_TYPE_INT, .min = 0, .max = MODEL_SECONDS_MAX},
+    {.name = "persistentVolumeClaimRetentionPolicy",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_retention},
+    {.name = "ordinals", .type = MODEL_TYPE_OBJECT, .object = &schema_ordinals},
+};
+
+static const struct model_schema_object schema_statefulset_spec = {
+    "StatefulSetSpec", statefulset_spec, MODEL_COUNT(statefulset_spec), check_spec};
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "spec",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_statefulset_spec,
+     .required = true},
+    MODEL_FIELD_STATUS,
+};
+
+static const struct model_schema_object schema = {"StatefulSet", fields, MODEL_COUNT(fields),
+                                                  check_statefulset};
+
+/* ---- columns */
+
+static void fill_ready(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    int64_t desired = field_number(object, "spec.replicas", 1);
+    int64_t ready = field_number(object, "status.readyReplicas", 0);
+    (void)now_wall_ms;
+    buf_printf(&cell->text, "%lld/%lld", (long long)ready, (long long)desired);
+    cell->tone = ready >= desired ? TONE_GOOD : TONE_WARN;
+}
+
+static const struct model_column columns[] = {
+    {"Ready", "string", false, fill_ready, NULL},
+    MODEL_COLUMN_AGE,
+    MODEL_COLUMNS_TEMPLATE,
+};
+
+static const char *const pod_keys[] = {"spec", "template", NULL};
+
+const struct model_kind_info model_kind_statefulset = {
+    .kind = MODEL_KIND_STATEFULSET,
+    .group = "apps",
+    .version = "v1",
+    .api_version = "apps/v1",
+    .name = "StatefulSet",
+    .plural = "statefulsets",
+    .singular = "statefulset",
+    .short_name = "sts",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .scalable = true,
+    .has_rollouts = true,
+    .revisions = &model_kind_controllerrevision,
+    .pod_keys = pod_keys,
+    .decode = decode,
+    .individualize = individualize,
+    .name_label = LABEL_NAME,
+    .index_label = LABEL_INDEX,
+    .schema = &schema,
+    .check_update = check_update,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,76 @@
+#include "model/object/binding_register.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/object/volume.h"
+
+#define PREFIX       "volume/"
+#define PREFIX_CHARS (sizeof(PREFIX) - 1)
+#define HASH_CHARS   32
+
+const char *model_binding_register(const char *key, char text[static MODEL_BINDING_REGISTER_BYTES])
+{
+    (void)snprintf(text, MODEL_BINDING_REGISTER_BYTES, "volume%s", key + strcspn(key, "/"));
+    return text;
+}
+
+/* Copies the part of `key` after the prefix. Returns false if the prefix is missing or the length
+ * is invalid. */
+static bool take_rest(struct bytes key, char rest[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    if (key.size_bytes <= PREFIX_CHARS || key.size_bytes >= MODEL_KEY_TEXT_BYTES_MAX ||
+        memcmp(key.data, PREFIX, PREFIX_CHARS) != 0)
+        return false;
+    memcpy(rest, key.data + PREFIX_CHARS, key.size_bytes - PREFIX_CHARS);
+    rest[key.size_bytes - PREFIX_CHARS] = '\0';
+    return true;
+}
+
+bool model_binding_keys(struct bytes name, struct model_binding_keys *ret_keys)
+{
+    char rest[MODEL_KEY_TEXT_BYTES_MAX], hash[HASH_CHARS + 1];
+    if (!take_rest(name, rest) || strchr(rest, '/') == NULL)
+        return false;
+    ret_keys->is_claim = rest[0] != '/';
+    (void)snprintf(ret_keys->subject, sizeof(ret_keys->subject), "%s/%.320s",
+                   ret_keys->is_claim ? "persistentvolumeclaims" : "persistentvolumes", rest);
+    size_t size_bytes = strlen(ret_keys->subject);
+    (void)snprintf(hash, sizeof(hash), "%016" PRIx64 "%016" PRIx64,
+                   hash64(ret_keys->subject, size_bytes, 1),
+                   hash64(ret_keys->subject, size_bytes, 2));
+    (void)snprintf(ret_keys->legacy, sizeof(ret_keys->legacy), PREFIX "%s", hash);
+    if (name.size_bytes <= MODEL_BINDING_KEY_CHARS_MAX)
+        (void)snprintf(ret_keys->current, sizeof(ret_keys->current), PREFIX "%.*s",
+                       (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS), rest);
+    else
+        (void)snprintf(ret_keys->current, sizeof(ret_keys->current), PREFIX "%.*s#%s",
+                       (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS - 1 - HASH_CHARS), rest,
+                       hash);
+    return true;
+}
+
+bool model_binding_holder(struct bytes key, struct bytes value,
+                          struct model_binding_holder *ret_holder)
+{
+    char rest[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!take_rest(key, rest))
+        return false;
+    json_t *json = model_stored_parse(value.data, value.size_bytes);
+    ret_holder->in_claim_register = json_object_get(json, "claim") != NULL;
+    bool valid = model_uid_parse(field_text(json, ret_holder->in_claim_register ? "claim" : "uid"),
+                                 ret_holder->uid);
+    if (!ret_holder->in_claim_register)
+        (void)snprintf(rest, sizeof(rest), "%s/%s", field_text(json, "namespace"),
+                       field_text(json, "name"));
+    rest[strchr(rest, '/') != NULL ? strcspn(rest, "#") : 0] = '\0';
+    (void)snprintf(ret_holder->key_prefix, sizeof(ret_holder->key_prefix),
+                   "persistentvolumeclaims/%.320s", rest);
+    json_decref(json);
+    return valid;
+}

@@ -1,0 +1,109 @@
+#include "model/object/finalizers.h"
+
+#include <string.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_parser.h"
+#include "model/units/timestamp.h"
+
+static json_t *parse(struct bytes body)
+{
+    model_json_prepare();
+    return model_stored_parse(body.data, body.size_bytes);
+}
+
+static void dump(json_t *object, struct buf *ret_body)
+{
+    size_t size_bytes = 0;
+    char *text = model_json_dump(object, &size_bytes);
+    buf_append(ret_body, text, size_bytes);
+    mem_free(text);
+    json_decref(object);
+}
+
+/* Returns the index of `text`, or the size of the list if it is missing. */
+static size_t find(const json_t *list, const char *text)
+{
+    size_t i = 0;
+    while (i < json_array_size(list) && strcmp(json_text(json_array_get(list, i)), text) != 0)
+        i++;
+    return i;
+}
+
+static bool has(const json_t *list, const char *text)
+{
+    return find(list, text) < json_array_size(list);
+}
+
+struct model_deletion model_deletion_of_metadata(const json_t *metadata)
+{
+    const json_t *finalizers = json_object_get(metadata, "finalizers");
+    return (struct model_deletion){.marked = json_object_get(metadata, "deletionTimestamp") != NULL,
+                                   .has_finalizers = json_array_size(finalizers) > 0,
+                                   .foreground = has(finalizers, MODEL_FINALIZER_FOREGROUND)};
+}
+
+struct model_deletion model_deletion_of(struct bytes body)
+{
+    /* A terminating object always has finalizers. */
+    if (!model_json_contains(body, "\"finalizers\":[", 7))
+        return (struct model_deletion){.marked = false};
+    json_t *object = parse(body);
+    struct model_deletion deletion =
+        model_deletion_of_metadata(json_object_get(object, "metadata"));
+    json_decref(object);
+    return deletion;
+}
+
+void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_ms,
+                         struct buf *ret_body)
+{
+    json_t *object = parse(body), *metadata = json_object_get(object, "metadata");
+    json_t *finalizers = json_object_get(metadata, "finalizers");
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    if (json_object_get(metadata, "deletionTimestamp") == NULL)
+        model_json_put(metadata, "deletionTimestamp",
+                       model_json_require(json_string(timestamp_format(now_wall_ms, text))));
+    if (foreground && finalizers == NULL) {
+        finalizers = model_json_require(json_array());
+        model_json_put(metadata, "finalizers", finalizers);
+    }
+    if (foreground && !has(finalizers, MODEL_FINALIZER_FOREGROUND))
+        model_json_push(finalizers, model_json_require(json_string(MODEL_FINALIZER_FOREGROUND)));
+    dump(object, ret_body);
+}
+
+int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
+                        struct error *error)
+{
+    json_t *old = parse(before), *object = parse(after);
+    const json_t *old_metadata = json_object_get(old, "metadata");
+    json_t *metadata = json_object_get(object, "metadata");
+    const json_t *finalizers = json_object_get(metadata, "finalizers");
+    int result = 0;
+    for (size_t i = 0; i < json_array_size(finalizers) && result == 0; i++) {
+        const char *name = json_text(json_array_get(finalizers, i));
+        if (!has(json_object_get(old_metadata, "finalizers"), name))
+            result = error_set(
+                error, ERROR_DENIED,
+                "metadata.finalizers: cannot add \"%.100s\": the object is being deleted", name);
+    }
+    model_json_put(metadata, "deletionTimestamp",
+                   json_incref(json_object_get(old_metadata, "deletionTimestamp")));
+    json_decref(old);
+    dump(object, ret_body);
+    return result;
+}
+
+void model_deletion_release(struct bytes body, const char *finalizer, struct buf *ret_body)
+{
+    json_t *object = parse(body), *metadata = json_object_get(object, "metadata");
+    json_t *finalizers = json_object_get(metadata, "finalizers");
+    if (has(finalizers, finalizer))
+        (void)json_array_remove(finalizers, find(finalizers, finalizer));
+    if (json_array_size(finalizers) == 0)
+        (void)json_object_del(metadata, "finalizers");
+    dump(object, ret_body);
+}

@@ -1,0 +1,167 @@
+#include "model/object/owner.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+
+const char *model_uid_format(const uint8_t uid[static 16], char text[static MODEL_UID_TEXT_BYTES])
+{
+    static const char digits[] = "0123456789abcdef";
+    size_t at = 0;
+    for (int i = 0; i < 16; i++) {
+        if (i == 4 || i == 6 || i == 8 || i == 10)
+            text[at++] = '-';
+        text[at++] = digits[uid[i] >> 4];
+        text[at++] = digits[uid[i] & 15];
+    }
+    text[at] = '\0';
+    return text;
+}
+
+static int digit_of(char c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    c = (char)(c | 0x20);
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+bool model_uid_parse(const char *text, uint8_t ret_uid[static 16])
+{
+    size_t digits = 0;
+    memset(ret_uid, 0, 16);
+    for (; *text != '\0'; text++) {
+        int value = digit_of(*text);
+        if (*text == '-')
+            continue;
+        if (value < 0 || digits == 32)
+            return false;
+        ret_uid[digits / 2] = (uint8_t)(ret_uid[digits / 2] << 4 | value);
+        digits++;
+    }
+    return digits == 32;
+}
+
+bool model_uid_is_generated(const uint8_t uid[static 16])
+{
+    return uid[6] >> 4 == 8;
+}
+
+/* Checks for owners without parsing, since most objects have none. */
+static bool mentions_owners(struct bytes canonical)
+{
+    return model_json_contains(canonical, "\"ownerReferences\":[{", 6);
+}
+
+static json_t *parse(struct bytes canonical)
+{
+    model_json_prepare();
+    return model_stored_parse(canonical.data, canonical.size_bytes);
+}
+
+static json_t *references_of(const json_t *object)
+{
+    return json_object_get(json_object_get(object, "metadata"), "ownerReferences");
+}
+
+static bool read_owner(struct bytes reference, const char *namespace_name,
+                       struct model_owner *ret_owner)
+{
+    char api_version[64], kind[64], name[MODEL_NAME_CHARS_MAX + 1], uid[2 * MODEL_UID_TEXT_BYTES];
+    struct model_key key;
+    if (!slice_text(slice_member(reference, "uid"), uid, sizeof(uid)) ||
+        !model_uid_parse(uid, ret_owner->uid))
+        return false;
+    /* A value that is too long stays empty and matches no object. */
+    (void)slice_text(slice_member(reference, "apiVersion"), api_version, sizeof(api_version));
+    (void)slice_text(slice_member(reference, "kind"), kind, sizeof(kind));
+    (void)slice_text(slice_member(reference, "name"), name, sizeof(name));
+    const struct model_kind_info *info = model_kind_find_api(api_version, kind);
+    ret_owner->key[0] = '\0';
+    if (info != NULL &&
+        model_key_set(&key, info->kind, info->namespaced ? namespace_name : "", name))
+        (void)model_key_format(&key, ret_owner->key);
+    return true;
+}
+
+void model_progress_key(struct model_key *key, enum model_kind progress,
+                        const uint8_t uid[static 16])
+{
+    char text[MODEL_UID_TEXT_BYTES];
+    size_t chars = strlen(key->name);
+    key->kind = progress;
+    (void)snprintf(key->name + chars, sizeof(key->name) - chars, ".%s",
+                   model_uid_format(uid, text));
+}
+
+size_t model_owners_of(struct bytes canonical,
+                       struct model_owner ret_owners[static MODEL_OWNERS_MAX])
+{
+    size_t count = 0;
+    if (canonical.size_bytes == 0 || !mentions_owners(canonical))
+        return 0;
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    struct bytes metadata = slice_member(canonical, "metadata");
+    struct bytes references = slice_member(metadata, "ownerReferences");
+    (void)slice_text(slice_member(metadata, "namespace"), namespace_name, sizeof(namespace_name));
+    for (size_t i = 0; i < MODEL_OWNERS_MAX; i++) {
+        struct bytes reference = slice_item(references, i);
+        if (reference.size_bytes == 0)
+            break;
+        count += read_owner(reference, namespace_name, &ret_owners[count]);
+    }
+    return count;
+}
+
+json_t *model_owner_reference(const struct model_key *owner, const uint8_t uid[static 16])
+{
+    const struct model_kind_info *info = model_kind_info(owner->kind);
+    char text[MODEL_UID_TEXT_BYTES];
+    return model_json_require(json_pack("{s:s, s:b, s:b, s:s, s:s, s:s}", "apiVersion",
+                                        info->api_version, "blockOwnerDeletion", 1, "controller", 1,
+                                        "kind", info->name, "name", owner->name, "uid",
+                                        model_uid_format(uid, text)));
+}
+
+/* Takes ownership of `object`. */
+static void dump(json_t *object, struct buf *ret_body)
+{
+    size_t size_bytes = 0;
+    char *text = model_json_dump(object, &size_bytes);
+    buf_append(ret_body, text, size_bytes);
+    mem_free(text);
+    json_decref(object);
+}
+
+void model_add_owner(struct bytes canonical, const struct model_key *owner,
+                     const uint8_t uid[static 16], struct buf *ret_body)
+{
+    json_t *object = parse(canonical);
+    json_t *references = references_of(object);
+    if (references == NULL) {
+        references = model_json_require(json_array());
+        model_json_put(json_object_get(object, "metadata"), "ownerReferences", references);
+    }
+    if (json_array_size(references) < MODEL_OWNERS_MAX)
+        model_json_push(references, model_owner_reference(owner, uid));
+    dump(object, ret_body);
+}
+
+void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], struct buf *ret_body)
+{
+    json_t *object = parse(canonical);
+    json_t *references = references_of(object);
+    for (size_t i = json_array_size(references); i > 0; i--) {
+        const char *text = model_json_text(json_array_get(references, i - 1), "uid");
+        uint8_t other[16];
+        if (text != NULL && model_uid_parse(text, other) && memcmp(other, uid, 16) == 0)
+            (void)json_array_remove(references, i - 1);
+    }
+    if (references != NULL && json_array_size(references) == 0)
+        (void)json_object_del(json_object_get(object, "metadata"), "ownerReferences");
+    dump(object, ret_body);
+}

@@ -1,0 +1,59 @@
+#include "model/object/scale_decision.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "encoding/json/json.h"
+#include "model/decode/workload.h"
+#include "model/encoding/json_parser.h"
+
+bool model_decision_name(const struct model_key *target,
+                         char ret_name[static MODEL_NAME_CHARS_MAX + 1])
+{
+    int length = snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s.%s",
+                          model_kind_info(target->kind)->singular, target->name);
+    return length <= MODEL_NAME_CHARS_MAX;
+}
+
+bool model_decision_key(const char *target, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    struct model_key key, decision;
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    if (!model_key_parse(target, &key) || !model_kind_info(key.kind)->scalable ||
+        !model_decision_name(&key, name) ||
+        !model_key_set(&decision, MODEL_KIND_SCALEDECISION, key.namespace_name, name))
+        return false;
+    (void)model_key_format(&decision, ret_key);
+    return true;
+}
+
+bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    struct model_key decision, target;
+    if (model_key_kind(key) != &model_kind_scaledecision || !model_key_parse(key, &decision))
+        return false;
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        size_t length = strlen(info->singular);
+        if (!info->scalable || strncmp(decision.name, info->singular, length) != 0 ||
+            decision.name[length] != '.')
+            continue;
+        if (!model_key_set(&target, info->kind, decision.namespace_name,
+                           decision.name + length + 1))
+            return false;
+        (void)model_key_format(&target, ret_target);
+        return true;
+    }
+    return false;
+}
+
+uint32_t model_decided_replicas(struct bytes body, uint32_t replicas)
+{
+    if (body.size_bytes == 0 || replicas == 0)
+        return replicas;
+    json_t *json = model_stored_parse(body.data, body.size_bytes);
+    json_int_t decided =
+        json_integer_value(json_object_get(json_object_get(json, "spec"), "replicas"));
+    json_decref(json);
+    return decided > 0 && decided <= MODEL_REPLICAS_MAX ? (uint32_t)decided : replicas;
+}

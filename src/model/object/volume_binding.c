@@ -1,0 +1,154 @@
+#include "model/object/volume.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+
+bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
+                       char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    struct model_key key;
+    if (!model_key_parse(claim_key, &key) ||
+        strlen(key.name) + MODEL_UID_TEXT_BYTES > MODEL_NAME_CHARS_MAX)
+        return false;
+    model_progress_key(&key, MODEL_KIND_VOLUMEBINDING, claim_uid);
+    (void)model_key_format(&key, ret_key);
+    return true;
+}
+
+void model_binding_volume_name(const uint8_t claim_uid[static 16],
+                               char ret_name[static MODEL_NAME_CHARS_MAX + 1])
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "pvc-%s", model_uid_format(claim_uid, uid));
+}
+
+bool model_binding_volume_key(const char *binding_key,
+                              char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    struct model_key binding, volume;
+    uint8_t uid[16];
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    if (model_key_kind(binding_key) != &model_kind_volumebinding ||
+        !model_key_parse(binding_key, &binding))
+        return false;
+    const char *dot = strrchr(binding.name, '.');
+    if (dot == NULL || !model_uid_parse(dot + 1, uid))
+        return false;
+    model_binding_volume_name(uid, name);
+    if (!model_key_set(&volume, MODEL_KIND_PERSISTENTVOLUME, "", name))
+        return false;
+    (void)model_key_format(&volume, ret_key);
+    return true;
+}
+
+json_t *model_binding_encode(const struct model_binding *binding)
+{
+    char uid[MODEL_UID_TEXT_BYTES], node[17];
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->node);
+    json_t *json =
+        json_pack("{s:s, s:I, s:s, s:s, s:s}", "claim", model_uid_format(binding->claim_uid, uid),
+                  "claimCreated", (json_int_t)binding->claim_created_wall_ms, "node", node,
+                  "nodeName", binding->node_name, "volume", binding->volume);
+    if (binding->moving_to != 0) {
+        (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->moving_to);
+        (void)json_object_set_new(json, "movingTo", json_string(node));
+        (void)json_object_set_new(json, "movingToName", json_string(binding->moving_to_name));
+    }
+    if (binding->revision != 0)
+        (void)json_object_set_new(json, "revision", json_integer(binding->revision));
+    if (binding->moved_from != 0) {
+        (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->moved_from);
+        (void)json_object_set_new(json, "movedFrom", json_string(node));
+        (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->moved_digest);
+        (void)json_object_set_new(json, "movedDigest", json_string(node));
+    }
+    if (binding->anywhere)
+        (void)json_object_set_new(json, "anywhere", json_true());
+    return model_json_require(json);
+}
+
+static bool parse_node(const char *text, uint64_t *ret_node)
+{
+    *ret_node = 0;
+    for (; *text != '\0'; text++) {
+        bool digit = *text >= '0' && *text <= '9';
+        if (!digit && (*text < 'a' || *text > 'f'))
+            return false;
+        *ret_node = *ret_node << 4 | (uint64_t)(digit ? *text - '0' : *text - 'a' + 10);
+    }
+    return *ret_node != 0;
+}
+
+bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding)
+{
+    *ret_binding = (struct model_binding){.claim_created_wall_ms =
+                                              (wall_ms_t)field_number(spec, "claimCreated", 0),
+                                          .anywhere = field_true(spec, "anywhere")};
+    (void)snprintf(ret_binding->node_name, sizeof(ret_binding->node_name), "%s",
+                   field_text(spec, "nodeName"));
+    (void)snprintf(ret_binding->volume, sizeof(ret_binding->volume), "%s",
+                   field_text(spec, "volume"));
+    (void)snprintf(ret_binding->moving_to_name, sizeof(ret_binding->moving_to_name), "%s",
+                   field_text(spec, "movingToName"));
+    ret_binding->revision = (uint32_t)field_number(spec, "revision", 0);
+    if (!parse_node(field_text(spec, "movedFrom"), &ret_binding->moved_from) ||
+        !parse_node(field_text(spec, "movedDigest"), &ret_binding->moved_digest))
+        ret_binding->moved_from = ret_binding->moved_digest = 0;
+    if (json_object_get(spec, "movingTo") != NULL &&
+        !parse_node(field_text(spec, "movingTo"), &ret_binding->moving_to))
+        return false;
+    return ret_binding->volume[0] != '\0' &&
+           parse_node(field_text(spec, "node"), &ret_binding->node) &&
+           model_uid_parse(field_text(spec, "claim"), ret_binding->claim_uid);
+}
+
+bool model_binding_read(struct bytes canonical, struct model_binding *ret_binding)
+{
+    json_t *json = model_stored_parse(canonical.data, canonical.size_bytes);
+    bool valid = model_binding_decode(json_object_get(json, "spec"), ret_binding);
+    json_decref(json);
+    return valid;
+}
+
+bool model_binding_is_current(const struct model_binding *stored, const struct model_binding *known)
+{
+    if (memcmp(stored->claim_uid, known->claim_uid, sizeof(known->claim_uid)) != 0)
+        return false;
+    if (stored->revision != known->revision)
+        return stored->revision > known->revision;
+    /* Earlier versions of Shoal moved volumes without counting revisions. */
+    return stored->node == known->node || stored->node == known->moving_to;
+}
+
+bool model_binding_confirms_move(const struct model_binding *binding, uint64_t node,
+                                 uint32_t revision, uint64_t digest)
+{
+    if (binding->node == node || binding->moving_to == node || binding->moved_from == 0)
+        return false;
+    if (binding->moved_from == node)
+        return binding->revision > revision && binding->moved_digest == digest;
+    /* The data has moved again. Completing the first move took one revision, and the next move took
+     * two. */
+    return binding->revision >= (uint64_t)revision + 3;
+}
+
+void model_cell_access_modes(const json_t *modes, struct model_cell *cell)
+{
+    static const char *const names[][2] = {{"ReadWriteOnce", "RWO"},
+                                           {"ReadOnlyMany", "ROX"},
+                                           {"ReadWriteMany", "RWX"},
+                                           {"ReadWriteOncePod", "RWOP"}};
+    for (size_t name = 0; name < sizeof(names) / sizeof(names[0]); name++)
+        for (size_t i = 0; i < json_array_size(modes); i++) {
+            const char *mode = json_string_value(json_array_get(modes, i));
+            if (mode != NULL && strcmp(mode, names[name][0]) == 0)
+                buf_printf(&cell->text, "%s%s", cell->text.size_bytes > 0 ? "," : "",
+                           names[name][1]);
+        }
+}

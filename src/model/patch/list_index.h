@@ -1,0 +1,38 @@
+/* Finds the items of a list by their merge keys in constant time, so that merging is linear. */
+#ifndef SHOAL_MODEL_PATCH_LIST_INDEX_H
+#define SHOAL_MODEL_PATCH_LIST_INDEX_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+#include "model/schema/schema.h"
+
+struct list_index {
+    const struct model_schema_object *schema; /* Item schema, for the default values of keys. */
+    const char *keys[2];                      /* If unset, whole items are compared. */
+    json_t *positions;                        /* Maps an item's key string to its first position. */
+    struct buf name;
+    size_t work_bytes; /* A measure of the time spent. */
+};
+
+enum list_keys {
+    LIST_KEYS_FIRST, /* merge_key, as in a strategic merge patch */
+    LIST_KEYS_ALL,   /* merge_key and merge_also, as in server-side apply */
+};
+
+/* Indexes `list`, which may be any value or NULL. Without `field`, or if it has no merge key, items
+ * are compared as a whole. The index keeps no reference to the list. */
+void list_index_init(struct list_index *index, const json_t *list,
+                     const struct model_schema_field *field, enum list_keys keys);
+void list_index_fini(struct list_index *index);
+
+/* Returns the position of the first item with the same keys as `item`, or SIZE_MAX. */
+size_t list_index_find(struct list_index *index, const json_t *item);
+/* Records an item, unless one with the same keys is known. */
+void list_index_add(struct list_index *index, const json_t *item, size_t position);
+/* Returns true if both items have the same keys. */
+bool list_index_same(struct list_index *index, const json_t *a, const json_t *b);
+/* Removes the items of `list` that the index knows, in one pass. */
+void list_index_remove_from(struct list_index *index, json_t *list);
+
+#endif

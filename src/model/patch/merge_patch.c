@@ -1,0 +1,276 @@
+/* JSON merge patch (RFC 7386) and the Kubernetes strategic merge patch, which adds merge keys for
+ * lists and '$' directives. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "encoding/json/json.h"
+#include "list_index.h"
+#include "model/encoding/json_field.h"
+#include "model/patch/patch.h"
+
+#define DIRECTIVE     "$patch"
+#define RETAIN_KEYS   "$retainKeys"
+#define DELETE_PREFIX "$deleteFromPrimitiveList/"
+#define ORDER_PREFIX  "$setElementOrder/"
+
+/* Limits the time spent on lists (list_index.work_bytes). A patch that names one container many
+ * times would merge its long lists each time. Replacing 3,000 variables takes half of this. */
+#define WORK_BYTES_MAX ((size_t)4 << 20)
+
+struct merging {
+    bool strategic;
+    size_t work_bytes;
+    struct error *error;
+};
+
+static int merge_object(struct merging *merging, json_t *object, json_t *patch,
+                        const struct model_schema_object *schema);
+
+static bool has_prefix(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* Frees the index and charges its work to the patch. */
+static int charge(struct merging *merging, struct list_index *index)
+{
+    merging->work_bytes += index->work_bytes;
+    list_index_fini(index);
+    if (merging->work_bytes > WORK_BYTES_MAX)
+        return error_set(merging->error, ERROR_LIMIT,
+                         "the patch merges too many list items; split it, or replace the object");
+    return 0;
+}
+
+/* ---- lists */
+
+static bool has_directive(const json_t *item, const char *directive)
+{
+    return strcmp(field_text(item, DIRECTIVE), directive) == 0;
+}
+
+static int merge_item(struct merging *merging, json_t *list, struct list_index *index, json_t *item,
+                      const struct model_schema_field *field)
+{
+    size_t at = list_index_find(index, item);
+    if (at == SIZE_MAX) {
+        at = json_array_size(list);
+        list_index_add(index, item, at);
+        model_json_push(list, model_json_require(json_object()));
+    }
+    return merge_object(merging, json_array_get(list, at), item, field->object);
+}
+
+/* Applies deletions first, as Kubernetes does. An item {$patch: replace} clears the list. */
+static int delete_named(struct merging *merging, json_t *list, const json_t *patch,
+                        const struct model_schema_field *field)
+{
+    struct list_index deleted;
+    int result = 0;
+    list_index_init(&deleted, NULL, field, LIST_KEYS_FIRST);
+    for (size_t i = 0; i < json_array_size(patch) && result == 0; i++) {
+        const json_t *item = json_array_get(patch, i);
+        bool alone = json_object_size(item) == 1 && json_object_get(item, DIRECTIVE) != NULL;
+        if (alone && has_directive(item, "replace"))
+            (void)json_array_clear(list);
+        else if (!alone && json_object_get(item, field->merge_key) == NULL)
+            result =
+                error_set(merging->error, ERROR_INVALID, "an item of %s lacks its merge key %s",
+                          field->name, field->merge_key);
+        else if (!alone && has_directive(item, "delete"))
+            list_index_add(&deleted, item, i);
+    }
+    list_index_remove_from(&deleted, list);
+    return charge(merging, &deleted) | result;
+}
+
+static int merge_list(struct merging *merging, json_t *list, json_t *patch,
+                      const struct model_schema_field *field)
+{
+    struct list_index index;
+    /* A patch may delete every item and add as many. */
+    if (json_array_size(patch) > 2 * (size_t)model_schema_items_max(field) + 1)
+        return error_set(merging->error, ERROR_LIMIT, "%s may have at most %u items, not %zu",
+                         field->name, model_schema_items_max(field), json_array_size(patch));
+    if (field->object != NULL && delete_named(merging, list, patch, field) < 0)
+        return -1;
+    int result = 0;
+    list_index_init(&index, list, field, LIST_KEYS_FIRST);
+    for (size_t i = 0; i < json_array_size(patch) && result == 0; i++) {
+        json_t *item = json_array_get(patch, i);
+        if (field->object == NULL && list_index_find(&index, item) == SIZE_MAX) {
+            list_index_add(&index, item, json_array_size(list));
+            model_json_push(list, json_incref(item));
+        } else if (field->object != NULL && json_object_get(item, field->merge_key) != NULL &&
+                   !has_directive(item, "delete")) {
+            result = merge_item(merging, list, &index, item, field);
+        }
+    }
+    return charge(merging, &index) | result;
+}
+
+/* The sort key of an item: its own position, or if it was moved, that of the item it follows. */
+struct rank {
+    size_t position, moved_count;
+    json_t *item;
+};
+
+static int compare_ranks(const void *a, const void *b)
+{
+    const struct rank *x = a, *y = b;
+    if (x->position != y->position)
+        return x->position < y->position ? -1 : 1;
+    return (x->moved_count > y->moved_count) - (x->moved_count < y->moved_count);
+}
+
+/* Sorts the items listed in `order`. Other items stay after the item that they followed. */
+static int sort_list(struct merging *merging, json_t *list, const json_t *order,
+                     const struct model_schema_field *field)
+{
+    struct list_index index;
+    size_t count = json_array_size(list), next = 0;
+    struct rank *ranks = MEM_NEW_ARRAY(struct rank, count + 1);
+    list_index_init(&index, list, field, LIST_KEYS_FIRST);
+    for (size_t i = 0; i < count; i++)
+        ranks[i] = (struct rank){.position = i, .item = json_incref(json_array_get(list, i))};
+    for (size_t i = 0; i < json_array_size(order); i++) {
+        size_t at = list_index_find(&index, json_array_get(order, i));
+        if (at < next) /* It precedes an item that it must follow. */
+            ranks[at] = (struct rank){next - 1, i + 1, ranks[at].item};
+        else if (at != SIZE_MAX)
+            next = at + 1;
+    }
+    qsort(ranks, count, sizeof(*ranks), compare_ranks);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_set_new(list, i, ranks[i].item);
+    mem_free(ranks);
+    return charge(merging, &index);
+}
+
+/* ---- map directives */
+
+static void retain_keys(json_t *object, const json_t *keys)
+{
+    json_t *kept = model_json_require(json_object());
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const char *key = json_text(json_array_get(keys, i));
+        (void)json_object_set(kept, key, json_object_get(object, key));
+    }
+    (void)json_object_clear(object);
+    (void)json_object_update(object, kept);
+    json_decref(kept);
+}
+
+static int delete_items(struct merging *merging, json_t *list, const json_t *items)
+{
+    struct list_index deleted;
+    list_index_init(&deleted, items, NULL, LIST_KEYS_FIRST);
+    list_index_remove_from(&deleted, list);
+    return charge(merging, &deleted);
+}
+
+static const struct model_schema_field *field_of(const struct model_schema_object *schema,
+                                                 const char *name)
+{
+    return schema != NULL ? model_schema_find(schema, name) : NULL;
+}
+
+/* Applies $setElementOrder, which must run after all other changes. */
+static int apply_orders(struct merging *merging, json_t *object, json_t *patch,
+                        const struct model_schema_object *schema)
+{
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach(patch, key, value)
+    {
+        if (!has_prefix(key, ORDER_PREFIX))
+            continue;
+        const char *name = key + strlen(ORDER_PREFIX);
+        const struct model_schema_field *field = field_of(schema, name);
+        json_t *list = json_object_get(object, name);
+        if (json_is_array(list) && sort_list(merging, list, value, field) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* ---- maps */
+
+static int merge_value(struct merging *merging, json_t *object, const char *key, json_t *value,
+                       const struct model_schema_field *field)
+{
+    json_t *current = json_object_get(object, key);
+    bool merges = merging->strategic && field != NULL && field->merge_key != NULL;
+    if (json_is_null(value)) {
+        (void)json_object_del(object, key);
+        return 0;
+    }
+    if (json_is_object(value)) {
+        if (!json_is_object(current)) {
+            current = model_json_require(json_object());
+            model_json_put(object, key, current);
+        }
+        return merge_object(merging, current, value, field != NULL ? field->object : NULL);
+    }
+    if (json_is_array(value) && merges) {
+        if (!json_is_array(current)) {
+            current = model_json_require(json_array());
+            model_json_put(object, key, current);
+        }
+        return merge_list(merging, current, value, field);
+    }
+    model_json_put(object, key, model_json_require(json_deep_copy(value)));
+    return 0;
+}
+
+static int merge_object(struct merging *merging, json_t *object, json_t *patch,
+                        const struct model_schema_object *schema)
+{
+    const char *key = NULL;
+    json_t *value = NULL;
+    const char *directive = merging->strategic ? field_text(patch, DIRECTIVE) : "";
+    if (directive[0] != '\0' && strcmp(directive, "replace") != 0 &&
+        strcmp(directive, "delete") != 0 && strcmp(directive, "merge") != 0)
+        return error_set(merging->error, ERROR_INVALID,
+                         "unknown $patch directive \"%.40s\": must be replace, delete or merge",
+                         directive);
+    if (strcmp(directive, "replace") == 0 || strcmp(directive, "delete") == 0)
+        (void)json_object_clear(object);
+    if (strcmp(directive, "delete") == 0)
+        return 0;
+    if (merging->strategic && json_object_get(patch, RETAIN_KEYS) != NULL)
+        retain_keys(object, json_object_get(patch, RETAIN_KEYS));
+    json_object_foreach(patch, key, value)
+    {
+        bool directs = merging->strategic && key[0] == '$';
+        if (directs && has_prefix(key, DELETE_PREFIX) &&
+            delete_items(merging, json_object_get(object, key + strlen(DELETE_PREFIX)), value) < 0)
+            return -1;
+        if (!directs && merge_value(merging, object, key, value, field_of(schema, key)) < 0)
+            return -1;
+    }
+    return merging->strategic ? apply_orders(merging, object, patch, schema) : 0;
+}
+
+static int merge(json_t *document, json_t *patch, const struct model_schema_object *schema,
+                 bool strategic, struct error *error)
+{
+    struct merging merging = {.strategic = strategic, .error = error};
+    model_json_prepare();
+    if (!json_is_object(patch))
+        return error_set(error, ERROR_INVALID, "a merge patch must be a JSON object");
+    return merge_object(&merging, document, patch, schema);
+}
+
+int model_patch_merge(json_t *document, json_t *patch, struct error *error)
+{
+    return merge(document, patch, NULL, false, error);
+}
+
+int model_patch_strategic(json_t *document, json_t *patch, const struct model_schema_object *schema,
+                          struct error *error)
+{
+    return merge(document, patch, schema, true, error);
+}

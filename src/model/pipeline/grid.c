@@ -1,0 +1,142 @@
+#include "model/pipeline/grid.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "condition.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "model/pipeline/pipeline.h"
+#include "references.h"
+#include "validation/checker.h"
+
+static uint32_t values_count(const json_t *grid, size_t at)
+{
+    size_t count = json_array_size(json_object_get(json_array_get(grid, at), "values"));
+    return count < MODEL_GRID_MAX ? (uint32_t)count : MODEL_GRID_MAX;
+}
+
+uint32_t model_grid_size(const json_t *grid)
+{
+    uint32_t size = 1;
+    for (size_t i = 0; i < json_array_size(grid) && size <= MODEL_GRID_MAX; i++)
+        size *= values_count(grid, i);
+    return size;
+}
+
+const char *model_grid_value(const json_t *grid, size_t at, uint32_t index)
+{
+    const json_t *values = json_object_get(json_array_get(grid, at), "values");
+    for (size_t i = json_array_size(grid); i > at + 1; i--) {
+        uint32_t count = values_count(grid, i - 1);
+        index = count > 0 ? index / count : 0;
+    }
+    return values_count(grid, at) == 0
+               ? NULL
+               : json_string_value(json_array_get(values, index % values_count(grid, at)));
+}
+
+/* ---- parameter substitution */
+
+struct combination {
+    const json_t *grid;
+    const char *values[MODEL_GRID_PARAMETERS_MAX];
+};
+
+static const char *longest_value(const json_t *parameter)
+{
+    const json_t *values = json_object_get(parameter, "values"), *longest = NULL;
+    for (size_t i = 0; i < json_array_size(values); i++)
+        if (json_string_length(json_array_get(values, i)) >= json_string_length(longest))
+            longest = json_array_get(values, i);
+    return json_text(longest);
+}
+
+static const char *value_of(void *context, const struct reference *reference)
+{
+    const struct combination *combination = context;
+    for (size_t i = 0; i < json_array_size(combination->grid); i++) {
+        const char *name = model_json_text(json_array_get(combination->grid, i), "name");
+        if (reference->step == NULL && name != NULL && strcmp(name, reference->name) == 0)
+            return combination->values[i];
+    }
+    return NULL;
+}
+
+/* Uses the values of combination `index`, or with `longest` the longest of each parameter. */
+static bool substitute(json_t *template, bool longest, uint32_t index)
+{
+    const json_t *annotations = field_at(template, "metadata.annotations");
+    const char *text = model_json_text(annotations, MODEL_ANNOTATION_GRID);
+    json_t *grid = text != NULL ? model_json_parse(text, MODEL_GRID_VALUES_MAX) : NULL;
+    struct combination combination = {.grid = grid};
+    for (size_t i = 0; i < json_array_size(grid) && i < MODEL_GRID_PARAMETERS_MAX; i++)
+        combination.values[i] =
+            longest ? longest_value(json_array_get(grid, i)) : model_grid_value(grid, i, index);
+    bool fits = json_array_size(grid) <= MODEL_GRID_PARAMETERS_MAX &&
+                (grid == NULL || reference_substitute(template, value_of, &combination));
+    json_decref(grid);
+    return fits;
+}
+
+void model_grid_individualize(json_t *template, uint32_t index)
+{
+    (void)substitute(template, false, index); /* Validation has already called `model_grid_fits`. */
+}
+
+bool model_grid_fits(const json_t *template)
+{
+    if (json_object_get(field_at(template, "metadata.annotations"), MODEL_ANNOTATION_GRID) == NULL)
+        return true;
+    json_t *copy = model_json_require(json_deep_copy(template));
+    bool fits = substitute(copy, true, 0);
+    json_decref(copy);
+    return fits;
+}
+
+/* ---- results */
+
+json_t *model_grid_results(const json_t *grid, const json_t *messages)
+{
+    json_t *results = model_json_require(json_array());
+    uint32_t size = model_grid_size(grid);
+    for (uint32_t index = 0; index < size && size <= MODEL_GRID_MAX; index++) {
+        char key[12];
+        (void)snprintf(key, sizeof(key), "%u", index);
+        const char *message = model_json_text(messages, key);
+        json_t *result = model_pipeline_outputs(message != NULL ? message : "");
+        for (size_t i = 0; i < json_array_size(grid); i++) {
+            const char *name = model_json_text(json_array_get(grid, i), "name");
+            const char *value = model_grid_value(grid, i, index);
+            if (name != NULL && value != NULL)
+                model_json_put(result, name, json_string(value));
+        }
+        model_json_push(results, result);
+    }
+    return results;
+}
+
+json_t *model_grid_best(const json_t *best, const json_t *results, struct error *error)
+{
+    const char *most = model_json_text(best, "max"), *least = model_json_text(best, "min");
+    const char *name = most != NULL ? most : least != NULL ? least : "";
+    json_t *found = NULL;
+    for (size_t i = 0; i < json_array_size(results); i++) {
+        json_t *result = json_array_get(results, i);
+        const char *value = model_json_text(result, name);
+        /* The first candidate is compared with itself, which fails if it is not a number. */
+        const char *other = found != NULL ? model_json_text(found, name) : value;
+        const char *sign = found == NULL ? ">=" : most != NULL ? ">" : "<";
+        struct error ignored = ERROR_INIT;
+        bool better = false;
+        if (value != NULL && condition_evaluate(sign, value, other, &better, &ignored) == 0 &&
+            better)
+            found = result;
+    }
+    if (found == NULL)
+        (void)error_set(error, ERROR_INVALID,
+                        "no run wrote a numeric output '%.100s=...' to $" MODEL_OUTPUTS_VARIABLE,
+                        name);
+    return found;
+}

@@ -1,0 +1,43 @@
+/* Expands $(params.NAME) and $(steps.STEP.outputs.NAME) in pipeline steps. */
+#ifndef SHOAL_MODEL_PIPELINE_REFERENCES_H
+#define SHOAL_MODEL_PIPELINE_REFERENCES_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "base/buf.h"
+#include "model/encoding/yaml_reader.h"
+
+/* A parsed reference. */
+struct reference {
+    char *step; /* NULL for a parameter. */
+    char *name;
+};
+
+/* A lookup returns this to leave a reference unexpanded, because its value differs per pod. */
+extern const char reference_unexpanded[];
+/* Returns the value, or NULL if there is none. */
+typedef const char *reference_lookup(void *context, const struct reference *reference);
+
+/* Appends `text` with its references expanded. With `in_pod`, each '$' in a value is doubled and
+ * "$$" is kept, because Kubernetes expands the result again. Returns false if `expanded` overflows,
+ * or if a reference is undefined or malformed, in which case it is copied unchanged. */
+bool reference_expand(const char *text, bool in_pod, reference_lookup *lookup, void *context,
+                      struct buf *expanded);
+
+/* Called for each string of a pod template that may contain references. The visitor may modify
+ * `text`. `reference_each_text` takes the template's `path`. */
+typedef void reference_visit(void *context, json_t *text, const struct model_path *path);
+void reference_each_text(const json_t *template, const struct model_path *path,
+                         reference_visit *visit, void *context);
+
+/* How much substitution may enlarge one pod template. Larger data belongs in a step's files. */
+#define REFERENCE_GROWTH_BYTES_MAX ((size_t)256 << 10)
+/* Expands the references in a pod template, leaving undefined ones unchanged. Returns false, with
+ * the template partly modified, if it would grow by more than the limit. */
+bool reference_substitute(json_t *template, reference_lookup *lookup, void *context);
+
+/* Returns true if `text` contains a reference. */
+bool reference_occurs_in(const char *text);
+
+#endif

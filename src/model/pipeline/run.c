@@ -1,0 +1,333 @@
+#include "model/pipeline/pipeline.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "condition.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "model/pipeline/grid.h"
+#include "model/validation/suggest.h"
+#include "references.h"
+#include "validation/checker.h"
+
+/* The default terminationMessagePath. */
+#define MESSAGE_PATH "/dev/termination-log"
+
+/* ---- building a run from its Pipeline */
+
+static int reject_unknown(const json_t *pipeline, const char *name, struct error *error)
+{
+    const json_t *known = field_at(pipeline, "spec.parameters");
+    struct model_nearest nearest;
+    model_nearest_init(&nearest, name);
+    for (size_t i = 0; i < json_array_size(known); i++)
+        model_nearest_offer(&nearest, field_text(json_array_get(known, i), "name"));
+    return error_set(error, ERROR_INVALID, "pipeline %s has no parameter '%.100s'%s%s%s",
+                     field_text(pipeline, "metadata.name"), name,
+                     nearest.best != NULL ? "; did you mean '" : "",
+                     nearest.best != NULL ? nearest.best : "", nearest.best != NULL ? "'?" : "");
+}
+
+static int fill_parameters(const json_t *pipeline, json_t *spec, struct error *error)
+{
+    const json_t *known = field_at(pipeline, "spec.parameters");
+    json_t *given = json_object_get(spec, "parameters");
+    if (json_array_size(given) > MODEL_PARAMETERS_MAX)
+        return 0; /* Validation rejects the list later. */
+    json_t *all = json_array();
+    int result = 0;
+    for (size_t i = 0; i < json_array_size(given) && result == 0; i++) {
+        const char *name = field_text(json_array_get(given, i), "name");
+        if (field_find(known, "name", name) == NULL)
+            result = reject_unknown(pipeline, name, error);
+        (void)json_array_append(all, json_array_get(given, i));
+    }
+    for (size_t i = 0; i < json_array_size(known) && result == 0; i++) {
+        json_t *parameter = json_array_get(known, i);
+        const char *name = field_text(parameter, "name");
+        if (field_find(given, "name", name) != NULL)
+            continue;
+        if (json_object_get(parameter, "value") == NULL)
+            result = error_set(error, ERROR_INVALID,
+                               "parameter '%.100s' has no default and must be set", name);
+        (void)json_array_append(all, parameter);
+    }
+    if (result == 0 && json_array_size(all) > 0)
+        (void)json_object_set(spec, "parameters", all);
+    json_decref(all);
+    return result;
+}
+
+int model_pipeline_fill(const json_t *pipeline, json_t *run, struct error *error)
+{
+    json_t *spec = json_object_get(run, "spec");
+    if (fill_parameters(pipeline, spec, error) < 0)
+        return -1;
+    (void)json_object_set(spec, "steps", field_at(pipeline, "spec.steps"));
+    static const char *const taken[] = {"ttlSecondsAfterFinished", "mlflow"};
+    for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++) {
+        json_t *value = json_object_get(json_object_get(pipeline, "spec"), taken[i]);
+        if (value != NULL && json_object_get(spec, taken[i]) == NULL)
+            (void)json_object_set(spec, taken[i], value);
+    }
+    return 0;
+}
+
+/* ---- outputs */
+
+json_t *model_pipeline_outputs(const char *text)
+{
+    json_t *outputs = model_json_require(json_object());
+    /* Truncation may drop a partial UTF-8 character. */
+    bool is_truncated = strlen(text) + 4 > MODEL_OUTPUTS_BYTES_MAX;
+    while (*text != '\0') {
+        size_t size = strcspn(text, "\n"), name_size = strcspn(text, "=\n");
+        bool whole = text[size] == '\n' || !is_truncated;
+        if (name_size > 0 && name_size < size && whole) {
+            char *name = mem_strndup(text, name_size);
+            json_t *value = json_stringn(text + name_size + 1, size - name_size - 1);
+            /* The node writes the digest first, and the step cannot override it. */
+            bool is_duplicate = strcmp(name, MODEL_FILES_OUTPUT) == 0 &&
+                                json_object_get(outputs, MODEL_FILES_OUTPUT) != NULL;
+            if (is_duplicate)
+                json_decref(value);
+            else if (value != NULL)
+                (void)json_object_set_new(outputs, name, value);
+            mem_free(name);
+        }
+        text += size + (text[size] == '\n');
+    }
+    return outputs;
+}
+
+/* ---- values */
+
+struct values {
+    const json_t *run, *outputs;
+    const json_t *grid; /* The current step's grid, or NULL. */
+    struct error *error;
+};
+
+static const char *value_of(void *context, const struct reference *reference)
+{
+    const struct values *values = context;
+    const char *value = NULL;
+    if (reference->step == NULL && field_find(values->grid, "name", reference->name) != NULL)
+        return reference_unexpanded;
+    if (reference->step == NULL) {
+        const json_t *parameter =
+            field_find(field_at(values->run, "spec.parameters"), "name", reference->name);
+        value = model_json_text(parameter, "value");
+        if (value == NULL)
+            (void)error_set(values->error, ERROR_INVALID, "unknown parameter '%.100s'",
+                            reference->name);
+        return value;
+    }
+    value = model_json_text(json_object_get(values->outputs, reference->step), reference->name);
+    if (value == NULL)
+        (void)error_set(values->error, ERROR_INVALID,
+                        "step %.100s did not write '%.100s=...' to $" MODEL_OUTPUTS_VARIABLE,
+                        reference->step, reference->name);
+    return value;
+}
+
+static int fail_growth(struct error *error)
+{
+    return error_set(error, ERROR_LIMIT,
+                     "parameters and outputs add more than %zu bytes; pass large data as `files`",
+                     REFERENCE_GROWTH_BYTES_MAX);
+}
+
+int model_pipeline_should_run(const json_t *run, const json_t *step, const json_t *outputs,
+                              bool *ret_wanted, struct error *error)
+{
+    const char *when = model_json_text(step, "when");
+    struct values values = {.run = run, .outputs = outputs, .error = error};
+    struct condition condition;
+    struct buf left, right;
+    buf_init(&left, REFERENCE_GROWTH_BYTES_MAX);
+    buf_init(&right, REFERENCE_GROWTH_BYTES_MAX);
+    *ret_wanted = true;
+    if (when == NULL)
+        return 0;
+    int result = condition_parse(when, &condition, error);
+    if (result == 0 &&
+        (!reference_expand(buf_text(&condition.left), false, value_of, &values, &left) ||
+         !reference_expand(buf_text(&condition.right), false, value_of, &values, &right)))
+        result = left.overflowed || right.overflowed ? fail_growth(error) : -1;
+    if (result == 0)
+        result = condition_evaluate(condition.sign, buf_text(&left), buf_text(&right), ret_wanted,
+                                    error);
+    condition_fini(&condition);
+    buf_fini(&left);
+    buf_fini(&right);
+    return result;
+}
+
+/* ---- the Job of a step */
+
+/* Adds an environment variable unless the container already sets it. */
+static void add_variable(json_t *container, const char *name, const char *value)
+{
+    json_t *env = json_object_get(container, "env");
+    if (env == NULL) {
+        env = model_json_require(json_array());
+        model_json_put(container, "env", env);
+    }
+    if (field_find(env, "name", name) == NULL)
+        model_json_push(env, json_pack("{s:s, s:s}", "name", name, "value", value));
+}
+
+static json_t *template_of(const char *run, const json_t *step)
+{
+    json_t *template = model_json_require(json_deep_copy(json_object_get(step, "template")));
+    json_t *containers = field_at(template, "spec.containers");
+    json_t *metadata = json_object_get(template, "metadata");
+    json_t *labels =
+        json_pack("{s:s, s:s}", MODEL_LABEL_RUN, run, MODEL_LABEL_STEP, field_text(step, "name"));
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        json_t *container = json_array_get(containers, i);
+        const char *path = model_json_text(container, "terminationMessagePath");
+        /* The termination message becomes the step's outputs. */
+        add_variable(container, MODEL_OUTPUTS_VARIABLE, path != NULL ? path : MESSAGE_PATH);
+    }
+    if (metadata == NULL) {
+        metadata = model_json_require(json_object());
+        model_json_put(template, "metadata", metadata);
+    }
+    (void)json_object_update_missing(labels, json_object_get(metadata, "labels"));
+    model_json_put(metadata, "labels", labels);
+    return template;
+}
+
+static void annotate(json_t *template, const char *key, const json_t *value)
+{
+    json_t *metadata = json_object_get(template, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    size_t size_bytes = 0;
+    char *text = model_json_dump(value, &size_bytes);
+    if (annotations == NULL) {
+        annotations = model_json_require(json_object());
+        model_json_put(metadata, "annotations", annotations);
+    }
+    model_json_put(annotations, key, json_string(text));
+    mem_free(text);
+}
+
+/* ---- files */
+
+void model_files_image(const char *namespace_name, const char *digest,
+                       char ret_name[static MODEL_FILES_IMAGE_BYTES_MAX])
+{
+    const char *colon = strchr(digest, ':');
+    (void)snprintf(ret_name, MODEL_FILES_IMAGE_BYTES_MAX, MODEL_FILES_IMAGE "%s:%.64s",
+                   namespace_name, colon != NULL ? colon + 1 : digest);
+}
+
+static bool uses_files_of(const json_t *step, const char *name)
+{
+    const json_t *files = json_object_get(step, "files");
+    for (size_t i = 0; i < json_array_size(files); i++)
+        if (strcmp(json_text(json_array_get(files, i)), name) == 0)
+            return true;
+    return false;
+}
+
+/* Returns true if another step uses the files of step `name`. */
+static bool exports_files(const json_t *run, const char *name)
+{
+    const json_t *steps = field_at(run, "spec.steps");
+    for (size_t i = 0; i < json_array_size(steps); i++)
+        if (uses_files_of(json_array_get(steps, i), name))
+            return true;
+    return false;
+}
+
+static void put_files(const struct values *values, const json_t *step, json_t *template)
+{
+    const json_t *files = json_object_get(step, "files");
+    const json_t *containers = field_at(template, "spec.containers");
+    const char *name = field_text(step, "name");
+    json_t *annotation = model_json_require(json_object()),
+           *from = model_json_require(json_object());
+    for (size_t i = 0; i < json_array_size(files) && values->outputs != NULL; i++) {
+        const char *other = json_text(json_array_get(files, i));
+        const char *digest =
+            model_json_text(json_object_get(values->outputs, other), MODEL_FILES_OUTPUT);
+        if (digest != NULL)
+            model_json_put(from, other, json_string(digest));
+        else
+            (void)error_set(values->error, ERROR_INVALID, "step %.100s produced no files", other);
+    }
+    if (json_object_size(from) > 0)
+        model_json_put(annotation, "from", json_incref(from));
+    if (exports_files(values->run, name)) {
+        char path[sizeof(MODEL_FILES_PATH) + 1 + MODEL_NAMESPACE_CHARS_MAX];
+        (void)snprintf(path, sizeof(path), MODEL_FILES_PATH "/%s", name);
+        for (size_t i = 0; i < json_array_size(containers); i++)
+            add_variable(json_array_get(containers, i), MODEL_FILES_VARIABLE, path);
+        model_json_put(annotation, "to", json_string(name));
+    }
+    if (json_object_size(annotation) > 0)
+        annotate(template, MODEL_ANNOTATION_FILES, annotation);
+    json_decref(annotation);
+    json_decref(from);
+}
+
+/* Turns the Job into an Indexed Job with one index per combination. */
+static void put_grid(const json_t *step, const json_t *grid, json_t *spec)
+{
+    json_int_t size = model_grid_size(grid);
+    annotate(json_object_get(spec, "template"), MODEL_ANNOTATION_GRID, grid);
+    model_json_put(spec, "completionMode", json_string("Indexed"));
+    model_json_put(spec, "completions", json_integer(size));
+    model_json_put(spec, "parallelism", json_integer(field_number(step, "parallelism", size)));
+    model_json_put(spec, "backoffLimitPerIndex", json_integer(field_number(step, "retries", 0)));
+}
+
+json_t *model_pipeline_job(const json_t *run, const json_t *step, const json_t *outputs,
+                           struct error *error)
+{
+    const char *run_name = field_text(run, "metadata.name"), *name = field_text(step, "name");
+    struct error missing = ERROR_INIT;
+    json_t *grid = json_object_get(step, "grid");
+    struct values values = {.run = run, .outputs = outputs, .grid = grid, .error = &missing};
+    json_t *template = template_of(run_name, step);
+    if (outputs != NULL && !reference_substitute(template, value_of, &values))
+        (void)fail_growth(&missing);
+    put_files(&values, step, template);
+    if (missing.code != ERROR_NONE) {
+        *error = missing;
+        json_decref(template);
+        return NULL;
+    }
+    json_t *spec = json_pack("{s:o}", "template", template);
+    if (grid != NULL)
+        put_grid(step, grid, spec);
+    else
+        model_json_put(spec, "backoffLimit", json_integer(field_number(step, "retries", 0)));
+    return model_json_require(
+        json_pack("{s:s, s:s, s:{s:o, s:s, s:{s:s, s:s}}, s:o}", "apiVersion", "batch/v1", "kind",
+                  "Job", "metadata", "name", json_sprintf("%s-%s", run_name, name), "namespace",
+                  field_text(run, "metadata.namespace"), "labels", MODEL_LABEL_RUN, run_name,
+                  MODEL_LABEL_STEP, name, "spec", spec));
+}
+
+void model_pipeline_digest(const json_t *job, const char *pipeline,
+                           char ret_digest[static MODEL_STEP_DIGEST_CHARS + 1])
+{
+    json_t *spec = model_json_require(json_deep_copy(json_object_get(job, "spec")));
+    json_t *labels = field_at(spec, "template.metadata.labels");
+    size_t size_bytes = 0;
+    (void)json_object_set_new(labels, MODEL_LABEL_RUN, json_string(pipeline));
+    char *text = model_json_dump(spec, &size_bytes);
+    (void)snprintf(ret_digest, MODEL_STEP_DIGEST_CHARS + 1, "%016llx%016llx",
+                   (unsigned long long)hash64(text, size_bytes, 1),
+                   (unsigned long long)hash64(text, size_bytes, 2));
+    mem_free(text);
+    json_decref(spec);
+}

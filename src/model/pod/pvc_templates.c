@@ -1,0 +1,79 @@
+#include "pvc_templates.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "encoding/json/json.h"
+#include "model/kind.h"
+
+const json_t *model_claim_templates(const json_t *object)
+{
+    const json_t *list = json_object_get(json_object_get(object, "spec"), "volumeClaimTemplates");
+    return json_array_size(list) <= MODEL_CLAIM_TEMPLATES_MAX ? list : NULL;
+}
+
+static const char *name_of(const json_t *template)
+{
+    const char *name = model_json_text(json_object_get(template, "metadata"), "name");
+    return name != NULL ? name : "";
+}
+
+bool model_claim_templates_have(const json_t *templates, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(templates); i++)
+        if (strcmp(name_of(json_array_get(templates, i)), name) == 0)
+            return true;
+    return false;
+}
+
+static json_t *volumes_of(json_t *pod_spec)
+{
+    json_t *volumes = json_object_get(pod_spec, "volumes");
+    if (volumes == NULL) {
+        volumes = model_json_require(json_array());
+        model_json_put(pod_spec, "volumes", volumes);
+    }
+    return volumes;
+}
+
+/* Returns the index of the volume, or the size of the list if it is missing. */
+static size_t find(const json_t *volumes, const char *name)
+{
+    size_t i = 0;
+    for (; i < json_array_size(volumes); i++) {
+        const char *other = model_json_text(json_array_get(volumes, i), "name");
+        if (other != NULL && strcmp(other, name) == 0)
+            break;
+    }
+    return i;
+}
+
+static void add(json_t *volumes, const char *name, const char *claim)
+{
+    /* This fails if a peer sent a value that is not a list, which decoding rejects later. */
+    (void)json_array_append_new(
+        volumes, model_json_require(json_pack("{s:s, s:{s:s}}", "name", name,
+                                              "persistentVolumeClaim", "claimName", claim)));
+}
+
+void model_claim_templates_mount(const json_t *templates, const char *pod_name, json_t *pod_spec)
+{
+    for (size_t i = 0; i < json_array_size(templates); i++) {
+        const char *name = name_of(json_array_get(templates, i));
+        json_t *volumes = volumes_of(pod_spec);
+        char claim[MODEL_NAME_CHARS_MAX + 1];
+        (void)snprintf(claim, sizeof(claim), "%s-%s", name, pod_name);
+        (void)json_array_remove(volumes, find(volumes, name));
+        add(volumes, name, claim);
+    }
+}
+
+void model_claim_templates_complete(const json_t *templates, json_t *pod_spec)
+{
+    for (size_t i = 0; i < json_array_size(templates); i++) {
+        const char *name = name_of(json_array_get(templates, i));
+        json_t *volumes = volumes_of(pod_spec);
+        if (find(volumes, name) == json_array_size(volumes))
+            add(volumes, name, name);
+    }
+}

@@ -1,0 +1,21 @@
+/* A StatefulSet's volumeClaimTemplates. Each pod gets a volume named after the template and backed
+ * by its own PersistentVolumeClaim. */
+#ifndef SHOAL_MODEL_POD_PVC_TEMPLATES_H
+#define SHOAL_MODEL_POD_PVC_TEMPLATES_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#define MODEL_CLAIM_TEMPLATES_MAX 32 /* More than any real pod needs. */
+
+/* Returns the templates of a canonical object of any kind. The result is NULL or empty if there are
+ * none. */
+const json_t *model_claim_templates(const json_t *object);
+bool model_claim_templates_have(const json_t *templates, const char *name);
+
+/* Adds a volume for each of the pod's PVCs to `pod_spec`, replacing volumes of the same name. */
+void model_claim_templates_mount(const json_t *templates, const char *pod_name, json_t *pod_spec);
+/* Adds placeholder volumes to a pod template for the PVC templates that it does not list. */
+void model_claim_templates_complete(const json_t *templates, json_t *pod_spec);
+
+#endif

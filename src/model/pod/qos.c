@@ -1,0 +1,53 @@
+/* Computes a pod's QoS class and OOM score from its requests and limits, as Kubernetes does. */
+#include "model/decode/pod.h"
+
+#define SCORE_GUARANTEED  (-997)
+#define SCORE_BEST_EFFORT 1000
+
+static bool is_best_effort(const struct model_container_resources *resources)
+{
+    return resources->cpu_request_milli == 0 && resources->cpu_limit_milli == 0 &&
+           resources->memory_request_bytes == 0 && resources->memory_limit_bytes == 0;
+}
+
+static bool is_guaranteed(const struct model_container_resources *resources)
+{
+    return resources->cpu_limit_milli != 0 && resources->memory_limit_bytes != 0 &&
+           resources->cpu_request_milli == resources->cpu_limit_milli &&
+           resources->memory_request_bytes == resources->memory_limit_bytes;
+}
+
+enum model_qos model_pod_qos(const struct model_pod *pod)
+{
+    bool best_effort = true;
+    bool guaranteed = true;
+    size_t count = pod->init_containers_count + pod->containers_count;
+    for (size_t i = 0; i < count; i++) {
+        const struct model_container *container =
+            i < pod->init_containers_count ? &pod->init_containers[i]
+                                           : &pod->containers[i - pod->init_containers_count];
+        best_effort = best_effort && is_best_effort(&container->resources);
+        guaranteed = guaranteed && is_guaranteed(&container->resources);
+    }
+    if (best_effort)
+        return MODEL_QOS_BEST_EFFORT;
+    return guaranteed ? MODEL_QOS_GUARANTEED : MODEL_QOS_BURSTABLE;
+}
+
+int32_t model_oom_score_adj(const struct model_pod *pod, const struct model_container *container,
+                            uint64_t memory_bytes)
+{
+    enum model_qos qos = model_pod_qos(pod);
+    if (qos == MODEL_QOS_GUARANTEED)
+        return SCORE_GUARANTEED;
+    if (qos == MODEL_QOS_BEST_EFFORT)
+        return SCORE_BEST_EFFORT;
+    /* The score falls as the memory request grows, but stays between those of the other two
+     * classes. */
+    const int32_t least = SCORE_BEST_EFFORT + SCORE_GUARANTEED;
+    const uint64_t thousandth_bytes = memory_bytes / 1000 + 1;
+    uint64_t share = container->resources.memory_request_bytes / thousandth_bytes;
+    if (share >= (uint64_t)(SCORE_BEST_EFFORT - least))
+        return least;
+    return share == 0 ? SCORE_BEST_EFFORT - 1 : SCORE_BEST_EFFORT - (int32_t)share;
+}

@@ -1,0 +1,244 @@
+/* Schema of core/v1 Container and its nested types. */
+#include "base/pod_rules.h"
+#include "tables.h"
+
+/* Leaves capacity for other lists within MODEL_NAMED_ITEMS_MAX. */
+#define VARIABLES_MAX 3000
+#define ID_MAX        2147483647 /* The Kubernetes limit for user and group IDs. */
+
+static const char *const protocols[] = {"TCP", "UDP", "SCTP", NULL};
+const char *const model_pull_policies[] = {"Always", "IfNotPresent", "Never", NULL};
+static const char *const message_policies[] = {"File", "FallbackToLogsOnError", NULL};
+static const char *const container_restarts[] = {"Always", NULL};
+static const char *const seccomp_types[] = {"RuntimeDefault", "Localhost", "Unconfined", NULL};
+
+/* --- ports, environment --- */
+
+static const struct model_schema_field container_port[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_PORT_NAME},
+    {.name = "hostPort", .type = MODEL_TYPE_INT, .min = 0, .max = 65535},
+    {.name = "containerPort", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "protocol", .type = MODEL_TYPE_STRING, .values = protocols, .default_value = "TCP"},
+    {.name = "hostIP", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_IP},
+};
+
+static const struct model_schema_object schema_container_port = {"ContainerPort", container_port,
+                                                                 MODEL_COUNT(container_port), NULL};
+
+static const struct model_schema_field env_from[] = {
+    {.name = "prefix", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_ENV_NAME},
+    {.name = "configMapRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_config_ref},
+    {.name = "secretRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_secret_ref},
+};
+
+static const struct model_schema_object schema_env_from = {
+    "EnvFromSource", env_from, MODEL_COUNT(env_from), model_check_env_from};
+
+static const struct model_schema_field env_source[] = {
+    {.name = "fieldRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_field_ref},
+    {.name = "resourceFieldRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_amount_ref},
+    {.name = "configMapKeyRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_config_key_ref},
+    {.name = "secretKeyRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_secret_key_ref},
+    {.name = "fileKeyRef",
+     .support = MODEL_REJECTED,
+     .reason = "environment variables cannot be read from files"},
+};
+
+static const struct model_schema_object schema_env_source = {
+    "EnvVarSource", env_source, MODEL_COUNT(env_source), model_check_env_source};
+
+static const struct model_schema_field env[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_ENV_NAME, .required = true},
+    {.name = "value", .type = MODEL_TYPE_STRING, .bytes_max = POD_ARGUMENT_BYTES_MAX},
+    {.name = "valueFrom", .type = MODEL_TYPE_OBJECT, .object = &schema_env_source},
+};
+
+static const struct model_schema_object schema_env = {"EnvVar", env, MODEL_COUNT(env),
+                                                      model_check_env};
+
+/* --- resources, mounts --- */
+
+static const struct model_schema_field resources[] = {
+    {.name = "limits",
+     .type = MODEL_TYPE_QUANTITY,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_RESOURCE,
+     .keep_zero = true},
+    {.name = "requests",
+     .type = MODEL_TYPE_QUANTITY,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_RESOURCE,
+     .keep_zero = true},
+    {.name = "claims",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .merge_key = "name",
+     .reason = "request devices under limits instead of using resource claims"},
+};
+
+static const struct model_schema_object schema_resources = {
+    "ResourceRequirements", resources, MODEL_COUNT(resources), model_check_resources};
+
+/* Mounts that the host adds below a hostPath volume are always visible in containers. */
+static const char *const mount_propagations[] = {"None", "HostToContainer", "Bidirectional", NULL};
+
+static const struct model_schema_field volume_mount[] = {
+    {.name = "name",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_LABEL_NAME,
+     .required = true},
+    {.name = "readOnly", .type = MODEL_TYPE_BOOL},
+    {.name = "mountPath",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_MOUNT_PATH,
+     .required = true},
+    {.name = "subPath", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_FILE_PATH},
+    {.name = "mountPropagation", .type = MODEL_TYPE_STRING, .values = mount_propagations},
+    {.name = "subPathExpr", .type = MODEL_TYPE_STRING},
+    {.name = "recursiveReadOnly",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .default_value = "Disabled",
+     .reason = "mounts below a read-only volume keep their own mode"},
+    {.name = "bindMountOptions",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .reason = "mount options are fixed"},
+};
+
+static const struct model_schema_object schema_volume_mount = {
+    "VolumeMount", volume_mount, MODEL_COUNT(volume_mount), model_check_volume_mount};
+
+/* --- security --- */
+
+static const struct model_schema_field capabilities[] = {
+    {.name = "add",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .format = MODEL_FORMAT_CAPABILITY,
+     .items_max = POD_CAPS_MAX},
+    {.name = "drop",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .format = MODEL_FORMAT_CAPABILITY,
+     .items_max = POD_CAPS_MAX},
+};
+
+static const struct model_schema_object schema_capabilities = {"Capabilities", capabilities,
+                                                               MODEL_COUNT(capabilities), NULL};
+
+static const struct model_schema_field seccomp_profile[] = {
+    {.name = "type", .type = MODEL_TYPE_STRING, .values = seccomp_types, .required = true},
+    {.name = "localhostProfile", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_FILE_PATH},
+};
+
+const struct model_schema_object model_schema_seccomp_profile = {
+    "SeccompProfile", seccomp_profile, MODEL_COUNT(seccomp_profile), model_check_seccomp};
+
+static const struct model_schema_field security_context[] = {
+    {.name = "capabilities", .type = MODEL_TYPE_OBJECT, .object = &schema_capabilities},
+    {.name = "privileged", .type = MODEL_TYPE_BOOL},
+    {.name = "seLinuxOptions", .support = MODEL_REJECTED, .reason = "SELinux labels are not set"},
+    {.name = "runAsUser", .type = MODEL_TYPE_INT, .keep_zero = true, .min = 0, .max = ID_MAX},
+    {.name = "runAsNonRoot", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "readOnlyRootFilesystem", .type = MODEL_TYPE_BOOL},
+    {.name = "allowPrivilegeEscalation", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "runAsGroup", .type = MODEL_TYPE_INT, .keep_zero = true, .min = 0, .max = ID_MAX},
+    {.name = "procMount",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .default_value = "Default",
+     .reason = "/proc is always masked"},
+    {.name = "windowsOptions",
+     .support = MODEL_REJECTED,
+     .reason = "only Linux containers can run"},
+    {.name = "seccompProfile", .type = MODEL_TYPE_OBJECT, .object = &model_schema_seccomp_profile},
+    {.name = "appArmorProfile",
+     .support = MODEL_REJECTED,
+     .harmless = "{\"type\":\"Unconfined\"}",
+     .reason = "AppArmor profiles are not loaded"},
+};
+
+const struct model_schema_object model_schema_security_context = {
+    "SecurityContext", security_context, MODEL_COUNT(security_context), model_check_security};
+
+/* --- the container --- */
+
+static const struct model_schema_field container[] = {
+    {.name = "name",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_LABEL_NAME,
+     .required = true},
+    {.name = "image", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_IMAGE, .required = true},
+    {.name = "command",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .items_max = POD_ARGUMENTS_MAX,
+     .bytes_max = POD_ARGUMENT_BYTES_MAX},
+    {.name = "args",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .items_max = POD_ARGUMENTS_MAX,
+     .bytes_max = POD_ARGUMENT_BYTES_MAX},
+    {.name = "workingDir", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_PATH},
+    {.name = "ports",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_container_port,
+     .items_max = POD_PORTS_MAX,
+     .merge_key = "containerPort",
+     .merge_also = "protocol"},
+    {.name = "env",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_env,
+     .items_max = VARIABLES_MAX,
+     .merge_key = "name"},
+    {.name = "resources", .type = MODEL_TYPE_OBJECT, .object = &schema_resources},
+    {.name = "volumeMounts",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_volume_mount,
+     .items_max = POD_MOUNTS_MAX,
+     .merge_key = "mountPath"},
+    {.name = "livenessProbe", .type = MODEL_TYPE_OBJECT, .object = &model_schema_liveness_probe},
+    {.name = "readinessProbe", .type = MODEL_TYPE_OBJECT, .object = &model_schema_probe},
+    {.name = "lifecycle", .type = MODEL_TYPE_OBJECT, .object = &model_schema_lifecycle},
+    {.name = "terminationMessagePath",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_MOUNT_PATH},
+    {.name = "imagePullPolicy", .type = MODEL_TYPE_STRING, .values = model_pull_policies},
+    {.name = "securityContext",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &model_schema_security_context},
+    {.name = "stdin", .type = MODEL_TYPE_BOOL},
+    {.name = "stdinOnce", .type = MODEL_TYPE_BOOL},
+    {.name = "tty", .type = MODEL_TYPE_BOOL},
+    {.name = "envFrom",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_env_from,
+     .items_max = 64},
+    {.name = "terminationMessagePolicy",
+     .type = MODEL_TYPE_STRING,
+     /* With either policy, the last log line is used if a failed container wrote no message. */
+     .values = message_policies},
+    {.name = "volumeDevices",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .merge_key = "devicePath",
+     .reason = "volumes cannot be attached as block devices"},
+    {.name = "startupProbe", .type = MODEL_TYPE_OBJECT, .object = &model_schema_liveness_probe},
+    {.name = "resizePolicy",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_IGNORED,
+     .reason = "changing resources always replaces the pod"},
+    {.name = "restartPolicy", .type = MODEL_TYPE_STRING, .values = container_restarts},
+    {.name = "restartPolicyRules",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .reason = "the pod's restartPolicy applies to all of its containers"},
+};
+
+const struct model_schema_object model_schema_container = {
+    "Container", container, MODEL_COUNT(container), model_check_container};

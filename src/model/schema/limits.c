@@ -1,0 +1,96 @@
+#include "model/schema/limits.h"
+
+#include "encoding/json/json.h"
+#include "model/schema/schema.h"
+
+/* ---- fields */
+
+/* The defaults far exceed what real manifests need. A field can override them. */
+#define ITEMS_MAX 1000
+#define BYTES_MAX 4096
+/* Resource names: cpu, memory, storage, and a few devices. Quotas and limit ranges visit each. */
+#define QUANTITIES_MAX 32
+
+uint32_t model_schema_items_max(const struct model_schema_field *field)
+{
+    if (field->items_max > 0)
+        return field->items_max;
+    return field->type == MODEL_TYPE_QUANTITY ? QUANTITIES_MAX : ITEMS_MAX;
+}
+
+uint32_t model_schema_bytes_max(const struct model_schema_field *field)
+{
+    return field->bytes_max > 0 ? field->bytes_max : BYTES_MAX;
+}
+
+/* ---- documents */
+
+static int fail_depth(struct error *error)
+{
+    return error_set(error, ERROR_LIMIT, "nested more than %d levels deep", MODEL_DEPTH_MAX);
+}
+
+static int fail_values(size_t values_max, struct error *error)
+{
+    return error_set(error, ERROR_LIMIT, "more than %zu values", values_max);
+}
+
+/* Counts values and levels without allocating. Syntax errors are left to the parser. */
+static int scan(struct bytes text, size_t values_max, struct error *error)
+{
+    size_t values_count = 1, depth = 0;
+    for (size_t i = 0; i < text.size_bytes; i++) {
+        uint8_t c = text.data[i];
+        if (c == '"') {
+            for (i++; i < text.size_bytes && text.data[i] != '"'; i++)
+                i += text.data[i] == '\\';
+            continue;
+        }
+        bool opens = c == '{' || c == '[';
+        if (opens && ++depth > MODEL_DEPTH_MAX)
+            return fail_depth(error);
+        if ((c == '}' || c == ']') && depth > 0)
+            depth--;
+        bool is_empty = opens && i + 1 < text.size_bytes &&
+                        (text.data[i + 1] == '}' || text.data[i + 1] == ']');
+        if (((opens && !is_empty) || c == ',') && ++values_count > values_max)
+            return fail_values(values_max, error);
+    }
+    return 0;
+}
+
+json_t *model_parse_bounded(struct bytes text, size_t values_max, struct error *error)
+{
+    json_error_t problem;
+    model_json_prepare();
+    if (scan(text, values_max, error) < 0)
+        return NULL;
+    json_t *json = json_loadb(text.size_bytes > 0 ? (const char *)text.data : "", text.size_bytes,
+                              JSON_DECODE_ANY, &problem);
+    if (json == NULL)
+        (void)error_set(error, ERROR_INVALID, "invalid JSON: line %d: %s", problem.line,
+                        problem.text);
+    return json;
+}
+
+int model_measure(const json_t *json, size_t depth, size_t values_max, size_t *values_count,
+                  struct error *error)
+{
+    const char *key = NULL;
+    json_t *value = NULL;
+    if (++*values_count > values_max)
+        return fail_values(values_max, error);
+    if (!json_is_object(json) && !json_is_array(json))
+        return 0;
+    if (depth >= MODEL_DEPTH_MAX)
+        return fail_depth(error);
+    for (size_t i = 0; i < json_array_size(json); i++)
+        if (model_measure(json_array_get(json, i), depth + 1, values_max, values_count, error) < 0)
+            return -1;
+    json_object_foreach((json_t *)(uintptr_t)json, key, value)
+    {
+        if (model_measure(value, depth + 1, values_max, values_count, error) < 0)
+            return -1;
+    }
+    return 0;
+}

@@ -1,0 +1,296 @@
+/* Schema of core/v1 PodSpec. */
+#include "base/pod_rules.h"
+#include "tables.h"
+
+#define ID_MAX      2147483647
+#define SECONDS_MAX 2147483647
+
+static const char *const restart_policies[] = {"Always", "OnFailure", "Never", NULL};
+static const char *const toleration_operators[] = {"Equal", "Exists", NULL};
+static const char *const taint_effects[] = {"NoSchedule", "PreferNoSchedule", "NoExecute", NULL};
+
+static const struct model_schema_field toleration[] = {
+    {.name = "key", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
+    {.name = "operator",
+     .type = MODEL_TYPE_STRING,
+     .values = toleration_operators,
+     .default_value = "Equal"},
+    {.name = "value", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_VALUE},
+    {.name = "effect", .type = MODEL_TYPE_STRING, .values = taint_effects},
+    {.name = "tolerationSeconds",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = INT64_MIN,
+     .max = INT64_MAX},
+};
+
+static const struct model_schema_field host_alias[] = {
+    {.name = "ip", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_IP, .required = true},
+    {.name = "hostnames",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .format = MODEL_FORMAT_SUBDOMAIN,
+     .items_max = 256},
+};
+
+static const struct model_schema_field local_reference[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, .required = true},
+};
+
+const struct model_schema_object model_schema_local_reference = {
+    "LocalObjectReference", local_reference, MODEL_COUNT(local_reference), NULL};
+
+static const struct model_schema_object schema_host_alias = {"HostAlias", host_alias,
+                                                             MODEL_COUNT(host_alias), NULL};
+
+static const struct model_schema_object schema_toleration = {
+    "Toleration", toleration, MODEL_COUNT(toleration), model_check_toleration};
+
+static const struct model_schema_field sysctl[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .required = true},
+    {.name = "value", .type = MODEL_TYPE_STRING, .required = true},
+};
+
+static const struct model_schema_object schema_sysctl = {"Sysctl", sysctl, MODEL_COUNT(sysctl),
+                                                         model_check_sysctl};
+
+/* Volumes get the group when they are created, which satisfies both policies. */
+static const char *const group_policies[] = {"Always", "OnRootMismatch", NULL};
+
+static const struct model_schema_field pod_security[] = {
+    {.name = "seLinuxOptions", .support = MODEL_REJECTED, .reason = "SELinux labels are not set"},
+    {.name = "runAsUser", .type = MODEL_TYPE_INT, .keep_zero = true, .min = 0, .max = ID_MAX},
+    {.name = "runAsNonRoot", .type = MODEL_TYPE_BOOL},
+    {.name = "supplementalGroups",
+     .type = MODEL_TYPE_INT,
+     .shape = MODEL_SHAPE_LIST,
+     .min = 0,
+     .max = ID_MAX,
+     .items_max = POD_GROUPS_MAX},
+    {.name = "fsGroup", .type = MODEL_TYPE_INT, .keep_zero = true, .min = 0, .max = ID_MAX},
+    {.name = "runAsGroup", .type = MODEL_TYPE_INT, .keep_zero = true, .min = 0, .max = ID_MAX},
+    {.name = "sysctls",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_sysctl,
+     .items_max = POD_SYSCTLS_MAX},
+    {.name = "windowsOptions",
+     .support = MODEL_REJECTED,
+     .reason = "only Linux containers can run"},
+    {.name = "fsGroupChangePolicy", .type = MODEL_TYPE_STRING, .values = group_policies},
+    {.name = "seccompProfile", .type = MODEL_TYPE_OBJECT, .object = &model_schema_seccomp_profile},
+    {.name = "appArmorProfile",
+     .support = MODEL_REJECTED,
+     .harmless = "{\"type\":\"Unconfined\"}",
+     .reason = "AppArmor profiles are not loaded"},
+    {.name = "supplementalGroupsPolicy",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .default_value = "Merge",
+     .reason = "the image's groups are always kept"},
+    {.name = "seLinuxChangePolicy",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_IGNORED,
+     .reason = "SELinux labels are not set"},
+};
+
+static const struct model_schema_object schema_pod_security = {"PodSecurityContext", pod_security,
+                                                               MODEL_COUNT(pod_security), NULL};
+
+#define REASON_PRIORITY_CLASS "it is taken from the PriorityClass in priorityClassName"
+#define REASON_SHORT_HOSTNAME                                                                      \
+    "containers always get the short hostname; `hostname -f` shows the FQDN"
+
+static const char *const dns_policies[] = {"ClusterFirst", "ClusterFirstWithHostNet", "Default",
+                                           "None", NULL};
+
+static const struct model_schema_field dns_option[] = {
+    {.name = "name",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_LABEL_VALUE,
+     .required = true},
+    {.name = "value", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_VALUE},
+};
+
+static const struct model_schema_object schema_dns_option = {"PodDNSConfigOption", dns_option,
+                                                             MODEL_COUNT(dns_option), NULL};
+
+/* resolv.conf(5) allows 3 servers, and Kubernetes allows 32 search domains. */
+static const struct model_schema_field dns_config[] = {
+    {.name = "nameservers",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .format = MODEL_FORMAT_IP,
+     .items_max = 3},
+    {.name = "searches",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .format = MODEL_FORMAT_SUBDOMAIN,
+     .items_max = 32},
+    {.name = "options",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_dns_option,
+     .items_max = 32},
+};
+
+static const struct model_schema_object schema_dns_config = {"PodDNSConfig", dns_config,
+                                                             MODEL_COUNT(dns_config), NULL};
+
+static const struct model_schema_field pod_spec[] = {
+    {.name = "volumes",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &model_schema_volume,
+     .items_max = POD_VOLUMES_MAX,
+     .merge_key = "name",
+     .retain_keys = true},
+    {.name = "containers",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &model_schema_container,
+     .items_max = POD_CONTAINERS_MAX,
+     .merge_key = "name",
+     .required = true},
+    {.name = "restartPolicy",
+     .type = MODEL_TYPE_STRING,
+     .values = restart_policies,
+     .default_value = "Always"},
+    {.name = "terminationGracePeriodSeconds",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = SECONDS_MAX,
+     .default_value = "30"},
+    {.name = "activeDeadlineSeconds", .type = MODEL_TYPE_INT, .min = 1, .max = SECONDS_MAX},
+    {.name = "dnsPolicy",
+     .type = MODEL_TYPE_STRING,
+     .values = dns_policies}, /* Defaults to ClusterFirst. */
+    {.name = "nodeSelector",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .key_format = MODEL_FORMAT_QUALIFIED,
+     .format = MODEL_FORMAT_LABEL_VALUE,
+     .atomic = true},
+    {.name = "serviceAccountName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "serviceAccount", /* Deprecated alias. */
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "nodeName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "hostNetwork", .type = MODEL_TYPE_BOOL},
+    {.name = "hostPID", .type = MODEL_TYPE_BOOL},
+    {.name = "hostIPC", .type = MODEL_TYPE_BOOL},
+    {.name = "securityContext", .type = MODEL_TYPE_OBJECT, .object = &schema_pod_security},
+    {.name = "imagePullSecrets",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &model_schema_local_reference,
+     .items_max = POD_PULL_SECRETS_MAX,
+     .merge_key = "name"},
+    {.name = "hostname", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "subdomain", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "affinity", .type = MODEL_TYPE_OBJECT, .object = &model_schema_affinity},
+    {.name = "schedulerName",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .default_value = "default-scheduler",
+     .reason = "nodes place pods themselves, so there are no other schedulers"},
+    {.name = "initContainers",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &model_schema_container,
+     .items_max = POD_CONTAINERS_MAX,
+     .merge_key = "name"},
+    {.name = "automountServiceAccountToken", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "tolerations",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_toleration,
+     .items_max = 256},
+    {.name = "hostAliases",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_host_alias,
+     .items_max = 256,
+     .merge_key = "ip"},
+    {.name = "priorityClassName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "priority",
+     .type = MODEL_TYPE_INT,
+     .support = MODEL_IGNORED,
+     .default_value = "0",
+     .reason = REASON_PRIORITY_CLASS},
+    {.name = "dnsConfig", .type = MODEL_TYPE_OBJECT, .object = &schema_dns_config},
+    {.name = "shareProcessNamespace", .type = MODEL_TYPE_BOOL},
+    {.name = "readinessGates",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .reason = "a pod is ready when all of its containers are ready"},
+    {.name = "runtimeClassName",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .reason = "all containers use the same runtime"},
+    {.name = "enableServiceLinks", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "preemptionPolicy",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_IGNORED,
+     .default_value = "PreemptLowerPriority",
+     .reason = REASON_PRIORITY_CLASS},
+    {.name = "overhead",
+     .support = MODEL_REJECTED,
+     .reason = "a pod reserves only what its containers request"},
+    {.name = "topologySpreadConstraints",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &model_schema_spread,
+     .items_max = 32,
+     .merge_key = "topologyKey",
+     .merge_also = "whenUnsatisfiable"},
+    {.name = "ephemeralContainers",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .merge_key = "name",
+     .reason = "add them to a running pod with `shoal debug` or `kubectl debug`"},
+    {.name = "setHostnameAsFQDN",
+     .type = MODEL_TYPE_BOOL,
+     .support = MODEL_REJECTED,
+     .reason = REASON_SHORT_HOSTNAME},
+    {.name = "os",
+     .support = MODEL_REJECTED,
+     .harmless = "{\"name\":\"linux\"}",
+     .reason = "only Linux containers can run"},
+    {.name = "hostUsers", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "schedulingGates",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .merge_key = "name",
+     .reason = "scheduling cannot be deferred"},
+    {.name = "resourceClaims",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .merge_key = "name",
+     .reason = "request devices in a container's limits instead of using resource claims"},
+    {.name = "resources", .support = MODEL_REJECTED, .reason = "set resources on each container"},
+    {.name = "hostnameOverride",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .reason = REASON_SHORT_HOSTNAME},
+    {.name = "schedulingGroup",
+     .support = MODEL_REJECTED,
+     .reason = "pods are placed individually"},
+    {.name = "evictionResponders",
+     .shape = MODEL_SHAPE_LIST,
+     .support = MODEL_REJECTED,
+     .reason = "evictions do not wait for responders"},
+};
+
+const struct model_schema_object model_schema_pod_spec = {
+    "PodSpec", pod_spec, MODEL_COUNT(pod_spec), model_check_pod_spec};
+
+/* A workload's pod template. */
+static const struct model_schema_field pod_template[] = {
+    {.name = "metadata", .type = MODEL_TYPE_OBJECT, .object = &model_schema_template_meta},
+    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &model_schema_pod_spec, .required = true},
+};
+
+const struct model_schema_object model_schema_pod_template = {"PodTemplateSpec", pod_template,
+                                                              MODEL_COUNT(pod_template), NULL};

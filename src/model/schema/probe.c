@@ -1,0 +1,149 @@
+/* Schema of core/v1 Probe, Lifecycle and their actions. */
+#include "base/pod_rules.h"
+#include "tables.h"
+
+#define INT32_TOP 2147483647
+
+static const char *const schemes[] = {"HTTP", "HTTPS", NULL};
+
+static const struct model_schema_field exec_action[] = {
+    {.name = "command",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .items_max = POD_ARGUMENTS_MAX,
+     .required = true,
+     .bytes_max = POD_ARGUMENT_BYTES_MAX},
+};
+
+static const struct model_schema_object schema_exec = {"ExecAction", exec_action,
+                                                       MODEL_COUNT(exec_action), model_check_exec};
+
+static const struct model_schema_field http_header[] = {
+    {.name = "name",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_HEADER_NAME,
+     .required = true},
+    {.name = "value", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_HEADER_VALUE},
+};
+
+static const struct model_schema_object schema_http_header = {"HTTPHeader", http_header,
+                                                              MODEL_COUNT(http_header), NULL};
+
+static const struct model_schema_field http_get[] = {
+    {.name = "path", .type = MODEL_TYPE_STRING, .default_value = "/"},
+    {.name = "port",
+     .type = MODEL_TYPE_INT_OR_STRING,
+     .format = MODEL_FORMAT_PORT,
+     .required = true},
+    {.name = "host", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_IP},
+    {.name = "scheme", .type = MODEL_TYPE_STRING, .values = schemes, .default_value = "HTTP"},
+    {.name = "httpHeaders",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_http_header,
+     .items_max = POD_HEADERS_MAX},
+    {.name = "protocol",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .reason = "probes always use HTTP/1.1"},
+};
+
+static const struct model_schema_object schema_http_get = {"HTTPGetAction", http_get,
+                                                           MODEL_COUNT(http_get), NULL};
+
+static const struct model_schema_field tcp_socket[] = {
+    {.name = "port",
+     .type = MODEL_TYPE_INT_OR_STRING,
+     .format = MODEL_FORMAT_PORT,
+     .required = true},
+    {.name = "host", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_IP},
+};
+
+static const struct model_schema_object schema_tcp_socket = {"TCPSocketAction", tcp_socket,
+                                                             MODEL_COUNT(tcp_socket), NULL};
+
+static const struct model_schema_field grpc[] = {
+    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "service", .type = MODEL_TYPE_STRING},
+    {.name = "mode",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .reason = "gRPC probes do not use TLS"},
+};
+
+static const struct model_schema_object schema_grpc = {"GRPCAction", grpc, MODEL_COUNT(grpc),
+                                                       model_check_grpc};
+
+static const struct model_schema_field probe[] = {
+    {.name = "exec", .type = MODEL_TYPE_OBJECT, .object = &schema_exec},
+    {.name = "httpGet", .type = MODEL_TYPE_OBJECT, .object = &schema_http_get},
+    {.name = "tcpSocket", .type = MODEL_TYPE_OBJECT, .object = &schema_tcp_socket},
+    {.name = "grpc", .type = MODEL_TYPE_OBJECT, .object = &schema_grpc},
+    {.name = "initialDelaySeconds", .type = MODEL_TYPE_INT, .min = 0, .max = INT32_TOP},
+    {.name = "timeoutSeconds",
+     .type = MODEL_TYPE_INT,
+     .min = 0,
+     .max = INT32_TOP,
+     .default_value = "1"},
+    {.name = "periodSeconds",
+     .type = MODEL_TYPE_INT,
+     .min = 0,
+     .max = INT32_TOP,
+     .default_value = "10"},
+    {.name = "successThreshold",
+     .type = MODEL_TYPE_INT,
+     .min = 0,
+     .max = INT32_TOP,
+     .default_value = "1"},
+    {.name = "failureThreshold",
+     .type = MODEL_TYPE_INT,
+     .min = 0,
+     .max = INT32_TOP,
+     .default_value = "3"},
+    {.name = "terminationGracePeriodSeconds", .type = MODEL_TYPE_INT, .min = 1, .max = INT32_TOP},
+};
+
+const struct model_schema_object model_schema_probe = {"Probe", probe, MODEL_COUNT(probe),
+                                                       model_check_probe};
+const struct model_schema_object model_schema_liveness_probe = {"Probe", probe, MODEL_COUNT(probe),
+                                                                model_check_liveness_probe};
+
+/* --- hooks --- */
+
+static const struct model_schema_field sleep_action[] = {
+    {.name = "seconds",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .min = 0,
+     .max = INT32_TOP,
+     .required = true},
+};
+
+static const struct model_schema_object schema_sleep = {"SleepAction", sleep_action,
+                                                        MODEL_COUNT(sleep_action), NULL};
+
+static const struct model_schema_field hook[] = {
+    {.name = "exec", .type = MODEL_TYPE_OBJECT, .object = &schema_exec},
+    {.name = "httpGet", .type = MODEL_TYPE_OBJECT, .object = &schema_http_get},
+    {.name = "tcpSocket",
+     .support = MODEL_REJECTED,
+     .reason = "Kubernetes does not implement TCP hooks either; use exec or httpGet"},
+    {.name = "sleep", .type = MODEL_TYPE_OBJECT, .object = &schema_sleep},
+};
+
+static const struct model_schema_object schema_hook = {"LifecycleHandler", hook, MODEL_COUNT(hook),
+                                                       model_check_hook};
+
+/* The signals commonly used to stop programs. `image_stop_signal` must recognize each of them. */
+static const char *const stop_signals[] = {"SIGTERM", "SIGINT",  "SIGQUIT",    "SIGHUP",
+                                           "SIGKILL", "SIGUSR1", "SIGUSR2",    "SIGWINCH",
+                                           "SIGABRT", "SIGPWR",  "SIGRTMIN+3", NULL};
+
+static const struct model_schema_field lifecycle[] = {
+    {.name = "postStart", .type = MODEL_TYPE_OBJECT, .object = &schema_hook},
+    {.name = "preStop", .type = MODEL_TYPE_OBJECT, .object = &schema_hook},
+    {.name = "stopSignal", .type = MODEL_TYPE_STRING, .values = stop_signals},
+};
+
+const struct model_schema_object model_schema_lifecycle = {"Lifecycle", lifecycle,
+                                                           MODEL_COUNT(lifecycle), NULL};

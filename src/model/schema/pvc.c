@@ -1,0 +1,179 @@
+/* Schema of core/v1 PersistentVolumeClaimSpec, for PVCs and PVC templates. */
+#include <string.h>
+
+#include "encoding/json/json.h"
+#include "model/units/quantity.h"
+#include "tables.h"
+#include "validation/checker.h"
+
+/* Charts used this annotation before Kubernetes 1.6 added storageClassName. */
+#define ANNOTATION_CLASS "volume.beta.kubernetes.io/storage-class"
+
+static bool has_other_mode(const json_t *modes, const char *mode)
+{
+    for (size_t i = 0; i < json_array_size(modes); i++) {
+        const char *name = json_string_value(json_array_get(modes, i));
+        if (name != NULL && strcmp(name, mode) != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Validates accessModes and volumeMode of a PVC or PersistentVolume. */
+void model_check_volume_modes(struct model_checker *checker, const json_t *object,
+                              const struct model_path *path)
+{
+    const json_t *modes = json_object_get(object, "accessModes");
+    const struct model_path *list = MODEL_PATH_KEY(path, "accessModes");
+    if (json_array_size(modes) == 0 && model_check_has_no_errors(checker))
+        model_check_report(checker, list, MODEL_REASON_REQUIRED,
+                           "is required, for example [ReadWriteOnce]");
+    for (size_t i = 0; i < json_array_size(modes); i++) {
+        const char *name = json_string_value(json_array_get(modes, i));
+        if (name == NULL || strcmp(name, "ReadWriteOncePod") != 0)
+            continue;
+        if (has_other_mode(modes, name))
+            model_check_report(checker, list, MODEL_REASON_FORBIDDEN,
+                               "may not use ReadWriteOncePod with other access modes");
+        else if (json_object_get(object, "nfs") != NULL)
+            model_check_report(
+                checker, MODEL_PATH_INDEX(list, i), MODEL_REASON_NOT_SUPPORTED,
+                "ReadWriteOncePod cannot be enforced for nfs, which every node can mount");
+        break;
+    }
+    const char *mode = model_json_text(object, "volumeMode");
+    if (mode != NULL && strcmp(mode, "Block") == 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "volumeMode"), MODEL_REASON_NOT_SUPPORTED,
+                           "must be Filesystem: raw block volumes are not supported");
+}
+
+void model_check_storage(struct model_checker *checker, const json_t *map,
+                         const struct model_path *path)
+{
+    const char *text = model_json_text(map, "storage");
+    uint64_t bytes = 0;
+    if (!model_check_has_no_errors(checker))
+        return;
+    if (text == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "storage"), MODEL_REASON_REQUIRED,
+                           "is required, for example 10Gi");
+    else if (model_quantity_parse_whole(text, &bytes) != MODEL_QUANTITY_OK || bytes == 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "storage"), MODEL_REASON_INVALID,
+                           "must be greater than zero, for example 10Gi");
+}
+
+static const struct model_schema_field resources[] = {
+    {.name = "limits",
+     .type = MODEL_TYPE_QUANTITY,
+     .shape = MODEL_SHAPE_MAP,
+     .support = MODEL_IGNORED,
+     .reason = "the request determines the size of a volume"},
+    {.name = "requests", .type = MODEL_TYPE_QUANTITY, .shape = MODEL_SHAPE_MAP},
+};
+static const struct model_schema_object schema_resources = {"VolumeResourceRequirements", resources,
+                                                            MODEL_COUNT(resources), NULL};
+
+const char *const model_volume_modes[] = {"Filesystem", "Block", NULL};
+const char *const model_access_modes[] = {"ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany",
+                                          "ReadWriteOncePod", NULL};
+
+/* ---- data sources */
+
+#define REASON_SNAPSHOTS                                                                           \
+    "must be PersistentVolumeClaim: snapshots are ordinary claims, created with "                  \
+    "`shoal volume snapshot CLAIM`"
+
+static void check_source(struct model_checker *checker, json_t *object,
+                         const struct model_path *path)
+{
+    const char *kind = model_json_text(object, "kind");
+    if (kind != NULL && strcmp(kind, "PersistentVolumeClaim") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "kind"), MODEL_REASON_NOT_SUPPORTED,
+                           REASON_SNAPSHOTS);
+}
+
+#define SOURCE_FIELDS                                                                              \
+    {.name = "apiGroup",                                                                           \
+     .type = MODEL_TYPE_STRING,                                                                    \
+     .support = MODEL_REJECTED,                                                                    \
+     .reason = "only PersistentVolumeClaims can be cloned, and they have no API group"},           \
+        {.name = "kind", .type = MODEL_TYPE_STRING, .required = true},                             \
+    {                                                                                              \
+        .name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN,               \
+        .required = true                                                                           \
+    }
+static const struct model_schema_field source[] = {SOURCE_FIELDS};
+static const struct model_schema_object schema_source = {"TypedLocalObjectReference", source,
+                                                         MODEL_COUNT(source), check_source};
+static const struct model_schema_field source_ref[] = {
+    SOURCE_FIELDS,
+    {.name = "namespace",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_REJECTED,
+     .reason = "a claim can be cloned only within its namespace"},
+};
+static const struct model_schema_object schema_source_ref = {"TypedObjectReference", source_ref,
+                                                             MODEL_COUNT(source_ref), check_source};
+
+/* Checks that dataSource and dataSourceRef agree. Kubernetes defaults each from the other. */
+static void check_sources(struct model_checker *checker, const json_t *object,
+                          const struct model_path *path)
+{
+    const json_t *one = json_object_get(object, "dataSource");
+    const json_t *other = json_object_get(object, "dataSourceRef");
+    const char *volume = model_json_text(object, "volumeName");
+    if (one != NULL && other != NULL &&
+        !json_equal(json_object_get(one, "name"), json_object_get(other, "name")))
+        model_check_report(checker, MODEL_PATH_KEY(path, "dataSourceRef"), MODEL_REASON_INVALID,
+                           "must name the same claim as dataSource; set only one of them");
+    /* Clients send back the provisioned name (`model_binding_volume_name`). */
+    if ((one != NULL || other != NULL) && volume != NULL && strncmp(volume, "pvc-", 4) != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "volumeName"), MODEL_REASON_INVALID,
+                           "cannot be set together with dataSource: a clone gets a new volume");
+}
+
+/* ---- the PVC spec */
+
+static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const json_t *requests = json_object_get(json_object_get(object, "resources"), "requests");
+    model_check_volume_modes(checker, object, path);
+    model_check_storage(checker, requests,
+                        MODEL_PATH_KEY(MODEL_PATH_KEY(path, "resources"), "requests"));
+    check_sources(checker, object, path);
+}
+
+void model_check_claim(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
+    json_t *spec = json_object_get(object, "spec"), *name = NULL;
+    (void)checker, (void)path;
+    name = json_object_get(annotations, ANNOTATION_CLASS);
+    if (name != NULL && spec != NULL && json_object_get(spec, "storageClassName") == NULL)
+        model_json_put(spec, "storageClassName", json_incref(name));
+}
+
+static const struct model_schema_field claim_spec[] = {
+    {.name = "accessModes",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .values = model_access_modes,
+     .items_max = 4},
+    {.name = "resources", .type = MODEL_TYPE_OBJECT, .object = &schema_resources},
+    {.name = "volumeName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "selector", .type = MODEL_TYPE_OBJECT, .object = &model_schema_label_selector},
+    {.name = "storageClassName", .type = MODEL_TYPE_STRING, .keep_zero = true},
+    {.name = "volumeMode",
+     .type = MODEL_TYPE_STRING,
+     .values = model_volume_modes,
+     .default_value = "Filesystem"},
+    {.name = "dataSource", .type = MODEL_TYPE_OBJECT, .object = &schema_source},
+    {.name = "dataSourceRef", .type = MODEL_TYPE_OBJECT, .object = &schema_source_ref},
+    {.name = "volumeAttributesClassName",
+     .type = MODEL_TYPE_STRING,
+     .support = MODEL_IGNORED,
+     .reason = "local disks have no volume attributes"},
+};
+
+const struct model_schema_object model_schema_claim_spec = {"PersistentVolumeClaimSpec", claim_spec,
+                                                            MODEL_COUNT(claim_spec), check_spec};

@@ -1,0 +1,128 @@
+/* Declares the shared schema tables and their validation functions, grouped by source file. */
+#ifndef SHOAL_MODEL_SCHEMA_TABLES_H
+#define SHOAL_MODEL_SCHEMA_TABLES_H
+
+#include "model/schema/schema.h"
+
+extern const struct model_schema_object model_schema_object_meta;
+extern const struct model_schema_object model_schema_template_meta;
+extern const struct model_schema_object model_schema_claim_template_meta;
+extern const struct model_schema_object model_schema_label_selector;
+extern const struct model_schema_object model_schema_pod_spec;
+extern const struct model_schema_object model_schema_local_reference; /* {name: ...} */
+extern const struct model_schema_object model_schema_container;
+extern const struct model_schema_object model_schema_volume;
+extern const struct model_schema_object model_schema_probe;
+extern const struct model_schema_object model_schema_liveness_probe;
+extern const struct model_schema_object model_schema_lifecycle;
+extern const struct model_schema_object model_schema_affinity;
+extern const struct model_schema_object model_schema_spread; /* TopologySpreadConstraint */
+extern const struct model_schema_object model_schema_security_context;
+extern const struct model_schema_object model_schema_seccomp_profile;
+extern const struct model_schema_object model_schema_app_armor_profile;
+extern const struct model_schema_object model_schema_node_selector;
+extern const struct model_schema_object model_schema_host_path;
+extern const char *const model_pull_policies[]; /* NULL-terminated. */
+
+/* value_sources.c */
+extern const struct model_schema_object model_schema_field_ref;
+extern const struct model_schema_object model_schema_amount_ref;
+extern const struct model_schema_object model_schema_config_key_ref;
+extern const struct model_schema_object model_schema_secret_key_ref;
+extern const struct model_schema_object model_schema_config_ref;
+extern const struct model_schema_object model_schema_secret_ref;
+extern const struct model_schema_object model_schema_config_volume;
+extern const struct model_schema_object model_schema_secret_volume;
+extern const struct model_schema_object model_schema_downward_volume;
+extern const struct model_schema_object model_schema_projected_volume;
+
+/* nfs.c */
+extern const struct model_schema_object model_schema_nfs;
+/* Validates mountOptions, a list of strings. */
+void model_check_nfs_options(struct model_checker *checker, const json_t *list,
+                             const struct model_path *path);
+
+/* pvc.c */
+extern const struct model_schema_object model_schema_claim_spec;
+extern const char *const model_access_modes[], *const model_volume_modes[]; /* NULL-terminated. */
+/* Applies defaults to a PVC or PVC template, which has metadata and spec. */
+void model_check_claim(struct model_checker *checker, json_t *object,
+                       const struct model_path *path);
+void model_check_volume_modes(struct model_checker *checker, const json_t *object,
+                              const struct model_path *path);
+/* Checks that `map` has a positive "storage" quantity. */
+void model_check_storage(struct model_checker *checker, const json_t *map,
+                         const struct model_path *path);
+
+/* validation/pod.c */
+void model_check_pod(struct model_checker *checker, json_t *object, const struct model_path *path);
+void model_check_pod_spec(struct model_checker *checker, json_t *object,
+                          const struct model_path *path);
+void model_check_toleration(struct model_checker *checker, json_t *object,
+                            const struct model_path *path);
+void model_check_volume(struct model_checker *checker, json_t *object,
+                        const struct model_path *path);
+void model_check_empty_dir(struct model_checker *checker, json_t *object,
+                           const struct model_path *path);
+
+/* validation/value_sources.c */
+void model_check_env_from(struct model_checker *checker, json_t *object,
+                          const struct model_path *path);
+void model_check_env_source(struct model_checker *checker, json_t *object,
+                            const struct model_path *path);
+void model_check_amount_ref(struct model_checker *checker, json_t *object,
+                            const struct model_path *path);
+void model_check_downward_api_file(struct model_checker *checker, json_t *object,
+                                   const struct model_path *path);
+void model_check_projection(struct model_checker *checker, json_t *object,
+                            const struct model_path *path);
+/* Reports each resourceFieldRef that names an unknown container. The keys of `containers` are the
+ * pod's container names. */
+void model_check_amount_owners(struct model_checker *checker, const json_t *spec,
+                               const json_t *containers, const struct model_path *path);
+
+/* validation/user_namespace.c */
+void model_check_user_namespace(struct model_checker *checker, const json_t *spec,
+                                const struct model_path *path);
+
+/* validation/container.c */
+void model_check_container(struct model_checker *checker, json_t *object,
+                           const struct model_path *path);
+void model_check_env(struct model_checker *checker, json_t *object, const struct model_path *path);
+void model_check_resources(struct model_checker *checker, json_t *object,
+                           const struct model_path *path);
+void model_check_exec(struct model_checker *checker, json_t *object, const struct model_path *path);
+void model_check_grpc(struct model_checker *checker, json_t *object, const struct model_path *path);
+void model_check_hook(struct model_checker *checker, json_t *object, const struct model_path *path);
+void model_check_sysctl(struct model_checker *checker, json_t *object,
+                        const struct model_path *path);
+void model_check_volume_mount(struct model_checker *checker, json_t *object,
+                              const struct model_path *path);
+void model_check_probe(struct model_checker *checker, json_t *object,
+                       const struct model_path *path);
+void model_check_liveness_probe(struct model_checker *checker, json_t *object,
+                                const struct model_path *path);
+void model_check_security(struct model_checker *checker, json_t *object,
+                          const struct model_path *path);
+void model_check_seccomp(struct model_checker *checker, json_t *object,
+                         const struct model_path *path);
+
+/* validation/annotations.c: validates the annotations and labels under shoal.dev/ in `metadata`. */
+void model_check_annotations(struct model_checker *checker, const json_t *metadata,
+                             const struct model_path *path);
+
+/* validation/metadata.c */
+void model_check_object_meta(struct model_checker *checker, json_t *object,
+                             const struct model_path *path);
+void model_check_meta(struct model_checker *checker, json_t *object, const struct model_path *path);
+void model_check_selector_expression(struct model_checker *checker, json_t *object,
+                                     const struct model_path *path);
+
+/* Keys in a ConfigMap or Secret. Equals the limit for any map in a manifest. */
+#define MODEL_DATA_KEYS_MAX 4096
+/* Total size of an object's annotations (TotalAnnotationSizeLimitB in Kubernetes). */
+#define MODEL_ANNOTATIONS_BYTES_MAX ((size_t)256 << 10)
+
+#define MODEL_COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+#endif

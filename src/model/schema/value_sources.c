@@ -1,0 +1,188 @@
+/* Schema of core/v1 value references and of ConfigMap, Secret, downward API and projected
+ * volumes. */
+#include "tables.h"
+
+#define REASON_ROOT_OWNED "the files are owned by root; use the file mode to grant access"
+
+#define FIELD_OBJECT_NAME                                                                          \
+    {                                                                                              \
+        .name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN,               \
+        .required = true                                                                           \
+    }
+#define FIELD_OPTIONAL                                                                             \
+    {                                                                                              \
+        .name = "optional", .type = MODEL_TYPE_BOOL                                                \
+    }
+#define FIELD_MODE(name_, default_value_)                                                          \
+    {                                                                                              \
+        .name = (name_), .type = MODEL_TYPE_INT, .keep_zero = true, .min = 0, .max = 0777,         \
+        .default_value = (default_value_)                                                          \
+    }
+#define FIELD_USER(name_)                                                                          \
+    {                                                                                              \
+        .name = (name_), .support = MODEL_REJECTED, .reason = REASON_ROOT_OWNED                    \
+    }
+
+/* --- values --- */
+
+static const struct model_schema_field field_ref[] = {
+    {.name = "apiVersion", .type = MODEL_TYPE_STRING, .default_value = "v1"},
+    {.name = "fieldPath", .type = MODEL_TYPE_STRING, .required = true},
+};
+
+const struct model_schema_object model_schema_field_ref = {"ObjectFieldSelector", field_ref,
+                                                           MODEL_COUNT(field_ref), NULL};
+
+static const struct model_schema_field amount_ref[] = {
+    {.name = "containerName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
+    {.name = "resource", .type = MODEL_TYPE_STRING, .required = true},
+    {.name = "divisor", .type = MODEL_TYPE_QUANTITY, .milli = true},
+};
+
+const struct model_schema_object model_schema_amount_ref = {
+    "ResourceFieldSelector", amount_ref, MODEL_COUNT(amount_ref), model_check_amount_ref};
+
+static const struct model_schema_field key_ref[] = {
+    FIELD_OBJECT_NAME,
+    {.name = "key", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_CONFIG_KEY, .required = true},
+    FIELD_OPTIONAL,
+};
+
+const struct model_schema_object model_schema_config_key_ref = {"ConfigMapKeySelector", key_ref,
+                                                                MODEL_COUNT(key_ref), NULL};
+const struct model_schema_object model_schema_secret_key_ref = {"SecretKeySelector", key_ref,
+                                                                MODEL_COUNT(key_ref), NULL};
+
+static const struct model_schema_field all_ref[] = {FIELD_OBJECT_NAME, FIELD_OPTIONAL};
+
+const struct model_schema_object model_schema_config_ref = {"ConfigMapEnvSource", all_ref,
+                                                            MODEL_COUNT(all_ref), NULL};
+const struct model_schema_object model_schema_secret_ref = {"SecretEnvSource", all_ref,
+                                                            MODEL_COUNT(all_ref), NULL};
+
+/* --- files --- */
+
+static const struct model_schema_field key_to_path[] = {
+    {.name = "key", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_CONFIG_KEY, .required = true},
+    {.name = "path", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_FILE_PATH, .required = true},
+    FIELD_MODE("mode", NULL),
+    FIELD_USER("user"),
+};
+
+static const struct model_schema_object schema_key_to_path = {"KeyToPath", key_to_path,
+                                                              MODEL_COUNT(key_to_path), NULL};
+
+static const struct model_schema_field downward_api_file[] = {
+    {.name = "path", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_FILE_PATH, .required = true},
+    {.name = "fieldRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_field_ref},
+    {.name = "resourceFieldRef", .type = MODEL_TYPE_OBJECT, .object = &model_schema_amount_ref},
+    FIELD_MODE("mode", NULL),
+    FIELD_USER("user"),
+};
+
+static const struct model_schema_object schema_downward_api_file = {
+    "DownwardAPIVolumeFile", downward_api_file, MODEL_COUNT(downward_api_file),
+    model_check_downward_api_file};
+
+#define FIELD_ITEMS(object_)                                                                       \
+    {                                                                                              \
+        .name = "items", .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
+        .object = (object_), .items_max = 1000                                                     \
+    }
+
+static const struct model_schema_field config_map[] = {
+    FIELD_OBJECT_NAME, FIELD_ITEMS(&schema_key_to_path), FIELD_MODE("defaultMode", "420"),
+    FIELD_OPTIONAL,    FIELD_USER("defaultUser"),
+};
+
+const struct model_schema_object model_schema_config_volume = {"ConfigMapVolumeSource", config_map,
+                                                               MODEL_COUNT(config_map), NULL};
+
+static const struct model_schema_field secret[] = {
+    {.name = "secretName",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_SUBDOMAIN,
+     .required = true},
+    FIELD_ITEMS(&schema_key_to_path),
+    FIELD_MODE("defaultMode", "420"),
+    FIELD_OPTIONAL,
+    FIELD_USER("defaultUser"),
+};
+
+const struct model_schema_object model_schema_secret_volume = {"SecretVolumeSource", secret,
+                                                               MODEL_COUNT(secret), NULL};
+
+static const struct model_schema_field downward[] = {
+    FIELD_ITEMS(&schema_downward_api_file),
+    FIELD_MODE("defaultMode", "420"),
+    FIELD_USER("defaultUser"),
+};
+
+const struct model_schema_object model_schema_downward_volume = {
+    "DownwardAPIVolumeSource", downward, MODEL_COUNT(downward), NULL};
+
+/* --- projected volumes --- */
+
+static const struct model_schema_field projected_object[] = {
+    FIELD_OBJECT_NAME,
+    FIELD_ITEMS(&schema_key_to_path),
+    FIELD_OPTIONAL,
+};
+
+static const struct model_schema_object schema_secret_projection = {
+    "SecretProjection", projected_object, MODEL_COUNT(projected_object), NULL};
+static const struct model_schema_object schema_config_projection = {
+    "ConfigMapProjection", projected_object, MODEL_COUNT(projected_object), NULL};
+
+static const struct model_schema_field projected_downward[] = {
+    FIELD_ITEMS(&schema_downward_api_file)};
+
+static const struct model_schema_object schema_downward_projection = {
+    "DownwardAPIProjection", projected_downward, MODEL_COUNT(projected_downward), NULL};
+
+/* As in Kubernetes, the lifetime is at least 600 s and less than 2^32 s. */
+static const struct model_schema_field projected_token[] = {
+    {.name = "audience", .type = MODEL_TYPE_STRING},
+    {.name = "expirationSeconds",
+     .type = MODEL_TYPE_INT,
+     .min = 600,
+     .max = 4294967295,
+     .default_value = "3600"},
+    {.name = "path", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_FILE_PATH, .required = true},
+    FIELD_USER("user"),
+};
+
+static const struct model_schema_object schema_token_projection = {
+    "ServiceAccountTokenProjection", projected_token, MODEL_COUNT(projected_token), NULL};
+
+static const struct model_schema_field projection[] = {
+    {.name = "secret", .type = MODEL_TYPE_OBJECT, .object = &schema_secret_projection},
+    {.name = "downwardAPI",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_downward_projection,
+     .keep_zero = true},
+    {.name = "configMap", .type = MODEL_TYPE_OBJECT, .object = &schema_config_projection},
+    {.name = "serviceAccountToken", .type = MODEL_TYPE_OBJECT, .object = &schema_token_projection},
+    {.name = "clusterTrustBundle",
+     .support = MODEL_REJECTED,
+     .reason = "store the certificates in a ConfigMap instead of a trust bundle"},
+    {.name = "podCertificate",
+     .support = MODEL_REJECTED,
+     .reason = "pod certificates are not issued; store a certificate in a Secret"},
+};
+
+static const struct model_schema_object schema_projection = {
+    "VolumeProjection", projection, MODEL_COUNT(projection), model_check_projection};
+
+static const struct model_schema_field projected[] = {
+    {.name = "sources",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_projection,
+     .items_max = 100},
+    FIELD_MODE("defaultMode", "420"),
+    FIELD_USER("defaultUser"),
+};
+
+const struct model_schema_object model_schema_projected_volume = {
+    "ProjectedVolumeSource", projected, MODEL_COUNT(projected), NULL};

@@ -1,0 +1,228 @@
+/* Validates the annotations and labels under shoal.dev/. They change Shoal's behavior, so they are
+ * checked like fields in every ObjectMeta, including those of templates. Readers must still
+ * tolerate any value, because an older version may have stored the object. */
+#include <string.h>
+#include <strings.h>
+
+#include "base/json_text.h"
+#include "checker.h"
+#include "encoding/json/json.h"
+#include "formats.h"
+#include "model/decode/ingress.h"
+#include "model/decode/workload.h"
+#include "model/object/canary.h"
+#include "model/object/revision.h"
+#include "model/object/volume.h"
+#include "model/pipeline/grid.h"
+#include "model/pipeline/pipeline.h"
+#include "model/schema/limits.h"
+#include "model/units/timestamp.h"
+#include "model/validation/suggest.h"
+
+#define PREFIX "shoal.dev/"
+/* Enough for any 64-bit number. */
+#define NUMBER_DIGITS_MAX 20
+
+/* The largest canary-weight-total. Ingress validation checks the steps against the actual total. */
+#define CANARY_WEIGHT_MAX 999999
+
+/* ---- values */
+
+static bool is_number(const char *text)
+{
+    size_t length = strlen(text);
+    return length > 0 && length <= NUMBER_DIGITS_MAX && strspn(text, "0123456789") == length;
+}
+
+static bool is_time(const char *text)
+{
+    wall_ms_t wall_ms = 0;
+    return timestamp_parse(text, &wall_ms);
+}
+
+static bool is_percent(const char *text)
+{
+    uint32_t percent = 0;
+    return model_ingress_percent(text, &percent);
+}
+
+static bool is_canary_steps(const char *text)
+{
+    struct model_canary_steps steps;
+    struct error ignored = ERROR_INIT;
+    return model_canary_steps_parse(text, CANARY_WEIGHT_MAX, &steps, &ignored) == 0;
+}
+
+static bool is_step_name(const char *text)
+{
+    return text != NULL && model_format_fits(MODEL_FORMAT_LABEL_NAME, text);
+}
+
+static bool is_digest(const char *text)
+{
+    static const char algorithm[] = "sha256:";
+    if (text == NULL || strncmp(text, algorithm, strlen(algorithm)) != 0)
+        return false;
+    text += strlen(algorithm);
+    return strlen(text) == 64 && strspn(text, "0123456789abcdef") == 64;
+}
+
+/* Returns true for a list such as "web=sha256:... sidecar=sha256:...". */
+static bool is_images(const char *text)
+{
+    while (*text != '\0') {
+        size_t length = strcspn(text, " ");
+        if (memchr(text, '=', length) == NULL)
+            return false;
+        text += length + (text[length] == ' ');
+    }
+    return true;
+}
+
+static bool is_files(const char *text)
+{
+    json_t *files = model_json_parse(text, MODEL_OBJECT_VALUES_MAX),
+           *from = json_object_get(files, "from"), *digest = NULL;
+    const char *to = model_json_text(files, "to"), *step = NULL;
+    size_t valid_count = (size_t)is_step_name(to) + (size_t)json_is_object(from);
+    bool valid = json_is_object(files) && json_object_size(files) == valid_count &&
+                 json_object_size(from) <= MODEL_FILES_SOURCES_MAX;
+    json_object_foreach(from, step, digest)
+    {
+        const char *value = json_text(digest);
+        valid = valid && is_step_name(step) && is_digest(value);
+    }
+    json_decref(files);
+    return valid;
+}
+
+static bool is_grid_parameter(const json_t *parameter)
+{
+    const json_t *values = json_object_get(parameter, "values");
+    const char *name = model_json_text(parameter, "name");
+    for (size_t i = 0; i < json_array_size(values); i++)
+        if (!json_is_string(json_array_get(values, i)))
+            return false;
+    return name != NULL && model_format_fits(MODEL_FORMAT_LABEL_VALUE, name) &&
+           json_array_size(values) > 0 && json_array_size(values) <= MODEL_GRID_MAX &&
+           json_object_size(parameter) == 2;
+}
+
+static bool is_grid(const char *text)
+{
+    json_t *grid = model_json_parse(text, MODEL_GRID_VALUES_MAX);
+    bool valid = json_is_array(grid) && json_array_size(grid) <= MODEL_GRID_PARAMETERS_MAX &&
+                 model_grid_size(grid) <= MODEL_GRID_MAX;
+    for (size_t i = 0; i < json_array_size(grid); i++)
+        valid = valid && is_grid_parameter(json_array_get(grid, i));
+    json_decref(grid);
+    return valid;
+}
+
+/* ---- the table */
+
+struct known {
+    const char *name;
+    const char *choices[2];          /* If set, the only valid values. */
+    bool (*fits)(const char *value); /* Used if there are no choices. NULL accepts any string. */
+    const char *expected;            /* Follows "must be" in the error message. */
+    bool is_label;
+};
+
+#define FLAG   .choices = {"true", "false"}
+#define NUMBER .fits = is_number, .expected = "an integer"
+
+static const struct known table[] = {
+    /* Set by users. */
+    {MODEL_ANNOTATION_PLACEMENT, .choices = {"spread", "pack"}},
+    {MODEL_ANNOTATION_REBALANCE, .choices = {"always", "never"}},
+    {MODEL_ANNOTATION_UNDO, FLAG},
+    {PREFIX "gang", FLAG},
+    {PREFIX "restart-on-change", FLAG},
+    {MODEL_ANNOTATION_CANARY_MIRROR, FLAG},
+    {MODEL_ANNOTATION_CANARY_ERRORS, .fits = is_percent,
+     .expected = "a percentage of the canary's requests, such as \"5%\""},
+    {MODEL_ANNOTATION_CANARY_STEPS, .fits = is_canary_steps,
+     .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "
+                 "25:30m, 100\""},
+    /* Set by Shoal. Clients send them back, and anyone who can write an object can set them. */
+    {MODEL_ANNOTATION_FILES, .fits = is_files,
+     .expected = "JSON such as {\"to\": \"train\", \"from\": {\"prepare\": \"sha256:DIGEST\"}}; "
+                 "pipelines set it from the `files` of a step"},
+    {MODEL_ANNOTATION_GRID, .fits = is_grid,
+     .expected = "JSON such as [{\"name\": \"rate\", \"values\": [\"0.1\"]}]; pipelines set it "
+                 "from the `grid` of a step"},
+    {MODEL_ANNOTATION_IMAGES, .fits = is_images,
+     .expected = "CONTAINER=DIGEST pairs separated by spaces"},
+    {MODEL_ANNOTATION_ROLLOUT, .choices = {"complete", "failed"}},
+    {.name = MODEL_ANNOTATION_UNDONE},
+    {.name = MODEL_ANNOTATION_CANARY_STOPPED},
+    {PREFIX "scheduled-timestamp", .fits = is_time,
+     .expected = "a time such as 2030-01-31T08:00:00Z"},
+    {PREFIX "configs-changed", NUMBER},
+    {PREFIX "fencing-token", NUMBER},
+    {PREFIX "slot", NUMBER},
+    {PREFIX "adopted", FLAG},
+    /* Labels. Their values have passed the check for label values. */
+    {MODEL_LABEL_RUN, .is_label = true},
+    {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
+    {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
+};
+
+static void check_value(struct model_checker *checker, const struct known *known, const char *value,
+                        const struct model_path *path)
+{
+    const char *const *choices = known->choices;
+    if (choices[0] != NULL && strcmp(value, choices[0]) != 0 && strcmp(value, choices[1]) != 0)
+        model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED,
+                           "unsupported value '%.*s': must be %s or %s", MODEL_SHOWN_CHARS_MAX,
+                           value, choices[0], choices[1]);
+    else if (known->fits != NULL && !known->fits(value))
+        model_check_report(checker, path, MODEL_REASON_INVALID, "must be %s", known->expected);
+}
+
+/* An unknown name is only a warning, since a newer version in the same cluster may have set it. */
+static void warn_unknown(struct model_checker *checker, const char *name, bool is_label,
+                         const struct model_path *path)
+{
+    struct model_nearest nearest;
+    model_nearest_init(&nearest, name + strlen(PREFIX));
+    bool is_shown = checker->warnings_kept < MODEL_ISSUES_PER_DOCUMENT_MAX;
+    for (size_t i = 0; i < MODEL_COUNT(table) && is_shown; i++)
+        if (table[i].is_label == is_label)
+            model_nearest_offer(&nearest, table[i].name + strlen(PREFIX));
+    const char *what = is_label ? "label" : "annotation";
+    if (nearest.best != NULL)
+        model_check_warn(checker, path, "ignored: unknown %s; did you mean " PREFIX "%s?", what,
+                         nearest.best);
+    else
+        model_check_warn(checker, path, "ignored: unknown %s", what);
+}
+
+static void check_map(struct model_checker *checker, json_t *map, bool is_label,
+                      const struct model_path *path)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(map, name, value)
+    {
+        size_t i = 0;
+        if (strncasecmp(name, PREFIX, strlen(PREFIX)) != 0)
+            continue;
+        while (i < MODEL_COUNT(table) &&
+               (table[i].is_label != is_label || strcmp(table[i].name, name) != 0))
+            i++;
+        if (i < MODEL_COUNT(table))
+            check_value(checker, &table[i], json_text(value), MODEL_PATH_MAP_KEY(path, name));
+        else
+            warn_unknown(checker, name, is_label, MODEL_PATH_MAP_KEY(path, name));
+    }
+}
+
+void model_check_annotations(struct model_checker *checker, const json_t *metadata,
+                             const struct model_path *path)
+{
+    check_map(checker, json_object_get(metadata, "annotations"), false,
+              MODEL_PATH_KEY(path, "annotations"));
+    check_map(checker, json_object_get(metadata, "labels"), true, MODEL_PATH_KEY(path, "labels"));
+}

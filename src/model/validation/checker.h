@@ -1,0 +1,95 @@
+/* Validates and normalizes a document in one pass over the schema tables. The output is a new tree
+ * with only known fields, normalized values and defaults. Problems are added to a list of
+ * issues. */
+#ifndef SHOAL_MODEL_VALIDATION_CHECKER_H
+#define SHOAL_MODEL_VALIDATION_CHECKER_H
+
+#include <jansson.h>
+#include <stdarg.h>
+
+#include "model/encoding/yaml_reader.h"
+#include "model/load.h"
+#include "schema/tables.h"
+
+struct model_check_frame;
+
+struct model_checker {
+    const struct model_documents *documents; /* NULL if positions are unknown. */
+    const struct model_document *document;
+    size_t document_index;
+    struct model_issues *issues;
+    size_t issues_first; /* Index of this document's first issue. */
+    /* Issues stored for this document. The limits are separate so that warnings cannot hide
+     * errors. */
+    size_t errors_kept, warnings_kept;
+    size_t errors_count;  /* In this document. */
+    size_t values_count;  /* Limited by MODEL_OBJECT_VALUES_MAX. */
+    size_t named_count;   /* Limited by MODEL_NAMED_ITEMS_MAX. */
+    size_t process_bytes; /* Limited by POD_PROCESSES_BYTES_MAX. */
+    enum model_kind kind;
+    enum model_unknown unknown;
+    const struct model_check_frame *frame; /* The object being validated, for hints. */
+};
+
+/* Starts validating a document. `documents` and `document` may be NULL. */
+void model_checker_init(struct model_checker *checker, const struct model_documents *documents,
+                        const struct model_document *document, size_t document_index,
+                        struct model_issues *issues);
+
+/* Finishes the document and sorts its issues by position. */
+void model_checker_finish(struct model_checker *checker);
+
+void model_check_report(struct model_checker *checker, const struct model_path *path,
+                        enum model_reason reason, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+void model_check_warn(struct model_checker *checker, const struct model_path *path,
+                      const char *format, ...) __attribute__((format(printf, 3, 4)));
+
+/* Returns true if an issue with this reason would still be stored, so a suggestion is worth
+ * computing. */
+bool model_check_is_shown(const struct model_checker *checker, enum model_reason reason);
+/* Validates an object that a controller will create from the current one. Its containers count
+ * against the same limit. `ret_issues` is always set. */
+void model_check_derived(struct model_checker *checker, json_t *json,
+                         struct model_issues *ret_issues);
+/* Returns true if the current object has no errors so far. Use it to avoid reporting an invalid
+ * field as missing too. */
+bool model_check_has_no_errors(const struct model_checker *checker);
+
+/* Returns the unvalidated value of field `name` from the nearest enclosing object whose schema has
+ * it, or NULL. */
+const json_t *model_check_raw_field(const struct model_checker *checker, const char *name);
+
+/* Validates the object `json` and returns a new normalized copy; never NULL. */
+json_t *model_check_object(struct model_checker *checker, const struct model_schema_object *schema,
+                           json_t *json, const struct model_path *path);
+
+/* Returns the normalized value of a field, or NULL if it is empty or invalid. */
+json_t *model_check_field(struct model_checker *checker, const struct model_schema_field *field,
+                          json_t *json, const struct model_path *path);
+/* Like `model_check_field`, but for a scalar. */
+json_t *model_check_scalar(struct model_checker *checker, const struct model_schema_field *field,
+                           json_t *json, const struct model_path *path);
+
+/* Returns the path of the pod spec in objects of a kind that has pods. The path is stored in
+ * `parts`. */
+const struct model_path *
+model_check_pod_path(const struct model_kind_info *info,
+                     struct model_path parts[static MODEL_POD_KEYS_MAX + 2]);
+
+/* Reports containers that no node could start (process.c). The object's kind must have
+ * pods. */
+void model_check_processes(struct model_checker *checker, const struct model_object *object);
+
+/* Adds a copy of `issue` with this path and message. */
+void model_issues_add(struct model_issues *issues, const struct model_issue *issue,
+                      const char *path, const char *format, va_list arguments)
+    __attribute__((format(printf, 4, 0)));
+
+/* Formats a number so that it parses back exactly, such as "0.1" or "12". Returns `text`. */
+const char *model_number_text(const json_t *json, char text[static 40]);
+
+/* Longer strings are truncated in messages. */
+#define MODEL_SHOWN_CHARS_MAX 80
+
+#endif

@@ -1,0 +1,175 @@
+#include "foreign_annotations.h"
+
+#include <string.h>
+
+#include "model/decode/ingress.h"
+
+#define KEY_BYTES_MAX 320 /* A qualified name: 253 + 1 + 63. */
+
+/* A domain also matches its subdomains. The first match wins. */
+static const struct {
+    const char *domain, *product;
+} controllers[] = {
+    {"traefik.ingress.kubernetes.io", "Traefik"},
+    {"traefik.io", "Traefik"},
+    {"traefik.containo.us", "Traefik"},
+    {"alb.ingress.kubernetes.io", "the AWS load balancer controller"},
+    {"appgw.ingress.kubernetes.io", "Azure Application Gateway"},
+    {"caddy.ingress.kubernetes.io", "Caddy"},
+    {"ingress.kubernetes.io", "another ingress controller"},
+    {"haproxy.org", "HAProxy"},
+    {"haproxy.com", "HAProxy"},
+    {"haproxy-ingress.github.io", "HAProxy Ingress"},
+    {"haproxy.router.openshift.io", "the OpenShift router"},
+    {"ingress.appscode.com", "Voyager"},
+    {"konghq.com", "Kong"},
+    {"projectcontour.io", "Contour"},
+    {"contour.heptio.com", "Contour"},
+    {"nginx.org", "the F5 NGINX controller"},
+    {"nginx.com", "the F5 NGINX controller"},
+    {"f5.com", "F5"},
+    {"apisix.apache.org", "APISIX"},
+    {"getambassador.io", "Emissary"},
+    {"ingress.pomerium.io", "Pomerium"},
+    {"ingress.cilium.io", "Cilium"},
+    {"ingress.citrix.com", "NetScaler"},
+    {"ingress.bluemix.net", "IBM Cloud"},
+    {"higress.io", "Higress"},
+    {"ngrok.com", "ngrok"},
+    {"tailscale.com", "Tailscale"},
+    {"zalando.org", "Skipper"},
+    {"cloud.google.com", "Google Cloud"},
+    {"networking.gke.io", "Google Cloud"},
+};
+
+/* Substrings of keys, without punctuation, that indicate a possible access restriction. */
+static const char *const protective_words[] = {
+    "auth",
+    "jwt",
+    "oidc",
+    "saml",
+    "ldap",
+    "htpasswd",
+    "apikey",
+    "whitelist",
+    "allowlist",
+    "blacklist",
+    "denylist",
+    "blocklist",
+    "allowed",
+    "sourcerange",
+    "cidr",
+    "securitygroup",
+    "accesscontrol",
+    "restrict",
+    "clientcert",
+    "clientca",
+    "mtls",
+    "waf",
+    "modsecurity",
+    "appprotect",
+    "middleware",
+    "plugin",
+    "snippet",
+    "filter",
+    "predicate",
+    "policies",
+    "ingresspomeriumiopolicy",
+    "tlsoptions",
+    "backendconfig",
+    "configbackend",
+    "configfrontend",
+    "internal",
+    "private",
+    "trafficpolicy",
+};
+
+/* Substrings of keys that suggest a controller that is not in the table. */
+static const char *const controller_words[] = {"ingress", "gateway", "proxy", "router"};
+
+static const char *product_of(const char *key)
+{
+    size_t key_bytes = strcspn(key, "/");
+    for (size_t i = 0; i < MODEL_COUNT(controllers) && key[key_bytes] == '/'; i++) {
+        size_t bytes = strlen(controllers[i].domain);
+        if (bytes <= key_bytes &&
+            memcmp(key + key_bytes - bytes, controllers[i].domain, bytes) == 0 &&
+            (bytes == key_bytes || key[key_bytes - bytes - 1] == '.'))
+            return controllers[i].product;
+    }
+    return NULL;
+}
+
+/* Compares in lowercase and without punctuation, so that "allow-list" is "allowlist". */
+static bool has_word(const char *text, const char *const *words, size_t count)
+{
+    char plain[KEY_BYTES_MAX];
+    size_t used = 0;
+    for (; *text != '\0' && used < sizeof(plain) - 1; text++)
+        if ((*text | 0x20) >= 'a' && (*text | 0x20) <= 'z')
+            plain[used++] = (char)(*text | 0x20);
+    plain[used] = '\0';
+    char *author = strstr(plain, "author");
+    if (author != NULL && author[6] != 'i') /* Skip "author", but not "authorization". */
+        author[0] = '-';
+    for (size_t i = 0; i < count; i++)
+        if (strstr(plain, words[i]) != NULL)
+            return true;
+    return false;
+}
+
+static bool is_word(const char *value, const char *lowercase)
+{
+    for (; *lowercase != '\0'; value++, lowercase++)
+        if ((*value | 0x20) != *lowercase)
+            return false;
+    return *value == '\0';
+}
+
+static bool may_protect(const char *key, const char *value)
+{
+    if (value[0] == '\0' || is_word(value, "false") || is_word(value, "none"))
+        return false;
+    return has_word(key, protective_words, MODEL_COUNT(protective_words)) ||
+           is_word(value, "internal");
+}
+
+/* Returns true for annotations that Shoal implements or validates elsewhere. */
+static bool is_own(const char *key)
+{
+    static const char *const prefixes[] = {MODEL_INGRESS_ANNOTATION,      "shoal.dev/",
+                                           "kubernetes.io/ingress.class", "cert-manager.io/",
+                                           "acme.cert-manager.io/",       "external-dns."};
+    for (size_t i = 0; i < MODEL_COUNT(prefixes); i++)
+        if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0)
+            return true;
+    return false;
+}
+
+bool model_foreign_annotation_protects(const char *key, const char *value)
+{
+    return !is_own(key) && product_of(key) != NULL && may_protect(key, value);
+}
+
+void model_check_foreign_annotations(struct model_checker *checker, const json_t *object, bool all,
+                                     const struct model_path *path)
+{
+    json_t *pairs = json_object_get(json_object_get(object, "metadata"), "annotations");
+    const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations");
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach(pairs, key, value)
+    {
+        const char *product = product_of(key);
+        const char *text = json_string_value(value);
+        if (is_own(key) || text == NULL)
+            continue;
+        if (may_protect(key, text))
+            model_check_warn(checker, MODEL_PATH_MAP_KEY(at, key),
+                             "is not enforced by Shoal: clients that it would block are allowed");
+        else if (all && (product != NULL ||
+                         has_word(key, controller_words, MODEL_COUNT(controller_words))))
+            model_check_warn(checker, MODEL_PATH_MAP_KEY(at, key), "is for %s; Shoal ignores it",
+                             product != NULL ? product : "another controller");
+    }
+}

@@ -1,0 +1,15 @@
+/* Detects annotations meant for other ingress controllers and load balancers. Some are the only
+ * thing that keeps a service private, so they are never ignored silently (docs/adr/0056). */
+#ifndef SHOAL_MODEL_VALIDATION_FOREIGN_ANNOTATIONS_H
+#define SHOAL_MODEL_VALIDATION_FOREIGN_ANNOTATIONS_H
+
+#include "kinds/common.h"
+
+/* Returns true if a known controller uses the annotation to authenticate or restrict clients. */
+bool model_foreign_annotation_protects(const char *key, const char *value);
+/* Warns about annotations that may restrict access. With `all`, also warns about other ingress
+ * controller annotations. */
+void model_check_foreign_annotations(struct model_checker *checker, const json_t *object, bool all,
+                                     const struct model_path *path);
+
+#endif

@@ -1,0 +1,423 @@
+/* Cross-field validation of pods, following the Kubernetes rules. */
+#include <string.h>
+
+#include "base/json_text.h"
+#include "checker.h"
+#include "encoding/json/json.h"
+#include "formats.h"
+#include "model/decode/pod.h"
+#include "model/encoding/json_field.h"
+#include "model/schema/limits.h"
+#include "pod/pvc_templates.h"
+
+static const char *const container_lists[] = {"initContainers", "containers"};
+
+/* --- tolerations, volumes --- */
+
+void model_check_toleration(struct model_checker *checker, json_t *object,
+                            const struct model_path *path)
+{
+    const char *operator= model_json_text(object, "operator");
+    const char *effect = model_json_text(object, "effect");
+    bool exists = operator!= NULL && strcmp(operator, "Exists") == 0;
+    if (json_object_get(object, "key") == NULL && !exists && model_check_has_no_errors(checker))
+        model_check_report(checker, MODEL_PATH_KEY(path, "operator"), MODEL_REASON_INVALID,
+                           "must be Exists when key is empty, which tolerates every taint");
+    if (exists && json_object_get(object, "value") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "value"), MODEL_REASON_INVALID,
+                           "must be empty when operator is Exists");
+    if (json_object_get(object, "tolerationSeconds") != NULL &&
+        model_check_has_no_errors(checker) && (effect == NULL || strcmp(effect, "NoExecute") != 0))
+        model_check_report(checker, MODEL_PATH_KEY(path, "effect"), MODEL_REASON_INVALID,
+                           "must be NoExecute when tolerationSeconds is set");
+}
+
+void model_check_empty_dir(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
+{
+    const char *medium = model_json_text(object, "medium");
+    if (medium == NULL || strcmp(medium, "Memory") == 0)
+        return;
+    bool huge = strncmp(medium, "HugePages", 9) == 0;
+    model_check_report(
+        checker, MODEL_PATH_KEY(path, "medium"), MODEL_REASON_NOT_SUPPORTED,
+        huge ? "not supported: huge pages cannot be allocated"
+             : "unsupported value '%.*s': must be Memory, or empty for the node's disk",
+        MODEL_SHOWN_CHARS_MAX, medium);
+}
+
+void model_check_volume(struct model_checker *checker, json_t *object,
+                        const struct model_path *path)
+{
+    static const char *const sources[] = {
+        "hostPath", "ephemeral",   "emptyDir",  "configMap",
+        "secret",   "downwardAPI", "projected", "persistentVolumeClaim",
+        "nfs",      "image"};
+    const char *first = NULL;
+    for (size_t i = 0; i < MODEL_COUNT(sources); i++) {
+        if (json_object_get(object, sources[i]) == NULL)
+            continue;
+        if (first != NULL)
+            model_check_report(checker, path, MODEL_REASON_FORBIDDEN,
+                               "has more than one source: %s and %s", first, sources[i]);
+        first = sources[i];
+    }
+    if (first == NULL)
+        model_json_put(object, "emptyDir", json_object()); /* The Kubernetes default. */
+}
+
+/* Allows only the "safe" sysctls of Kubernetes, which are namespaced and cannot affect other
+ * pods. */
+void model_check_sysctl(struct model_checker *checker, json_t *object,
+                        const struct model_path *path)
+{
+    static const char *const safe[] = {"kernel.shm_rmid_forced",
+                                       "net.ipv4.ip_local_port_range",
+                                       "net.ipv4.tcp_syncookies",
+                                       "net.ipv4.ping_group_range",
+                                       "net.ipv4.ip_local_reserved_ports",
+                                       "net.ipv4.ip_unprivileged_port_start",
+                                       "net.ipv4.tcp_keepalive_time",
+                                       "net.ipv4.tcp_keepalive_intvl",
+                                       "net.ipv4.tcp_keepalive_probes",
+                                       "net.ipv4.tcp_fin_timeout",
+                                       "net.ipv4.tcp_rmem",
+                                       "net.ipv4.tcp_wmem"};
+    const char *name = model_json_text(object, "name");
+    for (size_t i = 0; name != NULL && i < MODEL_COUNT(safe); i++)
+        if (strcmp(name, safe[i]) == 0)
+            return;
+    if (name != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "name"), MODEL_REASON_NOT_SUPPORTED,
+                           "not supported: only safe sysctls such as net.ipv4.tcp_keepalive_time "
+                           "are allowed; set others on the nodes");
+}
+
+/* --- names within a pod --- */
+
+/* Reports duplicate names. `seen` maps each name to the list that first used it. */
+static void check_names(struct model_checker *checker, const json_t *spec, const char *list_name,
+                        json_t *seen, const struct model_path *path)
+{
+    const json_t *list = json_object_get(spec, list_name);
+    const struct model_path *at = MODEL_PATH_KEY(path, list_name);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *name = model_json_text(json_array_get(list, i), "name");
+        if (name == NULL)
+            continue;
+        const json_t *earlier = json_object_get(seen, name);
+        if (earlier != NULL)
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "name"),
+                               MODEL_REASON_DUPLICATE, "name '%s' is already used in %s", name,
+                               json_text(earlier));
+        else
+            model_json_put(seen, name, json_string(list_name));
+    }
+}
+
+static void check_mount_names(struct model_checker *checker, const json_t *container,
+                              const json_t *volumes, const struct model_path *path)
+{
+    const struct model_path *at = MODEL_PATH_KEY(path, "volumeMounts");
+    const json_t *mounts = json_object_get(container, "volumeMounts");
+    const json_t *templates = model_check_raw_field(checker, "volumeClaimTemplates");
+    for (size_t i = 0; i < json_array_size(mounts); i++) {
+        const char *name = model_json_text(json_array_get(mounts, i), "name");
+        if (name != NULL && json_object_get(volumes, name) == NULL &&
+            !model_claim_templates_have(templates, name))
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "name"),
+                               MODEL_REASON_INVALID, "this pod has no volume named '%s'", name);
+    }
+}
+
+/* Placing a pod compares each unbound claim with every PersistentVolume. Cloud providers attach
+ * about half as many disks to a node. */
+#define CLAIMS_MAX 64
+
+static void check_claims(struct model_checker *checker, const json_t *spec,
+                         const struct model_path *path)
+{
+    const json_t *volumes = json_object_get(spec, "volumes");
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(volumes); i++)
+        count += json_object_get(json_array_get(volumes, i), "persistentVolumeClaim") != NULL;
+    if (count > CLAIMS_MAX)
+        model_check_report(checker, MODEL_PATH_KEY(path, "volumes"), MODEL_REASON_TOO_MANY,
+                           "a pod may have at most %d PersistentVolumeClaims, not %zu", CLAIMS_MAX,
+                           count);
+}
+
+/* Limits the JSON values in pod affinity and spread rules, which are matched against every
+ * workload. A typical rule has about ten. */
+#define RULE_VALUES_MAX 1024
+
+static void check_rules(struct model_checker *checker, const json_t *spec,
+                        const struct model_path *path)
+{
+    static const char *const places[] = {"affinity.podAffinity", "affinity.podAntiAffinity",
+                                         "topologySpreadConstraints"};
+    size_t count = 0;
+    for (size_t i = 0; i < MODEL_COUNT(places); i++) {
+        if (model_measure(field_at(spec, places[i]), 0, RULE_VALUES_MAX, &count, &ERROR_INIT) == 0)
+            continue;
+        model_check_report(checker, path, MODEL_REASON_TOO_MANY,
+                           "pod affinity, anti-affinity and topology spread have more than %d "
+                           "values in total; select the pods by a common label",
+                           RULE_VALUES_MAX);
+        return;
+    }
+}
+
+/* --- host ports --- */
+
+/* Per pod. A node compares each port with those of its other pods. */
+#define HOST_PORTS_MAX POD_PORTS_MAX
+
+static void check_host_port(struct model_checker *checker, const json_t *port, bool host_network,
+                            json_t *taken, const struct model_path *path)
+{
+    const json_t *host_port = json_object_get(port, "hostPort");
+    const json_t *container_port = json_object_get(port, "containerPort");
+    const struct model_path *at = MODEL_PATH_KEY(path, "hostPort");
+    if (host_port == NULL)
+        return;
+    if (host_network && container_port != NULL && !json_equal(host_port, container_port)) {
+        model_check_report(checker, at, MODEL_REASON_INVALID,
+                           "must be %" JSON_INTEGER_FORMAT
+                           " to match containerPort when hostNetwork is true",
+                           json_integer_value(container_port));
+        return;
+    }
+    const char *protocol = model_json_text(port, "protocol");
+    const char *ip = model_json_text(port, "hostIP");
+    if (!host_network && ip != NULL && strchr(ip, ':') != NULL && strcmp(ip, "::") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "hostIP"), MODEL_REASON_INVALID,
+                           "must be an IPv4 address; omit it to listen on all addresses");
+    struct buf key;
+    buf_init(&key, 1024);
+    buf_printf(&key, "%" JSON_INTEGER_FORMAT "/%s/%s", json_integer_value(host_port),
+               protocol != NULL ? protocol : "", ip != NULL ? ip : "");
+    if (json_object_get(taken, buf_text(&key)) != NULL)
+        model_check_report(checker, at, MODEL_REASON_DUPLICATE,
+                           "host port %" JSON_INTEGER_FORMAT " is already used by this pod",
+                           json_integer_value(host_port));
+    else
+        model_json_put(taken, buf_text(&key), json_true());
+    buf_fini(&key);
+}
+
+static void check_host_ports(struct model_checker *checker, const json_t *spec,
+                             const struct model_path *path)
+{
+    bool host_network = json_is_true(json_object_get(spec, "hostNetwork"));
+    json_t *taken = model_json_require(json_object());
+    const json_t *containers = json_object_get(spec, "containers");
+    const struct model_path *list = MODEL_PATH_KEY(path, "containers");
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *ports = json_object_get(json_array_get(containers, i), "ports");
+        const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_INDEX(list, i), "ports");
+        for (size_t j = 0; j < json_array_size(ports); j++)
+            check_host_port(checker, json_array_get(ports, j), host_network, taken,
+                            MODEL_PATH_INDEX(at, j));
+    }
+    size_t count = json_object_size(taken);
+    if (host_network) { /* Every container port is a host port. */
+        count = 0;
+        for (size_t i = 0; i < json_array_size(containers); i++)
+            count += json_array_size(json_object_get(json_array_get(containers, i), "ports"));
+    }
+    if (count > HOST_PORTS_MAX)
+        model_check_report(checker, list, MODEL_REASON_TOO_MANY,
+                           "a pod may have at most %d host ports, not %zu", HOST_PORTS_MAX, count);
+    json_decref(taken);
+}
+
+/* --- the pod --- */
+
+static const json_t *effective(const json_t *own, const json_t *pod, const char *key)
+{
+    const json_t *value = json_object_get(own, key);
+    return value != NULL ? value : json_object_get(pod, key);
+}
+
+static void check_user(struct model_checker *checker, const json_t *container,
+                       const json_t *pod_security, const struct model_path *path)
+{
+    const json_t *own = json_object_get(container, "securityContext");
+    const json_t *user = effective(own, pod_security, "runAsUser");
+    if (json_is_integer(user) && json_integer_value(user) == 0 &&
+        json_is_true(effective(own, pod_security, "runAsNonRoot")))
+        model_check_report(checker, MODEL_PATH_KEY(path, "securityContext"), MODEL_REASON_INVALID,
+                           "runAsUser cannot be 0 when runAsNonRoot is true");
+}
+
+static bool is_sidecar(const json_t *container)
+{
+    return json_object_get(container, "restartPolicy") != NULL;
+}
+
+static void check_init_container(struct model_checker *checker, const json_t *container,
+                                 const struct model_path *path)
+{
+    static const char *const probes[] = {"startupProbe", "readinessProbe", "livenessProbe",
+                                         "lifecycle"};
+    const json_t *ports = json_object_get(container, "ports");
+    for (size_t i = 0; i < MODEL_COUNT(probes) && !is_sidecar(container); i++)
+        if (json_object_get(container, probes[i]) != NULL)
+            model_check_report(
+                checker, MODEL_PATH_KEY(path, probes[i]), MODEL_REASON_FORBIDDEN,
+                "is not allowed in init containers unless their restartPolicy is Always");
+    for (size_t i = 0; i < json_array_size(ports); i++)
+        if (json_object_get(json_array_get(ports, i), "hostPort") != NULL)
+            model_check_report(
+                checker,
+                MODEL_PATH_KEY(MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "ports"), i), "hostPort"),
+                MODEL_REASON_NOT_SUPPORTED,
+                "not supported: only main containers can have host ports");
+}
+
+static void check_main_container(struct model_checker *checker, const json_t *container,
+                                 const struct model_path *path)
+{
+    if (is_sidecar(container))
+        model_check_report(
+            checker, MODEL_PATH_KEY(path, "restartPolicy"), MODEL_REASON_FORBIDDEN,
+            "is allowed only in init containers; main containers use the pod's restartPolicy");
+}
+
+/* The host's resolver configuration is read on the node and cannot be extended with dnsConfig. */
+static void check_dns(struct model_checker *checker, const json_t *object,
+                      const struct model_path *path)
+{
+    const json_t *config = json_object_get(object, "dnsConfig");
+    const char *policy = model_json_text(object, "dnsPolicy");
+    bool host = json_is_true(json_object_get(object, "hostNetwork"));
+    if (policy == NULL)
+        policy = "ClusterFirst";
+    if (strcmp(policy, "None") == 0 && json_array_size(json_object_get(config, "nameservers")) == 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "dnsConfig"), MODEL_REASON_REQUIRED,
+                           "must list nameservers when dnsPolicy is None");
+    if (config != NULL &&
+        (strcmp(policy, "Default") == 0 || (host && strcmp(policy, "ClusterFirst") == 0)))
+        model_check_report(
+            checker, MODEL_PATH_KEY(path, "dnsConfig"), MODEL_REASON_FORBIDDEN,
+            "cannot be combined with the host's DNS settings; set dnsPolicy to %s or None",
+            host ? "ClusterFirstWithHostNet" : "ClusterFirst");
+}
+
+/* Copies the deprecated serviceAccount to serviceAccountName unless that is set. */
+static void default_service_account(json_t *object)
+{
+    json_t *deprecated = json_object_get(object, "serviceAccount");
+    if (deprecated != NULL && json_object_get(object, "serviceAccountName") == NULL)
+        model_json_put(object, "serviceAccountName", json_incref(deprecated));
+}
+
+/* Rejects settings that would affect the host because the pod shares one of its namespaces. */
+static void check_namespaces(struct model_checker *checker, const json_t *spec,
+                             const struct model_path *path)
+{
+    const json_t *list = json_object_get(json_object_get(spec, "securityContext"), "sysctls");
+    const struct model_path *at =
+        MODEL_PATH_KEY(MODEL_PATH_KEY(path, "securityContext"), "sysctls");
+    if (json_is_true(json_object_get(spec, "hostPID")) &&
+        json_is_true(json_object_get(spec, "shareProcessNamespace")))
+        model_check_report(checker, MODEL_PATH_KEY(path, "shareProcessNamespace"),
+                           MODEL_REASON_INVALID, "cannot be true when hostPID is true");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *name = model_json_text(json_array_get(list, i), "name");
+        const char *host =
+            name != NULL && strncmp(name, "net.", 4) == 0 ? "hostNetwork" : "hostIPC";
+        if (json_is_true(json_object_get(spec, host)))
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(at, i), "name"),
+                               MODEL_REASON_INVALID, "would affect the host, because %s is true",
+                               host);
+    }
+}
+
+void model_check_pod_spec(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
+{
+    json_t *volumes = model_json_require(json_object()),
+           *containers = model_json_require(json_object());
+    const json_t *security = json_object_get(object, "securityContext");
+    check_names(checker, object, "volumes", volumes, path);
+    for (size_t l = 0; l < MODEL_COUNT(container_lists); l++) {
+        const json_t *list = json_object_get(object, container_lists[l]);
+        const struct model_path *at = MODEL_PATH_KEY(path, container_lists[l]);
+        check_names(checker, object, container_lists[l], containers, path);
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            const json_t *container = json_array_get(list, i);
+            const struct model_path *item = MODEL_PATH_INDEX(at, i);
+            check_mount_names(checker, container, volumes, item);
+            check_user(checker, container, security, item);
+            if (l == 0)
+                check_init_container(checker, container, item);
+            else
+                check_main_container(checker, container, item);
+        }
+    }
+    size_t total = json_array_size(json_object_get(object, "containers")) +
+                   json_array_size(json_object_get(object, "initContainers"));
+    if (total > POD_CONTAINERS_MAX)
+        model_check_report(checker, MODEL_PATH_KEY(path, "containers"), MODEL_REASON_TOO_MANY,
+                           "a pod may have at most %d containers, including init containers",
+                           POD_CONTAINERS_MAX);
+    check_claims(checker, object, path);
+    check_rules(checker, object, path);
+    check_host_ports(checker, object, path);
+    check_namespaces(checker, object, path);
+    model_check_user_namespace(checker, object, path);
+    model_check_amount_owners(checker, object, containers, path);
+    check_dns(checker, object, path);
+    default_service_account(object);
+    json_decref(volumes);
+    json_decref(containers);
+}
+
+/* --- defaults for Pods, but not for templates --- */
+
+static void request_limits(json_t *container)
+{
+    json_t *resources = json_object_get(container, "resources");
+    json_t *limits = json_object_get(resources, "limits");
+    json_t *requests = json_object_get(resources, "requests");
+    if (json_object_size(limits) == 0)
+        return;
+    if (requests == NULL) {
+        requests = model_json_require(json_object());
+        model_json_put(resources, "requests", requests);
+    }
+    const char *name;
+    json_t *limit;
+    json_object_foreach(limits, name, limit) if (json_object_get(requests, name) == NULL)
+        model_json_put(requests, name, json_incref(limit));
+}
+
+static void open_host_ports(json_t *container)
+{
+    json_t *ports = json_object_get(container, "ports");
+    for (size_t i = 0; i < json_array_size(ports); i++) {
+        json_t *port = json_array_get(ports, i);
+        json_t *number = json_object_get(port, "containerPort");
+        if (number != NULL && json_object_get(port, "hostPort") == NULL)
+            model_json_put(port, "hostPort", json_incref(number));
+    }
+}
+
+/* Applies the defaults that Kubernetes sets only on Pods. In a template, they would become stale
+ * when a user changes the limits that they were copied from. */
+void model_check_pod(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    (void)checker, (void)path;
+    json_t *spec = json_object_get(object, "spec");
+    bool host_network = json_is_true(json_object_get(spec, "hostNetwork"));
+    for (size_t l = 0; l < MODEL_COUNT(container_lists); l++) {
+        json_t *list = json_object_get(spec, container_lists[l]);
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            request_limits(json_array_get(list, i));
+            if (host_network)
+                open_host_ports(json_array_get(list, i));
+        }
+    }
+}

@@ -1,0 +1,28 @@
+/* Validates an update against the kind's rules for immutable fields. */
+#include "base/assert.h"
+#include "checker.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_parser.h"
+
+int model_check_update(struct bytes canonical_old, struct bytes canonical_new,
+                       struct model_issues *issues)
+{
+    model_json_prepare();
+    json_t *before = model_stored_parse(canonical_old.data, canonical_old.size_bytes);
+    json_t *after = model_stored_parse(canonical_new.data, canonical_new.size_bytes);
+    ASSERT(after != NULL);
+    struct model_checker checker;
+    model_checker_init(&checker, NULL, NULL, 0, issues);
+    const char *api_version = model_json_text(after, "apiVersion");
+    const char *kind = model_json_text(after, "kind");
+    const struct model_kind_info *info =
+        api_version != NULL && kind != NULL ? model_kind_find_api(api_version, kind) : NULL;
+    if (before == NULL || info == NULL)
+        model_check_report(&checker, MODEL_PATH_ROOT, MODEL_REASON_INVALID,
+                           "cannot parse the stored object");
+    else if (info->check_update != NULL)
+        info->check_update(&checker, before, after);
+    json_decref(before);
+    json_decref(after);
+    return checker.errors_count == 0 ? 0 : -1;
+}

@@ -1,0 +1,354 @@
+/* Executes RUN steps as single-container pods in a private runtime, on the host network by
+ * default. */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "base/assert.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "build_internal.h"
+#include "run_mounts.h"
+#include "runtime/log.h"
+#include "runtime/runtime.h"
+
+#define CONTAINER     "build"
+#define CGROUP_PARENT "shoal/build"
+#define STOP_MS       2000
+#define FULL_BYTES    ((uint64_t)1 << 20) /* The disk counts as full below this much free space. */
+#define LOG_BYTES     ((size_t)64 << 10)
+/* The OOM killer should pick a build before the node's pods. */
+#define OOM_SCORE_ADJ 900
+
+struct runner {
+    struct build *build;
+    uv_loop_t loop;
+    uv_signal_t signals[3];
+    struct runtime *runtime;
+    unsigned int number; /* Counts the containers started. */
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    const char *upper; /* Read by the runtime's worker thread while the container runs. */
+    int keep_errnum;
+    bool adopted, exited, gone, quit, interrupted;
+    struct runtime_termination last;
+};
+
+/* ---- Callbacks */
+
+static void fail_step(struct runner *runner, const char *message)
+{
+    runner->exited = true;
+    runner->last = (struct runtime_termination){.exit_code = 128};
+    (void)snprintf(runner->last.message, sizeof(runner->last.message), "%s", message);
+}
+
+/* Fails the step on setup errors, which the runtime would retry forever. */
+static void check_failures(struct runner *runner, const struct runtime_status *status)
+{
+    const struct runtime_container_status *container = status->containers;
+    if (strcmp(status->reason, "FailedCreatePodSandBox") == 0)
+        fail_step(runner, status->message);
+    else if (status->containers_count > 0 && container->state == RUNTIME_CONTAINER_WAITING &&
+             strcmp(container->reason, "CreateContainerError") == 0)
+        fail_step(runner, container->message);
+}
+
+static void on_status(void *user, const struct runtime_status *status)
+{
+    struct runner *runner = user;
+    if (strcmp(status->id, runner->id) != 0)
+        return;
+    runner->gone = status->gone;
+    if (status->containers_count > 0 && status->containers[0].has_terminated) {
+        runner->exited = true;
+        runner->last = status->containers[0].last;
+    }
+    if (!runner->exited)
+        check_failures(runner, status);
+    if (status->gone && !runner->exited)
+        fail_step(runner, status->message);
+}
+
+/* Stops a pod left by a killed build. */
+static void on_adopted(void *user, const struct runtime_status *status, bool lost)
+{
+    struct runner *runner = user;
+    struct error ignored = ERROR_INIT;
+    (void)lost;
+    (void)runtime_stop_pod(runner->runtime, status->id, 0, "", &ignored);
+}
+
+static void on_adoption_done(void *user)
+{
+    ((struct runner *)user)->adopted = true;
+}
+
+static void on_quit(void *user)
+{
+    ((struct runner *)user)->quit = true;
+}
+
+static void on_signal(uv_signal_t *signal, int number)
+{
+    struct runner *runner = signal->data;
+    struct error ignored = ERROR_INIT;
+    (void)number;
+    runner->interrupted = true;
+    if (runner->id[0] != '\0')
+        (void)runtime_stop_pod(runner->runtime, runner->id, STOP_MS, "interrupted", &ignored);
+}
+
+/* Runs on the runtime's worker thread, before the container's exit is reported. */
+static void keep_layer(void *user, const char *pod_id, const char *directory)
+{
+    struct runner *runner = user;
+    if (strcmp(pod_id, runner->id) == 0 && rename(directory, runner->upper) < 0)
+        runner->keep_errnum = errno;
+}
+
+static void on_more(void *user)
+{
+    (void)user; /* Waking the event loop is enough. */
+}
+
+/* ---- Setup and teardown */
+
+int runner_new(struct build *build, struct runner **ret_runner, struct error *error)
+{
+    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
+    struct runner *runner = MEM_NEW(struct runner);
+    struct buf data_dir = BUF_INIT;
+    runner->build = build;
+    ASSERT(uv_loop_init(&runner->loop) == 0);
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        ASSERT(uv_signal_init(&runner->loop, &runner->signals[i]) == 0);
+        runner->signals[i].data = runner;
+        (void)uv_signal_start(&runner->signals[i], on_signal, numbers[i]);
+        uv_unref((uv_handle_t *)&runner->signals[i]);
+    }
+    buf_printf(&data_dir, "%s/run", build->work_dir);
+    const struct runtime_config config = {
+        .loop = &runner->loop,
+        .data_dir = buf_text(&data_dir),
+        .run_dir = buf_text(&data_dir),
+        .cgroup_parent = CGROUP_PARENT,
+        .node_name = "build",
+        .keep_layer = keep_layer,
+        .keep_layer_user = runner,
+    };
+    const struct runtime_callbacks callbacks = {.user = runner,
+                                                .on_status = on_status,
+                                                .on_adopted = on_adopted,
+                                                .on_adoption_done = on_adoption_done};
+    int result = runtime_open(&config, &callbacks, &runner->runtime, error);
+    buf_fini(&data_dir);
+    while (result == 0 && !runner->adopted)
+        (void)uv_run(&runner->loop, UV_RUN_ONCE);
+    if (result < 0) {
+        runner_free(runner);
+        return error_prefix(error, "containers");
+    }
+    *ret_runner = runner;
+    return 0;
+}
+
+void runner_free(struct runner *runner)
+{
+    if (runner == NULL)
+        return;
+    if (runner->runtime != NULL) {
+        runtime_shutdown(runner->runtime, 0, on_quit, runner);
+        while (!runner->quit)
+            (void)uv_run(&runner->loop, UV_RUN_ONCE);
+        runtime_close(runner->runtime);
+    }
+    for (size_t i = 0; i < sizeof(runner->signals) / sizeof(runner->signals[0]); i++)
+        uv_close((uv_handle_t *)&runner->signals[i], NULL);
+    while (uv_run(&runner->loop, UV_RUN_DEFAULT) != 0)
+        ;
+    ASSERT(uv_loop_close(&runner->loop) == 0);
+    mem_free(runner);
+}
+
+/* ---- Running one step */
+
+struct container_args {
+    const char **argv, **layers;
+    struct runtime_env *env;
+    size_t env_count;
+    json_t *names; /* Owns the names in `env`. */
+};
+
+static void add_env(struct container_args *container_args, const json_t *env)
+{
+    for (size_t i = 0; i < json_array_size(env); i++) {
+        const char *text = json_string_value(json_array_get(env, i));
+        const char *equals = text != NULL ? strchr(text, '=') : NULL;
+        if (equals == NULL)
+            continue;
+        json_t *name = json_stringn(text, (size_t)(equals - text));
+        (void)json_array_append_new(container_args->names, name);
+        container_args->env[container_args->env_count++] =
+            (struct runtime_env){.name = json_text(name), .value = equals + 1};
+    }
+}
+
+static void build_args(const struct step *step, const struct image_strings *directories,
+                       const json_t *proxies, struct container_args *container_args)
+{
+    size_t argv_count = json_array_size(step->argv);
+    *container_args = (struct container_args){
+        .argv = MEM_NEW_ARRAY(const char *, argv_count + 1),
+        .layers = MEM_NEW_ARRAY(const char *, directories->count + 1),
+        .env = MEM_NEW_ARRAY(struct runtime_env,
+                             json_array_size(step->env) + json_array_size(proxies) + 1),
+        .names = json_array(),
+    };
+    for (size_t i = 0; i < argv_count; i++)
+        container_args->argv[i] = json_text(json_array_get(step->argv, i));
+    for (size_t i = 0; i < directories->count; i++)
+        container_args->layers[i] = directories->items[directories->count - 1 - i];
+    add_env(container_args, proxies);
+    add_env(container_args, step->env);
+}
+
+static int start(struct runner *runner, const struct step *step,
+                 const struct image_strings *directories, struct error *error)
+{
+    struct container_args container_args;
+    struct mounts mounts;
+    if (mounts_create(runner->build, step->mounts, &mounts, error) < 0) {
+        mounts_fini(&mounts);
+        return -1;
+    }
+    json_t *proxies = scope_proxies(runner->build);
+    build_args(step, directories, proxies, &container_args);
+    const struct runtime_container container = {
+        .name = CONTAINER,
+        .layers = container_args.layers,
+        .layers_count = directories->count,
+        .argv = container_args.argv,
+        .argv_count = json_array_size(step->argv),
+        .env = container_args.env,
+        .env_count = container_args.env_count,
+        .cwd = step->directory,
+        .user = step->user,
+        .run_as_uid = RUNTIME_ID_UNSET,
+        .run_as_gid = RUNTIME_ID_UNSET,
+        .oom_score_adj = OOM_SCORE_ADJ,
+        .mounts = mounts.mounts,
+        .mounts_count = mounts.count,
+    };
+    const struct runtime_pod pod = {
+        .id = runner->id,
+        .name = "build",
+        .namespace_name = "build",
+        .uid = runner->id,
+        .host_network = !step->no_network,
+        .restart_policy = RUNTIME_RESTART_NEVER,
+        .containers = &container,
+        .containers_count = 1,
+        .volumes = mounts.volumes,
+        .volumes_count = mounts.count,
+    };
+    int result = runtime_start_pod(runner->runtime, &pod, error);
+    mounts_fini(&mounts);
+    mem_free(container_args.argv);
+    mem_free(container_args.layers);
+    mem_free(container_args.env);
+    json_decref(container_args.names);
+    json_decref(proxies);
+    return result;
+}
+
+/* Prints the container's new output. Returns true at the end of the log. */
+static bool show_log(struct runner *runner, struct runtime_log *log)
+{
+    struct buf text = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    enum runtime_log_state state = RUNTIME_LOG_MORE;
+    while (state == RUNTIME_LOG_MORE) {
+        if (runtime_log_read(log, &text, LOG_BYTES, &state, &ignored) < 0)
+            state = RUNTIME_LOG_END;
+        if (text.size_bytes > 0)
+            print_output(runner->build, text.data, text.size_bytes);
+        buf_clear(&text);
+    }
+    buf_fini(&text);
+    return state == RUNTIME_LOG_END;
+}
+
+static void follow(struct runner *runner)
+{
+    const struct runtime_log_options options = {
+        .container = CONTAINER, .follow = true, .tail_lines = -1};
+    struct runtime_log *log = NULL;
+    struct error ignored = ERROR_INIT;
+    while (!runner->exited) {
+        (void)uv_run(&runner->loop, UV_RUN_ONCE);
+        if (log == NULL && runtime_log_open(runner->runtime, runner->id, &options, on_more, runner,
+                                            &log, &ignored) < 0)
+            log = NULL;
+        if (log != NULL)
+            (void)show_log(runner, log);
+    }
+    runtime_log_close(log);
+}
+
+static bool disk_is_full(const struct build *build)
+{
+    struct statvfs disk;
+    return fstatvfs(build->work_fd, &disk) == 0 && disk.f_bavail * disk.f_frsize < FULL_BYTES;
+}
+
+static int step_result(const struct runner *runner, struct error *error)
+{
+    const struct runtime_termination *last = &runner->last;
+    if (runner->interrupted)
+        return error_set(error, ERROR_DENIED, "interrupted");
+    if (last->exit_code == 0 && runner->keep_errnum != 0)
+        return error_set_errno(error, runner->keep_errnum, "cannot save the step's layer");
+    if (last->exit_code == 0)
+        return 0;
+    if (strcmp(last->reason, "OOMKilled") == 0)
+        return error_set(error, ERROR_LIMIT, "the command ran out of memory");
+    if (strcmp(last->reason, "StartError") == 0 || last->reason[0] == '\0')
+        return error_set(error, ERROR_INVALID, "%s", last->message);
+    /* A full disk also loses the step's output, so report the cause. */
+    if (disk_is_full(runner->build))
+        return error_set(error, ERROR_NO_SPACE, "exit status %d; the disk of %s is full",
+                         last->exit_code, runner->build->work_dir);
+    return error_set(error, ERROR_INVALID, "exit status %d", last->exit_code);
+}
+
+bool runner_is_interrupted(struct runner *runner)
+{
+    (void)uv_run(&runner->loop, UV_RUN_NOWAIT);
+    return runner->interrupted;
+}
+
+int runner_run(struct runner *runner, const struct step *step,
+               const struct image_strings *directories, const char *upper, struct error *error)
+{
+    struct error ignored = ERROR_INIT;
+    runner->exited = runner->gone = false;
+    runner->upper = upper;
+    runner->keep_errnum = 0;
+    (void)snprintf(runner->id, sizeof(runner->id), "%016llx%08x%08x",
+                   (unsigned long long)uv_hrtime(), (unsigned int)getpid(), ++runner->number);
+    if (runner->interrupted)
+        return error_set(error, ERROR_DENIED, "interrupted");
+    if (start(runner, step, directories, error) < 0)
+        return -1;
+    follow(runner);
+    int result = step_result(runner, error);
+    if (!runner->gone && runtime_stop_pod(runner->runtime, runner->id, 0, "", &ignored) == 0)
+        while (!runner->gone)
+            (void)uv_run(&runner->loop, UV_RUN_ONCE);
+    runner->id[0] = '\0';
+    return result;
+}

@@ -1,0 +1,237 @@
+/* Reads Container Device Interface specs. Each JSON or YAML file lists the devices of one kind and
+ * their "containerEdits". Vendor hooks are not run. Instead, every shared library is mounted under
+ * all its names, which is what NVIDIA's hooks do. */
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "base/pod_rules.h"
+#include "internal.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/yaml_reader.h"
+
+#define FILE_BYTES_MAX ((size_t)1 << 20)
+#define FILES_MAX      64
+#define PERMISSIONS    0666
+
+static uint32_t number_of(const json_t *json, const char *key, uint32_t otherwise)
+{
+    const json_t *value = json_object_get(json, key);
+    json_int_t number = json_integer_value(value);
+    return json_is_integer(value) && number >= 0 && number <= UINT32_MAX ? (uint32_t)number
+                                                                         : otherwise;
+}
+
+/* A missing type or device number is taken from the host's device file. */
+static int add_node(struct device_table *table, struct device_edits *edits, const char *root,
+                    const json_t *json, struct error *error)
+{
+    char path[DEVICE_PATH_BYTES_MAX];
+    struct stat status = {.st_mode = 0};
+    const char *target = field_text(json, "path"), *host = field_text(json, "hostPath");
+    const char *type = field_text(json, "type");
+    if (strncmp(target, "/dev/", 5) != 0 || !podrules_is_mount_path(target))
+        return error_set(error, ERROR_INVALID, "device file \"%s\" is not under /dev", target);
+    (void)snprintf(path, sizeof(path), "%s%s", root, host[0] != '\0' ? host : target);
+    bool complete = type[0] != '\0' && json_object_get(json, "major") != NULL;
+    if (!complete &&
+        (stat(path, &status) < 0 || !(S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode))))
+        return error_set(error, ERROR_INVALID, "%s does not exist or is not a device file", path);
+    device_edits_node(table, edits,
+                      &(struct device_node){
+                          .path = target,
+                          .block = complete ? type[0] == 'b' : S_ISBLK(status.st_mode) != 0,
+                          .major = number_of(json, "major", major(status.st_rdev)),
+                          .minor = number_of(json, "minor", minor(status.st_rdev)),
+                          .mode = number_of(json, "fileMode", PERMISSIONS) & 0777,
+                          .uid = number_of(json, "uid", 0),
+                          .gid = number_of(json, "gid", 0),
+                      });
+    return 0;
+}
+
+static bool has_option(const json_t *json, const char *wanted)
+{
+    size_t index = 0;
+    json_t *option = NULL;
+    json_array_foreach(json_object_get(json, "options"), index, option)
+    {
+        if (strcmp(json_text(option), wanted) == 0)
+            return true;
+    }
+    return false;
+}
+
+static int add_mount(struct device_table *table, struct device_edits *edits, const char *root,
+                     const json_t *json, struct error *error)
+{
+    const char *source = field_text(json, "hostPath"), *target = field_text(json, "containerPath");
+    char path[DEVICE_PATH_BYTES_MAX], found[PATH_MAX];
+    if (!podrules_is_path(source) || !podrules_is_mount_path(target))
+        return error_set(error, ERROR_INVALID, "cannot mount \"%s\" on \"%s\"", source, target);
+    const char *library = strstr(strrchr(source, '/'), ".so");
+    if (library != NULL) {
+        char *dir = mem_strndup(source, (size_t)(strrchr(source, '/') - source));
+        char *stem =
+            mem_strndup(source + strlen(dir) + 1, (size_t)(library - source) - strlen(dir) - 1);
+        bool found_library = device_edits_library(table, edits, root, dir, stem);
+        mem_free(stem);
+        mem_free(dir);
+        if (found_library)
+            return 0;
+    }
+    (void)snprintf(path, sizeof(path), "%s%s", root, source);
+    if (realpath(path, found) == NULL)
+        return error_set(error, ERROR_INVALID, "%s does not exist", path);
+    device_edits_file(table, edits,
+                      &(struct device_file){
+                          .source = found, .target = target, .writable = has_option(json, "rw")});
+    return 0;
+}
+
+static int add_variable(struct device_table *table, struct device_edits *edits, const json_t *json,
+                        struct error *error)
+{
+    const char *text = json_text(json);
+    const char *equals = strchr(text, '=');
+    if (equals == NULL || equals == text)
+        return error_set(error, ERROR_INVALID, "the variable \"%s\" is not NAME=VALUE", text);
+    char *name = mem_strndup(text, (size_t)(equals - text));
+    device_edits_variable(table, edits, name, equals + 1);
+    mem_free(name);
+    return 0;
+}
+
+static int add_edits(struct device_table *table, struct device_edits *edits, const char *root,
+                     const json_t *json, struct error *error)
+{
+    size_t index = 0;
+    json_t *item = NULL;
+    int result = 0;
+    json_array_foreach(json_object_get(json, "deviceNodes"), index, item)
+    {
+        result = result < 0 ? result : add_node(table, edits, root, item, error);
+    }
+    json_array_foreach(json_object_get(json, "mounts"), index, item)
+    {
+        result = result < 0 ? result : add_mount(table, edits, root, item, error);
+    }
+    json_array_foreach(json_object_get(json, "env"), index, item)
+    {
+        result = result < 0 ? result : add_variable(table, edits, item, error);
+    }
+    return result;
+}
+
+/* Returns true for "all" and for a second name of a known device, such as its index and UUID. */
+static bool is_alias(const struct device_kind *kind, const struct device *device)
+{
+    const struct device_edits *own = &device->edits;
+    if (strcmp(device->name, "all") == 0)
+        return true;
+    for (size_t i = 0; i + 1 < kind->count; i++) {
+        const struct device_edits *other = &kind->items[i].edits;
+        if (strcmp(kind->items[i].name, device->name) == 0)
+            return true;
+        if (own->nodes_count > 0 && other->nodes_count > 0 &&
+            own->nodes[0].major == other->nodes[0].major &&
+            own->nodes[0].minor == other->nodes[0].minor &&
+            own->nodes[0].block == other->nodes[0].block)
+            return true;
+    }
+    return false;
+}
+
+static void drop_last(struct device_kind *kind)
+{
+    struct device *device = &kind->items[--kind->count];
+    mem_free(device->edits.nodes);
+    mem_free(device->edits.files);
+    mem_free(device->edits.variables);
+}
+
+static int add_devices(struct device_table *table, const char *root, const json_t *json,
+                       struct error *error)
+{
+    const char *name = field_text(json, "kind");
+    size_t index = 0;
+    json_t *item = NULL;
+    if (strchr(name, '/') == NULL || strlen(name) > DEVICE_KIND_CHARS_MAX)
+        return error_set(error, ERROR_INVALID, "kind: \"%s\" is not VENDOR/CLASS", name);
+    /* Prefer direct discovery, because the spec may be older than the driver. */
+    const struct device_kind *known = device_table_get(table, name);
+    if (known != NULL && !known->is_from_cdi)
+        return 0;
+    struct device_kind *kind = device_kind_add(table, name);
+    if (kind == NULL)
+        return error_set(error, ERROR_LIMIT, "more than %d kinds of devices", DEVICE_KINDS_MAX);
+    kind->is_from_cdi = true;
+    int result =
+        add_edits(table, &kind->common, root, json_object_get(json, "containerEdits"), error);
+    json_array_foreach(json_object_get(json, "devices"), index, item)
+    {
+        if (result < 0 || kind->count == DEVICE_ITEMS_MAX)
+            break;
+        struct device *device = device_add(table, kind, field_text(item, "name"));
+        result =
+            add_edits(table, &device->edits, root, json_object_get(item, "containerEdits"), error);
+        if (result < 0 || is_alias(kind, device))
+            drop_last(kind);
+    }
+    return result;
+}
+
+static int read_file(struct device_table *table, const char *root, const char *path,
+                     struct error *error)
+{
+    struct model_limits limits = MODEL_LIMITS_DEFAULT;
+    struct model_documents documents = {.items = NULL};
+    char *text = mem_alloc(1, FILE_BYTES_MAX);
+    FILE *file = fopen(path, "re");
+    size_t size_bytes = file != NULL ? fread(text, 1, FILE_BYTES_MAX, file) : 0;
+    int result = file == NULL ? error_set_errno(error, errno, "cannot read the file") : 0;
+    if (file != NULL)
+        (void)fclose(file);
+    if (result == 0 && size_bytes == FILE_BYTES_MAX)
+        result = error_set(error, ERROR_LIMIT, "the file is larger than %zu bytes", FILE_BYTES_MAX);
+    if (result == 0)
+        result = model_documents_parse(text, size_bytes, &limits, &documents, error);
+    for (size_t i = 0; i < documents.count && result == 0; i++)
+        result = add_devices(table, root, documents.items[i].json, error);
+    model_documents_fini(&documents);
+    mem_free(text);
+    return result;
+}
+
+static int is_spec(const struct dirent *entry)
+{
+    const char *end = strrchr(entry->d_name, '.');
+    return entry->d_name[0] != '.' && end != NULL &&
+           (strcmp(end, ".json") == 0 || strcmp(end, ".yaml") == 0 || strcmp(end, ".yml") == 0);
+}
+
+void device_find_cdi(struct device_table *table, const char *root)
+{
+    /* Generated specs take precedence over static ones (SPEC.md). */
+    static const char *const dirs[] = {"/run/cdi", "/etc/cdi"};
+    char path[DEVICE_PATH_BYTES_MAX];
+    for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+        struct dirent **entries = NULL;
+        (void)snprintf(path, sizeof(path), "%s%s", root, dirs[i]);
+        int count = scandir(path, &entries, is_spec, alphasort);
+        for (int j = 0; j < count; j++) {
+            struct error error = ERROR_INIT;
+            (void)snprintf(path, sizeof(path), "%s%s/%s", root, dirs[i], entries[j]->d_name);
+            if (j < FILES_MAX && read_file(table, root, path, &error) < 0)
+                buf_printf(&table->problems, "%s: %s\n", path, error.message);
+            free(entries[j]);
+        }
+        free(entries);
+    }
+}

@@ -1,0 +1,58 @@
+/* Operations on untrusted directory trees of any depth and size, such as those that containers
+ * create. Every function works with directory descriptors and single names, uses a fixed number of
+ * descriptors and bytes, and never follows a symbolic link or crosses a mount (openat2(2),
+ * RESOLVE_NO_XDEV). */
+#ifndef SHOAL_DIRTREE_H
+#define SHOAL_DIRTREE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+/* Removes `name` in `dir_fd` recursively; it need not exist. Clears immutable and append-only
+ * flags. Continues after a failure and then returns -1 with errno, such as EBUSY for a mount point.
+ * Nothing else may write to the tree meanwhile. */
+int dirtree_remove(int dir_fd, const char *name);
+
+/* Removes everything in `dir_fd`, which may gain entries meanwhile. Returns 0 when it is empty.
+ * Returns 1 after about `time_ms_max` (0 for no limit); call it again to continue. */
+int dirtree_remove_contents(int dir_fd, uint32_t time_ms_max);
+
+/* The disk usage of a tree. */
+struct dirtree_size {
+    uint64_t bytes; /* Allocated blocks. Excludes holes, and counts hard-linked files once. */
+    uint64_t apparent_bytes; /* Total length of regular files, including holes. Saturates. */
+    uint64_t files_count;    /* Inodes. */
+    bool is_incomplete;      /* Time ran out, or the tree was too deep or moved. */
+};
+
+/* Adds the size of `name` in `dir_fd`, if it exists, to `size`. May run while a container modifies
+ * the tree. Stops after about `time_ms_max`. Uses 24 bytes per level. */
+void dirtree_measure(int dir_fd, const char *name, uint32_t time_ms_max, struct dirtree_size *size);
+
+/* Applies Kubernetes' fsGroup to `dir_fd` and everything below it: sets the group, and gives it rw
+ * on files, and rwx and setgid on directories. The top directory is changed last, so a caller that
+ * finds it done may skip the rest. Ignores symbolic links. Returns -1 with errno if anything could
+ * not be changed. */
+int dirtree_set_group(int dir_fd, gid_t group);
+
+/* Sets the access and modification times of the directory `name` in `dir_fd`, and of everything
+ * below it, to the epoch. Returns 0, or -1 with errno. */
+int dirtree_reset_times(int dir_fd, const char *name);
+
+struct dirtree_copy_options {
+    int from_fd;                  /* The source directory, which may change meanwhile. */
+    int to_fd;                    /* An empty directory that nothing else writes to. */
+    int links_fd;                 /* An empty scratch directory next to `to_fd`, for hard links. */
+    uint32_t free_percent_min;    /* Fail with ENOSPC before less of the disk is free. */
+    const atomic_bool *cancelled; /* Aborts the copy with ECANCELED. May be NULL. */
+};
+
+/* Copies `from_fd` recursively, preserving owners, modes, times, extended attributes, hard and
+ * symbolic links, FIFOs, sockets, devices and holes. Uses reflinks where the file system supports
+ * them (ioctl_ficlone(2)). The copy is not a snapshot, and files that disappear are skipped.
+ * Returns -1 with errno if the copy is incomplete. */
+int dirtree_copy(const struct dirtree_copy_options *options);
+
+#endif

@@ -1,0 +1,13 @@
+dirtree_inc = include_directories('include')
+dirtree_lib = static_library('dirtree', files(
+    'copy.c',
+    'measure.c',
+    'receive.c',
+    'remove.c',
+    'send.c',
+    'set_group.c',
+    'times.c',
+    'walk.c',
+  ), include_directories: dirtree_inc, dependencies: [base_dep],
+  c_args: gnu_source)
+dirtree_dep = declare_dependency(link_with: dirtree_lib, include_directories: dirtree_inc, dependencies: [base_dep])

@@ -1,0 +1,145 @@
+#include "http/client.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "connection.h"
+#include "http/response.h"
+
+#define READ_BYTES ((size_t)64 << 10)
+
+/* Invariant: `piece` holds the body bytes that have been read but not yet returned. */
+struct http_exchange {
+    struct conn conn;
+    struct http_response response;
+    struct buf piece;
+    bool ended; /* The connection has reached EOF. */
+    uint8_t input[READ_BYTES];
+};
+
+static void on_body(void *context, struct bytes data)
+{
+    struct http_exchange *exchange = context;
+    buf_append(&exchange->piece, data.data, data.size_bytes);
+}
+
+static int send_request(struct http_exchange *exchange, const struct http_request *request,
+                        struct error *error)
+{
+    char authority[HTTP_AUTHORITY_BYTES_MAX];
+    struct buf text = BUF_INIT;
+    buf_printf(&text,
+               "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: shoal/" SHOAL_VERSION
+               "\r\nAccept-Encoding: identity\r\nConnection: close\r\n%s",
+               request->form != NULL ? "POST" : "GET", request->url->target,
+               http_url_authority(request->url, authority),
+               request->headers != NULL ? request->headers : "");
+    if (request->form != NULL)
+        buf_printf(&text, "Content-Type: %s\r\nContent-Length: %zu\r\n",
+                   request->form_type != NULL ? request->form_type
+                                              : "application/x-www-form-urlencoded",
+                   strlen(request->form));
+    buf_printf(&text, "\r\n%s", request->form != NULL ? request->form : "");
+    int result = conn_write(&exchange->conn, text.data, text.size_bytes, error);
+    buf_fini(&text);
+    return result;
+}
+
+/* Reads once from the connection and feeds the parser. */
+static int step(struct http_exchange *exchange, struct error *error)
+{
+    ssize_t size = conn_read(&exchange->conn, exchange->input, sizeof(exchange->input), error);
+    if (size < 0)
+        return -1;
+    if (size > 0)
+        return http_response_feed(&exchange->response,
+                                  (struct bytes){exchange->input, (size_t)size}, error);
+    exchange->ended = true;
+    return http_response_eof(&exchange->response, error);
+}
+
+int http_begin(const struct http_request *request, struct http_exchange **ret_exchange,
+               struct error *error)
+{
+    struct conn conn;
+    char authority[HTTP_AUTHORITY_BYTES_MAX];
+    if (conn_open(request, &conn, error) < 0)
+        return error_prefix(error, "%s", http_url_authority(request->url, authority));
+    struct http_exchange *exchange = MEM_NEW(struct http_exchange);
+    exchange->conn = conn;
+    http_response_init(&exchange->response);
+    exchange->response.on_body = on_body;
+    exchange->response.context = exchange;
+    int result = send_request(exchange, request, error);
+    while (result == 0 && !exchange->response.head_complete)
+        result = step(exchange, error);
+    if (result < 0) {
+        http_end(exchange);
+        return error_prefix(error, "%s", http_url_authority(request->url, authority));
+    }
+    *ret_exchange = exchange;
+    return 0;
+}
+
+int http_status(const struct http_exchange *exchange)
+{
+    return exchange->response.status;
+}
+
+void http_set_idle_timeout(struct http_exchange *exchange, uint32_t idle_timeout_ms)
+{
+    exchange->conn.wait_limits.idle_timeout_ms = idle_timeout_ms;
+}
+
+const char *http_header(const struct http_exchange *exchange, const char *name, size_t nth)
+{
+    return http_response_header(&exchange->response, name, nth);
+}
+
+enum address_scope http_scope(const struct http_exchange *exchange)
+{
+    return address_scope_of(&exchange->conn.address);
+}
+
+/* Reads until `piece` has data or the body is complete. */
+static int fill(struct http_exchange *exchange, struct error *error)
+{
+    while (exchange->piece.size_bytes == 0 && !exchange->response.complete && !exchange->ended)
+        if (step(exchange, error) < 0)
+            return -1;
+    return 0;
+}
+
+int http_read(struct http_exchange *exchange, struct bytes *ret_piece, struct error *error)
+{
+    if (fill(exchange, error) < 0)
+        return -1;
+    *ret_piece = (struct bytes){exchange->piece.data, exchange->piece.size_bytes};
+    exchange->piece.size_bytes = 0; /* The bytes stay valid until the next read. */
+    return 0;
+}
+
+int http_read_all(struct http_exchange *exchange, size_t size_bytes_max, struct buf *body,
+                  struct error *error)
+{
+    struct bytes piece = {.data = NULL};
+    do {
+        if (http_read(exchange, &piece, error) < 0)
+            return -1;
+        if (piece.size_bytes > size_bytes_max - body->size_bytes)
+            return error_set(error, ERROR_LIMIT, "the response is longer than %zu bytes",
+                             size_bytes_max);
+        buf_append(body, piece.data, piece.size_bytes);
+    } while (piece.size_bytes > 0);
+    return 0;
+}
+
+void http_end(struct http_exchange *exchange)
+{
+    if (exchange == NULL)
+        return;
+    conn_close(&exchange->conn);
+    http_response_fini(&exchange->response);
+    buf_fini(&exchange->piece);
+    mem_free(exchange);
+}

@@ -1,0 +1,280 @@
+#include "connection.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+
+/* Connect timeout for each address of a host. */
+#define CONNECT_MS_MAX 10000
+
+/* ---- Waiting */
+
+static uint64_t now_ms(void)
+{
+    struct timespec time;
+    (void)clock_gettime(CLOCK_MONOTONIC, &time);
+    return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
+}
+
+int wait_for_fd(const struct wait_limits *wait_limits, int fd, short events, struct error *error)
+{
+    uint64_t end_ms = now_ms() + wait_limits->idle_timeout_ms;
+    while (true) {
+        struct pollfd polled = {.fd = fd, .events = events};
+        if (wait_limits->cancelled != NULL && atomic_load(wait_limits->cancelled))
+            return error_set(error, ERROR_DENIED, "canceled");
+        int ready = poll(&polled, 1, HTTP_CANCEL_MS);
+        if (ready > 0)
+            return 0;
+        if (ready < 0 && errno != EINTR)
+            return error_set_errno(error, errno, "poll");
+        if (now_ms() >= end_ms)
+            return error_set(error, ERROR_TIMEOUT, "no data received for %u s",
+                             wait_limits->idle_timeout_ms / 1000);
+    }
+}
+
+/* ---- TCP */
+
+static socklen_t sockaddr_of(const struct address *address, uint16_t port,
+                             struct sockaddr_storage *storage)
+{
+    memset(storage, 0, sizeof(*storage));
+    if (address_is_ipv4(address)) {
+        struct sockaddr_in *ipv4 = (struct sockaddr_in *)storage;
+        ipv4->sin_family = AF_INET;
+        ipv4->sin_port = htons(port);
+        memcpy(&ipv4->sin_addr, address->ip + 12, 4);
+        return sizeof(*ipv4);
+    }
+    struct sockaddr_in6 *ipv6 = (struct sockaddr_in6 *)storage;
+    ipv6->sin6_family = AF_INET6;
+    ipv6->sin6_port = htons(port);
+    memcpy(&ipv6->sin6_addr, address->ip, 16);
+    return sizeof(*ipv6);
+}
+
+static int dial(struct conn *conn, const struct address *address, uint16_t port,
+                struct error *error)
+{
+    struct sockaddr_storage storage;
+    struct wait_limits wait_limits = conn->wait_limits;
+    socklen_t size_bytes = sockaddr_of(address, port, &storage);
+    int errnum = 0;
+    socklen_t errnum_bytes = sizeof(errnum);
+    if (wait_limits.idle_timeout_ms > CONNECT_MS_MAX)
+        wait_limits.idle_timeout_ms = CONNECT_MS_MAX;
+    conn->fd = socket(storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (conn->fd < 0)
+        return error_set_errno(error, errno, "socket");
+    int result = 0;
+    if (connect(conn->fd, (struct sockaddr *)&storage, size_bytes) < 0) {
+        errnum = errno;
+        if (errnum == EINPROGRESS) {
+            result = wait_for_fd(&wait_limits, conn->fd, POLLOUT, error);
+            (void)getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &errnum, &errnum_bytes);
+        }
+    }
+    if (result == 0 && errnum != 0)
+        result = error_set(error, ERROR_UNAVAILABLE, "%s", strerror(errnum));
+    if (result == 0)
+        return 0;
+    (void)close(conn->fd);
+    conn->fd = -1;
+    return error->code == ERROR_TIMEOUT ? error_set(error, ERROR_TIMEOUT, "connection timed out")
+                                        : -1;
+}
+
+int http_resolve(const struct http_url *url, const atomic_bool *cancelled,
+                 struct address *ret_address, struct error *error)
+{
+    const struct wait_limits wait_limits = {.idle_timeout_ms = HTTP_IDLE_TIMEOUT_MS,
+                                            .cancelled = cancelled};
+    struct address addresses[LOOKUP_ADDRESSES_MAX];
+    size_t count = 0, i = 0;
+    if (lookup(url->host, &wait_limits, addresses, &count, error) < 0)
+        return -1;
+    while (i < count && !address_is_ipv4(&addresses[i]))
+        i++;
+    *ret_address = addresses[i < count ? i : 0];
+    ret_address->port = url->port;
+    return 0;
+}
+
+static int connect_any(const struct http_request *request, struct conn *conn, struct error *error)
+{
+    struct address addresses[LOOKUP_ADDRESSES_MAX];
+    size_t count = 1;
+    uint16_t port = request->address != NULL ? request->address->port : request->url->port;
+    if (request->address != NULL)
+        addresses[0] = *request->address;
+    else if (lookup(request->url->host, &conn->wait_limits, addresses, &count, error) < 0)
+        return -1;
+    for (size_t i = 0; i < count; i++) {
+        char text[ADDRESS_TEXT_BYTES_MAX];
+        addresses[i].port = port;
+        (void)address_format(&addresses[i], text);
+        if (!address_is_allowed(&addresses[i], request->scopes)) {
+            (void)error_set(
+                error, ERROR_DENIED,
+                "connecting to %s is not allowed: it is a loopback or link-local address", text);
+        } else if (dial(conn, &addresses[i], port, error) == 0) {
+            conn->address = addresses[i];
+            return 0;
+        } else {
+            (void)error_prefix(error, "%s", text);
+            if (conn->wait_limits.cancelled != NULL && atomic_load(conn->wait_limits.cancelled))
+                return -1;
+        }
+    }
+    return -1;
+}
+
+/* ---- TLS */
+
+/* Waits until an SSL call can be retried. Returns -1 if the call has failed. */
+static int tls_wait(struct conn *conn, int result, struct error *error)
+{
+    int kind = SSL_get_error(conn->ssl, result);
+    if (kind == SSL_ERROR_WANT_READ)
+        return wait_for_fd(&conn->wait_limits, conn->fd, POLLIN, error);
+    if (kind == SSL_ERROR_WANT_WRITE)
+        return wait_for_fd(&conn->wait_limits, conn->fd, POLLOUT, error);
+    long verdict = SSL_get_verify_result(conn->ssl);
+    const char *text = ERR_reason_error_string(ERR_peek_error());
+    if (verdict != X509_V_OK)
+        (void)error_set(error, ERROR_DENIED, "the server's certificate is not trusted: %s",
+                        X509_verify_cert_error_string(verdict));
+    else
+        (void)error_set(error, ERROR_UNAVAILABLE, "TLS: %s",
+                        text != NULL ? text : "the connection was closed");
+    ERR_clear_error();
+    return -1;
+}
+
+static int set_name(struct conn *conn, const char *host)
+{
+    struct address ignored_address;
+    struct error ignored = ERROR_INIT;
+    if (address_parse(host, 0, &ignored_address, &ignored) == 0)
+        return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(conn->ssl), host);
+    /* Equivalent to SSL_set_tlsext_host_name(), whose cast drops const. The name is copied. */
+    return SSL_ctrl(conn->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
+                    (void *)(uintptr_t)host) == 1 &&
+           SSL_set1_host(conn->ssl, host) == 1;
+}
+
+static int start_tls(const struct http_request *request, struct conn *conn, struct error *error)
+{
+    ASSERT(request->tls != NULL);
+    if (request->tls->verifies && !request->tls->has_roots)
+        return error_set(error, ERROR_DENIED,
+                         "cannot verify the certificate: SSL_CERT_FILE contains no CA roots");
+    conn->ssl = SSL_new(request->tls->context);
+    ASSERT(conn->ssl != NULL && SSL_set_fd(conn->ssl, conn->fd) == 1);
+    if (set_name(conn, request->url->host) != 1)
+        return error_set(error, ERROR_INVALID, "cannot verify the host name \"%s\"",
+                         request->url->host);
+    int result = 0;
+    while ((result = SSL_connect(conn->ssl)) != 1)
+        if (tls_wait(conn, result, error) < 0)
+            return -1;
+    return 0;
+}
+
+/* ---- Connections */
+
+int conn_open(const struct http_request *request, struct conn *ret_conn, struct error *error)
+{
+    struct conn conn = {
+        .fd = -1,
+        .wait_limits = {.idle_timeout_ms = request->idle_timeout_ms != 0 ? request->idle_timeout_ms
+                                                                         : HTTP_IDLE_TIMEOUT_MS,
+                        .cancelled = request->cancelled},
+    };
+    const int yes = 1;
+    if (request->connected_fd > 0) {
+        conn.fd = request->connected_fd;
+        *ret_conn = conn;
+        return 0;
+    }
+    if (connect_any(request, &conn, error) < 0)
+        return -1;
+    (void)setsockopt(conn.fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
+    if (request->url->tls && start_tls(request, &conn, error) < 0) {
+        conn_close(&conn);
+        return -1;
+    }
+    *ret_conn = conn;
+    return 0;
+}
+
+static ssize_t write_some(struct conn *conn, const uint8_t *data, size_t size_bytes,
+                          struct error *error)
+{
+    if (conn->ssl != NULL) {
+        int size = SSL_write(conn->ssl, data, size_bytes > 1 << 20 ? 1 << 20 : (int)size_bytes);
+        return size > 0 ? size : tls_wait(conn, size, error);
+    }
+    ssize_t size = send(conn->fd, data, size_bytes, MSG_NOSIGNAL);
+    if (size >= 0)
+        return size;
+    if (errno == EAGAIN || errno == EINTR)
+        return wait_for_fd(&conn->wait_limits, conn->fd, POLLOUT, error);
+    return error_set(error, ERROR_UNAVAILABLE, "connection lost: %s", strerror(errno));
+}
+
+int conn_write(struct conn *conn, const void *data, size_t size_bytes, struct error *error)
+{
+    const uint8_t *next = data;
+    while (size_bytes > 0) {
+        ssize_t size = write_some(conn, next, size_bytes, error);
+        if (size < 0)
+            return -1;
+        next += size;
+        size_bytes -= (size_t)size;
+    }
+    return 0;
+}
+
+ssize_t conn_read(struct conn *conn, void *data, size_t size_bytes, struct error *error)
+{
+    while (true) {
+        if (conn->ssl != NULL) {
+            int size = SSL_read(conn->ssl, data, (int)size_bytes);
+            if (size > 0)
+                return size;
+            int kind = SSL_get_error(conn->ssl, size);
+            if (kind == SSL_ERROR_ZERO_RETURN)
+                return 0;
+            if (tls_wait(conn, size, error) < 0)
+                return -1;
+            continue;
+        }
+        ssize_t size = recv(conn->fd, data, size_bytes, 0);
+        if (size >= 0)
+            return size;
+        if (errno != EAGAIN && errno != EINTR)
+            return error_set(error, ERROR_UNAVAILABLE, "connection lost: %s", strerror(errno));
+        if (wait_for_fd(&conn->wait_limits, conn->fd, POLLIN, error) < 0)
+            return -1;
+    }
+}
+
+void conn_close(struct conn *conn)
+{
+    SSL_free(conn->ssl);
+    if (conn->fd >= 0)
+        (void)close(conn->fd);
+    *conn = (struct conn){.fd = -1};
+}

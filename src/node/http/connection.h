@@ -1,0 +1,46 @@
+/* Shared by lookup.c (name resolution), tls.c (trust), connection.c (TCP and TLS connections) and
+ * client.c (requests). */
+#ifndef SHOAL_HTTP_CONNECTION_H
+#define SHOAL_HTTP_CONNECTION_H
+
+#include <openssl/ssl.h>
+#include <sys/types.h>
+
+#include "http/client.h"
+
+#define LOOKUP_ADDRESSES_MAX 16
+
+struct http_tls {
+    SSL_CTX *context;
+    bool verifies, has_roots;
+};
+
+/* The idle timeout and cancellation flag of a blocking call. */
+struct wait_limits {
+    uint32_t idle_timeout_ms;
+    const atomic_bool *cancelled; /* May be NULL. */
+};
+
+/* Resolves a host through /etc/hosts and then DNS. The addresses have no port. */
+int lookup(const char *host, const struct wait_limits *wait_limits,
+           struct address addresses[static LOOKUP_ADDRESSES_MAX], size_t *ret_count,
+           struct error *error);
+
+/* Polls `fd` for `events`. Fails with ERROR_TIMEOUT, ERROR_IO, or ERROR_DENIED if canceled. */
+int wait_for_fd(const struct wait_limits *wait_limits, int fd, short events, struct error *error);
+
+/* A connection to a server. Invariant: `fd` is open and nonblocking, and `ssl` is set for TLS. */
+struct conn {
+    int fd;
+    SSL *ssl;
+    struct wait_limits wait_limits;
+    struct address address;
+};
+
+int conn_open(const struct http_request *request, struct conn *ret_conn, struct error *error);
+int conn_write(struct conn *conn, const void *data, size_t size_bytes, struct error *error);
+/* Returns the number of bytes read, 0 at EOF, or -1 on error. */
+ssize_t conn_read(struct conn *conn, void *data, size_t size_bytes, struct error *error);
+void conn_close(struct conn *conn);
+
+#endif

@@ -1,0 +1,67 @@
+/* A blocking HTTP client for worker threads: one GET or POST per TCP or TLS connection. Calls are
+ * bounded by an idle timeout, and return within HTTP_CANCEL_MS after `cancelled` is set. The
+ * process must ignore SIGPIPE.
+ *
+ * A server can point to other hosts, through redirects or token services. `scopes` limits which
+ * loopback and link-local addresses may be contacted. Otherwise, a hostile registry could direct
+ * the agent to a cloud's metadata service. */
+#ifndef SHOAL_HTTP_CLIENT_H
+#define SHOAL_HTTP_CLIENT_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/address.h"
+#include "base/address_scope.h"
+#include "base/buf.h"
+#include "base/error.h"
+#include "http/tls.h"
+#include "http/url.h"
+
+#define HTTP_CANCEL_MS 200
+
+struct http_request {
+    const struct http_url *url;
+    const char *headers;   /* Extra CRLF-terminated lines, or NULL. Host is added automatically. */
+    const char *form;      /* The POST body, or NULL for a GET. */
+    const char *form_type; /* Defaults to application/x-www-form-urlencoded. */
+    const struct http_tls *tls;
+    unsigned int scopes;           /* Bitmask of allowed address scopes. */
+    const struct address *address; /* Connects here instead of resolving the URL's host, if set. */
+    int connected_fd;             /* An existing connection, which the exchange takes over, or 0. */
+    uint32_t idle_timeout_ms;     /* 0 selects HTTP_IDLE_TIMEOUT_MS. */
+    const atomic_bool *cancelled; /* May be NULL. */
+};
+#define HTTP_IDLE_TIMEOUT_MS 30000
+
+struct http_exchange;
+
+/* Resolves the URL's host and returns its first IPv4 address, or else its first address, with the
+ * URL's port. Fails like `http_begin`. */
+int http_resolve(const struct http_url *url, const atomic_bool *cancelled,
+                 struct address *ret_address, struct error *error);
+
+/* Sends the request and returns once the response headers have arrived, whatever the status. Fails
+ * with ERROR_UNAVAILABLE for a connection failure, ERROR_TIMEOUT, ERROR_NOT_FOUND for an unknown
+ * host, or ERROR_CORRUPT for invalid HTTP. ERROR_DENIED means an untrusted certificate, an address
+ * out of scope, or cancellation. */
+int http_begin(const struct http_request *request, struct http_exchange **ret_exchange,
+               struct error *error);
+int http_status(const struct http_exchange *exchange);
+/* Changes the idle timeout for the body. */
+void http_set_idle_timeout(struct http_exchange *exchange, uint32_t idle_timeout_ms);
+/* See `http_response_header`. */
+const char *http_header(const struct http_exchange *exchange, const char *name, size_t nth);
+/* Scope of the server's address. */
+enum address_scope http_scope(const struct http_exchange *exchange);
+/* Reads the next piece of the body, which is valid until the next call and empty at the end. Fails
+ * with ERROR_UNAVAILABLE if the response is truncated. */
+int http_read(struct http_exchange *exchange, struct bytes *ret_piece, struct error *error);
+/* Reads the whole body. Fails with ERROR_LIMIT if it exceeds `size_bytes_max`. */
+int http_read_all(struct http_exchange *exchange, size_t size_bytes_max, struct buf *body,
+                  struct error *error);
+void http_end(struct http_exchange *exchange); /* Accepts NULL. */
+
+#endif

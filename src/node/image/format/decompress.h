@@ -1,0 +1,41 @@
+/* Reads a file, pipe or socket in chunks, decompressing gzip or zstd. The output never exceeds
+ * `output_bytes_max`, nor, above STREAM_RATIO_FLOOR_BYTES, `ratio_max` times the input. */
+#ifndef SHOAL_IMAGE_FORMAT_DECOMPRESS_H
+#define SHOAL_IMAGE_FORMAT_DECOMPRESS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/error.h"
+
+/* Small outputs may have any ratio; an empty layer is 1,024 zeros. */
+#define STREAM_RATIO_FLOOR_BYTES ((uint64_t)64 << 20)
+
+enum stream_format {
+    STREAM_PLAIN,
+    STREAM_GZIP,
+    STREAM_ZSTD,
+};
+
+struct stream_limits {
+    uint64_t input_bytes_max;
+    uint64_t output_bytes_max;
+    uint32_t ratio_max;
+};
+
+struct stream;
+
+/* Detects the format from the first bytes at the current offset. The caller keeps `fd`. Fails with
+ * ERROR_UNSUPPORTED for other compression formats. */
+int stream_new(int fd, const struct stream_limits *limits, struct stream **ret_stream,
+               struct error *error);
+void stream_free(struct stream *stream); /* Accepts NULL. */
+enum stream_format stream_format_of(const struct stream *stream);
+
+/* Gets the next chunk, which is valid until the next call and empty at EOF. Fails with
+ * ERROR_CORRUPT for damaged or truncated data, ERROR_LIMIT or ERROR_IO. Errors are sticky. */
+int stream_next(struct stream *stream, const uint8_t **ret_data, size_t *ret_size_bytes,
+                struct error *error);
+
+#endif

@@ -1,0 +1,94 @@
+/* An image in the store: its parsed configuration and the directories to mount. See store.h. */
+#ifndef SHOAL_IMAGE_H
+#define SHOAL_IMAGE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/error.h"
+
+/* An ordered list of strings. Owns both the array and the strings. */
+struct image_strings {
+    char **items; /* NULL if empty; otherwise NULL-terminated like argv. */
+    size_t count;
+};
+
+void image_strings_add(struct image_strings *strings, const char *text);
+void image_strings_fini(struct image_strings *strings); /* Leaves an empty list. */
+void image_strings_sort(struct image_strings *strings);
+
+struct image_port {
+    uint16_t port;
+    char protocol[8]; /* "tcp", "udp" or "sctp" */
+};
+
+struct image_label {
+    char *key;
+    char *value;
+};
+
+/* The `config` object of an image configuration (OCI image-spec 1.1, config.md). Absent strings are
+ * "", never NULL. */
+struct image_config {
+    struct image_strings entrypoint;
+    struct image_strings command; /* `Cmd` */
+    struct image_strings env;     /* "KEY=value" */
+    char *working_dir;            /* "" means "/" */
+    char *user;                   /* Input for image_resolve_user(). */
+    char *stop_signal;            /* "SIGTERM", "15" or "" */
+    struct image_port *ports;
+    size_t ports_count;
+    struct image_strings volumes; /* Absolute paths inside the container. */
+    struct image_label *labels;
+    size_t labels_count;
+    char *architecture; /* "amd64" */
+    char *os;           /* "linux" */
+    char *created;      /* RFC 3339 or "" */
+};
+
+struct image {
+    char *id;                        /* Digest of the configuration ("sha256:..."). */
+    char *manifest_digest;           /* The digest by which registries identify the image. */
+    struct image_strings references; /* Normalized; empty for an untagged image. */
+    struct image_config config;
+    size_t config_bytes; /* Size of the configuration document. */
+    /* Absolute, distinct, read-only directories, topmost first as overlayfs's `lowerdir=` expects.
+     * An image without layers has one empty directory. */
+    struct image_strings lowerdirs;
+    /* Every lowerdir is "<layers_dir>/<name>/fs". Paths relative to this directory keep the
+     * mount(2) options for sixty layers under the 4,096-byte limit. */
+    char *layers_dir;
+    uint64_t size_bytes; /* Unpacked size. */
+    bool is_pulled;      /* Pulled from a registry or peer, not loaded manually. */
+};
+
+void image_free(struct image *image); /* Accepts NULL. */
+
+/* Returns the signal number for "SIGTERM", "TERM" or "15", or 0 if `text` is empty or unknown. */
+int image_stop_signal(const char *text);
+
+/* The identity that a process of the image runs as. */
+struct image_user {
+    uint32_t uid;
+    uint32_t gid;
+    uint32_t *groups; /* Supplementary groups; `gid` appears at most once. */
+    size_t groups_count;
+    char *home; /* From /etc/passwd, or "/". */
+    char *name; /* From /etc/passwd, or "". */
+};
+
+void image_user_fini(struct image_user *user);
+
+/* Resolves "", "name", "uid", "name:group" or "uid:gid" (a Dockerfile's `USER` or a pod's
+ * runAsUser) against /etc/passwd and /etc/group of the merged layers. Follows Docker's rules: "" is
+ * UID 0, a name must exist, an unknown number gets group 0, and an explicit group disables
+ * supplementary groups.
+ *
+ * The files are resolved inside the image as overlayfs would, and must be regular files of at most
+ * 1 MiB. Fails with ERROR_NOT_FOUND for an unknown user or group, ERROR_INVALID for bad syntax, and
+ * ERROR_LIMIT for an oversized file. Blocks on file I/O for about 50 us. */
+int image_resolve_user(const struct image *image, const char *text, struct image_user *ret_user,
+                       struct error *error);
+
+#endif

@@ -1,0 +1,52 @@
+/* Layer operations for image builders, independent of a store: packing a directory into a layer,
+ * and unpacking an archive into a directory. */
+#ifndef SHOAL_IMAGE_PACK_H
+#define SHOAL_IMAGE_PACK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/error.h"
+#include "image/image.h"
+#include "image/reference.h"
+
+#define IMAGE_CREATED_LAYER_TYPE "application/vnd.oci.image.layer.v1.tar+zstd"
+
+struct image_created_layer {
+    char diff_id[IMAGE_DIGEST_BYTES_MAX]; /* Digest of the uncompressed tar. */
+    char digest[IMAGE_DIGEST_BYTES_MAX];  /* Digest of the zstd-compressed tar. */
+    uint64_t size_bytes;                  /* Compressed size. */
+};
+
+/* Packs an overlayfs upperdir into a layer (OCI image-spec 1.1 layer.md), including whiteouts,
+ * opaque directories, hard links, owners and file capabilities. Names are sorted and times
+ * truncated to seconds, so the output is reproducible. Sockets and devices are skipped. The tree
+ * must not change during the call. Fails with ERROR_LIMIT for a path longer than PATH_MAX, more
+ * than 256 levels, or more than about a million files. */
+int image_create_layer(int dir_fd, int out_fd, struct image_created_layer *ret_layer,
+                       struct error *error);
+
+#define IMAGE_TAR_BLOCK_BYTES 512
+
+/* A tar entry. */
+struct image_tar_entry {
+    char type;        /* '0' file, '1' hard link, '2' symbolic link, '5' directory, '6' pipe */
+    const char *path; /* The header holds only 100 bytes each of `path` and `link`. */
+    const char *link; /* Link target, or NULL. */
+    uint32_t mode, uid, gid;
+    int64_t time_s;
+    uint64_t size_bytes;
+};
+
+/* Formats an entry's header (POSIX.1-2017 pax, "ustar Interchange Format"). Numbers that do not fit
+ * use GNU tar's binary encoding. */
+void image_tar_header(const struct image_tar_entry *entry,
+                      uint8_t header[static IMAGE_TAR_BLOCK_BYTES]);
+
+/* Returns true if the file starts like a tar, either plain or compressed with gzip or zstd. */
+bool image_is_archive(int fd);
+/* Unpacks an archive into the empty directory `dir_fd`, with the same safety checks as for a
+ * layer. */
+int image_unpack_archive(int fd, int dir_fd, struct error *error);
+
+#endif

@@ -1,0 +1,88 @@
+/* Internals of layer unpacking, shared by layer.c (the tar loop), layer_path.c (entry paths),
+ * layer_entry.c (files, links, whiteouts) and layer_meta.c (owner, mode, attributes, times). */
+#ifndef SHOAL_IMAGE_LAYER_INTERNAL_H
+#define SHOAL_IMAGE_LAYER_INTERNAL_H
+
+#include <archive_entry.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "format/tar_reader.h"
+#include "image/store.h"
+#include "layer.h"
+#include "string_list.h"
+
+/* A sanitized tar path with no leading slash and no ".", ".." or empty component. `text` is
+ * "parent/base", "base" or "" (the root), and `base` points into it. */
+struct layer_path {
+    char text[PATH_MAX];
+    char parent[PATH_MAX]; /* "" for the root. */
+    const char *base;      /* "" for the root. */
+};
+
+struct layer_directory {
+    char *path;
+    struct timespec modified;
+};
+
+struct unpack {
+    int root_fd;
+    struct layer_directories *implied_context;
+    bool has_root; /* The tar had an entry for the root. */
+    const struct image_limits *limits;
+    uint64_t *bytes_left;
+    struct layer_info info;
+    struct image_strings *warnings;
+    struct tar *tar;
+    /* The last entry's directory, or -1. It is cached because tars are ordered by directory. */
+    int parent_fd;
+    char parent_path[PATH_MAX];
+    char parent_real[PATH_MAX]; /* `parent_path` with symbolic links resolved. */
+    /* Directory times, applied after all entries have been created. */
+    struct layer_directory *directories;
+    size_t directories_count, directories_capacity;
+    size_t directories_bytes; /* At most LAYER_DIRECTORIES_BYTES_MAX. */
+};
+
+/* layer_path.c */
+int layer_path_parse(const struct image_limits *limits, const char *name,
+                     struct layer_path *ret_path, struct error *error);
+/* Returns true if a parent component has a whiteout name. These are AUFS leftovers, which must not
+ * be created. */
+bool layer_path_is_inside_whiteout(const struct layer_path *path);
+/* Gets the parent directory's descriptor, which is valid until the next call. See
+ * layer_resolve_directory(). */
+int layer_parent_open(struct unpack *unpack, const char *parent, int *ret_fd, struct error *error);
+/* Closes the cached descriptor. This is unnecessary after removing an entry, which is never the
+ * cached parent. */
+void layer_parent_forget(struct unpack *unpack);
+/* Opens directory `name` in `dir_fd`, creating it if necessary. If it replaces a whiteout of the
+ * same layer, it becomes opaque so that lower layers stay hidden. */
+int layer_directory_open(int dir_fd, const char *name, bool replace, int *ret_fd,
+                         struct error *error);
+int layer_set_opaque(int dir_fd, struct error *error);
+bool layer_is_whiteout(const struct stat *status);
+
+/* layer_resolve.c: opens a directory, following symbolic links and creating missing components.
+ * `ret_real` receives the resolved path. */
+int layer_resolve_directory(struct unpack *unpack, const char *directory,
+                            char ret_real[static PATH_MAX], int *ret_fd, struct error *error);
+
+/* layer_entry.c */
+int layer_entry_apply(struct unpack *unpack, struct archive_entry *entry, struct error *error);
+
+/* layer_meta.c */
+/* Returns true for extended attributes that belong in an image: file capabilities and application
+ * data. Drops user.overlay.*, the build host's labels and ACLs, and trusted.*, because overlayfs
+ * obeys trusted.overlay.redirect and metacopy. */
+bool layer_meta_is_kept(const char *name);
+int layer_meta_set_fd(struct unpack *unpack, int fd, struct archive_entry *entry,
+                      struct error *error);
+/* Sets metadata by name, for symbolic links and FIFOs, which cannot be opened. */
+int layer_meta_set_at(int dir_fd, const char *name, struct archive_entry *entry,
+                      struct error *error);
+struct timespec layer_meta_modified(struct archive_entry *entry);
+
+#endif

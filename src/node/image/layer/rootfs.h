@@ -1,0 +1,29 @@
+/* Reads files of an image as a container would see them, honoring whiteouts, opaque directories and
+ * symbolic links like overlayfs, and never escaping the layers. */
+#ifndef SHOAL_IMAGE_LAYER_ROOTFS_H
+#define SHOAL_IMAGE_LAYER_ROOTFS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <sys/stat.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "image/image.h"
+
+/* Reads the file at `path`, which is absolute within the image. Fails with ERROR_NOT_FOUND,
+ * ERROR_INVALID if it is not a regular file, or ERROR_LIMIT above `size_bytes_max`. */
+int rootfs_read(const struct image *image, const char *path, size_t size_bytes_max,
+                struct buf *contents, struct error *error);
+
+/* The type of file that the merged layers have at a path. */
+enum rootfs_found { ROOTFS_NOTHING, ROOTFS_DIRECTORY, ROOTFS_LINK, ROOTFS_OTHER };
+
+/* Looks up the relative `path` in `layer_fds` (topmost first) without following links. `ret_status`
+ * and `ret_layer_fd` refer to the topmost layer that has it. */
+enum rootfs_found rootfs_lookup(const int *layer_fds, size_t layers_count, const char *path,
+                                struct stat *ret_status, int *ret_layer_fd);
+/* Returns true if this layer directory hides the lower layers. */
+bool rootfs_is_opaque(int dir_fd);
+
+#endif

@@ -1,0 +1,66 @@
+/* An extracted image archive or layout directory. Each file is hashed and copied to a numbered file
+ * in a temporary directory. Its original name is only a lookup key and is never used as a path. */
+#ifndef SHOAL_IMAGE_LOAD_BUNDLE_H
+#define SHOAL_IMAGE_LOAD_BUNDLE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "base/tree.h"
+#include "image/reference.h"
+#include "image/store.h"
+
+#define BUNDLE_NAME_BYTES_MAX 1024
+/* The size limit of registries for manifests (OCI distribution spec 1.1, "Pushing Manifests"), also
+ * applied to configurations. */
+#define BUNDLE_JSON_BYTES_MAX ((size_t)4 << 20)
+
+/* Either `link_target` is set, or `size_bytes` and `digest` describe the file named `number` in the
+ * temporary directory. */
+struct bundle_file {
+    RB_ENTRY(bundle_file) by_name;
+    char *name;
+    /* Another name in the bundle (`docker save` links identical layers), or NULL. */
+    char *link_target;
+    uint32_t number;
+    uint64_t size_bytes;
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+};
+
+RB_HEAD(bundle_files, bundle_file);
+
+struct bundle {
+    int dir_fd;             /* The temporary directory; not owned. */
+    uint32_t numbers_count; /* Files created, including replaced ones; at most `files_max`. */
+    uint32_t files_max;
+    uint64_t bytes, bytes_max;
+    struct bundle_files files;
+};
+
+void bundle_init(struct bundle *bundle, int dir_fd, const struct image_limits *limits);
+void bundle_fini(struct bundle *bundle);
+
+/* Reads the whole archive from `fd` and verifies each `blobs/sha256/<hex>` file against its
+ * name. */
+int bundle_add_archive(struct bundle *bundle, int fd, const struct image_limits *limits,
+                       struct error *error);
+/* Copies a layout directory. Its symbolic links become links within the bundle. */
+int bundle_add_directory(struct bundle *bundle, int dir_fd, struct error *error);
+
+/* Finds a file, following up to 8 links. Returns NULL if there is none. */
+const struct bundle_file *bundle_find(const struct bundle *bundle, const char *name);
+/* Finds "blobs/sha256/<hex>". */
+const struct bundle_file *bundle_find_blob(const struct bundle *bundle, const char *digest);
+int bundle_open(const struct bundle *bundle, const struct bundle_file *file, struct error *error);
+/* Reads a JSON file. Fails with ERROR_LIMIT above BUNDLE_JSON_BYTES_MAX. */
+int bundle_read(const struct bundle *bundle, const struct bundle_file *file, struct buf *contents,
+                struct error *error);
+
+/* Normalizes "./a//b" to "a/b", and the root to "". Fails with ERROR_DENIED for "..", and
+ * ERROR_LIMIT if the name is too long. */
+int bundle_normalize(const char *name, char ret_name[static BUNDLE_NAME_BYTES_MAX],
+                     struct error *error);
+
+#endif

@@ -1,0 +1,325 @@
+/* Commits a plan to the store in a crash-safe order: unpack into tmp/, sync, rename blobs and
+ * layers into place, sync again, and finally replace index.json, which makes the images visible. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "files.h"
+#include "image/digest.h"
+#include "store/layer_fixup.h"
+#include "store/store_internal.h"
+#include "store/unpacked.h"
+#include "string_list.h"
+
+/* A distinct layer of the load. */
+struct commit_layer {
+    struct layer_info info;
+    bool is_new; /* Unpacked in the temporary directory as "layer-<hex>". */
+};
+
+struct commit {
+    struct image_store *store;
+    int dir_fd;
+    const struct bundle *bundle;
+    const struct plan *plan;
+    const struct image_load_options *options;
+    struct image_strings *warnings;
+    uint64_t bytes_left;
+    struct commit_layer *layers;
+    size_t layers_count, layers_capacity;
+};
+
+static const struct commit_layer *find_layer(const struct commit *commit, const char *diff_id)
+{
+    for (size_t i = 0; i < commit->layers_count; i++)
+        if (strcmp(commit->layers[i].info.diff_id, diff_id) == 0)
+            return &commit->layers[i];
+    return NULL;
+}
+
+static void layer_tmp_name(const char *diff_id, char name[static 80])
+{
+    (void)snprintf(name, 80, "layer-%s", digest_hex(diff_id));
+}
+
+/* Opens the layer's blob from the archive, or from the store if the archive omits it. */
+static int open_blob(const struct commit *commit, const struct plan_layer *layer,
+                     struct error *error)
+{
+    struct stat status;
+    if (layer->file != NULL)
+        return bundle_open(commit->bundle, layer->file, error);
+    int fd = files_open_beneath(commit->store->blobs_fd, digest_hex(layer->digest), O_RDONLY, 0);
+    if (fd >= 0 && fstat(fd, &status) == 0 && (uint64_t)status.st_size == layer->size_bytes)
+        return fd;
+    files_close(fd);
+    return error_set(error, ERROR_CORRUPT,
+                     "the archive is truncated or incomplete: the layer is missing, and this node "
+                     "does not have it");
+}
+
+static int unpack_layer(struct commit *commit, const struct plan_layer *layer,
+                        struct layer_info *ret_info, struct error *error)
+{
+    char name[80];
+    layer_tmp_name(layer->diff_id, name);
+    int fd = open_blob(commit, layer, error);
+    if (fd < 0)
+        return -1;
+    const struct unpacked_source source = {
+        .fd = fd, .digest = layer->digest, .diff_id = layer->diff_id};
+    int result = unpacked_create(commit->dir_fd, name, &source, &commit->options->limits,
+                                 &commit->bytes_left, ret_info, commit->warnings, error);
+    files_close(fd);
+    return result;
+}
+
+/* Returns true if a stored image already pairs this blob with this diff ID. */
+static bool is_known_pair(const struct commit *commit, const struct plan_layer *layer)
+{
+    for (size_t i = 0; i < commit->store->index.count; i++) {
+        const struct index_image *image = &commit->store->index.items[i];
+        if (image->blobs_count != image->layers_count + 2)
+            continue; /* Its layer blobs were discarded. */
+        for (size_t j = 0; j < image->layers_count; j++)
+            if (strcmp(image->layers[j].digest, layer->diff_id) == 0 &&
+                strcmp(image->blobs[j + 2].digest, layer->digest) == 0)
+                return true;
+    }
+    return false;
+}
+
+/* Verifies that the blob matches a layer that the store already has, since a manifest is about to
+ * link them. An uncompressed tar has already been hashed. */
+static int verify_layer(const struct commit *commit, const struct plan_layer *layer,
+                        struct error *error)
+{
+    char diff_id[IMAGE_DIGEST_BYTES_MAX];
+    if (strcmp(layer->digest, layer->diff_id) == 0 && layer->file != NULL)
+        return 0;
+    int fd = open_blob(commit, layer, error);
+    if (fd < 0)
+        return -1;
+    bool is_known = layer->file == NULL && is_known_pair(commit, layer);
+    int result = is_known ? 0 : layer_diff_id(fd, &commit->options->limits, diff_id, error);
+    files_close(fd);
+    return result < 0 || is_known ? result : unpacked_check_diff_id(layer->diff_id, diff_id, error);
+}
+
+static int prepare_layer(struct commit *commit, const struct plan_layer *layer, struct error *error)
+{
+    struct commit_layer entry = {.is_new = false};
+    if (find_layer(commit, layer->diff_id) != NULL)
+        return verify_layer(commit, layer, error);
+    int result = store_layer_info(commit->store, layer->diff_id, &entry.info, error);
+    if (result == 0) {
+        result = verify_layer(commit, layer, error);
+    } else {
+        entry.is_new = true;
+        result = unpack_layer(commit, layer, &entry.info, error);
+    }
+    if (result < 0)
+        return error_prefix(error, "layer %s", layer->digest);
+    MEM_GROW(commit->layers, commit->layers_count, commit->layers_capacity);
+    commit->layers[commit->layers_count++] = entry;
+    return 0;
+}
+
+static int write_manifest(struct commit *commit, const struct plan_image *image,
+                          struct error *error)
+{
+    if (image->manifest_text == NULL)
+        return 0;
+    return files_create(commit->dir_fd, image->manifest_digest, image->manifest_text,
+                        image->manifest_bytes, error);
+}
+
+static int prepare(struct commit *commit, struct error *error)
+{
+    for (size_t i = 0; i < commit->plan->count; i++) {
+        const struct plan_image *image = &commit->plan->items[i];
+        for (size_t j = 0; j < image->layers_count; j++)
+            if (prepare_layer(commit, &image->layers[j], error) < 0)
+                return -1;
+        if (write_manifest(commit, image, error) < 0)
+            return -1;
+    }
+    if (syncfs(commit->store->tmp_fd) < 0)
+        return error_set_errno(error, errno, "cannot sync the image store");
+    return 0;
+}
+
+/* Replaces any existing blob, since this copy was just verified and the old one may be corrupt. */
+static int publish_blob(struct commit *commit, const char *tmp_name, const char *digest,
+                        struct error *error)
+{
+    struct stat status;
+    const char *hex = digest_hex(digest);
+    if (renameat(commit->dir_fd, tmp_name, commit->store->blobs_fd, hex) == 0)
+        return 0;
+    int errnum = errno;
+    /* Another image in this load has already published the same blob. */
+    if (errnum == ENOENT &&
+        fstatat(commit->store->blobs_fd, hex, &status, AT_SYMLINK_NOFOLLOW) == 0)
+        return 0;
+    return error_set_errno(error, errnum, "cannot store blob %s", digest);
+}
+
+static int publish_file(struct commit *commit, const struct bundle_file *file, struct error *error)
+{
+    char number[16];
+    (void)snprintf(number, sizeof(number), "%u", file->number);
+    return publish_blob(commit, number, file->digest, error);
+}
+
+static int publish_image(struct commit *commit, const struct plan_image *image, struct error *error)
+{
+    int result = image->manifest == NULL
+                     ? publish_blob(commit, image->manifest_digest, image->manifest_digest, error)
+                     : publish_file(commit, image->manifest, error);
+    if (result == 0)
+        result = publish_file(commit, image->config, error);
+    for (size_t i = 0; result == 0 && i < image->layers_count; i++)
+        if (!commit->options->discard_layer_blobs && image->layers[i].file != NULL)
+            result = publish_file(commit, image->layers[i].file, error);
+    return result;
+}
+
+static int publish_layer(struct commit *commit, const struct commit_layer *layer,
+                         struct error *error)
+{
+    char name[80];
+    if (!layer->is_new)
+        return 0;
+    layer_tmp_name(layer->info.diff_id, name);
+    return unpacked_publish(commit->store, commit->dir_fd, name, layer->info.diff_id, error);
+}
+
+static int publish(struct commit *commit, struct error *error)
+{
+    for (size_t i = 0; i < commit->plan->count; i++)
+        if (publish_image(commit, &commit->plan->items[i], error) < 0)
+            return -1;
+    for (size_t i = 0; i < commit->layers_count; i++)
+        if (publish_layer(commit, &commit->layers[i], error) < 0)
+            return -1;
+    if (fsync(commit->store->blobs_fd) < 0 || fsync(commit->store->layers_fd) < 0)
+        return error_set_errno(error, errno, "cannot sync the image store");
+    return 0;
+}
+
+static struct index_object blob_object(const char *digest, uint64_t size_bytes)
+{
+    struct index_object object = {.size_bytes = size_bytes};
+    memcpy(object.digest, digest, strlen(digest) + 1);
+    return object;
+}
+
+static void fill_entry(const struct commit *commit, const struct plan_image *image,
+                       struct index_image *entry)
+{
+    *entry = (struct index_image){.loaded_wall_s = (uint64_t)time(NULL)};
+    memcpy(entry->id, image->id, sizeof(entry->id));
+    memcpy(entry->manifest_digest, image->manifest_digest, sizeof(entry->manifest_digest));
+    memcpy(entry->index_digest, image->index_digest, sizeof(entry->index_digest));
+    for (size_t i = 0; i < image->references.count; i++)
+        image_strings_add(&entry->references, image->references.items[i]);
+    entry->layers = MEM_NEW_ARRAY(struct index_object, image->layers_count);
+    entry->blobs = MEM_NEW_ARRAY(struct index_object, image->layers_count + 2);
+    entry->blobs[entry->blobs_count++] =
+        blob_object(image->manifest_digest,
+                    image->manifest == NULL ? image->manifest_bytes : image->manifest->size_bytes);
+    entry->blobs[entry->blobs_count++] = blob_object(image->id, image->config->size_bytes);
+    for (size_t i = 0; i < image->layers_count; i++) {
+        const struct plan_layer *from = &image->layers[i];
+        const struct layer_info *info = &find_layer(commit, from->diff_id)->info;
+        struct index_object *layer = &entry->layers[entry->layers_count++];
+        *layer = blob_object(info->diff_id, info->size_bytes);
+        layer->is_root_opaque = info->is_root_opaque;
+        if (!commit->options->discard_layer_blobs)
+            entry->blobs[entry->blobs_count++] = blob_object(from->digest, from->size_bytes);
+    }
+}
+
+struct opener {
+    const struct commit *commit;
+    const struct plan_image *image;
+};
+
+/* Opens the published blob, or the bundle's copy if blobs are discarded. */
+static int open_layer(void *context, size_t index, const char **ret_digest, struct error *error)
+{
+    const struct opener *opener = context;
+    const struct plan_layer *layer = &opener->image->layers[index];
+    *ret_digest = layer->digest;
+    int fd =
+        files_open_beneath(opener->commit->store->blobs_fd, digest_hex(layer->digest), O_RDONLY, 0);
+    return fd >= 0 ? fd : open_blob(opener->commit, layer, error);
+}
+
+/* Adds the plan's images to a copy of the index. The caller frees the copy, even on failure. */
+static int extend_index(struct commit *commit, struct index *ret_index, struct error *error)
+{
+    int result = 0;
+    image_index_copy(&commit->store->index, ret_index);
+    for (size_t i = 0; result == 0 && i < commit->plan->count; i++) {
+        struct index_image entry;
+        struct opener opener = {.commit = commit, .image = &commit->plan->items[i]};
+        fill_entry(commit, opener.image, &entry);
+        result = store_fix_up_layers(commit->store, &entry, &commit->options->limits, open_layer,
+                                     &opener, error);
+        if (result == 0)
+            image_index_add(ret_index, &entry);
+        else
+            index_image_fini(&entry);
+    }
+    return result;
+}
+
+static int commit_all(struct commit *commit, struct error *error)
+{
+    struct index index;
+    if (prepare(commit, error) < 0)
+        return -1;
+    struct error publish_error = ERROR_INIT;
+    int result = publish(commit, &publish_error);
+    if (result == 0) {
+        result = extend_index(commit, &index, &publish_error);
+        if (result == 0)
+            result = store_replace_index(commit->store, &index, NULL, &publish_error);
+        else
+            image_index_fini(&index);
+    }
+    if (result < 0) {
+        /* Remove the published files, which no index references. */
+        uint64_t freed_bytes = 0;
+        struct error ignored = ERROR_INIT;
+        (void)store_sweep(commit->store, &freed_bytes, &ignored);
+        *error = publish_error;
+    }
+    return result;
+}
+
+int store_commit(struct image_store *store, int dir_fd, const struct bundle *bundle,
+                 const struct plan *plan, const struct image_load_options *options,
+                 struct image_strings *warnings, struct error *error)
+{
+    struct commit commit = {
+        .store = store,
+        .dir_fd = dir_fd,
+        .bundle = bundle,
+        .plan = plan,
+        .options = options,
+        .warnings = warnings,
+        .bytes_left = options->limits.unpacked_bytes_max,
+    };
+    int result = commit_all(&commit, error);
+    mem_free(commit.layers);
+    return result;
+}

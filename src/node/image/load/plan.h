@@ -1,0 +1,46 @@
+/* Plans a load before the store is modified: selects the bundle's images for this platform and
+ * finds their names, manifests, configurations and layers. */
+#ifndef SHOAL_IMAGE_LOAD_PLAN_H
+#define SHOAL_IMAGE_LOAD_PLAN_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/error.h"
+#include "bundle.h"
+#include "image/store.h"
+
+struct plan_layer {
+    char diff_id[IMAGE_DIGEST_BYTES_MAX];
+    char digest[IMAGE_DIGEST_BYTES_MAX]; /* Digest of the layer as received. */
+    uint64_t size_bytes;
+    const struct bundle_file *file; /* NULL if omitted, in which case the store must have it. */
+};
+
+/* Either `manifest` or `manifest_text` is set, and `manifest_digest` is its digest. */
+struct plan_image {
+    char id[IMAGE_DIGEST_BYTES_MAX];
+    char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
+    char index_digest[IMAGE_DIGEST_BYTES_MAX]; /* "" unless selected from a nested index. */
+    struct image_strings references;           /* Normalized; empty if untagged. */
+    const struct bundle_file *config;
+    const struct bundle_file *manifest;
+    char *manifest_text; /* Generated for a Docker archive, which has no manifest. */
+    size_t manifest_bytes;
+    struct plan_layer *layers; /* Bottom layer first. */
+    size_t layers_count;
+};
+
+/* Has at least one image, and borrows the files of its bundle. */
+struct plan {
+    struct plan_image *items;
+    size_t count;
+};
+
+/* Builds the plan. All limits in `options` must be set. Runs only the cheap checks: document
+ * digests and sizes, the presence of layers, and the architecture. */
+int plan_create(const struct bundle *bundle, const struct image_load_options *options,
+                struct plan *ret_plan, struct image_strings *warnings, struct error *error);
+void plan_fini(struct plan *plan);
+
+#endif

@@ -1,0 +1,149 @@
+#include "image/archive.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/json_text.h"
+#include "image/digest.h"
+#include "image/pack.h"
+
+int image_archive_open(struct image_archive *archive, int dir_fd, struct error *error)
+{
+    archive->manifests = json_array();
+    archive->fd = openat(dir_fd, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+    return archive->fd < 0 ? error_set_errno(error, errno, "cannot create a file") : 0;
+}
+
+void image_archive_close(struct image_archive *archive)
+{
+    if (archive->fd >= 0)
+        (void)close(archive->fd);
+    json_decref(archive->manifests);
+}
+
+/* ---- entries */
+
+/* Skips space for the header. The caller then writes the contents to the descriptor. */
+static int begin_entry(struct image_archive *archive, struct error *error)
+{
+    archive->entry_offset_bytes = lseek(archive->fd, 0, SEEK_END);
+    return lseek(archive->fd, IMAGE_TAR_BLOCK_BYTES, SEEK_CUR) < 0
+               ? error_set_errno(error, errno, "seek")
+               : 0;
+}
+
+static int end_entry(struct image_archive *archive, const char *name, struct error *error)
+{
+    uint8_t header[IMAGE_TAR_BLOCK_BYTES];
+    off_t end = lseek(archive->fd, 0, SEEK_END);
+    uint64_t size_bytes = (uint64_t)(end - archive->entry_offset_bytes - IMAGE_TAR_BLOCK_BYTES);
+    const struct image_tar_entry entry = {
+        .type = '0', .path = name, .mode = 0644, .size_bytes = size_bytes};
+    image_tar_header(&entry, header);
+    off_t padded = end + (off_t)((IMAGE_TAR_BLOCK_BYTES - size_bytes % IMAGE_TAR_BLOCK_BYTES) %
+                                 IMAGE_TAR_BLOCK_BYTES);
+    if (pwrite(archive->fd, header, sizeof(header), archive->entry_offset_bytes) !=
+            sizeof(header) ||
+        ftruncate(archive->fd, padded) < 0)
+        return error_set_errno(error, errno, "cannot write the image");
+    return 0;
+}
+
+static void blob_name(const char *digest, char name[static 100])
+{
+    (void)snprintf(name, 100, "blobs/sha256/%s", digest + strlen("sha256:"));
+}
+
+static int add_text(struct image_archive *archive, const char *name, const char *text,
+                    struct error *error)
+{
+    size_t size_bytes = strlen(text);
+    if (begin_entry(archive, error) < 0)
+        return -1;
+    if (write(archive->fd, text, size_bytes) != (ssize_t)size_bytes)
+        return error_set_errno(error, errno, "cannot write the image");
+    return end_entry(archive, name, error);
+}
+
+/* Adds a JSON document as a blob and returns its descriptor in `ret_descriptor`. */
+static int add_document(struct image_archive *archive, const json_t *document,
+                        const char *media_type, json_t **ret_descriptor, struct error *error)
+{
+    char name[100];
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    char *text = json_dumps(document, JSON_COMPACT | JSON_SORT_KEYS);
+    digest_of(text, strlen(text), digest);
+    blob_name(digest, name);
+    int result = add_text(archive, name, text, error);
+    if (result == 0)
+        *ret_descriptor = json_pack("{s:s, s:s, s:I}", "mediaType", media_type, "digest", digest,
+                                    "size", (json_int_t)strlen(text));
+    free(text);
+    return result;
+}
+
+/* ---- layers and images */
+
+int image_archive_add_layer(struct image_archive *archive, const char *directory,
+                            struct image_created_layer *ret_layer, struct error *error)
+{
+    char name[100];
+    struct image_created_layer layer;
+    int dir_fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir_fd < 0)
+        return error_set_errno(error, errno, "%s", directory);
+    int result = begin_entry(archive, error);
+    if (result == 0)
+        result = image_create_layer(dir_fd, archive->fd, &layer, error);
+    (void)close(dir_fd);
+    if (result < 0)
+        return -1;
+    blob_name(layer.digest, name);
+    *ret_layer = layer;
+    return end_entry(archive, name, error);
+}
+
+int image_archive_add_image(struct image_archive *archive, const json_t *config,
+                            const json_t *layers, const char *name,
+                            char ret_id[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
+{
+    json_t *descriptor = NULL;
+    if (add_document(archive, config, "application/vnd.oci.image.config.v1+json", &descriptor,
+                     error) < 0)
+        return -1;
+    (void)snprintf(ret_id, IMAGE_DIGEST_BYTES_MAX, "%s",
+                   json_text(json_object_get(descriptor, "digest")));
+    json_t *manifest = json_pack("{s:i, s:s, s:o, s:O}", "schemaVersion", 2, "mediaType",
+                                 "application/vnd.oci.image.manifest.v1+json", "config", descriptor,
+                                 "layers", layers);
+    int result = add_document(archive, manifest, "application/vnd.oci.image.manifest.v1+json",
+                              &descriptor, error);
+    json_decref(manifest);
+    if (result < 0)
+        return -1;
+    if (name != NULL)
+        (void)json_object_set_new(descriptor, "annotations",
+                                  json_pack("{s:s}", "io.containerd.image.name", name));
+    return json_array_append_new(archive->manifests, descriptor);
+}
+
+int image_archive_finish(struct image_archive *archive, struct error *error)
+{
+    static const char end[2 * IMAGE_TAR_BLOCK_BYTES];
+    json_t *index = json_pack("{s:i, s:O}", "schemaVersion", 2, "manifests", archive->manifests);
+    char *text = json_dumps(index, JSON_COMPACT);
+    int result = add_text(archive, "oci-layout", "{\"imageLayoutVersion\":\"1.0.0\"}", error);
+    if (result == 0)
+        result = add_text(archive, "index.json", text, error);
+    free(text);
+    json_decref(index);
+    if (result == 0 && (lseek(archive->fd, 0, SEEK_END) < 0 ||
+                        write(archive->fd, end, sizeof(end)) != sizeof(end) ||
+                        lseek(archive->fd, 0, SEEK_SET) < 0))
+        result = error_set_errno(error, errno, "cannot write the image");
+    return result;
+}

@@ -1,0 +1,349 @@
+#include "pack.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "base/tree.h"
+#include "files.h"
+#include "image/digest.h"
+#include "layer/layer_internal.h"
+#include "store/store_internal.h"
+
+/* The depth that image_store_load() accepts. */
+#define DEPTH_MAX 256
+/* Limit for the name list or one value (xattr(7)). */
+#define ATTRIBUTES_BYTES_MAX ((size_t)64 << 10)
+/* Limits the memory for sorted directory listings and for the paths of hard links: enough for a
+ * million files with names of usual length. */
+#define NAMES_BYTES_MAX     ((size_t)128 << 20)
+#define NAME_OVERHEAD_BYTES 64 /* For the pointer or tree node, and the allocator. */
+
+/* The first path seen for a hard-linked file. */
+struct linked {
+    RB_ENTRY(linked) by_inode;
+    dev_t device;
+    ino_t inode;
+    char *path;
+};
+
+static int compare_linked(const struct linked *a, const struct linked *b)
+{
+    if (a->device != b->device)
+        return a->device < b->device ? -1 : 1;
+    return a->inode == b->inode ? 0 : a->inode < b->inode ? -1 : 1;
+}
+
+RB_HEAD(linked_tree, linked);
+TREE_GENERATE(linked_tree, linked, by_inode, compare_linked)
+
+/* A directory whose entries are being written. */
+struct level {
+    int fd;
+    struct image_strings names; /* Sorted. */
+    size_t next;                /* Index of the next name to write. */
+    size_t path_bytes;          /* Length of the directory's own path. */
+};
+
+struct packer {
+    struct tar_writer *writer;
+    struct buf records; /* pax records for the next entry. */
+    struct linked_tree linked;
+    char path[PATH_MAX]; /* The current entry; "" for the root. */
+    struct level levels[DEPTH_MAX];
+    size_t depth;
+    size_t names_bytes; /* Total so far, at most NAMES_BYTES_MAX. */
+    char value[ATTRIBUTES_BYTES_MAX];
+};
+
+static int count_name(struct packer *packer, const char *name, struct error *error)
+{
+    packer->names_bytes += strlen(name) + NAME_OVERHEAD_BYTES;
+    return packer->names_bytes > NAMES_BYTES_MAX
+               ? error_set(error, ERROR_LIMIT, "there are too many files for one layer")
+               : 0;
+}
+
+/* ---- one entry */
+
+/* Adds the extended attributes of `path`, which has the form "/proc/self/fd/N". */
+static int add_attributes(struct packer *packer, const char *path, struct error *error)
+{
+    char keyword[XATTR_NAME_MAX + sizeof("SCHILY.xattr.")];
+    char names[4096];
+    ssize_t names_bytes = listxattr(path, names, sizeof(names));
+    if (names_bytes < 0)
+        return errno == ENOTSUP ? 0
+                                : error_set_errno(error, errno, "cannot list extended attributes");
+    for (const char *name = names; name < names + names_bytes; name += strlen(name) + 1) {
+        if (strcmp(name, "trusted.overlay.redirect") == 0 ||
+            strcmp(name, "trusted.overlay.metacopy") == 0)
+            return error_set(error, ERROR_UNSUPPORTED,
+                             "overlayfs has redirect_dir or metacopy enabled: disable them in "
+                             "/sys/module/overlay/parameters");
+        if (!layer_meta_is_kept(name))
+            continue;
+        ssize_t value_bytes = getxattr(path, name, packer->value, sizeof(packer->value));
+        if (value_bytes < 0)
+            return error_set_errno(error, errno, "cannot read extended attribute %s", name);
+        (void)snprintf(keyword, sizeof(keyword), "SCHILY.xattr.%s", name);
+        tar_add_record(&packer->records, keyword, packer->value, (size_t)value_bytes);
+    }
+    return 0;
+}
+
+static struct image_tar_entry entry_of(char type, const char *path, const struct stat *status)
+{
+    return (struct image_tar_entry){
+        .type = type,
+        .path = path,
+        .mode = status->st_mode,
+        .uid = status->st_uid,
+        .gid = status->st_gid,
+        .time_s = status->st_mtime,
+        .size_bytes = type == '0' ? (uint64_t)status->st_size : 0,
+    };
+}
+
+/* Writes an entry together with the pending pax records. */
+static int add(struct packer *packer, const struct image_tar_entry *entry, int contents_fd,
+               struct error *error)
+{
+    if (strlen(entry->path) > 100)
+        tar_add_record(&packer->records, "path", entry->path, strlen(entry->path));
+    if (entry->link != NULL && strlen(entry->link) > 100)
+        tar_add_record(&packer->records, "linkpath", entry->link, strlen(entry->link));
+    int result = tar_writer_add(packer->writer, entry, &packer->records, contents_fd, error);
+    buf_clear(&packer->records);
+    return result;
+}
+
+/* Adds an empty file named ".wh.<name>" to `directory`. */
+static int add_whiteout(struct packer *packer, const char *directory, size_t directory_bytes,
+                        const char *name, struct error *error)
+{
+    char path[PATH_MAX + 8];
+    const struct stat status = {.st_mode = S_IFREG | 0644};
+    (void)snprintf(path, sizeof(path), "%.*s%s.wh.%s", (int)directory_bytes, directory,
+                   directory_bytes > 0 ? "/" : "", name);
+    const struct image_tar_entry entry = entry_of('0', path, &status);
+    return add(packer, &entry, -1, error);
+}
+
+/* Returns the path under which this file was already written, or NULL if it is new. */
+static const char *find_linked(struct packer *packer, const struct stat *status)
+{
+    if (status->st_nlink < 2)
+        return NULL;
+    struct linked *linked = MEM_NEW(struct linked);
+    *linked = (struct linked){.device = status->st_dev, .inode = status->st_ino};
+    const struct linked *before = RB_INSERT(linked_tree, &packer->linked, linked);
+    if (before != NULL) {
+        mem_free(linked);
+        return before->path;
+    }
+    linked->path = mem_strdup(packer->path);
+    return NULL;
+}
+
+static int add_file(struct packer *packer, int dir_fd, const char *name, const struct stat *status,
+                    struct error *error)
+{
+    char path[64];
+    const char *linked = find_linked(packer, status);
+    struct image_tar_entry entry = entry_of(linked != NULL ? '1' : '0', packer->path, status);
+    if (linked != NULL) {
+        entry.link = linked;
+        return add(packer, &entry, -1, error);
+    }
+    if (status->st_nlink > 1 && count_name(packer, packer->path, error) < 0)
+        return -1;
+    int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0);
+    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    int result =
+        fd < 0 ? error_set_errno(error, errno, "open") : add_attributes(packer, path, error);
+    if (result == 0)
+        result = add(packer, &entry, fd, error);
+    files_close(fd);
+    return result;
+}
+
+static int add_symlink(struct packer *packer, int dir_fd, const char *name,
+                       const struct stat *status, struct error *error)
+{
+    char target[PATH_MAX];
+    ssize_t target_bytes = readlinkat(dir_fd, name, target, sizeof(target) - 1);
+    if (target_bytes < 0)
+        return error_set_errno(error, errno, "cannot read the link");
+    target[target_bytes] = '\0';
+    struct image_tar_entry entry = entry_of('2', packer->path, status);
+    entry.link = target;
+    return add(packer, &entry, -1, error);
+}
+
+/* ---- a directory */
+
+/* Lists a directory's names in sorted order. */
+static int list_names(struct packer *packer, int fd, struct image_strings *names,
+                      struct error *error)
+{
+    int copy = files_open_beneath(fd, ".", O_RDONLY | O_DIRECTORY, 0);
+    DIR *dir = copy < 0 ? NULL : fdopendir(copy);
+    const struct dirent *entry = NULL;
+    int result = 0;
+    if (dir == NULL) {
+        files_close(copy);
+        return error_set_errno(error, errno, "open");
+    }
+    while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+            continue;
+        image_strings_add(names, entry->d_name);
+        result = count_name(packer, entry->d_name, error);
+    }
+    if (result == 0 && errno != 0)
+        result = error_set_errno(error, errno, "read");
+    (void)closedir(dir);
+    image_strings_sort(names);
+    return result;
+}
+
+static bool is_opaque(int fd)
+{
+    char value = '\0';
+    return fgetxattr(fd, "trusted.overlay.opaque", &value, 1) == 1 && value == 'y';
+}
+
+/* Writes the directory's own entry and queues its contents. */
+static int enter_directory(struct packer *packer, int dir_fd, const char *name, struct error *error)
+{
+    char path[64];
+    struct stat status;
+    if (packer->depth == DEPTH_MAX)
+        return error_set(error, ERROR_LIMIT, "directories are nested deeper than %d", DEPTH_MAX);
+    int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
+    struct level *level = &packer->levels[packer->depth++];
+    *level = (struct level){.fd = fd, .path_bytes = strlen(packer->path)};
+    if (fd < 0 || fstat(fd, &status) < 0)
+        return error_set_errno(error, errno, "open");
+    const struct image_tar_entry entry =
+        entry_of('5', packer->path[0] != '\0' ? packer->path : "./", &status);
+    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    if (add_attributes(packer, path, error) < 0 || add(packer, &entry, -1, error) < 0)
+        return -1;
+    if (is_opaque(fd) &&
+        add_whiteout(packer, packer->path, level->path_bytes, ".wh..opq", error) < 0)
+        return -1;
+    return list_names(packer, fd, &level->names, error);
+}
+
+static void leave_directory(struct packer *packer)
+{
+    struct level *level = &packer->levels[--packer->depth];
+    files_close(level->fd);
+    image_strings_fini(&level->names);
+}
+
+static int add_one(struct packer *packer, int dir_fd, const char *name, struct error *error)
+{
+    struct stat status;
+    const char *slash = strrchr(packer->path, '/');
+    size_t directory_bytes = slash != NULL ? (size_t)(slash - packer->path) : 0;
+    if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
+        return error_set_errno(error, errno, "stat");
+    if (layer_is_whiteout(&status))
+        return add_whiteout(packer, packer->path, directory_bytes, name, error);
+    if (S_ISREG(status.st_mode))
+        return add_file(packer, dir_fd, name, &status, error);
+    if (S_ISLNK(status.st_mode))
+        return add_symlink(packer, dir_fd, name, &status, error);
+    if (S_ISFIFO(status.st_mode)) {
+        const struct image_tar_entry entry = entry_of('6', packer->path, &status);
+        return add(packer, &entry, -1, error);
+    }
+    return S_ISDIR(status.st_mode) ? enter_directory(packer, dir_fd, name, error) : 0;
+}
+
+/* After a failure, `packer->path` names the entry that failed. */
+static int add_tree(struct packer *packer, int dir_fd, struct error *error)
+{
+    int result = enter_directory(packer, dir_fd, ".", error);
+    while (packer->depth > 0) {
+        struct level *level = &packer->levels[packer->depth - 1];
+        if (result < 0 || level->next == level->names.count) {
+            leave_directory(packer);
+            continue;
+        }
+        const char *name = level->names.items[level->next++];
+        size_t free_bytes = sizeof(packer->path) - level->path_bytes;
+        int added = snprintf(packer->path + level->path_bytes, free_bytes, "%s%s",
+                             level->path_bytes > 0 ? "/" : "", name);
+        result = (size_t)added >= free_bytes ? error_set(error, ERROR_LIMIT, "its path is too long")
+                                             : add_one(packer, level->fd, name, error);
+    }
+    return result;
+}
+
+int image_create_layer(int dir_fd, int out_fd, struct image_created_layer *ret_layer,
+                       struct error *error)
+{
+    char quoted[QUOTED_BYTES_MAX];
+    struct packer *packer = MEM_NEW(struct packer);
+    packer->writer = tar_writer_new(out_fd);
+    int result = add_tree(packer, dir_fd, error);
+    if (result < 0)
+        (void)error_prefix(error, "/%s", text_quote(packer->path, quoted));
+    else
+        result = tar_writer_finish(packer->writer, ret_layer, error);
+    struct linked *linked = NULL;
+    while ((linked = RB_ROOT(&packer->linked)) != NULL) {
+        (void)RB_REMOVE(linked_tree, &packer->linked, linked);
+        mem_free(linked->path);
+        mem_free(linked);
+    }
+    buf_fini(&packer->records);
+    tar_writer_free(packer->writer);
+    mem_free(packer);
+    return result;
+}
+
+/* ---- archives */
+
+bool image_is_archive(int fd)
+{
+    struct stream *stream = NULL;
+    struct archive_entry *entry = NULL;
+    struct error ignored = ERROR_INIT;
+    const struct stream_limits limits = {
+        .input_bytes_max = UINT64_MAX, .output_bytes_max = UINT64_MAX, .ratio_max = UINT32_MAX};
+    if (lseek(fd, 0, SEEK_SET) < 0 || stream_new(fd, &limits, &stream, &ignored) < 0)
+        return false;
+    struct tar *tar = tar_new(stream, NULL, TAR_END_OPTIONAL);
+    bool found = tar_next(tar, &entry, &ignored) == 0 && entry != NULL;
+    tar_free(tar);
+    stream_free(stream);
+    return found && lseek(fd, 0, SEEK_SET) == 0;
+}
+
+int image_unpack_archive(int fd, int dir_fd, struct error *error)
+{
+    struct layer_directories implied_context = {.below_count = 0};
+    struct layer_info info;
+    struct image_strings warnings = {.items = NULL};
+    const struct image_load_options options = store_options(NULL);
+    uint64_t bytes_left = options.limits.unpacked_bytes_max;
+    int result = layer_unpack(fd, "", dir_fd, &implied_context, &options.limits, &bytes_left, &info,
+                              &warnings, error);
+    buf_fini(&implied_context.implied);
+    image_strings_fini(&warnings);
+    return result;
+}

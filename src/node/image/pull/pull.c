@@ -1,0 +1,440 @@
+/* Pulls an image: the manifest for this platform, the configuration, the layers, and finally the
+ * index entry. Blobs and layers are published as soon as they are verified. This is safe because
+ * without an index entry they are only garbage. */
+#include "pull.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/architecture.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "files.h"
+#include "format/config.h"
+#include "format/platform.h"
+#include "image/digest.h"
+#include "store/layer_fixup.h"
+#include "string_list.h"
+
+/* Concurrent layer downloads, as in Docker. */
+#define THREADS_MAX 3
+/* Allows index -> manifest, plus a registry's own nesting. */
+#define INDEX_DEPTH_MAX 4
+
+int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
+                      struct error *error)
+{
+    sigset_t all;
+    sigset_t before;
+    (void)sigfillset(&all); /* The new thread inherits this mask. */
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    int errnum = pthread_create(thread, NULL, run, context);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return errnum == 0 ? 0 : error_set_errno(error, errnum, "cannot start a thread");
+}
+
+/* ---- documents */
+
+static int check_document(const struct buf *text, const char *digest, struct error *error)
+{
+    char found[IMAGE_DIGEST_BYTES_MAX];
+    digest_of(buf_text(text), text->size_bytes, found);
+    if (strcmp(found, digest) == 0)
+        return 0;
+    return error_set(error, ERROR_CORRUPT, "digest mismatch: expected %s, received %s", digest,
+                     found);
+}
+
+/* Reads a document from the store. Returns false if it is missing or corrupt. */
+static bool read_stored(const struct pull *pull, const char *digest, struct buf *text)
+{
+    struct error ignored = ERROR_INIT;
+    if (files_read(pull->store->blobs_fd, digest_hex(digest), IMAGE_MANIFEST_BYTES_MAX, text,
+                   &ignored) == 0 &&
+        check_document(text, digest, &ignored) == 0)
+        return true;
+    buf_clear(text);
+    return false;
+}
+
+/* Reads the manifest or index for `reference` into `pull->manifest_text`. */
+static int get_manifest(struct pull *pull, const struct image_reference *reference,
+                        struct error *error)
+{
+    struct buf *text = &pull->manifest_text;
+    buf_clear(text);
+    if (reference->digest[0] != '\0' && !pull->source->authorizes &&
+        read_stored(pull, reference->digest, text))
+        return 0;
+    int result = 0;
+    do {
+        buf_clear(text);
+        result = pull->source->manifest(pull->source->context, reference, text, error);
+        if (result == 0 && reference->digest[0] != '\0')
+            result = check_document(text, reference->digest, error);
+    } while (result < 0 && reference->digest[0] != '\0' &&
+             pull_try_other_origin(pull, reference->digest, error));
+    return result;
+}
+
+static int choose(struct pull *pull, const char **ret_digest, const char **ret_type,
+                  struct error *error)
+{
+    const struct descriptors *members = &pull->manifest.manifests;
+    for (int wanted = PLATFORM_FITNESS_MAX; wanted > 0; wanted--)
+        for (size_t i = 0; i < members->count; i++)
+            if (platform_fitness(pull->options.architecture, &members->items[i]) == wanted) {
+                *ret_digest = members->items[i].digest;
+                *ret_type = members->items[i].media_type;
+                return 0;
+            }
+    platform_mismatch(pull->options.architecture, members, error);
+    return -1;
+}
+
+static int resolve(struct pull *pull, struct error *error)
+{
+    struct image_reference reference = pull->reference;
+    char media_type[256] = "";
+    for (int depth = 0; depth <= INDEX_DEPTH_MAX; depth++) {
+        const char *digest = NULL;
+        const char *type = NULL;
+        struct manifest *manifest = &pull->manifest;
+        if (get_manifest(pull, &reference, error) < 0)
+            return -1;
+        digest_of(buf_text(&pull->manifest_text), pull->manifest_text.size_bytes,
+                  pull->manifest_digest);
+        if (depth == 0)
+            memcpy(pull->digest, pull->manifest_digest, sizeof(pull->digest));
+        manifest_fini(manifest);
+        *manifest = (struct manifest){.is_index = false};
+        if (manifest_parse(buf_text(&pull->manifest_text), pull->manifest_text.size_bytes,
+                           media_type, manifest, error) < 0)
+            return error_prefix(error, "manifest %s", pull->manifest_digest);
+        if (!manifest->is_index)
+            return 0;
+        if (depth == 0) {
+            memcpy(pull->index_digest, pull->digest, sizeof(pull->index_digest));
+            buf_append(&pull->index_text, pull->manifest_text.data, pull->manifest_text.size_bytes);
+        }
+        if (choose(pull, &digest, &type, error) < 0)
+            return -1;
+        memcpy(reference.digest, digest, strlen(digest) + 1);
+        (void)snprintf(media_type, sizeof(media_type), "%s", type);
+    }
+    return error_set(error, ERROR_LIMIT, "indexes are nested deeper than %d", INDEX_DEPTH_MAX);
+}
+
+static int on_config_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
+{
+    (void)error; /* pull_transfer() enforces the size, which was already checked. */
+    buf_append(context, data, size_bytes);
+    return 0;
+}
+
+static int check_config(const struct pull *pull, const struct image_config *config,
+                        struct error *error)
+{
+    char os[QUOTED_BYTES_MAX];
+    char architecture[QUOTED_BYTES_MAX];
+    if (!platform_fits(pull->options.architecture, config->os, config->architecture))
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "the image is for %s/%s, but this node is linux/%s",
+                         text_quote(config->os, os), text_quote(config->architecture, architecture),
+                         pull->options.architecture);
+    if (pull->diff_ids.count != pull->manifest.layers.count)
+        return error_set(error, ERROR_CORRUPT,
+                         "the configuration lists %zu layers, but the manifest lists %zu",
+                         pull->diff_ids.count, pull->manifest.layers.count);
+    if (pull->diff_ids.count > pull->options.limits.layers_max)
+        return error_set(error, ERROR_LIMIT, "it has %zu layers, more than %u",
+                         pull->diff_ids.count, pull->options.limits.layers_max);
+    return 0;
+}
+
+static int get_config(struct pull *pull, struct error *error)
+{
+    struct image_config config;
+    const struct descriptor *blob = &pull->manifest.config;
+    const struct image_sink sink = {.context = &pull->config_text, .write = on_config_bytes};
+    if (blob->size_bytes > BUNDLE_JSON_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, "its configuration has more than %zu bytes",
+                         BUNDLE_JSON_BYTES_MAX);
+    bool has = read_stored(pull, blob->digest, &pull->config_text);
+    while (!has) {
+        buf_clear(&pull->config_text);
+        has = pull_transfer(pull, blob, 0, &sink, error) == 0 &&
+              check_document(&pull->config_text, blob->digest, error) == 0;
+        if (!has && !pull_try_other_origin(pull, blob->digest, error))
+            return error_prefix(error, "configuration %s", blob->digest);
+    }
+    if (config_parse(buf_text(&pull->config_text), pull->config_text.size_bytes, &config,
+                     &pull->diff_ids, error) < 0)
+        return error_prefix(error, "configuration %s", blob->digest);
+    int result = check_config(pull, &config, error);
+    config_fini(&config);
+    return result;
+}
+
+/* ---- layers */
+
+static int init_layers(struct pull *pull, struct error *error)
+{
+    const struct descriptors *blobs = &pull->manifest.layers;
+    uint64_t total_bytes = 0;
+    pull->layers = MEM_NEW_ARRAY(struct pull_layer, blobs->count);
+    for (size_t i = 0; i < blobs->count; i++) {
+        const struct descriptor *blob = &blobs->items[i];
+        if (blob->size_bytes > pull->options.limits.archive_bytes_max - total_bytes)
+            return error_set(error, ERROR_LIMIT, "it has more than %llu bytes",
+                             (unsigned long long)pull->options.limits.archive_bytes_max);
+        total_bytes += blob->size_bytes;
+        pull->layers[i] = (struct pull_layer){.blob = blob, .diff_id = pull->diff_ids.items[i]};
+    }
+    pull->layers_count = blobs->count;
+    atomic_store(&pull->progress->done_bytes, 0); /* Do not count the configuration. */
+    atomic_store(&pull->progress->total_bytes, total_bytes);
+    return 0;
+}
+
+static void *get_layers(void *context)
+{
+    struct pull *pull = context;
+    pthread_mutex_lock(&pull->lock);
+    while (!pull->failed && pull->next < pull->layers_count) {
+        struct error error = ERROR_INIT;
+        struct pull_layer *layer = &pull->layers[pull->next++];
+        pthread_mutex_unlock(&pull->lock);
+        int result = pull_layer(pull, layer, &error);
+        pthread_mutex_lock(&pull->lock);
+        if (result < 0 && !pull->failed) {
+            pull->failed = true;
+            pull->error = error;
+        }
+    }
+    pthread_mutex_unlock(&pull->lock);
+    return NULL;
+}
+
+/* Downloads the layers on several threads, including the caller's. After a failure the other
+ * threads finish their current layer, which a retry reuses. */
+static int get_all_layers(struct pull *pull, struct error *error)
+{
+    pthread_t threads[THREADS_MAX - 1];
+    size_t count = 0;
+    struct error ignored = ERROR_INIT;
+    while (count < THREADS_MAX - 1 && count + 1 < pull->layers_count &&
+           pull_thread_start(&threads[count], get_layers, pull, &ignored) == 0)
+        count++;
+    (void)get_layers(pull);
+    for (size_t i = 0; i < count; i++)
+        ASSERT(pthread_join(threads[i], NULL) == 0);
+    if (pull->failed)
+        *error = pull->error;
+    return pull->failed ? -1 : 0;
+}
+
+/* ---- the index entry */
+
+static int write_blob(struct pull *pull, const struct buf *text, const char *digest,
+                      struct error *error)
+{
+    char name[48];
+    struct image_store *store = pull->store;
+    store_tmp_name(store, "blob", name);
+    if (files_create(store->tmp_fd, name, text->data, text->size_bytes, error) < 0) {
+        (void)unlinkat(store->tmp_fd, name, 0);
+        return -1;
+    }
+    if (renameat(store->tmp_fd, name, store->blobs_fd, digest_hex(digest)) < 0)
+        return error_set_errno(error, errno, "cannot store blob %s", digest);
+    return 0;
+}
+
+static struct index_object object_of(const char *digest, uint64_t size_bytes)
+{
+    struct index_object object = {.size_bytes = size_bytes};
+    memcpy(object.digest, digest, strlen(digest) + 1);
+    return object;
+}
+
+static void fill_entry(const struct pull *pull, struct index_image *entry)
+{
+    char text[IMAGE_REFERENCE_BYTES_MAX];
+    *entry = (struct index_image){.loaded_wall_s = (uint64_t)time(NULL),
+                                  .is_pulled = pull->options.name == NULL};
+    memcpy(entry->id, pull->manifest.config.digest, sizeof(entry->id));
+    memcpy(entry->manifest_digest, pull->manifest_digest, sizeof(entry->manifest_digest));
+    memcpy(entry->index_digest, pull->index_digest, sizeof(entry->index_digest));
+    if (pull->name.digest[0] == '\0') /* Otherwise the image is found by its digest. */
+        image_strings_add(&entry->references, image_reference_format(&pull->name, text));
+    entry->layers = MEM_NEW_ARRAY(struct index_object, pull->layers_count);
+    entry->blobs = MEM_NEW_ARRAY(struct index_object, pull->layers_count + 3);
+    if (pull->index_digest[0] != '\0')
+        entry->blobs[entry->blobs_count++] =
+            object_of(pull->index_digest, pull->index_text.size_bytes);
+    entry->blobs[entry->blobs_count++] =
+        object_of(pull->manifest_digest, pull->manifest_text.size_bytes);
+    entry->blobs[entry->blobs_count++] = object_of(entry->id, pull->config_text.size_bytes);
+    for (size_t i = 0; i < pull->layers_count; i++) {
+        const struct pull_layer *layer = &pull->layers[i];
+        struct index_object *object = &entry->layers[entry->layers_count++];
+        *object = object_of(layer->diff_id, layer->info.size_bytes);
+        object->is_root_opaque = layer->info.is_root_opaque;
+        if (pull_has_blob(pull->store, layer->blob))
+            entry->blobs[entry->blobs_count++] =
+                object_of(layer->blob->digest, layer->blob->size_bytes);
+    }
+}
+
+static int open_layer(void *context, size_t index, const char **ret_digest, struct error *error)
+{
+    const struct pull *pull = context;
+    *ret_digest = pull->layers[index].blob->digest;
+    int fd = files_open_beneath(pull->store->blobs_fd, digest_hex(*ret_digest), O_RDONLY, 0);
+    return fd >= 0 ? fd : error_set_errno(error, errno, "cannot open blob %s", *ret_digest);
+}
+
+static int add_to_index(struct pull *pull, struct error *error)
+{
+    struct index index;
+    struct index_image entry;
+    struct image_store *store = pull->store;
+    pthread_mutex_lock(&store->slow);
+    int result = 0;
+    if (pull->index_digest[0] != '\0') /* Peers with another architecture need the index. */
+        result = write_blob(pull, &pull->index_text, pull->index_digest, error);
+    if (result == 0)
+        result = write_blob(pull, &pull->manifest_text, pull->manifest_digest, error);
+    if (result == 0)
+        result = write_blob(pull, &pull->config_text, pull->manifest.config.digest, error);
+    if (result == 0 && fsync(store->blobs_fd) < 0)
+        result = error_set_errno(error, errno, "cannot sync the image store");
+    if (result == 0) {
+        fill_entry(pull, &entry);
+        result = store_fix_up_layers(store, &entry, &pull->options.limits, open_layer, pull, error);
+        if (result < 0)
+            index_image_fini(&entry);
+    }
+    if (result == 0) {
+        image_index_copy(&store->index, &index);
+        image_index_add(&index, &entry);
+        result = store_replace_index(store, &index, NULL, error);
+    }
+    pthread_mutex_unlock(&store->slow);
+    return result;
+}
+
+/* ---- entry points */
+
+static void hold(struct pull *pull, void (*change)(struct holds *holds, const char *digest))
+{
+    for (size_t i = 0; i < pull->layers_count; i++) {
+        change(&pull->store->holds, pull->layers[i].blob->digest);
+        change(&pull->store->holds, pull->layers[i].diff_id);
+    }
+}
+
+static int run(struct pull *pull, struct error *error)
+{
+    if (resolve(pull, error) < 0 || get_config(pull, error) < 0 || init_layers(pull, error) < 0)
+        return -1;
+    /* Exclude a sweep that has already checked the holds. */
+    pthread_mutex_lock(&pull->store->slow);
+    hold(pull, holds_add);
+    pthread_mutex_unlock(&pull->store->slow);
+    int result = get_all_layers(pull, error);
+    if (result == 0)
+        result = add_to_index(pull, error);
+    hold(pull, holds_drop);
+    return result;
+}
+
+static void hold_one(struct image_store *store, const char *digest)
+{
+    pthread_mutex_lock(&store->slow);
+    holds_add(&store->holds, digest);
+    pthread_mutex_unlock(&store->slow);
+}
+
+int image_store_fetch(struct image_store *store, const char *reference, const char *digest,
+                      uint64_t size_bytes, const struct image_source *source,
+                      struct image_progress *progress, struct error *error)
+{
+    struct pull pull = {.store = store, .source = source, .progress = progress};
+    struct descriptor blob = {.size_bytes = size_bytes};
+    if (image_reference_parse(reference, &pull.reference, error) < 0)
+        return -1;
+    pull.options = store_options(NULL);
+    if (!image_digest_is_valid(digest) || size_bytes > pull.options.limits.archive_bytes_max)
+        return error_set(error, ERROR_INVALID, "invalid blob digest or size");
+    memcpy(blob.digest, digest, strlen(digest) + 1);
+    atomic_store(&progress->total_bytes, size_bytes);
+    hold_one(store, digest);
+    int result = pull_blob(&pull, &blob, error);
+    holds_drop(&store->holds, digest);
+    return result;
+}
+
+enum image_blob_state image_store_blob(struct image_store *store, const char *digest, int *ret_fd)
+{
+    char name[80];
+    const char *hex = digest_hex(digest);
+    enum image_blob_state state = IMAGE_BLOB_DOWNLOADING;
+    int fd = -1;
+    (void)snprintf(name, sizeof(name), PART_PREFIX "%s", hex);
+    if (holds_is_busy(&store->holds, hex))
+        fd = files_open_beneath(store->tmp_fd, name, O_RDONLY, 0);
+    if (fd < 0) { /* Check in this order, since a partial blob may be published at any moment. */
+        state = IMAGE_BLOB_COMPLETE;
+        fd = files_open_beneath(store->blobs_fd, hex, O_RDONLY, 0);
+    }
+    if (ret_fd != NULL)
+        *ret_fd = fd;
+    else
+        files_close(fd);
+    return fd < 0 ? IMAGE_BLOB_NONE : state;
+}
+
+int image_store_pull(struct image_store *store, const char *reference,
+                     const struct image_source *source, const struct image_load_options *options,
+                     struct image_progress *progress,
+                     char ret_digest[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
+{
+    struct pull pull = {.store = store, .source = source, .progress = progress};
+    if (image_reference_parse(reference, &pull.reference, error) < 0)
+        return -1;
+    if (pull.reference.name[0] == '\0')
+        return error_set(error, ERROR_INVALID, "a bare digest does not identify a registry");
+    pull.options = store_options(options);
+    pull.name = pull.reference;
+    if (pull.options.name != NULL &&
+        image_reference_parse(pull.options.name, &pull.name, error) < 0)
+        return -1;
+    if (pull.options.architecture == NULL)
+        pull.options.architecture = ARCHITECTURE;
+    buf_init(&pull.index_text, IMAGE_MANIFEST_BYTES_MAX);
+    buf_init(&pull.manifest_text, IMAGE_MANIFEST_BYTES_MAX);
+    buf_init(&pull.config_text, BUNDLE_JSON_BYTES_MAX);
+    ASSERT(pthread_mutex_init(&pull.lock, NULL) == 0);
+    int result = run(&pull, error);
+    if (result == 0)
+        memcpy(ret_digest, pull.digest, sizeof(pull.digest));
+    (void)pthread_mutex_destroy(&pull.lock);
+    mem_free(pull.layers);
+    image_strings_fini(&pull.diff_ids);
+    manifest_fini(&pull.manifest);
+    buf_fini(&pull.config_text);
+    buf_fini(&pull.manifest_text);
+    buf_fini(&pull.index_text);
+    if (result < 0 && error->code == ERROR_NO_SPACE) {
+        struct error ignored = ERROR_INIT;
+        (void)image_store_clean(store, &ignored);
+    }
+    return result;
+}

@@ -1,0 +1,59 @@
+/* Internals of a pull, shared by pull.c (manifests and the index entry), pull_layer.c (one layer)
+ * and pull_transfer.c (resumable blob transfers). */
+#ifndef SHOAL_IMAGE_PULL_H
+#define SHOAL_IMAGE_PULL_H
+
+#include "format/manifest.h"
+#include "image/source.h"
+#include "store/store_internal.h"
+
+struct pull_layer {
+    const struct descriptor *blob; /* Points into the manifest. */
+    const char *diff_id;
+    struct layer_info info; /* Set once the layer is in the store. */
+};
+
+struct pull {
+    struct image_store *store;
+    const struct image_source *source;
+    struct image_load_options options; /* All limits are set. */
+    struct image_progress *progress;
+    struct image_reference reference;
+    struct image_reference name; /* The name to store the image under. */
+    /* The digests of the document that the reference resolved to, of the manifest for this
+     * platform, and of the outermost index (or ""). */
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
+    char index_digest[IMAGE_DIGEST_BYTES_MAX];
+    struct buf index_text, manifest_text, config_text;
+    struct manifest manifest;
+    struct image_strings diff_ids;
+    struct pull_layer *layers; /* Bottom layer first. */
+    size_t layers_count;
+    /* Shared by the download threads. */
+    pthread_mutex_t lock;
+    size_t next;
+    bool failed;
+    struct error error; /* The first error. */
+};
+
+/* Downloads and unpacks the layer, unless the store already has it. */
+int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error);
+/* Downloads a blob without unpacking it. The caller must have a hold on its digest. */
+int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *error);
+/* Reports a corrupt download to the source. Returns true if a retry will use another origin. */
+bool pull_try_other_origin(const struct pull *pull, const char *digest, const struct error *error);
+
+/* Streams `blob` to `sink` from `offset_bytes` up to the size in its descriptor, resuming after
+ * interruptions. */
+int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t offset_bytes,
+                  const struct image_sink *sink, struct error *error);
+
+/* Starts a thread with all signals blocked. */
+int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
+                      struct error *error);
+
+/* Returns true if blobs/ has the blob. */
+bool pull_has_blob(const struct image_store *store, const struct descriptor *blob);
+
+#endif

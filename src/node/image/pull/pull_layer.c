@@ -1,0 +1,291 @@
+/* Downloads one layer to a file while a thread unpacks it through a socket, so the layer is ready
+ * as soon as its last byte arrives. Both stay in tmp/ until the blob digest and diff ID are
+ * verified. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "dirtree/dirtree.h"
+#include "files.h"
+#include "image/digest.h"
+#include "pull.h"
+#include "store/unpacked.h"
+
+#define READ_BYTES ((size_t)128 << 10)
+
+struct fetch {
+    struct pull *pull;
+    const struct descriptor *blob;
+    struct pull_layer *layer; /* NULL if only the blob is needed. */
+    char part_name[80];       /* The partial blob in tmp/, kept for a retry. */
+    char dir_name[48];        /* The unpacked layer in tmp/. */
+    int part_fd;
+    struct digest *digest;
+    uint64_t have_bytes;
+    int to_fd, from_fd; /* The two ends of the socket to the unpacking thread. */
+    pthread_t thread;
+    int unpack_result;
+    struct error unpack_error;
+};
+
+bool pull_has_blob(const struct image_store *store, const struct descriptor *blob)
+{
+    struct stat status;
+    return fstatat(store->blobs_fd, digest_hex(blob->digest), &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           S_ISREG(status.st_mode) && (uint64_t)status.st_size == blob->size_bytes;
+}
+
+/* ---- unpacking */
+
+static int unpack(struct fetch *fetch, int fd, struct error *error)
+{
+    struct pull *pull = fetch->pull;
+    struct image_strings warnings = {.items = NULL};
+    uint64_t bytes_left = pull->options.limits.unpacked_bytes_max;
+    const struct unpacked_source source = {
+        .fd = fd, .digest = fetch->blob->digest, .diff_id = fetch->layer->diff_id};
+    int result =
+        unpacked_create(pull->store->tmp_fd, fetch->dir_name, &source, &pull->options.limits,
+                        &bytes_left, &fetch->layer->info, &warnings, error);
+    image_strings_fini(&warnings);
+    return result;
+}
+
+static void *unpack_in_thread(void *context)
+{
+    struct fetch *fetch = context;
+    fetch->unpack_result = unpack(fetch, fetch->from_fd, &fetch->unpack_error);
+    /* Aborts the transfer if it is still running. */
+    (void)shutdown(fetch->from_fd, SHUT_RDWR);
+    return NULL;
+}
+
+static int start_unpacking(struct fetch *fetch, struct error *error)
+{
+    int fds[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
+        return error_set_errno(error, errno, "socketpair");
+    fetch->to_fd = fds[0];
+    fetch->from_fd = fds[1];
+    return pull_thread_start(&fetch->thread, unpack_in_thread, fetch, error);
+}
+
+/* ---- downloading */
+
+static int feed_unpacker(struct fetch *fetch, const void *data, size_t size_bytes,
+                         struct error *error)
+{
+    const uint8_t *next = data;
+    while (fetch->layer != NULL && size_bytes > 0) {
+        ssize_t size = send(fetch->to_fd, next, size_bytes, MSG_NOSIGNAL);
+        if (size < 0 && errno == EINTR)
+            continue;
+        if (size < 0) /* The thread has exited and reports its own error. */
+            return error_set_errno(error, errno, "unpack");
+        next += size;
+        size_bytes -= (size_t)size;
+    }
+    return 0;
+}
+
+static int on_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
+{
+    struct fetch *fetch = context;
+    if (files_write_all(fetch->part_fd, data, size_bytes) < 0)
+        return error_set_errno(error, errno, "cannot write to the image store");
+    digest_add(fetch->digest, data, size_bytes);
+    if (feed_unpacker(fetch, data, size_bytes, error) < 0)
+        return -1;
+    fetch->have_bytes += size_bytes;
+    return 0;
+}
+
+/* Replays the data that an earlier attempt downloaded. */
+static int read_part(struct fetch *fetch, struct error *error)
+{
+    uint8_t *data = mem_alloc(READ_BYTES, 1);
+    ssize_t size = 0;
+    int result = 0;
+    while (result == 0 && (size = files_read_full(fetch->part_fd, data, READ_BYTES)) > 0) {
+        digest_add(fetch->digest, data, (size_t)size);
+        fetch->have_bytes += (uint64_t)size;
+        atomic_fetch_add(&fetch->pull->progress->done_bytes, (uint64_t)size);
+        result = feed_unpacker(fetch, data, (size_t)size, error);
+    }
+    mem_free(data);
+    return size < 0 ? error_set_errno(error, errno, "cannot read from the image store") : result;
+}
+
+static int open_part(struct fetch *fetch, struct error *error)
+{
+    struct stat status;
+    int fd =
+        files_open_beneath(fetch->pull->store->tmp_fd, fetch->part_name, O_RDWR | O_CREAT, 0600);
+    if (fd < 0 || fstat(fd, &status) < 0 ||
+        ((uint64_t)status.st_size > fetch->blob->size_bytes && ftruncate(fd, 0) < 0)) {
+        (void)error_set_errno(error, errno, "cannot create a file in tmp/");
+        files_close(fd);
+        return -1;
+    }
+    fetch->part_fd = fd;
+    return 0;
+}
+
+static int check_digest(struct fetch *fetch, struct error *error)
+{
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    digest_take(fetch->digest, digest);
+    if (strcmp(digest, fetch->blob->digest) == 0)
+        return 0;
+    return error_set(error, ERROR_CORRUPT, "digest mismatch: received %s", digest);
+}
+
+static int transfer(struct fetch *fetch, struct error *error)
+{
+    const struct image_sink sink = {.context = fetch, .write = on_bytes};
+    if (read_part(fetch, error) < 0 ||
+        pull_transfer(fetch->pull, fetch->blob, fetch->have_bytes, &sink, error) < 0)
+        return -1;
+    return check_digest(fetch, error);
+}
+
+/* Reports the root cause of a failure: a digest mismatch explains an unpacking error, and an
+ * unpacking error explains a closed socket. */
+static int download(struct fetch *fetch, struct error *error)
+{
+    int result = open_part(fetch, error);
+    if (result == 0 && fetch->layer != NULL)
+        result = start_unpacking(fetch, error);
+    if (result < 0)
+        return -1;
+    fetch->digest = digest_new();
+    result = transfer(fetch, error);
+    digest_free(fetch->digest);
+    if (fetch->layer == NULL)
+        return result;
+    (void)shutdown(fetch->to_fd, SHUT_WR);
+    ASSERT(pthread_join(fetch->thread, NULL) == 0);
+    bool unpack_ended_it = result < 0 && (error->errnum == EPIPE || error->errnum == ECONNRESET);
+    if ((result == 0 || unpack_ended_it) && fetch->unpack_result < 0) {
+        *error = fetch->unpack_error;
+        result = -1;
+    }
+    return result;
+}
+
+/* ---- publishing */
+
+static int publish_layer(struct fetch *fetch, struct error *error)
+{
+    struct image_store *store = fetch->pull->store;
+    struct layer_info info;
+    struct error ignored = ERROR_INIT;
+    const char *diff_id = fetch->layer->diff_id;
+    /* A concurrent load may have added the same layer, and a pod may be using it. */
+    if (store_layer_info(store, diff_id, &info, &ignored) == 0)
+        return 0;
+    return unpacked_publish(store, store->tmp_fd, fetch->dir_name, diff_id, error);
+}
+
+static int publish(struct fetch *fetch, bool has_part, struct error *error)
+{
+    struct image_store *store = fetch->pull->store;
+    int result = 0;
+    if (syncfs(store->tmp_fd) < 0)
+        return error_set_errno(error, errno, "cannot sync the image store");
+    pthread_mutex_lock(&store->slow);
+    if (has_part && renameat(store->tmp_fd, fetch->part_name, store->blobs_fd,
+                             digest_hex(fetch->blob->digest)) < 0)
+        result = error_set_errno(error, errno, "cannot store the blob");
+    if (result == 0 && fetch->layer != NULL)
+        result = publish_layer(fetch, error);
+    if (result == 0 && (fsync(store->blobs_fd) < 0 || fsync(store->layers_fd) < 0))
+        result = error_set_errno(error, errno, "cannot sync the image store");
+    pthread_mutex_unlock(&store->slow);
+    return result;
+}
+
+/* Unpacks a blob that the store already has, left by a removed image or an interrupted pull. */
+static int unpack_blob(struct fetch *fetch, struct error *error)
+{
+    int fd = files_open_beneath(fetch->pull->store->blobs_fd, digest_hex(fetch->blob->digest),
+                                O_RDONLY, 0);
+    if (fd < 0)
+        return error_set_errno(error, errno, "cannot open the blob");
+    int result = unpack(fetch, fd, error);
+    files_close(fd);
+    return result;
+}
+
+/* Keeps the partial blob only after an interruption. After other errors it may be the cause. */
+static bool is_worth_keeping(const struct error *error)
+{
+    return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT;
+}
+
+static int get(struct pull *pull, const struct descriptor *blob, struct pull_layer *layer,
+               struct error *error)
+{
+    struct image_store *store = pull->store;
+    struct fetch fetch = {
+        .pull = pull, .blob = blob, .layer = layer, .part_fd = -1, .to_fd = -1, .from_fd = -1};
+    bool has_blob = pull_has_blob(store, blob);
+    (void)snprintf(fetch.part_name, sizeof(fetch.part_name), PART_PREFIX "%s",
+                   digest_hex(blob->digest));
+    store_tmp_name(store, "layer", fetch.dir_name);
+    int result = has_blob ? unpack_blob(&fetch, error) : download(&fetch, error);
+    if (result == 0)
+        result = publish(&fetch, !has_blob, error);
+    files_close(fetch.to_fd);
+    files_close(fetch.from_fd);
+    files_close(fetch.part_fd);
+    if (result < 0 && !is_worth_keeping(error))
+        (void)unlinkat(store->tmp_fd, fetch.part_name, 0);
+    if (result < 0)
+        atomic_fetch_sub(&pull->progress->done_bytes,
+                         fetch.have_bytes);              /* A retry counts these bytes again. */
+    (void)dirtree_remove(store->tmp_fd, fetch.dir_name); /* Already gone after a success. */
+    if (result == 0 && has_blob)
+        atomic_fetch_add(&pull->progress->done_bytes, blob->size_bytes);
+    return result;
+}
+
+static int get_from_anywhere(struct pull *pull, const struct descriptor *blob,
+                             struct pull_layer *layer, struct error *error)
+{
+    int result = get(pull, blob, layer, error);
+    if (result < 0 && pull_try_other_origin(pull, blob->digest, error))
+        result = get(pull, blob, layer, error);
+    return result;
+}
+
+int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
+{
+    struct holds *holds = &pull->store->holds;
+    struct error ignored = ERROR_INIT;
+    if (!holds_begin(holds, layer->blob->digest, &pull->progress->cancelled))
+        return error_set(error, ERROR_DENIED, "canceled");
+    int result = 0;
+    if (store_layer_info(pull->store, layer->diff_id, &layer->info, &ignored) == 0)
+        atomic_fetch_add(&pull->progress->done_bytes, layer->blob->size_bytes);
+    else
+        result = get_from_anywhere(pull, layer->blob, layer, error);
+    holds_end(holds, layer->blob->digest);
+    return result < 0 ? error_prefix(error, "layer %s", layer->blob->digest) : 0;
+}
+
+int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *error)
+{
+    struct holds *holds = &pull->store->holds;
+    if (!holds_begin(holds, blob->digest, &pull->progress->cancelled))
+        return error_set(error, ERROR_DENIED, "canceled");
+    int result = pull_has_blob(pull->store, blob) ? 0 : get_from_anywhere(pull, blob, NULL, error);
+    holds_end(holds, blob->digest);
+    return result;
+}

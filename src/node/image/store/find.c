@@ -1,0 +1,246 @@
+/* Store queries: finding an image, listing all images, and computing their total size. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/memory.h"
+#include "files.h"
+#include "format/config.h"
+#include "image/digest.h"
+#include "store_internal.h"
+#include "string_list.h"
+
+void image_free(struct image *image)
+{
+    if (image == NULL)
+        return;
+    mem_free(image->id);
+    mem_free(image->manifest_digest);
+    image_strings_fini(&image->references);
+    config_fini(&image->config);
+    image_strings_fini(&image->lowerdirs);
+    mem_free(image->layers_dir);
+    mem_free(image);
+}
+
+/* Copies the references, skipping the ID that serves as the placeholder for an untagged image. */
+static void copy_names(const struct image_strings *from, struct image_strings *to)
+{
+    for (size_t i = 0; i < from->count; i++)
+        if (!image_digest_is_valid(from->items[i]))
+            image_strings_add(to, from->items[i]);
+}
+
+static int read_config(const struct image_store *store, const struct index_image *entry,
+                       struct image *image, struct image_strings *ret_diff_ids, struct error *error)
+{
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    struct buf text = BUF_INIT;
+    int result =
+        files_read(store->blobs_fd, digest_hex(entry->id), BUNDLE_JSON_BYTES_MAX, &text, error);
+    if (result == 0) {
+        digest_of(buf_text(&text), text.size_bytes, digest);
+        if (strcmp(digest, entry->id) != 0)
+            result = error_set(error, ERROR_CORRUPT, "configuration %s is damaged", entry->id);
+    }
+    if (result == 0)
+        result =
+            config_parse(buf_text(&text), text.size_bytes, &image->config, ret_diff_ids, error);
+    image->config_bytes = text.size_bytes;
+    buf_fini(&text);
+    if (result < 0 && error->code == ERROR_NOT_FOUND)
+        error->code = ERROR_CORRUPT; /* The index has the image, but its file is missing. */
+    return result;
+}
+
+static int add_lowerdir(const struct image_store *store, const char *digest, struct image *image,
+                        struct error *error)
+{
+    struct stat status;
+    char name[80];
+    char path[PATH_MAX];
+    const char *layer = digest == NULL ? LAYER_EMPTY : digest_hex(digest);
+    (void)snprintf(name, sizeof(name), "%s/fs", layer);
+    (void)snprintf(path, sizeof(path), "%s/%s", store->layers_path, name);
+    if (fstatat(store->layers_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0 ||
+        !S_ISDIR(status.st_mode))
+        return error_set(error, ERROR_CORRUPT, "layer %s is missing from the store", layer);
+    /* overlayfs rejects a repeated directory (ELOOP). Skipping the lower copy is safe because the
+     * upper one hides all of it. */
+    if (!image_strings_contain(&image->lowerdirs, path))
+        image_strings_add(&image->lowerdirs, path);
+    return 0;
+}
+
+static int add_lowerdirs(const struct image_store *store, const struct index_image *entry,
+                         struct image *image, struct error *error)
+{
+    for (size_t i = entry->layers_count; i > 0; i--) {
+        if (add_lowerdir(store, entry->layers[i - 1].digest, image, error) < 0)
+            return -1;
+        if (entry->layers[i - 1].is_root_opaque)
+            break;
+    }
+    return image->lowerdirs.count == 0 ? add_lowerdir(store, NULL, image, error) : 0;
+}
+
+static int create_image(const struct image_store *store, const struct index_image *entry,
+                        struct image **ret_image, struct error *error)
+{
+    struct image *image = MEM_NEW(struct image);
+    struct image_strings diff_ids = {.items = NULL};
+    int result = read_config(store, entry, image, &diff_ids, error);
+    if (result == 0 && diff_ids.count != entry->layers_count)
+        result = error_set(error, ERROR_CORRUPT, "index.json and configuration %s do not agree",
+                           entry->id);
+    image_strings_fini(&diff_ids);
+    if (result == 0)
+        result = add_lowerdirs(store, entry, image, error);
+    if (result < 0) {
+        image_free(image);
+        return error_prefix(error, "image %s (load it again)", entry->id);
+    }
+    image->id = mem_strdup(entry->id);
+    image->manifest_digest = mem_strdup(entry->manifest_digest);
+    copy_names(&entry->references, &image->references);
+    image->layers_dir = mem_strdup(store->layers_path);
+    image->size_bytes = index_image_bytes(entry);
+    image->is_pulled = entry->is_pulled;
+    *ret_image = image;
+    return 0;
+}
+
+int image_store_find(struct image_store *store, const char *reference, struct image **ret_image,
+                     struct error *error)
+{
+    struct image_reference parsed;
+    char quoted[QUOTED_BYTES_MAX];
+    struct index one = {.items = NULL};
+    if (image_reference_parse(reference, &parsed, error) < 0)
+        return -1;
+    pthread_mutex_lock(&store->fast);
+    long position = image_index_find(&store->index, &parsed);
+    if (position >= 0)
+        image_index_copy(&(struct index){.items = &store->index.items[position], .count = 1}, &one);
+    pthread_mutex_unlock(&store->fast);
+    if (position < 0)
+        return error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on this node",
+                         text_quote(reference, quoted));
+    int result = create_image(store, &one.items[0], ret_image, error);
+    image_index_fini(&one);
+    return result;
+}
+
+bool image_store_has(struct image_store *store, const struct image_reference *reference,
+                     struct image_known *ret_known)
+{
+    pthread_mutex_lock(&store->fast);
+    long position = image_index_find(&store->index, reference);
+    if (position >= 0) {
+        const struct index_image *image = &store->index.items[position];
+        *ret_known = (struct image_known){.is_pulled = image->is_pulled};
+        for (size_t i = 0; i < store->pins_count; i++)
+            ret_known->pins_count += strcmp(store->pins[i].image_id, image->id) == 0;
+        memcpy(ret_known->id, image->id, sizeof(image->id));
+        memcpy(ret_known->manifest_digest, image->manifest_digest, sizeof(image->manifest_digest));
+        memcpy(ret_known->index_digest, image->index_digest, sizeof(image->index_digest));
+    }
+    pthread_mutex_unlock(&store->fast);
+    return position >= 0;
+}
+
+static int compare_summaries(const void *a, const void *b)
+{
+    const struct image_summary *left = a;
+    const struct image_summary *right = b;
+    if ((left->references.count == 0) != (right->references.count == 0))
+        return left->references.count == 0 ? 1 : -1;
+    int order = left->references.count == 0
+                    ? 0
+                    : strcmp(left->references.items[0], right->references.items[0]);
+    if (order == 0)
+        order = strcmp(left->id, right->id);
+    return order != 0 ? order : strcmp(left->manifest_digest, right->manifest_digest);
+}
+
+void image_store_list(struct image_store *store, struct image_list *ret_list)
+{
+    struct image_list list = {.items = NULL};
+    pthread_mutex_lock(&store->fast);
+    list.items = MEM_NEW_ARRAY(struct image_summary, store->index.count);
+    for (; list.count < store->index.count; list.count++) {
+        const struct index_image *entry = &store->index.items[list.count];
+        struct image_summary *summary = &list.items[list.count];
+        summary->id = mem_strdup(entry->id);
+        summary->manifest_digest = mem_strdup(entry->manifest_digest);
+        copy_names(&entry->references, &summary->references);
+        summary->size_bytes = index_image_bytes(entry);
+        summary->loaded_wall_s = entry->loaded_wall_s;
+        for (size_t i = 0; i < store->pins_count; i++)
+            summary->pins_count += strcmp(store->pins[i].image_id, entry->id) == 0;
+    }
+    pthread_mutex_unlock(&store->fast);
+    if (list.count > 1)
+        qsort(list.items, list.count, sizeof(list.items[0]), compare_summaries);
+    *ret_list = list;
+}
+
+void image_list_fini(struct image_list *list)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        mem_free(list->items[i].id);
+        mem_free(list->items[i].manifest_digest);
+        image_strings_fini(&list->items[i].references);
+    }
+    mem_free(list->items);
+    *list = (struct image_list){.items = NULL};
+}
+
+static int compare_objects(const void *a, const void *b)
+{
+    return strcmp(((const struct index_object *)a)->digest,
+                  ((const struct index_object *)b)->digest);
+}
+
+static uint64_t sum_distinct(struct index_object *objects, size_t count)
+{
+    uint64_t bytes = 0;
+    if (count > 1)
+        qsort(objects, count, sizeof(objects[0]), compare_objects);
+    for (size_t i = 0; i < count; i++)
+        if (i == 0 || strcmp(objects[i].digest, objects[i - 1].digest) != 0)
+            bytes += objects[i].size_bytes;
+    return bytes;
+}
+
+static void add_objects(struct index_object **objects, size_t *count, size_t *capacity,
+                        const struct index_object *more, size_t more_count)
+{
+    for (size_t i = 0; i < more_count; i++) {
+        MEM_GROW(*objects, *count, *capacity);
+        (*objects)[(*count)++] = more[i];
+    }
+}
+
+uint64_t image_store_size_bytes(struct image_store *store)
+{
+    struct index_object *blobs = NULL;
+    struct index_object *layers = NULL;
+    size_t blobs_count = 0, blobs_capacity = 0;
+    size_t layers_count = 0, layers_capacity = 0;
+    pthread_mutex_lock(&store->fast);
+    for (size_t i = 0; i < store->index.count; i++) {
+        const struct index_image *entry = &store->index.items[i];
+        add_objects(&blobs, &blobs_count, &blobs_capacity, entry->blobs, entry->blobs_count);
+        add_objects(&layers, &layers_count, &layers_capacity, entry->layers, entry->layers_count);
+    }
+    pthread_mutex_unlock(&store->fast);
+    uint64_t bytes = sum_distinct(blobs, blobs_count) + sum_distinct(layers, layers_count);
+    mem_free(blobs);
+    mem_free(layers);
+    return bytes;
+}

@@ -1,0 +1,273 @@
+/* Garbage collection: removes references, then unused images, then unreferenced blobs and
+ * layers. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "dirtree/dirtree.h"
+#include "files.h"
+#include "image/digest.h"
+#include "image/source.h"
+#include "store_internal.h"
+#include "string_list.h"
+
+int image_store_remove(struct image_store *store, const char *reference, struct error *error)
+{
+    struct image_reference parsed;
+    struct index index;
+    char canonical[IMAGE_REFERENCE_BYTES_MAX];
+    char quoted[QUOTED_BYTES_MAX];
+    if (image_reference_parse(reference, &parsed, error) < 0)
+        return -1;
+    pthread_mutex_lock(&store->slow);
+    image_index_copy(&store->index, &index); /* Safe: the index changes only under `slow`. */
+    long position = image_index_find(&index, &parsed);
+    int result = -1;
+    if (position < 0) {
+        image_index_fini(&index);
+        (void)error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on this node",
+                        text_quote(reference, quoted));
+    } else {
+        struct index_image *image = &index.items[position];
+        if (parsed.digest[0] != '\0')
+            image_strings_fini(&image->references);
+        else
+            (void)image_strings_drop(&image->references,
+                                     image_reference_format(&parsed, canonical));
+        result = store_replace_index(store, &index, NULL, error);
+    }
+    pthread_mutex_unlock(&store->slow);
+    return result;
+}
+
+/* Collects the sorted hex digests of all layers, or all blobs, that the index references. */
+static void mark(const struct index *index, bool layers, struct image_strings *names)
+{
+    for (size_t i = 0; i < index->count; i++) {
+        const struct index_image *image = &index->items[i];
+        const struct index_object *objects = layers ? image->layers : image->blobs;
+        size_t count = layers ? image->layers_count : image->blobs_count;
+        for (size_t j = 0; j < count; j++)
+            image_strings_add(names, digest_hex(objects[j].digest));
+    }
+    image_strings_sort(names);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static bool is_marked(const struct image_strings *names, const char *name)
+{
+    return names->count > 0 && bsearch(&name, names->items, names->count, sizeof(names->items[0]),
+                                       compare_names) != NULL;
+}
+
+static int sweep_blob(struct image_store *store, const char *name, uint64_t *freed_bytes,
+                      struct error *error)
+{
+    struct stat status;
+    if (fstatat(store->blobs_fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0 && status.st_size > 0)
+        *freed_bytes += (uint64_t)status.st_size;
+    if (dirtree_remove(store->blobs_fd, name) < 0)
+        return error_set_errno(error, errno, "cannot remove blob %s", name);
+    return 0;
+}
+
+/* Moves the layer to tmp/ before deleting it, so that a half-deleted layer never looks valid. */
+static int sweep_layer(struct image_store *store, const char *name, uint64_t *freed_bytes,
+                       struct error *error)
+{
+    char tmp_name[48];
+    char digest[IMAGE_DIGEST_BYTES_MAX] = "sha256:";
+    struct layer_info info = {.size_bytes = 0};
+    struct error ignored = ERROR_INIT;
+    if (strlen(name) == 64)
+        memcpy(digest + 7, name, 65);
+    if (image_digest_is_valid(digest))
+        (void)store_layer_info(store, digest, &info, &ignored);
+    store_tmp_name(store, "dead", tmp_name);
+    if (renameat(store->layers_fd, name, store->tmp_fd, tmp_name) < 0)
+        return error_set_errno(error, errno, "cannot remove layer %s", name);
+    if (dirtree_remove(store->tmp_fd, tmp_name) < 0)
+        return error_set_errno(error, errno, "cannot remove layer %s", name);
+    *freed_bytes += info.size_bytes;
+    return 0;
+}
+
+static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, struct error *error)
+{
+    struct image_strings marked = {.items = NULL};
+    int dir_fd = layers ? store->layers_fd : store->blobs_fd;
+    int copy = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0);
+    DIR *dir = copy < 0 ? NULL : fdopendir(copy);
+    if (dir == NULL) {
+        files_close(copy);
+        return error_set_errno(error, errno, "open %s", store->root_path);
+    }
+    mark(&store->index, layers, &marked);
+    int result = 0;
+    const struct dirent *entry = NULL;
+    while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
+        const char *name = entry->d_name;
+        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || is_marked(&marked, name) ||
+            holds_has(&store->holds, name) || (layers && strcmp(name, LAYER_EMPTY) == 0))
+            continue;
+        result = layers ? sweep_layer(store, name, freed_bytes, error)
+                        : sweep_blob(store, name, freed_bytes, error);
+    }
+    if (result == 0 && errno != 0)
+        result = error_set_errno(error, errno, "read %s", store->root_path);
+    (void)closedir(dir);
+    image_strings_fini(&marked);
+    return result;
+}
+
+/* Deletes the partial blobs of failed pulls. */
+static int sweep_parts(struct image_store *store, struct error *error)
+{
+    int copy = files_open_beneath(store->tmp_fd, ".", O_RDONLY | O_DIRECTORY, 0);
+    DIR *dir = copy < 0 ? NULL : fdopendir(copy);
+    if (dir == NULL) {
+        files_close(copy);
+        return error_set_errno(error, errno, "open %s/tmp", store->root_path);
+    }
+    const struct dirent *entry = NULL;
+    while ((entry = readdir(dir)) != NULL)
+        if (strncmp(entry->d_name, PART_PREFIX, strlen(PART_PREFIX)) == 0 &&
+            !holds_has(&store->holds, entry->d_name + strlen(PART_PREFIX)))
+            (void)unlinkat(store->tmp_fd, entry->d_name, 0);
+    (void)closedir(dir);
+    return 0;
+}
+
+int image_store_clean(struct image_store *store, struct error *error)
+{
+    uint64_t freed_bytes = 0;
+    pthread_mutex_lock(&store->slow);
+    int result = store_sweep(store, &freed_bytes, error);
+    pthread_mutex_unlock(&store->slow);
+    return result;
+}
+
+int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *error)
+{
+    if (sweep_parts(store, error) < 0 || sweep(store, false, freed_bytes, error) < 0)
+        return -1;
+    return sweep(store, true, freed_bytes, error);
+}
+
+/* Atomically removes images with no reference or pin from the in-memory index, so that they cannot
+ * be pinned afterward. `ret_old` receives the previous index. Returns the number removed. */
+static size_t drop_unheld(struct image_store *store, struct index *ret_old)
+{
+    size_t dropped = 0;
+    pthread_mutex_lock(&store->fast);
+    image_index_copy(&store->index, ret_old);
+    for (size_t i = store->index.count; i > 0; i--) {
+        const struct index_image *image = &store->index.items[i - 1];
+        if (image->references.count > 0 || store_is_pinned(store, image->id))
+            continue;
+        image_index_drop(&store->index, i - 1);
+        dropped++;
+    }
+    pthread_mutex_unlock(&store->fast);
+    return dropped;
+}
+
+static int collect(struct image_store *store, uint64_t *freed_bytes, struct error *error)
+{
+    struct index old;
+    struct index kept;
+    size_t dropped = drop_unheld(store, &old);
+    int result = 0;
+    bool installed = true;
+    if (dropped > 0) {
+        image_index_copy(&store->index, &kept);
+        result = store_replace_index(store, &kept, &installed, error);
+    }
+    if (!installed) { /* Roll back to match index.json. */
+        pthread_mutex_lock(&store->fast);
+        image_index_fini(&store->index);
+        store->index = old;
+        pthread_mutex_unlock(&store->fast);
+        return -1;
+    }
+    image_index_fini(&old);
+    if (result < 0)
+        return -1;
+    return store_sweep(store, freed_bytes, error);
+}
+
+int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct error *error)
+{
+    uint64_t freed_bytes = 0;
+    pthread_mutex_lock(&store->slow);
+    int result = collect(store, &freed_bytes, error);
+    store_keep_reserve(store);
+    pthread_mutex_unlock(&store->slow);
+    if (result < 0)
+        return error_prefix(error, "cannot collect unused images");
+    if (ret_freed_bytes != NULL)
+        *ret_freed_bytes = freed_bytes;
+    return 0;
+}
+
+/* ---- pruning */
+
+static bool is_wanted(const struct image_strings *wanted, const struct index_image *image)
+{
+    const char *const digests[] = {image->id, image->manifest_digest, image->index_digest};
+    for (size_t i = 0; i < sizeof(digests) / sizeof(digests[0]); i++)
+        if (is_marked(wanted, digests[i]))
+            return true;
+    for (size_t i = 0; i < image->references.count; i++)
+        if (is_marked(wanted, image->references.items[i]))
+            return true;
+    return false;
+}
+
+/* Removes the references of unwanted images. image_store_gc() then deletes them unless a pod has
+ * pinned them in the meantime. */
+static size_t untag_unwanted(struct image_store *store, const struct image_strings *wanted,
+                             uint64_t before_wall_s, struct index *index,
+                             struct image_strings *removed)
+{
+    size_t count = 0;
+    pthread_mutex_lock(&store->fast);
+    for (size_t i = 0; i < index->count; i++) {
+        struct index_image *image = &index->items[i];
+        if (image->references.count == 0 || image->loaded_wall_s >= before_wall_s ||
+            store_is_pinned(store, image->id) || is_wanted(wanted, image))
+            continue;
+        for (size_t j = 0; removed != NULL && j < image->references.count; j++)
+            image_strings_add(removed, image->references.items[j]);
+        image_strings_fini(&image->references);
+        count++;
+    }
+    pthread_mutex_unlock(&store->fast);
+    return count;
+}
+
+int image_store_prune(struct image_store *store, const struct image_strings *wanted,
+                      uint64_t before_wall_s, struct image_strings *ret_removed,
+                      uint64_t *ret_freed_bytes, struct error *error)
+{
+    struct index index;
+    int result = 0;
+    pthread_mutex_lock(&store->slow);
+    image_index_copy(&store->index, &index); /* Safe: the index changes only under `slow`. */
+    if (untag_unwanted(store, wanted, before_wall_s, &index, ret_removed) > 0)
+        result = store_replace_index(store, &index, NULL, error);
+    else
+        image_index_fini(&index);
+    pthread_mutex_unlock(&store->slow);
+    return result < 0 ? -1 : image_store_gc(store, ret_freed_bytes, error);
+}

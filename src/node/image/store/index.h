@@ -1,0 +1,62 @@
+/* Reads and writes index.json, which lists the store's images, their references, and their blobs
+ * and layers. It is the only file that is ever replaced; all others are named by digest. */
+#ifndef SHOAL_IMAGE_STORE_INDEX_H
+#define SHOAL_IMAGE_STORE_INDEX_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/error.h"
+#include "image/image.h"
+#include "image/reference.h"
+
+#define INDEX_FILE      "index.json"
+#define INDEX_VERSION   1
+#define INDEX_BYTES_MAX ((size_t)64 << 20)
+
+/* A layer or blob and its size. */
+struct index_object {
+    char digest[IMAGE_DIGEST_BYTES_MAX]; /* For a layer, its diff ID. */
+    uint64_t size_bytes;
+    bool is_root_opaque; /* Layers only. */
+};
+
+/* `references` is sorted and valid; an untagged image has its own ID as a placeholder. No two
+ * images share a reference or a manifest. */
+struct index_image {
+    char id[IMAGE_DIGEST_BYTES_MAX];
+    char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
+    char index_digest[IMAGE_DIGEST_BYTES_MAX]; /* May be "". */
+    uint64_t loaded_wall_s;
+    bool is_pulled; /* False if loaded manually. */
+    struct image_strings references;
+    struct index_object *layers; /* Bottom layer first. */
+    size_t layers_count;
+    struct index_object *blobs; /* Manifest, configuration and optionally layers. */
+    size_t blobs_count;
+};
+
+struct index {
+    struct index_image *items;
+    size_t count, capacity;
+};
+
+void image_index_fini(struct index *index);
+void index_image_fini(struct index_image *image);
+void image_index_copy(const struct index *from, struct index *ret_index);
+
+/* Fails with ERROR_CORRUPT, or ERROR_UNSUPPORTED for a newer version. */
+int image_index_parse(const char *text, size_t size_bytes, struct index *ret_index,
+                      struct error *error);
+/* Serializes the index. Free the result with mem_free(). */
+char *image_index_write(const struct index *index);
+
+/* Adds the image or merges it with an identical one, removing its references from other images. */
+void image_index_add(struct index *index, struct index_image *image);
+void image_index_drop(struct index *index, size_t position);
+/* Returns the position of the image with this canonical reference or digest, or -1. */
+long image_index_find(const struct index *index, const struct image_reference *reference);
+uint64_t index_image_bytes(const struct index_image *image);
+
+#endif

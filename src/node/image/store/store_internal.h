@@ -1,0 +1,71 @@
+/* Internals of the store, shared by store.c (open, find, list), pin.c, load/load.c and
+ * load/commit.c (adding images) and gc.c (removing them). */
+#ifndef SHOAL_IMAGE_STORE_INTERNAL_H
+#define SHOAL_IMAGE_STORE_INTERNAL_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "hold.h"
+#include "image/store.h"
+#include "index.h"
+#include "layer/layer.h"
+#include "load/plan.h"
+
+#define PART_PREFIX      "part-" /* tmp/part-<hex> is a partially downloaded blob. */
+#define LAYER_FILE       "layer.json"
+#define LAYER_FILE_BYTES ((size_t)4096)
+#define LAYER_EMPTY      "empty" /* layers/empty/fs serves images without layers. */
+
+struct pin {
+    char *name;
+    char image_id[IMAGE_DIGEST_BYTES_MAX];
+};
+
+/* `index` always matches index.json. `slow` protects changes to blobs/, layers/ and index.json.
+ * `fast` protects reading and swapping `index` and `pins`, and is never held across a sync. Lock
+ * `slow` before `fast`. */
+struct image_store {
+    char *root_path, *layers_path;
+    int lock_fd, root_fd, blobs_fd, layers_fd, pins_fd, tmp_fd;
+    pthread_mutex_t slow, fast;
+    struct index index;
+    struct pin *pins; /* Sorted by name. */
+    size_t pins_count, pins_capacity;
+    struct holds holds;              /* Has its own lock, which is taken last. */
+    atomic_uint_fast64_t tmp_number; /* Counter for names in tmp/, which is emptied on open. */
+};
+
+/* Returns the options with all default limits filled in. */
+struct image_load_options store_options(const struct image_load_options *options);
+/* Generates a unique name in tmp/. */
+void store_tmp_name(struct image_store *store, const char *what, char name[static 48]);
+bool store_is_pinned(const struct image_store *store, const char *image_id); /* Requires `fast`. */
+
+/* Writes and installs a new index, taking ownership of `index` even on failure. Requires `slow`.
+ * After a failure, `ret_installed` (may be NULL) is false if nothing changed, and true if the new
+ * index is in place but may not be durable. */
+int store_replace_index(struct image_store *store, struct index *index, bool *ret_installed,
+                        struct error *error);
+
+/* Reserves space for one more index, so that images can be removed even when the disk is full. */
+void store_keep_reserve(const struct image_store *store);
+
+/* pin.c */
+int store_read_pins(struct image_store *store, struct error *error);
+void store_free_pins(struct image_store *store);
+
+/* load/commit.c: adds the plan's images to the store. Requires `slow`. `dir_fd` is the bundle's
+ * temporary directory. */
+int store_commit(struct image_store *store, int dir_fd, const struct bundle *bundle,
+                 const struct plan *plan, const struct image_load_options *options,
+                 struct image_strings *warnings, struct error *error);
+/* unpacked.c: reads a stored layer's layer.json. Fails with ERROR_NOT_FOUND if the layer is
+ * absent. */
+int store_layer_info(const struct image_store *store, const char *diff_id,
+                     struct layer_info *ret_info, struct error *error);
+
+/* gc.c: deletes blobs and layers that the index does not reference. Requires `slow`. */
+int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *error);
+
+#endif

@@ -1,0 +1,233 @@
+/* Manages the network of this node's pods, in the agent's network namespace.
+ *
+ * Each pod has a veth pair and a /32 address from the node's pod subnet, with the gateway as its
+ * only route. The node therefore routes all pod traffic, even between local pods. The gateway IP is
+ * on a bridge without ports. An nftables table masquerades outgoing traffic, forwards host ports
+ * and blocks outside access to other ports. If another program removes any of this,
+ * podnet_reconcile() restores it.
+ *
+ * Calls block for well under a millisecond unless noted. They are thread-safe, but every thread
+ * must be in the network namespace of podnet_open(). */
+#ifndef SHOAL_NETWORK_PODNET_H
+#define SHOAL_NETWORK_PODNET_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/address.h"
+#include "base/error.h"
+#include "base/ranges.h"
+
+#define PODNET_PREFIX_BITS_MIN   16
+#define PODNET_PREFIX_BITS_MAX   30
+#define PODNET_NAME_DEFAULT      "shoal0"
+#define PODNET_NAME_BYTES_MAX    16
+#define PODNET_OVERLAP_BYTES_MAX 161  /* `overlap` in proto/gossip.toml, plus a NUL. */
+#define PODNET_KEY_BYTES         32   /* A WireGuard (Curve25519) key. */
+#define PODNET_GOSSIP_PORT       7600 /* The agent's default port, TCP and UDP. */
+#define PODNET_TUNNEL_PORT       7601 /* VXLAN, over UDP. */
+#define PODNET_WIREGUARD_PORT    7602 /* UDP */
+
+struct podnet;
+
+struct podnet_config {
+    /* Name of the gateway device and the nftables table, at most 15 bytes and unique per agent on a
+     * host. NULL means PODNET_NAME_DEFAULT. */
+    const char *name;
+    struct address subnet; /* IPv4 network address. The gateway gets the first host address. */
+    uint8_t prefix_bits;   /* From PODNET_PREFIX_BITS_MIN to PODNET_PREFIX_BITS_MAX. */
+    uint32_t mtu;          /* 0 for the kernel's default. */
+    /* The IPv4 range of Service IPs (podnet_set_frontends()); may be unset. */
+    struct address virtual_network;
+    uint8_t virtual_bits;
+    /* This agent's gossip port, which pods must not reach; 0 if none. */
+    uint16_t agents_port;
+    /* Require WireGuard for pod traffic to other nodes, even on the same link. */
+    bool encrypts;
+};
+
+/* Parses a subnet such as "10.42.7.0/24". Fails with ERROR_INVALID if it is not IPv4, has host bits
+ * set or is out of range. */
+int podnet_parse_cidr(const char *text, struct address *ret_subnet, uint8_t *ret_prefix_bits,
+                      struct error *error);
+
+/* Creates or adopts the gateway device and enables IPv4 forwarding. An existing device loses any
+ * address from another subnet. A previous agent's table and routes stay unchanged until
+ * podnet_sync(). */
+int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
+                struct error *error);
+/* Returns true if the host has a route, other than the default, to any part of the subnet. Takes
+ * milliseconds with thousands of routes. */
+bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits);
+/* Checks a user-specified pod subnet. Fails with ERROR_CONFLICT, naming the route, if the subnet
+ * overlaps a directly connected network or a route leads to all or part of it. A wider route
+ * through a router, such as 10.0.0.0/8, is allowed. Costs as much as podnet_is_routed(). */
+int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struct error *error);
+/* Switches to another pod subnet. Fails with ERROR_CONFLICT if any pod is attached. */
+int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t prefix_bits,
+                struct error *error);
+/* Frees `podnet`, which may be NULL, and leaves the kernel state in place. */
+void podnet_close(struct podnet *podnet);
+/* Removes the devices, tables and routes that were added. Used when a node leaves the cluster, and
+ * by tests. */
+int podnet_destroy(struct podnet *podnet, struct error *error);
+
+/* A host port that is forwarded to a pod. */
+struct podnet_port {
+    /* IPv4 address and port. An unset IP or 0.0.0.0 means all host addresses. */
+    struct address host;
+    uint16_t pod_port;
+    uint8_t protocol; /* IPPROTO_TCP, _UDP, _SCTP */
+};
+
+struct podnet_pod {
+    const char *id;
+    const struct podnet_port *ports;
+    size_t ports_count;
+};
+
+/* Sets up `lo` and `eth0` in the pod's network namespace and publishes its host ports. Picks any
+ * free IP if `wanted` is unset. Fails with ERROR_LIMIT (subnet full), ERROR_EXISTS (`wanted` is
+ * taken) or ERROR_UNAVAILABLE (a host process listens on one of the ports). */
+int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *pod,
+                  const struct address *wanted, struct address *ret_address, struct error *error);
+/* Registers a pod that a previous agent attached. Call before podnet_sync() and podnet_attach(). */
+void podnet_adopt(struct podnet *podnet, const struct podnet_pod *pod,
+                  const struct address *address);
+/* Frees the IP and host ports of a pod whose namespace has been destroyed. */
+void podnet_release(struct podnet *podnet, const struct address *address);
+/* Applies the complete network state. Call after all pods are adopted and the nodes are set. Takes
+ * milliseconds. Fails with ERROR_UNSUPPORTED if the kernel lacks nf_tables, in which case pods
+ * reach only each other and the node. */
+int podnet_sync(struct podnet *podnet, struct error *error);
+
+/* Returns a descriptor, owned by `podnet`, that becomes readable when the host's network changes,
+ * even through this module. Call podnet_reconcile() then. */
+int podnet_watch_fd(const struct podnet *podnet);
+struct podnet_changes {
+    bool repaired;      /* Part of the pod network had to be restored. */
+    bool host_changed;  /* The host's addresses or default route changed. */
+    bool policies_lost; /* The caller must call podnet_set_policies() again. */
+    bool overlap_changed;
+    /* Describes a host route that overlaps a cluster subnet; "" if there is none. */
+    char overlap[PODNET_OVERLAP_BYTES_MAX];
+};
+/* Reads network change events and restores anything that was removed. Can take milliseconds, so do
+ * not call it on an event loop thread. The next call retries after an error. */
+int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes,
+                     struct error *error);
+
+/* Another node. It and its pods may reach every port of local pods, while other hosts reach only
+ * published ports. */
+struct podnet_node {
+    struct address node;   /* IP and gossip port. Port 0 means the same as this agent's. */
+    struct address subnet; /* The node's pod subnet; may be unset. */
+    uint8_t prefix_bits;
+    bool may_tunnel; /* Unencrypted VXLAN is allowed if the node is not on the same link. */
+    bool encrypts;   /* The node's `podnet_config.encrypts`. */
+    uint8_t key[PODNET_KEY_BYTES]; /* The node's WireGuard public key; all zeros if it has none. */
+};
+/* Replaces the list of nodes. If subnets overlap, the node listed first wins. Takes about 50 us per
+ * new node. */
+int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, size_t nodes_count,
+                     struct error *error);
+
+/* Returns this node's WireGuard public key, or false if the kernel lacks WireGuard. */
+bool podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES]);
+
+enum podnet_path {
+    PODNET_PATH_NONE, /* There is no route, or only a tunnel that is not allowed. */
+    PODNET_PATH_LINK,
+    PODNET_PATH_WIREGUARD,
+    PODNET_PATH_VXLAN,
+};
+/* Returns how packets reach the pods of `node`, or false if the node is unknown. */
+bool podnet_path(struct podnet *podnet, const struct address *node, enum podnet_path *ret_path);
+
+/* A Service endpoint, in host byte order. */
+struct podnet_backend {
+    uint32_t ip;
+    uint16_t port;
+};
+/* A Service address and port that is load-balanced across backends. */
+struct podnet_frontend {
+    /* Host byte order. 0 means every host address except loopback and, for port 53, the gateway. */
+    uint32_t ip;
+    uint8_t protocol;
+    uint16_t port;
+    bool inside_only; /* With `ip` 0, serve only this host and its pods. */
+    bool sticky;      /* Pick the backend by client IP, until the backends change. */
+    /* Masquerade the client. Required for backends that are not pods, whose replies would take
+     * another route. */
+    bool masqueraded;
+    const struct podnet_backend *backends; /* If empty, connections are refused. */
+    size_t backends_count;
+    bool rejected; /* Output: a host process already listens on this port. */
+};
+/* A group of frontends that are updated together, such as those of one Service. */
+struct podnet_owner {
+    uint8_t id[16];
+    struct podnet_frontend *frontends; /* Replaces the previous list; at most one per port. */
+    size_t frontends_count;
+};
+/* Updates all `owners` atomically. Afterward, no two owners may share an address and port. Existing
+ * connections continue, and UDP clients of a removed backend get a new one. Takes 0.2 ms per
+ * changed backend, regardless of the total number. */
+int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owners,
+                         size_t owners_count, struct error *error);
+/* Forgets all owners, as after podnet_open(). The kernel's rules stay unchanged until
+ * podnet_sync_frontends(). */
+void podnet_begin_frontends(struct podnet *podnet);
+/* Installs the frontends once all owners have been set. Later calls do nothing. Fails with
+ * ERROR_UNSUPPORTED if the kernel lacks a required nf_tables feature. */
+int podnet_sync_frontends(struct podnet *podnet, struct error *error);
+
+/* A set index that matches everything. */
+#define PODNET_ANY UINT32_MAX
+
+/* Allows connections with `peers` on `ports`, both of which index `podnet_policies.sets`. */
+struct podnet_grant {
+    uint32_t peers;
+    uint32_t ports;   /* PODNET_ANY allows all ports and protocols. */
+    uint8_t protocol; /* IPPROTO_TCP, _UDP, _SCTP */
+};
+/* A policy rule, which limits the outbound or inbound connections of local pods to those that a
+ * grant allows. */
+struct podnet_policy_rule {
+    bool outbound;
+    struct number_set pods; /* Single addresses in host byte order. */
+    const struct podnet_grant *grants;
+    size_t grants_count;
+};
+/* The policy rules of one namespace, which are installed together or not at all. */
+struct podnet_tenant {
+    struct number_set pods;
+    bool isolated; /* Block all connections of `pods` and ignore `rules`. */
+    const struct podnet_policy_rule *rules;
+    size_t rules_count;
+    bool rejected; /* Output: the kernel rejected the rules, so the tenant is isolated. */
+};
+struct podnet_policies {
+    struct podnet_tenant *tenants;
+    size_t tenants_count;
+    const struct number_set *sets; /* No set is empty. */
+    size_t sets_count;
+    struct number_set known; /* All other pods are blocked, including those attached later. */
+};
+/* Replaces all policy rules atomically, or removes them if `policies` is NULL. Existing connections
+ * continue. A pod can always reach itself and its node, and cluster nodes can always reach the pod.
+ * Takes milliseconds, or a second for 500,000 ranges. After an error the previous rules still
+ * apply. Fails with ERROR_UNSUPPORTED, enforcing nothing, if the kernel lacks a required nf_tables
+ * feature. */
+int podnet_set_policies(struct podnet *podnet, const struct podnet_policies *policies,
+                        struct error *error);
+
+/* Returns a short reason why pods cannot reach other hosts, or NULL if they can or have not tried
+ * since the last call. */
+const char *podnet_problem(struct podnet *podnet);
+
+/* Returns the gateway IP, which is the node's address as seen from its pods. */
+void podnet_gateway(const struct podnet *podnet, struct address *ret_address);
+
+#endif

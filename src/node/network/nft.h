@@ -1,0 +1,174 @@
+/* A minimal nf_tables client over raw netlink, for one IPv4 table at a time.
+ *
+ * A `struct nft` collects messages, and nft_commit() applies them as one atomic batch. Rules are
+ * static. Only set and map elements change as pods and Services come and go, at a few microseconds
+ * each regardless of set size. Sets use the type numbers of the `nft` program (nftables,
+ * src/datatype.c), so that `nft list ruleset` can print them. The kernel interface is
+ * linux/netfilter/nf_tables.h.
+ *
+ * Message size is asserted, so a rule must have a fixed number of expressions. Put user-supplied
+ * lists in sets. nft_commit() fails if the batch is too large or the kernel rejects it.
+ *
+ *   nft_init(&nft, "shoal0");
+ *   nft_table(&nft);
+ *   nft_chain(&nft, &(struct nft_chain){.name = "forward", .type = "filter", ...});
+ *   nft_rule_begin(&nft, "forward");
+ *   nft_match_address(&nft, NFT_SOURCE, subnet, 24, true);
+ *   nft_verdict(&nft, NF_DROP, NULL);
+ *   nft_rule_end(&nft);
+ *   nft_commit(&nft, socket, &error);
+ *   nft_fini(&nft); */
+#ifndef SHOAL_NETWORK_NFT_H
+#define SHOAL_NETWORK_NFT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <netinet/in.h>
+
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_tables.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+
+struct nl_msg;
+struct nl_sock;
+
+#define NFT_KEY_BYTES_MAX 16
+
+/* Key and data types, and the encoding that `nft` uses for concatenations. */
+#define NFT_TYPE_ADDRESS       7u  /* ipv4_addr */
+#define NFT_TYPE_PROTOCOL      12u /* inet_proto */
+#define NFT_TYPE_PORT          13u /* inet_service */
+#define NFT_TYPE_MARK          19u /* mark, used for plain numbers */
+#define NFT_TYPE_2(a, b)       ((a) << 6 | (b))
+#define NFT_TYPE_3(a, b, c)    ((a) << 12 | (b) << 6 | (c))
+#define NFT_TYPE_4(a, b, c, d) ((a) << 18 | (b) << 12 | (c) << 6 | (d))
+
+struct nft {
+    const char *table;
+    struct buf messages;
+    struct nl_msg *message; /* The message being built. */
+    void *expressions;      /* The expression list of the open rule. */
+    void *elements;         /* The element list of the open message. */
+    int elements_type;
+    char elements_set[32];
+    size_t last_offset_bytes; /* Offset of the last message. */
+    uint32_t sequence_first, sequence_next;
+    uint32_t sets_count;
+};
+
+/* `table` must outlive `nft`. */
+void nft_init(struct nft *nft, const char *table);
+void nft_fini(struct nft *nft);
+/* Sends the batch to a NETLINK_NETFILTER socket and clears it. Takes microseconds, or milliseconds
+ * if the kernel loads modules. Fails with ERROR_UNSUPPORTED (missing kernel support), or with
+ * ERROR_NOT_FOUND or ERROR_EXISTS for a table, chain, set or element. */
+int nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error);
+
+/* ---- Objects */
+
+/* Creates the table unless it exists. */
+void nft_table(struct nft *nft);
+/* Deletes the table and its contents. */
+void nft_table_delete(struct nft *nft);
+
+struct nft_chain {
+    const char *name;
+    const char *type; /* "filter" or "nat". NULL for a regular chain without a hook. */
+    uint32_t hook;    /* Such as NF_INET_FORWARD. */
+    int32_t priority;
+};
+/* Creates a chain whose policy is accept. */
+void nft_chain(struct nft *nft, const struct nft_chain *chain);
+
+struct nft_set {
+    const char *name;
+    uint32_t key_type;
+    uint32_t key_bytes; /* Each part of a key is padded to 4 bytes. */
+    uint32_t data_type; /* 0 for a set, nonzero for a map. */
+    uint32_t data_bytes;
+    bool ranges; /* An interval set, whose keys are range boundaries. */
+};
+void nft_set(struct nft *nft, const struct nft_set *set);
+
+struct nft_element {
+    const void *key;
+    size_t key_bytes;
+    const void *data; /* Maps only. */
+    size_t data_bytes;
+    bool range_end; /* The key is the first value after a range. */
+};
+void nft_element_add(struct nft *nft, const char *set, const struct nft_element *element);
+/* The commit fails with ERROR_NOT_FOUND if the element does not exist. */
+void nft_element_delete(struct nft *nft, const char *set, const struct nft_element *element);
+/* Removes all elements. */
+void nft_set_clear(struct nft *nft, const char *set);
+
+/* Creates a named packet counter for nft_count(). */
+void nft_counter(struct nft *nft, const char *name);
+/* `socket` must have no unread replies. Fails with ERROR_NOT_FOUND if the counter or table does not
+ * exist. */
+int nft_read_counter(struct nl_sock *socket, const char *table, const char *name,
+                     uint64_t *ret_packets_count, struct error *error);
+
+/* ---- Rules. Expressions are evaluated in order until one does not match. */
+
+void nft_rule_begin(struct nft *nft, const char *chain);
+void nft_rule_end(struct nft *nft);
+
+enum nft_end { NFT_SOURCE, NFT_DESTINATION };
+
+/* `reg` is one of the 4-byte registers 0 to 15. */
+void nft_load_address(struct nft *nft, enum nft_end end, uint32_t reg);
+void nft_load_port(struct nft *nft, enum nft_end end, uint32_t reg); /* TCP, UDP or SCTP. */
+void nft_load_protocol(struct nft *nft, uint32_t reg);
+/* Load the connection's destination before NAT. */
+void nft_load_original_address(struct nft *nft, uint32_t reg);
+void nft_load_original_port(struct nft *nft, uint32_t reg);
+void nft_load_value(struct nft *nft, const void *value, size_t size_bytes, uint32_t reg);
+
+/* Load a number in [offset, offset + count), at random or from a hash of the source address.
+ * Hashing requires a `count` of at least 2. */
+void nft_load_random(struct nft *nft, uint32_t count, uint32_t offset, uint32_t reg);
+void nft_load_source_hash(struct nft *nft, uint32_t count, uint32_t offset, uint32_t reg);
+
+/* Matches an address inside or outside a subnet, given in host byte order. */
+void nft_match_address(struct nft *nft, enum nft_end end, uint32_t network, uint8_t prefix_bits,
+                       bool inside);
+/* Matches an inclusive address range, given in host byte order. */
+void nft_match_addresses(struct nft *nft, enum nft_end end, uint32_t first, uint32_t last);
+/* Matches a TCP, UDP or SCTP destination port. */
+void nft_match_port(struct nft *nft, uint8_t protocol, uint16_t port);
+void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t last);
+void nft_match_protocol(struct nft *nft, uint8_t protocol);
+/* Matches a prefix of the input interface name. */
+void nft_match_input(struct nft *nft, const char *name_prefix);
+/* Matches the exact output interface name. */
+void nft_match_output(struct nft *nft, const char *name);
+/* Matches destinations that are local to the host. */
+void nft_match_local_destination(struct nft *nft);
+/* Match any of `bits` in the conntrack state (NF_CT_STATE_BIT) or status (IPS_*). */
+void nft_match_state(struct nft *nft, uint32_t bits);
+void nft_match_status(struct nft *nft, uint32_t bits);
+/* Matches if the key that starts at `reg` is, or is not, in the set. */
+void nft_match_set(struct nft *nft, const char *set, uint32_t reg, bool inside);
+/* Looks up the key at `reg` in a map and loads its value at `data_reg`. */
+void nft_lookup(struct nft *nft, const char *map, uint32_t reg, uint32_t data_reg);
+
+/* Counts the packets that reach this point in the rule. */
+void nft_count(struct nft *nft, const char *counter);
+
+/* Applies DNAT to the address and port in the registers. */
+void nft_translate_destination(struct nft *nft, uint32_t address_reg, uint32_t port_reg);
+void nft_translate_source(struct nft *nft, uint32_t address_reg);
+/* Masquerades with a source port in the given range (2 bytes each, in network byte order). */
+void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port_reg);
+/* Rejects the packet with a TCP reset or an ICMP error. Valid only in filter chains. */
+void nft_reject(struct nft *nft, bool tcp);
+/* `verdict` is NF_ACCEPT, NF_DROP, NFT_RETURN, or NFT_JUMP to `chain`. */
+void nft_verdict(struct nft *nft, int verdict, const char *chain);
+
+#endif

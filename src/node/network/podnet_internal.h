@@ -1,0 +1,270 @@
+/* State and functions shared within the module. Callers must hold the lock to access `struct
+ * podnet`. */
+#ifndef SHOAL_NETWORK_PODNET_INTERNAL_H
+#define SHOAL_NETWORK_PODNET_INTERNAL_H
+
+#include <pthread.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <net/if.h>
+#include <netlink/netlink.h>
+
+#include "ip_pool.h"
+#include "network/podnet.h"
+
+#define PODNET_ROUTE_TABLE 254 /* The main table. */
+/* The rtm_protocol that marks our routes. It is not assigned in rt_protos. */
+#define PODNET_ROUTE_ORIGIN 83
+/* The metric of our routes. The kernel replaces only a route with the same metric and prefers the
+ * lowest. This value is higher than what other programs use, so the host's own routes keep
+ * priority. */
+#define PODNET_ROUTE_METRIC 830000
+/* The host end of a pod's veth is named with this prefix, which rules match, and 13 hex digits of
+ * the pod ID's hash. */
+#define PODNET_LINK_PREFIX "sh"
+/* On the gateway IP, this port is reserved for the DNS server and never goes to a frontend. */
+#define PODNET_DNS_PORT 53
+
+struct podnet_attached {
+    uint32_t ip; /* Host byte order. */
+    char link[IFNAMSIZ];
+    bool dirty; /* podnet_repair() must check this interface. */
+};
+
+struct podnet_peer {
+    uint32_t node; /* Host byte order, like `network`. */
+    uint16_t gossip_port;
+    uint32_t network;
+    uint8_t prefix_bits; /* 0 if the node has no subnet or another node has the same one. */
+    bool may_tunnel, encrypts;
+    uint8_t key[PODNET_KEY_BYTES]; /* WireGuard public key; all zeros if none. */
+    size_t rank;                   /* The lower rank wins if subnets overlap. */
+    enum podnet_path path;
+    bool dirty; /* The route must be created or restored. */
+};
+
+struct podnet_published {
+    struct podnet_port port;
+    uint32_t ip; /* The pod IP, in host byte order. */
+};
+
+/* An installed frontend. Connections are spread evenly over its buckets. */
+struct frontend {
+    uint8_t owner[16];
+    uint32_t ip;
+    uint8_t protocol;
+    uint16_t port;
+    bool inside_only, sticky, masqueraded;
+    uint32_t buckets_count;
+    struct podnet_backend *buckets;
+};
+#define FRONTENDS_NAME_BYTES (IFNAMSIZ + 16)
+
+/* `gateway_index` is the gateway device's index in the namespace of `socket`. An address is taken
+ * in `pool` if and only if its pod is in `attached`. Every entry of `published` belongs to an
+ * attached pod. */
+struct podnet {
+    pthread_mutex_t lock;
+    struct nl_sock *socket;       /* rtnetlink, in the host's namespace. */
+    struct nl_sock *rules_socket; /* NULL if the kernel lacks netfilter. */
+    struct nl_sock *flows_socket; /* Conntrack; NULL if the kernel lacks netfilter. */
+    int watch_fd;                 /* An epoll descriptor for the two event sockets below. */
+    struct nl_sock *network_events, *rules_events;
+    char name[IFNAMSIZ];
+    int gateway_index;
+    uint32_t network; /* Host byte order. */
+    uint8_t prefix_bits;
+    uint32_t mtu;
+    uint16_t agents_port;
+    uint32_t virtual_network;
+    uint8_t virtual_bits;       /* 0 if there is no Service range. */
+    struct frontend *frontends; /* Sorted by owner. */
+    size_t frontends_count, frontends_capacity;
+    bool frontends_synced; /* The Services table matches `frontends`. */
+    bool frontends_dirty;
+    bool has_policies;  /* A policy table exists, possibly from a previous agent. */
+    bool policies_lost; /* The policy table was modified externally or lists outdated nodes. */
+    struct pool pool;
+    struct podnet_attached *attached;
+    size_t attached_count, attached_capacity;
+    struct podnet_published *published;
+    size_t published_count, published_capacity;
+    struct podnet_peer *peers; /* Other nodes, sorted by `network` and `rank`. */
+    size_t peers_count;
+    int tunnel_index;    /* The VXLAN device; 0 until it is needed. */
+    int wireguard_index; /* 0 if the kernel lacks WireGuard. */
+    uint8_t private_key[PODNET_KEY_BYTES], public_key[PODNET_KEY_BYTES];
+    bool encrypts;
+    bool synced;                      /* The table matches `published`. */
+    uint64_t tried_count, left_count; /* Packet counters at the last check. */
+    bool blocked; /* Pods sent packets since the last check, but none left the host. */
+    bool gateway_dirty, rules_dirty;
+    char overlap[PODNET_OVERLAP_BYTES_MAX]; /* The conflicting host route; "" if none. */
+    bool overlap_dirty;
+    bool unsupported;                            /* The kernel lacks nf_tables. */
+    bool forwarding_was_off, redirects_were_off; /* The settings before the first agent started. */
+};
+
+/* Sets `error` from a libnl code. Returns -1. */
+int podnet_nl_error(struct error *error, int code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+uint32_t podnet_ip_of(const struct address *address);
+void podnet_address_of(uint32_t ip, struct address *ret_address);
+/* Formats an IP in dotted notation. */
+void podnet_format(uint32_t ip, char text[static 16]);
+static inline uint32_t podnet_gateway_ip(const struct podnet *podnet)
+{
+    return podnet->network + POOL_GATEWAY;
+}
+
+/* ---- gateway.c */
+int podnet_create_gateway(struct podnet *podnet, struct error *error);
+
+/* ---- rtnetlink.c: each function sends one message and succeeds if the object already exists. */
+#define PODNET_MAC_BYTES 6
+struct nl_addr *podnet_nl_addr(uint32_t ip, int prefix_bits);
+/* Derives a locally administered MAC address from the IP, so that cached entries stay valid when
+ * the IP is reused. */
+void podnet_mac_of(uint32_t ip, uint8_t mac[static PODNET_MAC_BYTES]);
+int podnet_link_up(struct nl_sock *socket, const char *name, int *ret_index, struct error *error);
+void podnet_await_carrier(struct nl_sock *socket, const char *name);
+int podnet_add_address(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
+/* Adds a permanent neighbor entry, because the number of dynamic entries is limited host-wide. */
+int podnet_add_neighbor(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
+struct podnet_route {
+    uint32_t network;
+    uint8_t prefix_bits;
+    int index;       /* 0 creates an "unreachable" route. */
+    uint32_t via;    /* 0 for a directly connected destination. */
+    bool on_link;    /* Treat `via` as on-link, regardless of the interface's addresses. */
+    uint32_t source; /* 0 lets the kernel choose. */
+    uint8_t origin;  /* 0 for the kernel's default protocol and metric. */
+};
+int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, struct error *error);
+
+/* ---- sysctl.c */
+/* Writes /proc/sys/net/FAMILY/conf/INTERFACE/NAME in the calling thread's namespace. */
+int podnet_sysctl(const char *family, const char *interface, const char *name, const char *value,
+                  struct error *error);
+/* Enables forwarding and saves the previous settings, where later agents can find them. */
+int podnet_enable_forwarding(struct podnet *podnet, struct error *error);
+/* Restores the settings from before the first agent. */
+int podnet_restore_forwarding(const struct podnet *podnet, struct error *error);
+/* Applies the restrictive sysctls for a pod's host-side interface. */
+int podnet_restrict_link(const char *link, struct error *error);
+
+/* ---- attach.c */
+/* Configures, brings up and routes the host end of a pod's veth. Idempotent. */
+int podnet_connect_link(struct podnet *podnet, const struct podnet_attached *pod,
+                        struct error *error);
+
+/* ---- conntrack.c */
+/* Deletes the UDP conntrack entries of a host port, so that clients reach its new target. */
+void podnet_forget_flows(struct podnet *podnet, uint16_t port);
+
+/* Deletes the UDP conntrack entries whose backend has left the frontend. */
+void podnet_forget_frontend_flows(struct podnet *podnet, const struct frontend *frontend);
+
+/* ---- service_backends.c */
+void podnet_free_frontends(struct podnet *podnet);
+
+/* ---- service_rules.c */
+struct nft;
+void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTENDS_NAME_BYTES]);
+bool podnet_is_frontends_table(const struct podnet *podnet, const char *table);
+/* Returns true if a node-wide frontend on `port` applies to host address `ip`. */
+bool podnet_is_frontend_address(const struct podnet *podnet, uint32_t ip, uint16_t port);
+/* Rewrites the whole table atomically. */
+int podnet_write_frontends(struct podnet *podnet, struct error *error);
+int podnet_remove_frontends(struct podnet *podnet, struct error *error);
+/* Commits and frees `nft`. */
+int podnet_commit_frontends(struct podnet *podnet, struct nft *nft, struct error *error);
+uint32_t podnet_buckets_for(size_t backends_count);
+/* Adds or deletes one bucket's map element. */
+void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_t index, bool add);
+/* Adds or deletes a frontend's element in the masquerade set. */
+void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bool add);
+
+/* ---- network_policy_rules.c */
+bool podnet_is_policy_table(const struct podnet *podnet, const char *table);
+int podnet_remove_policies(struct podnet *podnet, struct error *error);
+/* Blocks a new pod until its policies are known. Does nothing if there are no policies. */
+void podnet_isolate_pod(struct podnet *podnet, uint32_t ip);
+
+/* ---- reconcile.c */
+int podnet_open_watch(struct podnet *podnet, struct error *error);
+void podnet_close_watch(struct podnet *podnet);
+int podnet_sync_all(struct podnet *podnet, struct error *error);
+/* Restores whatever is missing from the parts that are marked dirty. */
+int podnet_repair(struct podnet *podnet, struct error *error);
+
+/* ---- stale_routes.c */
+/* Removes routes added by this or a previous agent: all of them, or only stale ones. */
+int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error);
+
+/* ---- route_overlaps.c */
+/* Updates `overlap` and returns true if it changed. Reads all host routes. */
+bool podnet_find_overlaps(struct podnet *podnet);
+
+/* ---- peers.c */
+int podnet_repair_peers(struct podnet *podnet, struct error *error);
+
+/* ---- vxlan.c */
+void podnet_name_tunnel(const struct podnet *podnet, char name[static IFNAMSIZ]);
+/* `index` is the interface that leads to the peer. */
+int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, int index,
+                       struct error *error);
+int podnet_remove_tunnel(struct podnet *podnet, struct error *error);
+
+/* Returns 0 if the interface does not exist. */
+unsigned podnet_mtu_of(struct podnet *podnet, int index);
+
+/* ---- wireguard.c */
+void podnet_name_wireguard(const struct podnet *podnet, char name[static IFNAMSIZ]);
+/* Creates or adopts the device. */
+int podnet_open_wireguard(struct podnet *podnet, struct error *error);
+int podnet_remove_wireguard(struct podnet *podnet, struct error *error);
+/* `index` is the interface that leads to the peer. */
+int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer, int index,
+                              struct error *error);
+void podnet_remove_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer);
+/* Removes stale peers left by a previous agent. */
+int podnet_forget_wireguard_peers(struct podnet *podnet, struct error *error);
+
+/* ---- pod_rules.c */
+/* Updates the sets after the peer list has changed. */
+int podnet_write_peers(struct podnet *podnet, struct error *error);
+/* Rewrites the whole table atomically. */
+int podnet_write_rules(struct podnet *podnet, struct error *error);
+int podnet_remove_rules(struct podnet *podnet, struct error *error);
+/* podnet_commit() and podnet_commit_elements() both free `nft`. The latter is for element changes,
+ * and rewrites the table if they fail. */
+struct nft;
+int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error);
+/* Adds a masquerade expression. Its port range excludes the cluster's own ports, because `guard`
+ * would drop replies to them. */
+void podnet_masquerade(const struct podnet *podnet, struct nft *nft);
+int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error *error);
+
+/* ---- guard_rules.c */
+/* Adds the chains that keep pods away from the ports of nodes. Needs the sets of pod_rules.c. */
+void podnet_put_guard(const struct podnet *podnet, struct nft *nft);
+/* Fills the "gossip" set with the addresses and ports of the other agents. */
+void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft);
+
+/* ---- host_ports.c */
+/* Both fail with ERROR_UNAVAILABLE if a host process listens on the port. */
+int podnet_check_port(const struct podnet_port *port, struct error *error);
+int podnet_check_ports(const struct podnet_pod *pod, struct error *error);
+/* Returns true if a node-wide frontend on `port` would shadow a host process. */
+bool podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port);
+/* Publishes a pod's host ports, taking over any that another pod still has. */
+int podnet_publish(struct podnet *podnet, const struct podnet_pod *pod, uint32_t ip,
+                   struct error *error);
+void podnet_unpublish(struct podnet *podnet, uint32_t ip);
+/* Returns true if the pod has a host port that is reachable on a loopback address. */
+bool podnet_publishes_loopback(const struct podnet *podnet, uint32_t ip);
+void podnet_put_ports(const struct podnet *podnet, struct nft *nft);
+
+#endif

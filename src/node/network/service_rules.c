@@ -1,0 +1,319 @@
+/* Builds the nftables rules for Services. They have their own table, separate from that of
+ * pod_rules.c, so that the previous agent's rules stay in effect until a restarted agent knows all
+ * pods. In `nft list ruleset` syntax, with the Service range 10.96.0.0/12:
+ *
+ *   chain virtual {   # one rule per bucket count in `spreads`; here 16
+ *       dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16
+ *           map @buckets }
+ *   chain machine {   # node-wide ports use the key 0.0.0.0
+ *       ip daddr 10.1.2.1 th dport 53 return   # DNS on the gateway, TCP and UDP
+ *       dnat ip to 0.0.0.0 . meta l4proto . th dport . numgen random ... map @buckets }
+ *   chain inside { the same with 0.0.0.1 }     # ports only for the host and its pods
+ *   chain prerouting { type nat hook prerouting priority dstnat + 1;
+ *       ip daddr 10.96.0.0/12 jump virtual
+ *       ip daddr != 127.0.0.0/8 fib daddr type local jump machine
+ *       iifname "sh*" ip daddr != 127.0.0.0/8 fib daddr type local jump inside }
+ *   chain output { type nat hook output priority -99; the same, without iifname }
+ *   chain postrouting { type nat hook postrouting priority srcnat + 1;   # after pod_rules.c
+ *       ct status dnat ct original ip daddr . meta l4proto . ct original proto-dst
+ *           @masqueraded masquerade
+ *       ct status dnat 0.0.0.0 . meta l4proto . ct original proto-dst @masqueraded masquerade }
+ *   chain forward { type filter hook forward priority filter - 2;
+ *       oifname "shoal0" ip daddr 10.96.0.0/12 jump refuse }   # no backends
+ *   chain outgoing { type filter hook output priority filter; the same }
+ *   chain refuse { meta l4proto tcp reject with tcp reset; reject } */
+#include <stdio.h>
+#include <string.h>
+
+#include <arpa/inet.h>
+#include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter_ipv4.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "nft.h"
+#include "podnet_internal.h"
+
+#define LOOPBACK_NETWORK 0x7f000000u
+/* Bucket keys that mean "any host address". No Service has either IP. */
+#define HOST_KEY   0u
+#define INSIDE_KEY 1u
+
+/* Bucket counts by number of backends, chosen so that no backend gets over 25% more than another.
+ * Bucket numbers start at their count, so the rule for one count never matches the buckets of
+ * another. */
+static const struct {
+    uint32_t backends_max, buckets;
+} spreads[] = {{1, 1}, {4, 16}, {32, 128}, {UINT32_MAX, 1024}};
+#define SPREADS_COUNT (sizeof(spreads) / sizeof(spreads[0]))
+/* Added to the bucket numbers of frontends with client IP affinity. */
+#define STICKY_OFFSET 4096u
+
+static const struct nft_set buckets_map = {
+    .name = "buckets",
+    .key_type = NFT_TYPE_4(NFT_TYPE_ADDRESS, NFT_TYPE_PROTOCOL, NFT_TYPE_PORT, NFT_TYPE_MARK),
+    .key_bytes = 16,
+    .data_type = NFT_TYPE_2(NFT_TYPE_ADDRESS, NFT_TYPE_PORT),
+    .data_bytes = 8};
+
+static const struct nft_set masqueraded_set = {
+    .name = "masqueraded",
+    .key_type = NFT_TYPE_3(NFT_TYPE_ADDRESS, NFT_TYPE_PROTOCOL, NFT_TYPE_PORT),
+    .key_bytes = 12};
+
+static const struct nft_chain chains[] = {
+    {.name = "virtual"},
+    {.name = "machine"},
+    {.name = "inside"},
+    {.name = "refuse"},
+    {.name = "prerouting",
+     .type = "nat",
+     .hook = NF_INET_PRE_ROUTING,
+     .priority = NF_IP_PRI_NAT_DST + 1},
+    {.name = "output", .type = "nat", .hook = NF_INET_LOCAL_OUT, .priority = NF_IP_PRI_NAT_DST + 1},
+    {.name = "postrouting",
+     .type = "nat",
+     .hook = NF_INET_POST_ROUTING,
+     .priority = NF_IP_PRI_NAT_SRC + 1},
+    {.name = "forward",
+     .type = "filter",
+     .hook = NF_INET_FORWARD,
+     .priority = NF_IP_PRI_FILTER - 2},
+    {.name = "outgoing", .type = "filter", .hook = NF_INET_LOCAL_OUT, .priority = NF_IP_PRI_FILTER},
+};
+
+uint32_t podnet_buckets_for(size_t backends_count)
+{
+    size_t i = 0;
+    while (backends_count > spreads[i].backends_max)
+        i++;
+    return backends_count == 0 ? 0 : spreads[i].buckets;
+}
+
+/* ---- Rules */
+
+static void put_spread(struct nft *nft, const char *chain, uint32_t buckets, bool sticky)
+{
+    const uint32_t any = htonl(strcmp(chain, "inside") == 0 ? INSIDE_KEY : HOST_KEY);
+    nft_rule_begin(nft, chain);
+    if (strcmp(chain, "virtual") != 0)
+        nft_load_value(nft, &any, sizeof(any), 0);
+    else
+        nft_load_address(nft, NFT_DESTINATION, 0);
+    nft_load_protocol(nft, 1);
+    nft_load_port(nft, NFT_DESTINATION, 2);
+    if (sticky)
+        nft_load_source_hash(nft, buckets, STICKY_OFFSET + buckets, 3);
+    else if (buckets == 1)
+        nft_load_value(nft, &buckets, sizeof(buckets), 3);
+    else
+        nft_load_random(nft, buckets, buckets, 3);
+    nft_lookup(nft, buckets_map.name, 0, 0);
+    nft_translate_destination(nft, 0, 1);
+    nft_rule_end(nft);
+}
+
+bool podnet_is_frontend_address(const struct podnet *podnet, uint32_t ip, uint16_t port)
+{
+    return ip >> 24 != LOOPBACK_NETWORK >> 24 &&
+           !(ip == podnet_gateway_ip(podnet) && port == PODNET_DNS_PORT);
+}
+
+static void put_name_server(const struct podnet *podnet, struct nft *nft, const char *chain)
+{
+    static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP};
+    for (size_t i = 0; i < 2; i++) {
+        nft_rule_begin(nft, chain);
+        nft_match_address(nft, NFT_DESTINATION, podnet_gateway_ip(podnet), 32, true);
+        nft_match_port(nft, protocols[i], PODNET_DNS_PORT);
+        nft_verdict(nft, NFT_RETURN, NULL);
+        nft_rule_end(nft);
+    }
+}
+
+/* `input` is an input interface prefix, or NULL to match any interface. */
+static void put_local_jump(struct nft *nft, const char *chain, const char *input, const char *to)
+{
+    nft_rule_begin(nft, chain);
+    if (input != NULL)
+        nft_match_input(nft, input);
+    nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, 8, false);
+    nft_match_local_destination(nft);
+    nft_verdict(nft, NFT_JUMP, to);
+    nft_rule_end(nft);
+}
+
+static void put_jumps(const struct podnet *podnet, struct nft *nft, const char *chain,
+                      const char *inside_input)
+{
+    nft_rule_begin(nft, chain);
+    nft_match_address(nft, NFT_DESTINATION, podnet->virtual_network, podnet->virtual_bits, true);
+    nft_verdict(nft, NFT_JUMP, "virtual");
+    nft_rule_end(nft);
+    put_local_jump(nft, chain, NULL, "machine");
+    put_local_jump(nft, chain, inside_input, "inside");
+}
+
+static void put_masquerade(const struct podnet *podnet, struct nft *nft, bool node)
+{
+    const uint32_t any = 0;
+    nft_rule_begin(nft, "postrouting");
+    nft_match_status(nft, IPS_DST_NAT);
+    if (node)
+        nft_load_value(nft, &any, sizeof(any), 0);
+    else
+        nft_load_original_address(nft, 0);
+    nft_load_protocol(nft, 1);
+    nft_load_original_port(nft, 2);
+    nft_match_set(nft, masqueraded_set.name, 0, true);
+    podnet_masquerade(podnet, nft);
+    nft_rule_end(nft);
+}
+
+static void put_rejection(const struct podnet *podnet, struct nft *nft, const char *chain)
+{
+    nft_rule_begin(nft, chain);
+    nft_match_output(nft, podnet->name);
+    nft_match_address(nft, NFT_DESTINATION, podnet->virtual_network, podnet->virtual_bits, true);
+    nft_verdict(nft, NFT_JUMP, "refuse");
+    nft_rule_end(nft);
+}
+
+static void put_rules(const struct podnet *podnet, struct nft *nft)
+{
+    static const char *const names[] = {"virtual", "machine", "inside"};
+    put_name_server(podnet, nft, "machine");
+    put_name_server(podnet, nft, "inside");
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        for (size_t j = 0; j < SPREADS_COUNT; j++) {
+            put_spread(nft, names[i], spreads[j].buckets, false);
+            if (spreads[j].buckets > 1)
+                put_spread(nft, names[i], spreads[j].buckets, true);
+        }
+    put_jumps(podnet, nft, "prerouting", PODNET_LINK_PREFIX);
+    put_jumps(podnet, nft, "output", NULL);
+    put_masquerade(podnet, nft, false);
+    put_masquerade(podnet, nft, true);
+    put_rejection(podnet, nft, "forward");
+    put_rejection(podnet, nft, "outgoing");
+    nft_rule_begin(nft, "refuse");
+    nft_match_protocol(nft, IPPROTO_TCP);
+    nft_reject(nft, true);
+    nft_rule_end(nft);
+    nft_rule_begin(nft, "refuse");
+    nft_reject(nft, false);
+    nft_rule_end(nft);
+}
+
+/* ---- Map elements */
+
+struct bucket_element {
+    uint32_t ip;
+    uint8_t protocol[4];
+    uint16_t port[2];
+    uint32_t number; /* Host byte order, like the kernel's numgen. */
+    struct {
+        uint32_t ip;
+        uint16_t port[2];
+    } data;
+};
+
+void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_t index, bool add)
+{
+    const struct podnet_backend *backend = &frontend->buckets[index];
+    uint32_t offset = frontend->buckets_count;
+    if (frontend->sticky && frontend->buckets_count > 1)
+        offset += STICKY_OFFSET;
+    const struct bucket_element storage = {
+        .ip = htonl(frontend->inside_only ? INSIDE_KEY : frontend->ip),
+        .protocol = {frontend->protocol},
+        .port = {htons(frontend->port)},
+        .number = offset + index,
+        .data = {.ip = htonl(backend->ip), .port = {htons(backend->port)}},
+    };
+    const struct nft_element element = {.key = &storage,
+                                        .key_bytes = 16,
+                                        .data = add ? &storage.data : NULL,
+                                        .data_bytes = add ? sizeof(storage.data) : 0};
+    if (add)
+        nft_element_add(nft, buckets_map.name, &element);
+    else
+        nft_element_delete(nft, buckets_map.name, &element);
+}
+
+void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bool add)
+{
+    const struct bucket_element storage = {.ip = htonl(frontend->ip),
+                                           .protocol = {frontend->protocol},
+                                           .port = {htons(frontend->port)}};
+    const struct nft_element element = {.key = &storage, .key_bytes = masqueraded_set.key_bytes};
+    if (add)
+        nft_element_add(nft, masqueraded_set.name, &element);
+    else
+        nft_element_delete(nft, masqueraded_set.name, &element);
+}
+
+/* ---- Table */
+
+void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTENDS_NAME_BYTES])
+{
+    (void)snprintf(name, FRONTENDS_NAME_BYTES, "%s-services", podnet->name);
+}
+
+int podnet_commit_frontends(struct podnet *podnet, struct nft *nft, struct error *error)
+{
+    int result = podnet->rules_socket == NULL
+                     ? error_set(error, ERROR_UNSUPPORTED, "the kernel does not support nf_tables")
+                     : nft_commit(nft, podnet->rules_socket, error);
+    nft_fini(nft);
+    return result < 0 ? error_prefix(error, "Services") : 0;
+}
+
+int podnet_write_frontends(struct podnet *podnet, struct error *error)
+{
+    char name[FRONTENDS_NAME_BYTES];
+    struct nft nft;
+    podnet_name_frontends(podnet, name);
+    nft_init(&nft, name);
+    nft_table(&nft);
+    nft_table_delete(&nft);
+    nft_table(&nft);
+    nft_set(&nft, &buckets_map);
+    nft_set(&nft, &masqueraded_set);
+    for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
+        nft_chain(&nft, &chains[i]);
+    put_rules(podnet, &nft);
+    for (size_t i = 0; i < podnet->frontends_count; i++) {
+        for (uint32_t j = 0; j < podnet->frontends[i].buckets_count; j++)
+            podnet_put_bucket(&nft, &podnet->frontends[i], j, true);
+        if (podnet->frontends[i].masqueraded)
+            podnet_put_masqueraded(&nft, &podnet->frontends[i], true);
+    }
+    int result = podnet_commit_frontends(podnet, &nft, error);
+    if (result < 0 && error->code == ERROR_NOT_FOUND)
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "the kernel lacks one of: nft_chain_nat, nft_nat, nft_fib_ipv4, "
+                         "nft_numgen, nft_hash, nft_reject_ipv4");
+    return result;
+}
+
+int podnet_remove_frontends(struct podnet *podnet, struct error *error)
+{
+    char name[FRONTENDS_NAME_BYTES];
+    struct nft nft;
+    if (podnet->rules_socket == NULL)
+        return 0;
+    podnet_name_frontends(podnet, name);
+    nft_init(&nft, name);
+    nft_table(&nft);
+    nft_table_delete(&nft);
+    podnet->frontends_synced = false;
+    return podnet_commit_frontends(podnet, &nft, error);
+}
+
+bool podnet_is_frontends_table(const struct podnet *podnet, const char *table)
+{
+    char name[FRONTENDS_NAME_BYTES];
+    podnet_name_frontends(podnet, name);
+    return strcmp(name, table) == 0;
+}

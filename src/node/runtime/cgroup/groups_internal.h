@@ -1,0 +1,23 @@
+/* Helpers shared by the cgroup source files. */
+#ifndef SHOAL_RUNTIME_CGROUP_GROUPS_INTERNAL_H
+#define SHOAL_RUNTIME_CGROUP_GROUPS_INTERNAL_H
+
+#include "groups.h"
+#include "limits.h"
+
+/* Finds the mounted hierarchies. Fails with ERROR_UNSUPPORTED if there are none. */
+int groups_discover(struct groups *groups, struct error *error);
+/* Converts libcgroup's `code` for cgroup `name` into `error`. Returns -1. */
+int groups_library_error(struct error *error, int code, const char *name);
+/* Creates a cgroup and writes `values`. Uses only the pod hierarchies unless `everywhere` is
+ * set. */
+int groups_create(const struct groups *groups, const char *name, bool everywhere,
+                  const struct limit_value *values, size_t values_count, struct error *error);
+/* Tests on the pods' parent cgroup whether BPF device filtering works. */
+void groups_try_device_filter(struct groups *groups);
+/* Formats the path of a pod's cgroup, or of `leaf` in it, relative to the hierarchy root. */
+void groups_name(const struct groups *groups, const char *pod_id, const char *leaf,
+                 char name[static GROUPS_NAME_BYTES_MAX]);
+void groups_shim_name(const struct groups *groups, char name[static GROUPS_NAME_BYTES_MAX]);
+
+#endif

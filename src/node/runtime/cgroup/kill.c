@@ -1,0 +1,95 @@
+#include "kill.h"
+
+#include <dirent.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/pidfd.h>
+#include <sys/types.h>
+
+#include "common/fs.h"
+
+#define PROCS_MAX 65536
+
+void groups_each_child(const char *path, void (*each)(void *user, const char *name), void *user)
+{
+    DIR *dir = opendir(path);
+    if (dir == NULL)
+        return;
+    struct dirent *entry;
+    while ((entry = readdir(dir)) != NULL)
+        if (entry->d_type == DT_DIR && entry->d_name[0] != '.')
+            each(user, entry->d_name);
+    closedir(dir);
+}
+
+/* Guards against PID reuse. The caller opens a pidfd first, then rechecks that the process is in
+ * the cgroup. */
+static bool still_member(pid_t pid, const char *name)
+{
+    char path[64];
+    char text[8192];
+    snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pid);
+    return fs_read_text(path, text, sizeof(text)) > 0 && strstr(text, name) != NULL;
+}
+
+static void kill_member(pid_t pid, const char *name)
+{
+    int pidfd = pidfd_open(pid, 0);
+    if (pidfd < 0)
+        return;
+    if (still_member(pid, name))
+        (void)pidfd_send_signal(pidfd, SIGKILL, NULL, 0);
+    close(pidfd);
+}
+
+struct kill_walk {
+    const char *name; /* The cgroup at the root of the walk. */
+    char path[GROUPS_PATH_BYTES];
+    int depth;
+    unsigned found;
+};
+
+static void kill_below(struct kill_walk *walk);
+
+static void kill_child(void *user, const char *name)
+{
+    struct kill_walk *walk = user;
+    size_t length = strlen(walk->path);
+    if (walk->depth >= GROUPS_DEPTH_MAX || length + strlen(name) + 2 > sizeof(walk->path))
+        return;
+    snprintf(walk->path + length, sizeof(walk->path) - length, "/%s", name);
+    walk->depth++;
+    kill_below(walk);
+    walk->depth--;
+    walk->path[length] = 0;
+}
+
+static void kill_below(struct kill_walk *walk)
+{
+    char path[GROUPS_PATH_BYTES + 16];
+    snprintf(path, sizeof(path), "%s/cgroup.procs", walk->path);
+    FILE *procs = fopen(path, "re");
+    char line[32];
+    while (procs != NULL && walk->found < PROCS_MAX && fgets(line, sizeof(line), procs) != NULL) {
+        walk->found++;
+        kill_member((pid_t)strtol(line, NULL, 10), walk->name);
+    }
+    if (procs != NULL)
+        fclose(procs);
+    groups_each_child(walk->path, kill_child, walk);
+}
+
+void groups_kill(const char *path, const char *name)
+{
+    struct kill_walk walk = {.name = name};
+    snprintf(walk.path, sizeof(walk.path), "%s/cgroup.kill", path);
+    if (fs_put_text(walk.path, "1") == 0)
+        return;
+    /* Fall back for cgroup v1 and for kernels before 5.14. */
+    snprintf(walk.path, sizeof(walk.path), "%s", path);
+    kill_below(&walk);
+}

@@ -1,0 +1,15 @@
+/* Kills the processes of a cgroup. Does not use libcgroup, so the shim can call it too. */
+#ifndef SHOAL_RUNTIME_CGROUP_KILL_H
+#define SHOAL_RUNTIME_CGROUP_KILL_H
+
+#define GROUPS_PATH_BYTES 1624 /* A mount point plus a cgroup name. */
+#define GROUPS_DEPTH_MAX  16   /* Containers may create nested cgroups. */
+
+/* Sends SIGKILL to every process in the cgroup tree at `path`. `name` is a suffix of `path` that
+ * identifies the cgroup in /proc/PID/cgroup. */
+void groups_kill(const char *path, const char *name);
+
+/* Calls `each` for every direct child of the cgroup at `path`. */
+void groups_each_child(const char *path, void (*each)(void *user, const char *name), void *user);
+
+#endif

@@ -1,0 +1,252 @@
+#include "child.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+
+#include "setup.h"
+#include "sys.h"
+#include "user_namespace.h"
+
+static _Noreturn void exit_with_failure(int error_fd, const struct step_failure *failure)
+{
+    ssize_t ignored = write(error_fd, failure, sizeof(*failure));
+    (void)ignored;
+    _exit(128);
+}
+
+/* Performs the first setup steps, which all children share. */
+static int begin(const struct launch_cgroups *cgroups, const struct child_fds *fds,
+                 struct step_failure *failure)
+{
+    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+    (void)umask(022);
+    setup_close_others(fds);
+    if (setsid() < 0)
+        return step_fail(failure, STEP_NAMESPACES, errno, "setsid");
+    return setup_cgroups(cgroups, failure);
+}
+
+/* Call after pivot_root(), so that the container never holds the host's /dev/null. */
+static int set_stdio(const struct child_fds *fds, struct step_failure *failure)
+{
+    int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    if (null_fd < 0)
+        return step_fail(failure, STEP_EXEC, errno, "/dev/null");
+    if (dup2(null_fd, STDIN_FILENO) < 0 || dup2(fds->stdout_fd, STDOUT_FILENO) < 0 ||
+        dup2(fds->stderr_fd, STDERR_FILENO) < 0)
+        return step_fail(failure, STEP_EXEC, errno, "cannot redirect the standard streams");
+    return 0;
+}
+
+/* Sets up the streams of an attachable container. Its process is already the session leader, unless
+ * it runs under our init (child/pause.c). */
+static int set_streams(const struct runtime_container *container, const struct child_fds *fds,
+                       struct step_failure *failure)
+{
+    const struct launch_streams streams = {.wanted = true, .terminal = container->terminal};
+    if (setup_streams(fds->channel_fd, &streams, failure) < 0)
+        return -1;
+    if (container->terminal && !container->init_process && ioctl(STDIN_FILENO, TIOCSCTTY, 0) < 0)
+        return step_fail(failure, STEP_EXEC, errno, "cannot set the controlling terminal");
+    return 0;
+}
+
+/* Gives the streams to host user `uid`, because programs reopen the terminal by name and their log
+ * as /dev/stdout. */
+static int chown_streams(uint32_t uid, struct step_failure *failure)
+{
+    if (isatty(STDIN_FILENO) && fchown(STDIN_FILENO, uid, (gid_t)-1) < 0)
+        return step_fail(failure, STEP_USER, errno, "cannot change the terminal's owner to user %u",
+                         uid);
+    (void)!fchown(STDOUT_FILENO, uid, (gid_t)-1);
+    (void)!fchown(STDERR_FILENO, uid, (gid_t)-1);
+    return 0;
+}
+
+/* Confinement settings that are not part of the container spec. */
+struct confinement {
+    const char *pod_id;
+    uint32_t users_base;
+    bool creates_mounts; /* True for the container's first process. */
+    uint64_t caps_mask;
+    const uint8_t *bpf;
+    size_t bpf_bytes;
+    bool bpf_last; /* The filter is installed later, by setup_exec(). */
+};
+
+/* Enters the pod's user namespace as root. A new mount namespace lets that root change the
+ * container's mounts with CAP_SYS_ADMIN, except inherited ones, which are locked
+ * (mount_namespaces(7)). */
+static int enter_users(const struct confinement *confinement, int users_fd,
+                       struct step_failure *failure)
+{
+    if (users_fd < 0)
+        return 0;
+    if (setns(users_fd, CLONE_NEWUSER) < 0 ||
+        (confinement->creates_mounts && unshare(CLONE_NEWNS) < 0))
+        return step_fail(failure, STEP_IDENTITY, errno, "cannot enter the pod's user namespace");
+    return 0;
+}
+
+/* Performs the last setup steps, inside the container's mounts: user, limits, seccomp and
+ * capabilities. */
+static int confine(const struct runtime_container *container, const struct confinement *confinement,
+                   const struct child_fds *fds, struct passwd_identity *ret_identity,
+                   struct step_failure *failure)
+{
+    struct passwd_identity identity;
+    if (setup_user(container, &identity, failure) < 0 ||
+        chown_streams(confinement->users_base + identity.uid, failure) < 0 ||
+        setup_limits(failure) < 0 || setup_keyring(confinement->pod_id, failure) < 0 ||
+        setup_cwd(container->cwd, failure) < 0 ||
+        enter_users(confinement, fds->users_fd, failure) < 0)
+        return -1;
+    /* Install seccomp before dropping capabilities, because it needs CAP_SYS_ADMIN unless
+     * no_new_privs is set. The profile allows the remaining system calls. */
+    if ((!confinement->bpf_last &&
+         setup_seccomp(confinement->bpf, confinement->bpf_bytes, failure) < 0) ||
+        setup_identity(&identity, confinement->caps_mask, container->no_new_privs, failure) < 0)
+        return -1;
+    if (write(fds->error_fd, &(char){CHILD_READY}, 1) != 1)
+        return step_fail(failure, STEP_EXEC, errno, "report");
+    *ret_identity = identity;
+    return 0;
+}
+
+/* Returns only on failure. */
+static void run_program(const struct runtime_container *container,
+                        const struct confinement *confinement, struct setup_program *how,
+                        const struct child_fds *fds, struct step_failure *failure)
+{
+    if (confinement->bpf_last) {
+        how->bpf = confinement->bpf;
+        how->bpf_bytes = confinement->bpf_bytes;
+    }
+    (void)setup_exec(container, how, fds, failure);
+}
+
+static int enter_pod(const struct launch_container *launch, int pidfd, struct setup_binds *binds,
+                     struct step_failure *failure)
+{
+    if (setup_open_binds(launch, RUNTIME_PROPAGATION_NODE, -1, binds, failure) < 0)
+        return -1;
+    if (setns(pidfd, CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET) < 0)
+        return step_fail(failure, STEP_NAMESPACES, errno, "cannot enter the pod's namespaces");
+    if (setup_open_binds(launch, RUNTIME_PROPAGATION_POD, -1, binds, failure) < 0)
+        return -1;
+    if (unshare(CLONE_NEWNS | CLONE_NEWCGROUP) < 0)
+        return step_fail(failure, STEP_NAMESPACES, errno,
+                         "cannot create mount and cgroup namespaces");
+    /* Receive unmounts from the host, but propagate nothing back except through volumes that are
+     * already open. */
+    if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
+        return step_fail(failure, STEP_NAMESPACES, errno, "cannot set mount propagation");
+    return 0;
+}
+
+static int create_root(const struct launch_container *launch, int users_fd,
+                       struct setup_binds *binds, struct step_failure *failure)
+{
+    int root_fd;
+    if (setup_open_binds(launch, RUNTIME_PROPAGATION_NONE, users_fd, binds, failure) < 0 ||
+        setup_rootfs(launch, users_fd, &root_fd, failure) < 0)
+        return -1;
+    /* Files created in the root from here on belong to the pod's root user. */
+    if (users_set_fs_ids(launch->users_base) < 0)
+        return step_fail(failure, STEP_IDENTITY, errno,
+                         "cannot set the file system user and group IDs");
+    if (setup_proc(root_fd, failure) < 0 || setup_sys(launch, root_fd, failure) < 0 ||
+        setup_dev(launch, root_fd, failure) < 0 ||
+        setup_attach_binds(launch, root_fd, binds, failure) < 0)
+        return -1;
+    if (setup_pivot(root_fd, failure) < 0)
+        return -1;
+    return launch->container.privileged ? 0 : setup_masks(failure);
+}
+
+/* Must be the last mount step, after all mount points have been created. */
+static int freeze_root(bool read_only, struct step_failure *failure)
+{
+    unsigned long flags = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NODEV;
+    if (read_only && mount(NULL, "/", NULL, flags, NULL) < 0)
+        return step_fail(failure, STEP_ROOTFS, errno, "cannot make the root read-only");
+    return 0;
+}
+
+void child_container(const struct launch_container *launch, const struct child_fds *fds)
+{
+    struct step_failure failure;
+    struct setup_binds binds;
+    const struct runtime_container *container = &launch->container;
+    const struct confinement confinement = {.pod_id = launch->pod_id,
+                                            .users_base = launch->users_base,
+                                            .creates_mounts = true,
+                                            .caps_mask = launch->caps_mask,
+                                            .bpf = launch->bpf,
+                                            .bpf_bytes = launch->bpf_bytes,
+                                            .bpf_last = launch->bpf_last};
+    struct passwd_identity identity;
+    if (begin(&launch->cgroups, fds, &failure) == 0 &&
+        setup_oom_score(container->oom_score_adj, &failure) == 0 &&
+        enter_pod(launch, fds->target_pidfd, &binds, &failure) == 0 &&
+        create_root(launch, fds->users_fd, &binds, &failure) == 0 &&
+        freeze_root(container->read_only_rootfs, &failure) == 0 &&
+        (fds->channel_fd >= 0 ? set_streams(container, fds, &failure) : set_stdio(fds, &failure)) ==
+            0 &&
+        confine(container, &confinement, fds, &identity, &failure) == 0)
+        run_program(container, &confinement,
+                    &(struct setup_program){.hostname = launch->hostname,
+                                            .home = identity.home,
+                                            .with_init = container->init_process},
+                    fds, &failure);
+    exit_with_failure(fds->error_fd, &failure);
+}
+
+void child_exec(const struct launch_exec *launch, const struct child_fds *fds)
+{
+    struct step_failure failure;
+    const struct confinement confinement = {.pod_id = launch->pod_id,
+                                            .users_base = launch->users_base,
+                                            .caps_mask = launch->caps_mask,
+                                            .bpf = launch->bpf,
+                                            .bpf_bytes = launch->bpf_bytes,
+                                            .bpf_last = launch->bpf_last};
+    struct passwd_identity identity;
+    /* The PID namespace applies only to children (setns(2)). */
+    const int namespaces =
+        CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET | CLONE_NEWCGROUP | CLONE_NEWPID;
+    if (begin(&launch->cgroups, fds, &failure) < 0 ||
+        setup_oom_score(launch->container.oom_score_adj, &failure) < 0)
+        exit_with_failure(fds->error_fd, &failure);
+    if (setns(fds->target_pidfd, namespaces) < 0) {
+        step_fail(&failure, STEP_NAMESPACES, errno, "cannot enter the container's namespaces");
+        exit_with_failure(fds->error_fd, &failure);
+    }
+    if (users_set_fs_ids(launch->users_base) < 0) {
+        step_fail(&failure, STEP_IDENTITY, errno, "cannot set the file system user and group IDs");
+        exit_with_failure(fds->error_fd, &failure);
+    }
+    if ((launch->streams.wanted ? setup_streams(fds->channel_fd, &launch->streams, &failure)
+                                : set_stdio(fds, &failure)) < 0)
+        exit_with_failure(fds->error_fd, &failure);
+    if (confine(&launch->container, &confinement, fds, &identity, &failure) < 0)
+        exit_with_failure(fds->error_fd, &failure);
+    if (launch->copy_out != NULL || launch->copy_in != NULL)
+        child_copy(launch);
+    run_program(&launch->container, &confinement,
+                &(struct setup_program){
+                    .hostname = launch->hostname, .home = identity.home, .with_init = true},
+                fds, &failure);
+    exit_with_failure(fds->error_fd, &failure);
+}

@@ -1,0 +1,37 @@
+/* Code that runs in a child of the shim between clone3() and execve(). These functions never
+ * return.
+ *
+ * The child reports on `error_fd`. It writes CHILD_READY just before execve(), which closes the
+ * pipe on success. On failure it writes a possibly truncated `struct step_failure`, before or after
+ * that byte. If the pipe closes without the byte, the child was killed. */
+#ifndef SHOAL_RUNTIME_CHILD_H
+#define SHOAL_RUNTIME_CHILD_H
+
+#include "launch/launch.h"
+#include "step.h"
+
+struct child_fds {
+    int error_fd;
+    int stdout_fd; /* -1 for the pause process. */
+    int stderr_fd;
+    int target_pidfd; /* The process whose namespaces to join; -1 for the pause process. */
+    int pause_image_fd;
+    int node_net_fd; /* The host network namespace, if needed for NFS mounts; otherwise -1. */
+    int channel_fd;  /* Socket for sending the standard streams; -1 if pipes are provided. */
+    int users_fd;    /* The pod's user namespace; -1 if it has none or none exists yet. */
+};
+
+#define CHILD_READY '+'
+
+_Noreturn void child_pod(const struct launch_pod *launch, const struct child_fds *fds);
+_Noreturn void child_container(const struct launch_container *launch, const struct child_fds *fds);
+/* Runs a command in a running container. This process stays outside the container's PID namespace,
+ * where other processes could read its host root, memory and descriptors through /proc
+ * (CVE-2016-9962). The command is forked from a memfd helper that holds no host state
+ * (child/pause.c). This process waits for the command and exits with its status. */
+_Noreturn void child_exec(const struct launch_exec *launch, const struct child_fds *fds);
+
+/* Converts an execve() failure reported by pause.c into a message. */
+void program_explain(struct step_failure *failure);
+
+#endif

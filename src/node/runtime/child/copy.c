@@ -1,0 +1,31 @@
+/* Copies files into or out of a container. Like any exec's parent process (child.h), it stays
+ * outside the container's PID namespace but has the container's user, root, limits and seccomp
+ * filter. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/syscall.h>
+
+#include "setup.h"
+#include "tar/tarball.h"
+
+static void print_note(void *user, const char *text)
+{
+    (void)user;
+    (void)dprintf(STDERR_FILENO, "%s\n", text);
+}
+
+void child_copy(const struct launch_exec *launch)
+{
+    struct error error = ERROR_INIT;
+    const struct tarball_notes notes = {.warn = print_note};
+    const struct tarball_target target = {.path = launch->copy_in, .into = true, .all_links = true};
+    (void)close_range(STDERR_FILENO + 1, ~0u, 0);
+    int result = launch->copy_out != NULL
+                     ? tarball_pack(STDOUT_FILENO, launch->copy_out, &notes, &error)
+                     : tarball_unpack(STDIN_FILENO, &target, &notes, &error);
+    if (result < 0)
+        print_note(NULL, error.message);
+    _exit(result < 0 ? 1 : 0);
+}

@@ -1,0 +1,72 @@
+/* The setup steps of a child process, grouped by file. Each returns 0, or -1 and sets `failure`. */
+#ifndef SHOAL_RUNTIME_CHILD_SETUP_H
+#define SHOAL_RUNTIME_CHILD_SETUP_H
+
+#include "child.h"
+#include "launch/launch.h"
+#include "policy/passwd.h"
+#include "step.h"
+
+/* child/enter.c */
+int setup_cgroups(const struct launch_cgroups *cgroups, struct step_failure *failure);
+int setup_oom_score(int32_t oom_score_adj, struct step_failure *failure);
+/* Closes all descriptors above 2 except those in `fds`. */
+void setup_close_others(const struct child_fds *fds);
+
+/* child/rootfs.c: mounts the overlay and returns the new root in `ret_root_fd`. `users_fd` is the
+ * user namespace to ID-map the layers to, or -1. */
+int setup_rootfs(const struct launch_container *launch, int users_fd, int *ret_root_fd,
+                 struct step_failure *failure);
+int setup_pivot(int root_fd, struct step_failure *failure);
+/* child/binds.c: bind sources are opened while they are still visible, and attached later. Each
+ * setup_open_binds() call handles one propagation mode, in the host's, the pod's or the container's
+ * mount namespace. */
+struct setup_binds {
+    int fds[LAUNCH_BINDS_MAX]; /* A cloned mount, or a directory to clone later. */
+    int namespace_fds[RUNTIME_PROPAGATION_NODE + 1]; /* Mount namespace per mode; -1 if unneeded. */
+};
+int setup_open_binds(const struct launch_container *launch, enum runtime_propagation propagation,
+                     int users_fd, struct setup_binds *binds, struct step_failure *failure);
+int setup_attach_binds(const struct launch_container *launch, int root_fd,
+                       const struct setup_binds *binds, struct step_failure *failure);
+/* child/nfs.c: `node_net_fd` is -1 if the process is already in the host network. */
+int setup_nfs(const struct launch_pod *launch, int node_net_fd, struct step_failure *failure);
+/* child/image_volumes.c: `users_fd` is as for setup_rootfs(). */
+int setup_images(const struct launch_pod *launch, int users_fd, struct step_failure *failure);
+/* child/kernel_fs.c */
+int setup_proc(int root_fd, struct step_failure *failure);
+int setup_sys(const struct launch_container *launch, int root_fd, struct step_failure *failure);
+/* child/dev.c */
+int setup_dev(const struct launch_container *launch, int root_fd, struct step_failure *failure);
+/* child/mask.c: call after setup_pivot(). */
+int setup_masks(struct step_failure *failure);
+
+/* child/identity.c: call after setup_pivot(). */
+int setup_user(const struct runtime_container *container, struct passwd_identity *ret_identity,
+               struct step_failure *failure);
+int setup_limits(struct step_failure *failure);
+int setup_keyring(const char *pod_id, struct step_failure *failure);
+int setup_cwd(const char *cwd, struct step_failure *failure);
+int setup_seccomp(const uint8_t *bpf, size_t bpf_bytes, struct step_failure *failure);
+int setup_identity(const struct passwd_identity *identity, uint64_t caps_mask, bool no_new_privs,
+                   struct step_failure *failure);
+
+/* child/streams.c */
+int setup_streams(int channel_fd, const struct launch_streams *streams,
+                  struct step_failure *failure);
+
+/* child/copy.c: exits with 0, or prints an error to stderr and exits with 1. */
+_Noreturn void child_copy(const struct launch_exec *launch);
+
+struct setup_program {
+    const char *hostname, *home;
+    bool with_init; /* Run under an init process that reaps and forwards signals. */
+    /* A seccomp filter to install just before the command starts; may be NULL. */
+    const uint8_t *bpf;
+    size_t bpf_bytes;
+};
+/* child/program.c: returns only on failure. */
+int setup_exec(const struct runtime_container *container, const struct setup_program *how,
+               const struct child_fds *fds, struct step_failure *failure);
+
+#endif

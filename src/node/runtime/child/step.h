@@ -1,0 +1,53 @@
+/* Describes which setup step a child failed in. The child sends this to the shim over a pipe. */
+#ifndef SHOAL_RUNTIME_CHILD_STEP_H
+#define SHOAL_RUNTIME_CHILD_STEP_H
+
+#include <stdint.h>
+
+#define STEP_TEXT_BYTES_MAX 448
+
+/* Append only, because the agent that receives these numbers may be a different build. */
+enum step {
+    STEP_NONE = 0,
+    STEP_FORK,
+    STEP_CGROUP,
+    STEP_NAMESPACES,
+    STEP_HOSTNAME,
+    STEP_LOOPBACK,
+    STEP_TMPFS,
+    STEP_VOLUME,
+    STEP_ROOTFS,
+    STEP_PROC,
+    STEP_SYS,
+    STEP_DEV,
+    STEP_MOUNT,
+    STEP_PIVOT,
+    STEP_MASK,
+    STEP_USER,
+    STEP_LIMITS,
+    STEP_KEYRING,
+    STEP_CWD,
+    STEP_SECCOMP,
+    STEP_IDENTITY,
+    STEP_EXEC,
+    STEP_LOG,
+    /* Sent only from pause.c to the shim, with the program name as the text. program_explain()
+     * converts it to STEP_EXEC. */
+    STEP_PROGRAM,
+    STEP_COUNT,
+};
+
+/* Returns a name such as "mount root filesystem", or "unknown step" for an unknown number. */
+const char *step_name(uint32_t step);
+
+struct step_failure {
+    uint32_t step; /* An `enum step`. */
+    int32_t errnum;
+    char text[STEP_TEXT_BYTES_MAX]; /* The complete error message. */
+};
+
+/* Fills in `failure` and appends ": <strerror>" unless `errnum` is 0. Returns -1. */
+int step_fail(struct step_failure *failure, enum step step, int errnum, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+#endif

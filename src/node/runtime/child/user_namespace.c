@@ -1,0 +1,106 @@
+#include "user_namespace.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <linux/capability.h>
+#include <sys/fsuid.h>
+#include <sys/mount.h>
+#include <sys/pidfd.h>
+#include <sys/wait.h>
+
+#include "runtime/pod.h"
+#include "sys.h"
+
+/* Keeps the new namespace alive until the parent has opened it. Reports its host PID, which it
+ * reads from the host's /proc. */
+static _Noreturn void hold(int out_fd)
+{
+    char number[16];
+    ssize_t length = readlink("/proc/self", number, sizeof(number));
+    if (length > 0 && write(out_fd, number, (size_t)length) == length)
+        for (;;)
+            (void)pause();
+    _exit(1);
+}
+
+static int write_map(const char *holder, const char *name, uint32_t base)
+{
+    char path[64], text[64];
+    (void)snprintf(path, sizeof(path), "/proc/%s/%s", holder, name);
+    int length = snprintf(text, sizeof(text), "0 %u %u", base, RUNTIME_USERS_COUNT);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return -1;
+    ssize_t written = write(fd, text, (size_t)length);
+    int errnum = errno;
+    close(fd);
+    errno = errnum;
+    return written == length ? 0 : -1;
+}
+
+static int take_over(const char *holder, int pidfd, uint32_t base, uint64_t namespaces)
+{
+    char path[64];
+    if (write_map(holder, "uid_map", base) < 0 || write_map(holder, "gid_map", base) < 0 ||
+        (namespaces != 0 && setns(pidfd, (int)namespaces) < 0))
+        return -1;
+    (void)snprintf(path, sizeof(path), "/proc/%s/ns/user", holder);
+    return open(path, O_RDONLY | O_CLOEXEC);
+}
+
+int users_create(uint32_t base, uint64_t namespaces)
+{
+    int ends[2], pidfd = -1;
+    char holder[16] = "";
+    if (pipe2(ends, O_CLOEXEC) < 0)
+        return -1;
+    const struct clone_args arguments = {.flags = CLONE_NEWUSER | CLONE_PIDFD | namespaces,
+                                         .pidfd = (uint64_t)(uintptr_t)&pidfd};
+    pid_t pid = sys_clone3(&arguments);
+    if (pid == 0)
+        hold(ends[1]);
+    int errnum = errno;
+    close(ends[1]);
+    int users_fd = -1;
+    if (pid > 0) {
+        if (read(ends[0], holder, sizeof(holder) - 1) > 0)
+            users_fd = take_over(holder, pidfd, base, namespaces);
+        errnum = errno;
+        (void)pidfd_send_signal(pidfd, SIGKILL, NULL, 0);
+        (void)waitpid(pid, NULL, __WALL);
+        close(pidfd);
+    }
+    close(ends[0]);
+    errno = errnum;
+    return users_fd;
+}
+
+/* A nonzero fsuid clears the file capabilities from the effective set only (capabilities(7)), so
+ * they can be raised again. */
+int users_set_fs_ids(uint32_t base)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct data[2];
+    if (base == 0)
+        return 0;
+    (void)setfsgid(base);
+    (void)setfsuid(base);
+    if (syscall(SYS_capget, &header, data) < 0)
+        return -1;
+    for (int i = 0; i < 2; i++)
+        data[i].effective = data[i].permitted;
+    return (int)syscall(SYS_capset, &header, data);
+}
+
+int users_map_tree(int tree_fd, int users_fd, bool recursive)
+{
+    struct mount_attr attributes = {.attr_set = MOUNT_ATTR_IDMAP, .userns_fd = (unsigned)users_fd};
+    return mount_setattr(tree_fd, "", AT_EMPTY_PATH | (recursive ? AT_RECURSIVE : 0u), &attributes,
+                         sizeof(attributes));
+}

@@ -1,0 +1,19 @@
+/* User namespaces (user_namespaces(7)) and ID-mapped mounts (mount_setattr(2), MOUNT_ATTR_IDMAP)
+ * for pods with hostUsers: false. All functions return -1 and set errno on failure. */
+#ifndef SHOAL_RUNTIME_CHILD_USER_NAMESPACE_H
+#define SHOAL_RUNTIME_CHILD_USER_NAMESPACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Creates a user namespace that maps RUNTIME_USERS_COUNT IDs from 0 to host IDs from `base`, and
+ * returns its descriptor. The caller enters new `namespaces` (such as CLONE_NEWNET) owned by it. */
+int users_create(uint32_t base, uint64_t namespaces);
+/* Makes new files belong to host ID `base`, the pod's root, while keeping all capabilities. Does
+ * nothing if `base` is 0. */
+int users_set_fs_ids(uint32_t base);
+/* ID-maps a detached mount to the user namespace. Fails with EINVAL if its file system or a
+ * submount does not support ID mapping. */
+int users_map_tree(int tree_fd, int users_fd, bool recursive);
+
+#endif

@@ -1,0 +1,49 @@
+#include "netns.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/socket.h>
+
+#include "base/assert.h"
+#include "fs.h"
+
+/* Guards against PID reuse by checking that the process is in the pod's cgroup. */
+int netns_open(pid_t pause_pid, const char *pod_id, struct error *error)
+{
+    char path[64];
+    char text[8192];
+    snprintf(path, sizeof(path), "/proc/%d/ns/net", (int)pause_pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return error_set_errno(error, errno, "cannot open the pod's network namespace");
+    snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pause_pid);
+    if (fs_read_text(path, text, sizeof(text)) <= 0 || strstr(text, pod_id) == NULL) {
+        close(fd);
+        return error_set(error, ERROR_NOT_FOUND, "the pause process exited");
+    }
+    return fd;
+}
+
+int netns_socket(int netns_fd, int family, struct error *error)
+{
+    int own_fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
+    if (own_fd < 0)
+        return error_set_errno(error, errno, "cannot open the agent's network namespace");
+    int fd = -1;
+    if (setns(netns_fd, CLONE_NEWNET) < 0) {
+        error_set_errno(error, errno, "cannot enter the pod's network namespace");
+    } else {
+        fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        if (fd < 0)
+            error_set_errno(error, errno, "socket");
+        /* The thread must never stay in the pod's namespace. */
+        ASSERT(setns(own_fd, CLONE_NEWNET) == 0);
+    }
+    close(own_fd);
+    return fd;
+}

@@ -1,0 +1,234 @@
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/wait.h>
+
+#include "action_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "shim/protocol.h"
+
+static struct runtime *runtime_of(const struct action_run *run)
+{
+    return run->container->pod->runtime;
+}
+
+void action_free(struct action_run *run)
+{
+    struct runtime *runtime = runtime_of(run);
+    deadline_cancel(&runtime->deadlines, &run->deadline);
+    if (run->socket != NULL)
+        socket_cancel(run->socket);
+    if (runtime->client != NULL)
+        shim_client_forget(runtime->client, run);
+    if (run->channel_fd >= 0)
+        close(run->channel_fd);
+    for (size_t i = 0; i < run->session_action.argv_count; i++)
+        mem_free((char *)(uintptr_t)run->session_action.argv[i]);
+    mem_free((void *)(uintptr_t)run->session_action.argv);
+    LIST_REMOVE(run, in_runtime);
+    mem_free(run);
+}
+
+static void finish(struct action_run *run, bool success, int exit_code, const char *message)
+{
+    struct action_result result = {.success = success, .exit_code = exit_code};
+    action_done_fn *done = run->done;
+    void *user = run->user;
+    snprintf(result.message, sizeof(result.message), "%s", message);
+    if (run->exec_preparing) { /* The worker's job still references `run`. */
+        deadline_cancel(&runtime_of(run)->deadlines, &run->deadline);
+        run->cancelled = true;
+    } else {
+        action_free(run);
+    }
+    done(user, &result);
+}
+
+void action_finish(struct action_run *run, bool success, const char *message)
+{
+    finish(run, success, -1, message);
+}
+
+void action_cancel(struct action_run *run)
+{
+    if (run == NULL)
+        return;
+    if (run->exec_preparing) {
+        deadline_cancel(&runtime_of(run)->deadlines, &run->deadline);
+        run->cancelled = true;
+        return;
+    }
+    action_free(run);
+}
+
+static void on_deadline(void *user)
+{
+    struct action_run *run = user;
+    char message[64];
+    if (run->action->kind == RUNTIME_ACTION_SLEEP) {
+        action_finish(run, true, "");
+        return;
+    }
+    snprintf(message, sizeof(message), "no response within %u ms", run->timeout_ms);
+    action_finish(run, false, message);
+}
+
+static struct action_run *new_run(struct managed_container *container, const char *what,
+                                  const struct runtime_action *action, action_done_fn *done,
+                                  void *user)
+{
+    struct action_run *run = MEM_NEW(struct action_run);
+    *run = (struct action_run){.container = container,
+                               .what = what,
+                               .action = action,
+                               .done = done,
+                               .user = user,
+                               .channel_fd = -1};
+    LIST_INSERT_HEAD(&runtime_of(run)->actions, run, in_runtime);
+    deadline_init(&run->deadline, on_deadline, run);
+    return run;
+}
+
+/* Placeholder argv[0] for copies. A shim that predates copy support reports it as not found. */
+static const char no_program[] = "copy-of-a-newer-shoal";
+
+struct action_run *action_start_session(struct managed_container *container,
+                                        const struct runtime_exec_options *options, int channel_fd,
+                                        action_done_fn *done, void *user)
+{
+    struct action_run *run = new_run(container, "session", NULL, done, user);
+    size_t before = options->copy != RUNTIME_COPY_NONE ? 1 : 0;
+    const char **argv = MEM_NEW_ARRAY(const char *, options->argv_count + before);
+    if (before > 0)
+        argv[0] = mem_strdup(no_program);
+    for (size_t i = 0; i < options->argv_count; i++)
+        argv[before + i] = mem_strdup(options->argv[i]);
+    run->session_action = (struct runtime_action){
+        .kind = RUNTIME_ACTION_EXEC, .argv = argv, .argv_count = options->argv_count + before};
+    run->action = &run->session_action;
+    run->copy = options->copy;
+    run->streams = (struct launch_streams){.wanted = true,
+                                           .terminal = options->terminal,
+                                           .rows = options->rows,
+                                           .columns = options->columns};
+    run->channel_fd = channel_fd;
+    run->exec_preparing = true;
+    job_exec(run);
+    return run;
+}
+
+struct action_run *action_start(struct managed_container *container, const char *what,
+                                const struct runtime_action *action, uint32_t timeout_ms,
+                                action_done_fn *done, void *user)
+{
+    struct action_run *run = new_run(container, what, action, done, user);
+    struct runtime *runtime = runtime_of(run);
+    run->timeout_ms = timeout_ms;
+    uint32_t delay_ms = timeout_ms;
+    if (action->kind == RUNTIME_ACTION_SLEEP && (timeout_ms == 0 || action->sleep_ms < timeout_ms))
+        delay_ms = action->sleep_ms;
+    if (timeout_ms > 0 || action->kind == RUNTIME_ACTION_SLEEP)
+        deadline_set(&runtime->deadlines, &run->deadline, delay_ms);
+    switch (action->kind) {
+    case RUNTIME_ACTION_EXEC:
+        run->exec_preparing = true;
+        job_exec(run);
+        break;
+    case RUNTIME_ACTION_HTTP:
+    case RUNTIME_ACTION_TCP:
+    case RUNTIME_ACTION_GRPC:
+        socket_start(run);
+        break;
+    case RUNTIME_ACTION_SLEEP:
+        break;
+    case RUNTIME_ACTION_NONE:
+        UNREACHABLE();
+    }
+    return run;
+}
+
+static void on_exec_reply(void *user, const struct decoded *reply, const struct error *error)
+{
+    struct action_run *run = user;
+    (void)reply; /* The exec was accepted. Its exit arrives as an event. */
+    if (error != NULL)
+        action_finish(run, false, error->message);
+}
+
+void exec_prepared(struct action_run *run, struct buf *launch, const struct error *error)
+{
+    struct shim_client *client = runtime_of(run)->client;
+    struct shim_call call;
+    run->exec_preparing = false;
+    if (run->cancelled) {
+        action_free(run);
+        return;
+    }
+    if (error != NULL || client == NULL) {
+        action_finish(run, false, error ? error->message : "lost the connection to the shim");
+        return;
+    }
+    shim_call_begin(client, &call, SHIM_EXEC);
+    encode_raw(&call.encoder, SHIM_BODY, launch);
+    int channel_fd = run->channel_fd;
+    run->channel_fd = -1;
+    run->exec_call_id = shim_call_send_with(client, &call, channel_fd, on_exec_reply, run);
+}
+
+struct action_run *action_attach(struct managed_container *container, bool input, int channel_fd,
+                                 action_done_fn *done, void *user)
+{
+    struct action_run *run = new_run(container, "attach", NULL, done, user);
+    struct shim_client *client = runtime_of(run)->client;
+    struct shim_call call;
+    run->action = &run->session_action;
+    shim_call_begin(client, &call, SHIM_ATTACH);
+    encode_text(&call.encoder, SHIM_POD, container->pod->spec.id);
+    encode_text(&call.encoder, SHIM_NAME, container_spec(container)->name);
+    encode_u64(&call.encoder, SHIM_ATTEMPT, container_record(container)->attempt);
+    encode_bool(&call.encoder, SHIM_INPUT, input);
+    run->exec_call_id = shim_call_send_with(client, &call, channel_fd, on_exec_reply, run);
+    return run;
+}
+
+static void describe_exit(const struct decoded *event, int wait_status, char *message,
+                          size_t size_bytes)
+{
+    size_t output_bytes;
+    const uint8_t *output = decode_bytes(event, SHIM_OUTPUT, SIZE_MAX, &output_bytes);
+    int chars;
+    if (WIFSIGNALED(wait_status))
+        chars = snprintf(message, size_bytes, "command killed by signal %d", WTERMSIG(wait_status));
+    else
+        chars =
+            snprintf(message, size_bytes, "command exited with code %d", WEXITSTATUS(wait_status));
+    if (output_bytes > 0)
+        snprintf(message + chars, size_bytes - (size_t)chars, ": %.*s", (int)output_bytes,
+                 (const char *)output);
+}
+
+void action_on_exec_exited(struct runtime *runtime, const struct decoded *event)
+{
+    uint64_t call_id = decode_u64(event, SHIM_CALL_ID, UINT64_MAX);
+    struct action_run *run;
+    LIST_FOREACH (run, &runtime->actions, in_runtime)
+        if (run->exec_call_id == call_id && call_id != 0)
+            break;
+    if (run == NULL)
+        return;
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+    int wait_status = (int)decode_u64(event, SHIM_STATUS, INT32_MAX);
+    if (decode_u64(event, SHIM_STEP, UINT32_MAX) != 0) {
+        decode_text_into(event, SHIM_TEXT, message, sizeof(message));
+        action_finish(run, false, message);
+    } else if (decode_bool(event, SHIM_TIMED_OUT)) {
+        action_finish(run, false, "the command timed out");
+    } else {
+        describe_exit(event, wait_status, message, sizeof(message));
+        finish(run, wait_status == 0,
+               WIFSIGNALED(wait_status) ? 128 + WTERMSIG(wait_status) : WEXITSTATUS(wait_status),
+               message);
+    }
+}

@@ -1,0 +1,50 @@
+/* A running probe, hook or exec session. Shared by action.c, exec_job.c and network_probe.c. */
+#ifndef SHOAL_RUNTIME_EXEC_ACTION_INTERNAL_H
+#define SHOAL_RUNTIME_EXEC_ACTION_INTERNAL_H
+
+#include "launch/launch.h"
+#include "runtime/exec.h"
+#include "runtime_internal.h"
+
+#define ACTION_OUTPUT_BYTES_MAX 1024 /* Exec output kept for the result message. */
+
+struct socket_run;
+
+struct action_run {
+    LIST_ENTRY(action_run) in_runtime;
+    struct managed_container *container;
+    const char *what;
+    const struct runtime_action *action; /* Points into the pod spec. */
+    uint32_t timeout_ms;
+    action_done_fn *done;
+    void *user;
+    struct deadline deadline;
+    uint64_t exec_call_id;         /* 0 until the call is sent. */
+    bool exec_preparing;           /* The worker is using the run; exec_prepared() frees it. */
+    bool cancelled;                /* Canceled during `exec_preparing`. */
+    struct socket_run *socket;     /* May be NULL. */
+    struct error failure;          /* A start error that has not been reported yet. */
+    enum runtime_copy copy;        /* Sessions only. */
+    struct launch_streams streams; /* `wanted` is set for interactive sessions (session.c). */
+    struct runtime_action
+        session_action; /* Sessions only: the target of `action`. Owns its argv. */
+    int channel_fd;     /* Sessions only: the shim's end until it is sent; otherwise -1. */
+};
+
+/* Starts an interactive exec, whose streams arrive on the peer of `channel_fd`. Takes ownership of
+ * `channel_fd` and copies `options`. */
+struct action_run *action_start_session(struct managed_container *container,
+                                        const struct runtime_exec_options *options, int channel_fd,
+                                        action_done_fn *done, void *user);
+/* Like action_start_session(), but attaches to the container's main process until it exits. */
+struct action_run *action_attach(struct managed_container *container, bool input, int channel_fd,
+                                 action_done_fn *done, void *user);
+/* Reports the result and frees `run`. */
+void action_finish(struct action_run *run, bool success, const char *message);
+void action_free(struct action_run *run);
+
+/* network_probe.c: runs a network probe and reports the result through action_finish(). */
+void socket_start(struct action_run *run);
+void socket_cancel(struct socket_run *socket);
+
+#endif

@@ -1,0 +1,379 @@
+/* The runtime's pod spec and pod status types. They are plain data with no pointers to live
+ * objects. The runtime copies what it is given, so callers may use literals. A zero field means the
+ * default, arrays are a pointer and a count, and strings are UTF-8, or NULL if absent. */
+#ifndef SHOAL_RUNTIME_POD_H
+#define SHOAL_RUNTIME_POD_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "base/address.h"
+#include "base/error.h"
+#include "base/pod_rules.h"
+#include "base/time.h"
+
+#define RUNTIME_POD_ID_CHARS      32 /* 128 bits in lowercase hex. */
+#define RUNTIME_NAME_CHARS_MAX    253
+#define RUNTIME_TAG_BYTES_MAX     4096
+#define RUNTIME_CONTAINERS_MAX    POD_CONTAINERS_MAX
+#define RUNTIME_SERVICE_LINKS_MAX 500 /* Service link environment variables. */
+#define RUNTIME_EPHEMERAL_MAX     8   /* Ephemeral containers per pod. */
+/* The user-facing limits, plus the volume, mount and variables that give each pod API access. */
+#define RUNTIME_VOLUMES_MAX   (POD_VOLUMES_MAX + 1)
+#define RUNTIME_MOUNTS_MAX    (POD_MOUNTS_MAX + 1)
+#define RUNTIME_PORTS_MAX     (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* Host ports. */
+#define RUNTIME_ENV_MAX       (POD_ENV_MAX + POD_IMAGE_STRINGS_MAX + 3 + RUNTIME_SERVICE_LINKS_MAX)
+#define RUNTIME_ARGUMENTS_MAX (2 * POD_ARGUMENTS_MAX + POD_IMAGE_STRINGS_MAX)
+#define RUNTIME_LAYERS_MAX    128
+#define RUNTIME_GROUPS_MAX    (POD_GROUPS_MAX + 1) /* One extra for fsGroup. */
+#define RUNTIME_CAPS_MAX      POD_CAPS_MAX
+#define RUNTIME_HEADERS_MAX   POD_HEADERS_MAX
+#define RUNTIME_DEVICES_MAX   64     /* Applies to device files and to device names. */
+#define RUNTIME_FILES_MAX     256    /* Host files per container. */
+#define RUNTIME_USERS_COUNT   65536u /* IDs in a pod's user namespace. */
+/* Maximum encoded size of a pod: POD_PROCESSES_BYTES_MAX plus image metadata and layer paths. */
+#define RUNTIME_POD_BYTES_MAX         ((size_t)8 << 20)
+#define RUNTIME_REASON_BYTES_MAX      64
+#define RUNTIME_MESSAGE_BYTES_MAX     512
+#define RUNTIME_TERMINATION_BYTES_MAX 4096 /* Same as Kubernetes. */
+/* Status reason of a pod that was evicted for disk usage. */
+#define RUNTIME_EVICTED "Evicted"
+/* Status reason of a pod that exceeded `active_ms_max`. */
+#define RUNTIME_DEADLINE_EXCEEDED "DeadlineExceeded"
+#define RUNTIME_ID_UNSET          ((int64_t)-1)
+/* Placeholder for the pod IP in environment values and argv. The runtime substitutes the address
+ * once the pod's network is set up. */
+#define RUNTIME_ENV_POD_IP "\001pod-ip"
+
+struct runtime_env {
+    const char *name;
+    const char *value;
+};
+
+/* The handler of a probe or lifecycle hook. */
+enum runtime_action_kind {
+    RUNTIME_ACTION_NONE = 0,
+    RUNTIME_ACTION_EXEC,  /* Runs `argv` in the container; succeeds on exit code 0. */
+    RUNTIME_ACTION_HTTP,  /* Sends a GET; succeeds on status 200 to 399. */
+    RUNTIME_ACTION_TCP,   /* Succeeds if the connection is accepted. */
+    RUNTIME_ACTION_SLEEP, /* Hooks only. Waits for `sleep_ms`. */
+    RUNTIME_ACTION_GRPC,  /* Probes only. Succeeds if grpc.health.v1 reports SERVING. */
+};
+
+struct runtime_http_header {
+    const char *name;
+    const char *value;
+};
+
+struct runtime_action {
+    enum runtime_action_kind kind;
+    const char *const *argv;
+    size_t argv_count;
+    /* An IP to connect to from inside the pod. NULL: the pod IP, from the host. */
+    const char *host;
+    uint16_t port;
+    const char *path; /* HTTP path (default "/") or gRPC service (default: the whole server). */
+    const struct runtime_http_header *headers;
+    size_t headers_count;
+    bool tls; /* Use HTTPS, without verifying the certificate. */
+    uint32_t sleep_ms;
+};
+
+/* Zero fields take the Kubernetes defaults: period 10 s, timeout 1 s, success threshold 1, failure
+ * threshold 3, and the pod's grace period. */
+struct runtime_probe {
+    struct runtime_action action;
+    uint32_t initial_delay_ms;
+    uint32_t period_ms;
+    uint32_t timeout_ms;
+    uint32_t success_threshold;
+    uint32_t failure_threshold;
+    uint32_t grace_ms; /* Grace period after a failed startup or liveness probe. */
+};
+
+struct runtime_resources {
+    uint32_t cpu_request_milli;  /* Sets cpu.shares or cpu.weight; 0 for the minimum. */
+    uint32_t cpu_limit_milli;    /* CPU quota; 0 for no limit. */
+    uint64_t memory_limit_bytes; /* Includes swap; 0 for no limit. */
+    uint32_t pids_max;           /* 0 for RUNTIME_PIDS_MAX_DEFAULT. */
+    /* The pod is evicted if the writable layer plus logs exceed this size. 0 for no limit. */
+    uint64_t disk_limit_bytes;
+};
+#define RUNTIME_PIDS_MAX_DEFAULT 4096
+
+enum runtime_volume_kind {
+    RUNTIME_VOLUME_EMPTY_DIR = 0, /* A directory with the pod's lifetime. */
+    RUNTIME_VOLUME_MEMORY,        /* An emptyDir on tmpfs. */
+    RUNTIME_VOLUME_HOST_PATH,
+    RUNTIME_VOLUME_NFS,
+    RUNTIME_VOLUME_IMAGE, /* An image's files, read-only. */
+};
+
+/* An NFS export that the node mounts privately for one pod. */
+struct runtime_nfs {
+    const char *server;  /* Name or address, for display. */
+    const char *address; /* IPv4 or IPv6, without a port */
+    const char *path;    /* Absolute path on the server. */
+    const char *options; /* As in nfs(5), such as "hard,nfsvers=4.1"; may be NULL. */
+};
+
+enum runtime_host_path_kind {
+    RUNTIME_HOST_PATH_ANY = 0,
+    RUNTIME_HOST_PATH_DIRECTORY,
+    RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE,
+    RUNTIME_HOST_PATH_FILE,
+    RUNTIME_HOST_PATH_FILE_OR_CREATE,
+    RUNTIME_HOST_PATH_SOCKET,
+    RUNTIME_HOST_PATH_CHAR_DEVICE,
+    RUNTIME_HOST_PATH_BLOCK_DEVICE,
+};
+
+struct runtime_volume {
+    const char *name; /* Unique in the pod; matches [a-z0-9-]+. */
+    enum runtime_volume_kind kind;
+    /* For MEMORY, the tmpfs size (0 for half of the host's memory). For EMPTY_DIR, the size above
+     * which the pod is evicted (0 for no limit). */
+    uint64_t size_limit_bytes;
+    const char *host_path; /* HOST_PATH only; absolute. */
+    bool persistent;       /* HOST_PATH only: a persistent volume, to which fsGroup applies. */
+    /* HOST_PATH only: the files already have host IDs shifted by `users_base`. */
+    bool has_node_ids;
+    enum runtime_host_path_kind host_path_kind;
+    struct runtime_nfs nfs;
+    /* IMAGE only: layer directories, as in `runtime_container`. */
+    const char *const *layers;
+    size_t layers_count;
+};
+
+/* Mount propagation: where mounts that a container creates under a volume are visible. */
+enum runtime_propagation {
+    RUNTIME_PROPAGATION_NONE = 0,
+    RUNTIME_PROPAGATION_POD,  /* In the pod's containers, for the pod's lifetime. */
+    RUNTIME_PROPAGATION_NODE, /* On the host and in all pods, until unmounted. */
+};
+
+struct runtime_mount {
+    const char *volume;   /* Name of one of the pod's volumes. */
+    const char *target;   /* Absolute path in the container. */
+    const char *sub_path; /* Relative path in the volume; NULL for its root. */
+    bool read_only;
+    enum runtime_propagation propagation; /* Requires a privileged container and host users. */
+};
+
+/* A device file to add to the default ones in a container's /dev. */
+struct runtime_device {
+    const char *path; /* Such as "/dev/dri/card0". */
+    bool block;
+    uint32_t major, minor;
+    uint32_t mode; /* Permission bits. */
+    uint32_t uid, gid;
+};
+
+/* A host file or directory that a device needs, such as a driver library. */
+struct runtime_file {
+    const char *source; /* Absolute path on the host. */
+    const char *target; /* Absolute path in the container. */
+    bool writable;
+};
+
+/* The PID namespace that a container runs in. */
+enum runtime_pids {
+    RUNTIME_PIDS_CONTAINER = 0,
+    RUNTIME_PIDS_POD,
+    RUNTIME_PIDS_HOST,
+};
+
+enum runtime_seccomp {
+    RUNTIME_SECCOMP_DEFAULT = 0, /* An allowlist equivalent to Docker's default profile. */
+    RUNTIME_SECCOMP_UNCONFINED,
+    RUNTIME_SECCOMP_LOCALHOST, /* A profile file on the node (type Localhost). */
+};
+/* The subdirectory of the data directory that holds Localhost profiles. */
+#define RUNTIME_PROFILES_NAME "seccomp"
+
+struct runtime_container {
+    const char *name;    /* Unique in the pod, including init containers. */
+    bool init_container; /* Must succeed before the next container starts. */
+    /* Marks an init container that keeps running. The next container starts once the sidecar's
+     * startup probe passes. Sidecars stop after the main containers. */
+    bool sidecar;
+    /* Non-NULL for an ephemeral container (runtime_add_container()), which runs once and blocks
+     * nothing. The string is opaque and is returned in the status. */
+    const char *ephemeral;
+    const char *target;       /* Container whose PID namespace to join; NULL to use `pids`. */
+    const char *message_path; /* Absolute terminationMessagePath; may be NULL. */
+    const char *image;        /* For display only. */
+    /* Absolute paths of the read-only layer directories, topmost first. At least one. */
+    const char *const *layers;
+    size_t layers_count;
+    const char *const *argv; /* At least one element. */
+    size_t argv_count;
+    const struct runtime_env *env; /* PATH, HOME and HOSTNAME are added if absent. */
+    size_t env_count;
+    const char *cwd; /* Absolute, and created if missing. NULL means "/". */
+    /* The image's USER ("", "1000", "1000:1000", "www", "www:www"), resolved in the container's
+     * passwd and group files. The `run_as_*` fields override it unless they are
+     * RUNTIME_ID_UNSET. */
+    const char *user;
+    int64_t run_as_uid;
+    int64_t run_as_gid;
+    const uint32_t *groups; /* Supplementary groups. */
+    size_t groups_count;
+    bool must_not_be_root; /* runAsNonRoot: fail instead of starting as UID 0. */
+    bool read_only_rootfs;
+    bool privileged;   /* All capabilities and devices, no masked paths, no seccomp. */
+    bool no_new_privs; /* Set by allowPrivilegeEscalation: false. */
+    enum runtime_pids pids;
+    bool init_process; /* Run a minimal init as PID 1 to reap and forward signals. */
+    enum runtime_seccomp seccomp;
+    const char *seccomp_profile; /* Path under RUNTIME_PROFILES_NAME, without "..". */
+    const char *const *caps_add; /* "NET_ADMIN", "CAP_NET_ADMIN" or "ALL" */
+    size_t caps_add_count;
+    const char *const *caps_drop;
+    size_t caps_drop_count;
+    struct runtime_resources resources;
+    int32_t oom_score_adj; /* From -998 to 1000. */
+    /* Keep stdin open for runtime_exec_attach(). Otherwise stdin is empty. */
+    bool input;
+    bool input_once; /* Close stdin when the first client detaches (not for terminals). */
+    bool terminal;   /* Use a pseudo-terminal instead of pipes. */
+    const struct runtime_mount *mounts;
+    size_t mounts_count;
+    const struct runtime_device *devices;
+    size_t devices_count;
+    const struct runtime_file *files;
+    size_t files_count;
+    /* Names of the devices allocated exclusively to this container, such as
+     * "nvidia.com/gpu=GPU-8f6e". The runtime only stores them for the caller. */
+    const char *const *allocated_devices;
+    size_t allocated_devices_count;
+    int stop_signal; /* 0 means SIGTERM. */
+    struct runtime_probe startup_probe;
+    struct runtime_probe readiness_probe;
+    struct runtime_probe liveness_probe;
+    struct runtime_action post_start;
+    struct runtime_action pre_stop;
+};
+
+enum runtime_restart_policy {
+    RUNTIME_RESTART_ALWAYS = 0,
+    RUNTIME_RESTART_ON_FAILURE,
+    RUNTIME_RESTART_NEVER,
+};
+
+/* A host port that is forwarded to a pod port. */
+struct runtime_port {
+    struct address host; /* An unset IP means all host addresses. */
+    uint16_t pod_port;
+    uint8_t protocol; /* IPPROTO_TCP, IPPROTO_UDP or IPPROTO_SCTP. */
+};
+
+struct runtime_pod {
+    const char *id; /* The pod's key: RUNTIME_POD_ID_CHARS hex digits. */
+    const char *name;
+    const char *namespace_name;
+    const char *uid;      /* For display; may equal `id`. */
+    const char *hostname; /* NULL means `name`, truncated to 63 bytes. */
+    const char *domain;   /* Domain part of the FQDN; may be NULL. */
+    /* Opaque bytes that are stored with the pod and returned after an agent restart. */
+    const uint8_t *tag;
+    size_t tag_bytes;
+    bool host_network;
+    bool host_ipc;
+    /* The host ID that ID 0 in the pod's user namespace maps to (runtime_choose_users()), or 0 for
+     * no user namespace. Incompatible with host namespaces. */
+    uint32_t users_base;
+    const struct runtime_env *sysctls; /* Network and IPC sysctls, such as "net.ipv4.tcp_rmem". */
+    size_t sysctls_count;
+    bool has_fs_group;
+    uint32_t fs_group; /* Owns the pod's volumes; containers join this group. */
+    enum runtime_restart_policy restart_policy;
+    /* Grace period for stops that the runtime initiates, such as after a failed liveness probe. 0
+     * sends SIGKILL immediately. */
+    uint32_t grace_ms;
+    /* The pod is stopped and fails this long after it started on this node. 0 for no limit. */
+    uint64_t active_ms_max;
+    /* Contents of /etc/resolv.conf (NULL to use the host's), and extra lines for /etc/hosts (may be
+     * NULL). */
+    const char *resolv_conf;
+    const char *hosts_extra;
+    const struct runtime_port *ports; /* Host ports; empty with `host_network`. */
+    size_t ports_count;
+    const struct runtime_volume *volumes;
+    size_t volumes_count;
+    const struct runtime_container *containers;
+    size_t containers_count;
+};
+
+/* Validates a pod spec. Fails with ERROR_INVALID or ERROR_LIMIT. */
+int runtime_pod_validate(const struct runtime_pod *pod, struct error *error);
+
+/* ---- Pod status */
+
+enum runtime_phase {
+    RUNTIME_PHASE_PENDING = 0, /* Some main container has never started. */
+    RUNTIME_PHASE_RUNNING,     /* Some container is running, starting or will restart. */
+    RUNTIME_PHASE_SUCCEEDED,   /* All containers exited with 0 and will not restart. */
+    RUNTIME_PHASE_FAILED,      /* Evicted, or all containers are done and at least one failed. */
+};
+
+enum runtime_container_state {
+    RUNTIME_CONTAINER_WAITING = 0, /* ContainerCreating, PodInitializing or CrashLoopBackOff. */
+    RUNTIME_CONTAINER_RUNNING,
+    /* Completed, Error, OOMKilled, StartError or ContainerStatusUnknown. */
+    RUNTIME_CONTAINER_TERMINATED,
+};
+
+struct runtime_termination {
+    int exit_code; /* 128 + the signal number if killed; 128 for StartError. */
+    int signal;    /* 0 after a normal exit. */
+    char reason[RUNTIME_REASON_BYTES_MAX];
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+    wall_ms_t started_wall_ms; /* 0 if the container never started. */
+    wall_ms_t finished_wall_ms;
+};
+
+struct runtime_container_status {
+    const char *name;
+    const char *const *allocated_devices; /* Same as in the spec. */
+    size_t allocated_devices_count;
+    bool init_container;
+    const char *ephemeral; /* Same as in the spec. */
+    enum runtime_container_state state;
+    char reason[RUNTIME_REASON_BYTES_MAX]; /* Set while WAITING. */
+    /* Set while WAITING, or to the last probe result if not ready. */
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+    pid_t pid;                 /* Host PID while RUNNING. */
+    wall_ms_t started_wall_ms; /* Set while RUNNING. */
+    bool started;              /* The startup probe has passed, or there is none. */
+    bool ready;
+    uint32_t restart_count;
+    bool has_terminated;             /* `last` is valid, even if the container has restarted. */
+    struct runtime_termination last; /* The most recent termination. */
+    /* What the container wrote to `message_path` (at most RUNTIME_TERMINATION_BYTES_MAX) if it is
+     * TERMINATED with exit code 0, otherwise "". `last.message` holds a prefix of it. */
+    const char *termination_message;
+};
+
+struct runtime_status {
+    const char *id;
+    const uint8_t *tag;
+    size_t tag_bytes;
+    enum runtime_phase phase;
+    bool ready;       /* All main containers are ready. */
+    bool terminating; /* The pod is being stopped or torn down. */
+    bool gone;        /* The final status: the pod has been removed from the node. */
+    char reason[RUNTIME_REASON_BYTES_MAX];
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+    struct address ip;                                 /* Unset until known. The port is 0. */
+    wall_ms_t started_wall_ms;                         /* When this node first accepted the pod. */
+    const struct runtime_container_status *containers; /* In spec order. */
+    size_t containers_count;
+};
+
+const char *
+runtime_phase_name(enum runtime_phase phase); /* Returns the Kubernetes name, such as "Pending". */
+
+#endif

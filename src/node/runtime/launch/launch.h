@@ -1,0 +1,162 @@
+/* Launch specs, which tell the shim to start a pod sandbox, a container, an exec or the ingress
+ * proxy. The agent makes all decisions and creates all paths beforehand, so the shim only executes
+ * them. */
+#ifndef SHOAL_RUNTIME_LAUNCH_H
+#define SHOAL_RUNTIME_LAUNCH_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/codec.h"
+#include "runtime/pod.h"
+
+#define LAUNCH_CGROUP_DIRS_MAX 16
+#define LAUNCH_TMPFS_MAX       (RUNTIME_VOLUMES_MAX + 1)
+#define LAUNCH_BINDS_MAX       (RUNTIME_MOUNTS_MAX + RUNTIME_FILES_MAX + 8)
+#define LAUNCH_BPF_BYTES_MAX   (4096 * 8)
+
+/* The cgroups to join, as absolute directory paths. */
+struct launch_cgroups {
+    const char *unified; /* The v2 cgroup for CLONE_INTO_CGROUP; may be NULL. */
+    const char *const *v1;
+    size_t v1_count;
+};
+
+struct launch_tmpfs {
+    const char *path;    /* Absolute; must exist. */
+    uint64_t size_bytes; /* 0 for the kernel's default. */
+    uint32_t mode;
+    uint32_t group; /* Group of the root directory. */
+    bool no_exec;
+};
+
+struct launch_nfs {
+    const char *target; /* Absolute; created by the child. */
+    struct runtime_nfs nfs;
+};
+
+/* An image volume. */
+struct launch_image {
+    const char *target;        /* Absolute; created by the child. */
+    const char *const *layers; /* Topmost first; at least one. */
+    size_t layers_count;
+};
+
+struct launch_pod {
+    const char *pod_id;
+    const char *hostname;
+    bool host_network, host_ipc;
+    uint32_t users_base; /* As in `struct runtime_pod`. */
+    const struct runtime_env *sysctls;
+    size_t sysctls_count;
+    /* Mounted in the pod's mount namespace, from which all of its containers inherit them. */
+    const struct launch_tmpfs *tmpfs;
+    size_t tmpfs_count;
+    const struct launch_nfs *nfs;
+    size_t nfs_count;
+    const struct launch_image *images;
+    size_t images_count;
+    /* Paths of the volumes with RUNTIME_PROPAGATION_POD. */
+    const char *const *shared;
+    size_t shared_count;
+    const char *empty_dir; /* The root of the pause process. */
+    struct launch_cgroups cgroups;
+};
+
+struct launch_bind {
+    const char *source;   /* Absolute path in the pod's mount namespace. */
+    const char *sub_path; /* Path in `source`, created if missing; may be NULL. */
+    const char *target;   /* Absolute path in the container. */
+    bool read_only;
+    bool recursive; /* Include submounts. */
+    /* Skip ID mapping, because the files already have shifted IDs or their owner does not
+     * matter. */
+    bool has_node_ids;
+    enum runtime_propagation propagation;
+};
+
+/* A v1 hierarchy to mount under /sys/fs/cgroup. */
+struct launch_cgroup_mount {
+    const char *name;    /* Directory name. */
+    const char *options; /* mount(2) options, such as "cpu,cpuacct". */
+};
+
+struct launch_container {
+    const char *pod_id;
+    uint32_t attempt;
+    uint32_t users_base;
+    struct runtime_container container;
+    const char *hostname; /* The value of $HOSTNAME. */
+    /* Directories of the overlay mount. */
+    const char *upper_dir;
+    const char *work_dir;
+    const char *root_dir;            /* The mount point. */
+    const struct launch_bind *binds; /* In mount order. */
+    size_t binds_count;
+    struct launch_cgroups cgroups;
+    bool cgroup_v2; /* Mount cgroup2 at /sys/fs/cgroup instead of `cgroup_mounts`. */
+    const struct launch_cgroup_mount *cgroup_mounts;
+    size_t cgroup_mounts_count;
+    uint64_t caps_mask;
+    const uint8_t *bpf; /* The seccomp program; NULL if unconfined. */
+    size_t bpf_bytes;
+    bool bpf_last; /* Install the filter after setup, just before the command. */
+    const char *log_path;
+    uint64_t log_bytes_max;
+    uint32_t log_files_max;
+};
+
+/* The standard streams of an interactive process (child/streams.c). */
+struct launch_streams {
+    bool wanted;
+    bool terminal;
+    uint16_t rows, columns;
+};
+
+/* A command to run in a running container. `container` supplies argv, environment, directory, user
+ * and capabilities. */
+struct launch_exec {
+    const char *pod_id;
+    const char *container_name;
+    uint32_t attempt;
+    uint32_t users_base;
+    struct runtime_container container;
+    const char *hostname;
+    struct launch_cgroups cgroups;
+    /* The exec's own entry in `cgroups`, whose processes are all killed on timeout. If NULL, only
+     * the command itself is killed. */
+    const char *own_cgroup;
+    uint64_t caps_mask;
+    const uint8_t *bpf;
+    size_t bpf_bytes;
+    bool bpf_last;
+    const char *copy_out, *copy_in; /* Path to copy instead of running argv; may be NULL. */
+    uint32_t timeout_ms;            /* 0 for no timeout. */
+    uint32_t output_bytes_max;      /* Limit on captured stdout plus stderr. */
+    struct launch_streams streams;  /* If `wanted`, the call carries a socket for returning them. */
+};
+
+/* The ingress proxy (ingress/process.h) and its listen addresses. */
+struct launch_ingress_proxy {
+    const char *exe;                /* Absolute path of the executable. */
+    const char *build;              /* Build ID of `exe`. */
+    const char *dir;                /* Directory for the "edge" socket. */
+    uint32_t dns_ip;                /* IPv4 in host byte order; 0 disables DNS. */
+    uint16_t http_port, https_port; /* 0 disables the listener. */
+};
+
+void launch_pod_encode(const struct launch_pod *launch, struct encoder *encoder);
+void launch_container_encode(const struct launch_container *launch, struct encoder *encoder);
+void launch_exec_encode(const struct launch_exec *launch, struct encoder *encoder);
+void launch_ingress_proxy_encode(const struct launch_ingress_proxy *launch,
+                                 struct encoder *encoder);
+
+/* Decode a launch spec from a map. A missing or invalid field sets the decoder's `bad` flag. */
+void launch_pod_decode(const struct decoded *from, struct launch_pod *ret_launch);
+void launch_container_decode(const struct decoded *from, struct launch_container *ret_launch);
+void launch_exec_decode(const struct decoded *from, struct launch_exec *ret_launch);
+void launch_ingress_proxy_decode(const struct decoded *from,
+                                 struct launch_ingress_proxy *ret_launch);
+
+#endif

@@ -1,0 +1,323 @@
+#include "launch_build.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/ip.h"
+
+#define HOSTNAME_CHARS_MAX 63
+#define SHM_BYTES          (UINT64_C(64) << 20) /* The default of Docker and Kubernetes. */
+
+static const char *path_in_pod(const struct managed_pod *pod, struct arena *arena, const char *rest)
+{
+    char path[RUNTIME_PATH_BYTES_MAX];
+    managed_pod_path(pod, path, rest);
+    return arena_text(arena, path);
+}
+
+/* Returns "<place>/<name>/<rest>" in the pod's directory. */
+static const char *path_of(const struct managed_pod *pod, struct arena *arena, const char *place,
+                           const char *name, const char *rest)
+{
+    char text[512];
+    snprintf(text, sizeof(text), "%s/%s%s%s", place, name, rest ? "/" : "", rest ? rest : "");
+    return path_in_pod(pod, arena, text);
+}
+
+const char *launch_hostname(const struct managed_pod *pod, struct arena *arena)
+{
+    const char *name = pod->spec.hostname ? pod->spec.hostname : pod->spec.name;
+    if (pod->spec.host_network)
+        name = pod->runtime->node_name;
+    size_t length = strnlen(name, HOSTNAME_CHARS_MAX);
+    while (length > 1 && (name[length - 1] == '-' || name[length - 1] == '.'))
+        length--;
+    return arena_text_n(arena, name, length);
+}
+
+static const char *source_of(const struct managed_pod *pod, struct arena *arena,
+                             const struct runtime_volume *volume)
+{
+    return volume->kind == RUNTIME_VOLUME_HOST_PATH
+               ? volume->host_path
+               : path_of(pod, arena, "volumes", volume->name, NULL);
+}
+
+static void build_nfs(const struct managed_pod *pod, struct arena *arena, struct launch_pod *launch)
+{
+    const struct runtime_pod *spec = &pod->spec;
+    struct launch_nfs *nfs = ARENA_NEW_ARRAY(arena, struct launch_nfs, spec->volumes_count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == RUNTIME_VOLUME_NFS)
+            nfs[count++] = (struct launch_nfs){
+                .target = path_of(pod, arena, "volumes", spec->volumes[i].name, NULL),
+                .nfs = spec->volumes[i].nfs};
+    launch->nfs = nfs;
+    launch->nfs_count = count;
+}
+
+/* Returns true if any container mounts `volume` with pod-wide propagation. */
+static bool is_shared(const struct runtime_pod *spec, const char *volume)
+{
+    for (size_t i = 0; i < spec->containers_count; i++)
+        for (size_t j = 0; j < spec->containers[i].mounts_count; j++) {
+            const struct runtime_mount *mount = &spec->containers[i].mounts[j];
+            if (mount->propagation == RUNTIME_PROPAGATION_POD && strcmp(mount->volume, volume) == 0)
+                return true;
+        }
+    return false;
+}
+
+static void build_shared(const struct managed_pod *pod, struct arena *arena,
+                         struct launch_pod *launch)
+{
+    const struct runtime_pod *spec = &pod->spec;
+    const char **shared = ARENA_NEW_ARRAY(arena, const char *, spec->volumes_count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (is_shared(spec, spec->volumes[i].name))
+            shared[count++] = source_of(pod, arena, &spec->volumes[i]);
+    launch->shared = shared;
+    launch->shared_count = count;
+}
+
+static void build_images(const struct managed_pod *pod, struct arena *arena,
+                         struct launch_pod *launch)
+{
+    const struct runtime_pod *spec = &pod->spec;
+    struct launch_image *images =
+        ARENA_NEW_ARRAY(arena, struct launch_image, spec->volumes_count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == RUNTIME_VOLUME_IMAGE)
+            images[count++] = (struct launch_image){
+                .target = path_of(pod, arena, "volumes", spec->volumes[i].name, NULL),
+                .layers = spec->volumes[i].layers,
+                .layers_count = spec->volumes[i].layers_count};
+    launch->images = images;
+    launch->images_count = count;
+}
+
+void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
+                      struct launch_pod *ret_launch)
+{
+    const struct runtime_pod *spec = &pod->spec;
+    struct launch_tmpfs *tmpfs =
+        ARENA_NEW_ARRAY(arena, struct launch_tmpfs, spec->volumes_count + 1);
+    size_t count = 0;
+    tmpfs[count++] = (struct launch_tmpfs){.path = path_in_pod(pod, arena, "shm"),
+                                           .size_bytes = SHM_BYTES,
+                                           .mode = 01777,
+                                           .no_exec = true};
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == RUNTIME_VOLUME_MEMORY)
+            tmpfs[count++] = (struct launch_tmpfs){
+                .path = path_of(pod, arena, "volumes", spec->volumes[i].name, NULL),
+                .size_bytes = spec->volumes[i].size_limit_bytes,
+                .mode = spec->has_fs_group ? 02777 : 0777,
+                .group = spec->fs_group};
+    *ret_launch = (struct launch_pod){
+        .pod_id = spec->id,
+        .hostname = launch_hostname(pod, arena),
+        .host_network = spec->host_network,
+        .host_ipc = spec->host_ipc,
+        .users_base = spec->users_base,
+        .sysctls = spec->sysctls,
+        .sysctls_count = spec->sysctls_count,
+        .tmpfs = tmpfs,
+        .tmpfs_count = count,
+        .empty_dir = path_in_pod(pod, arena, "empty"),
+    };
+    build_nfs(pod, arena, ret_launch);
+    build_images(pod, arena, ret_launch);
+    build_shared(pod, arena, ret_launch);
+    groups_paths(&pod->runtime->groups, arena, spec->id, "_pause", &ret_launch->cgroups);
+}
+
+static bool is_target(const struct runtime_container *container, const char *path)
+{
+    for (size_t i = 0; i < container->mounts_count; i++)
+        if (strcmp(container->mounts[i].target, path) == 0)
+            return true;
+    return false;
+}
+
+/* Formats the pod IP. */
+static const char *address_text(const struct managed_pod *pod, char text[static IP_TEXT_BYTES_MAX])
+{
+    struct address address =
+        pod->spec.host_network ? pod->runtime->host_address : pod->worker_address;
+    return ip_format(&address, text);
+}
+
+/* Substitutes `address` for the placeholder. Returns `text` itself if it is NULL or has no
+ * placeholder. */
+static const char *with_address(struct arena *arena, const char *text, const char *address)
+{
+    const char *at = text != NULL ? strstr(text, RUNTIME_ENV_POD_IP) : NULL;
+    if (at == NULL)
+        return text;
+    struct buf replaced = BUF_INIT;
+    for (; at != NULL; at = strstr(text, RUNTIME_ENV_POD_IP)) {
+        buf_append(&replaced, text, (size_t)(at - text));
+        buf_append_text(&replaced, address);
+        text = at + strlen(RUNTIME_ENV_POD_IP);
+    }
+    buf_append_text(&replaced, text);
+    const char *kept = arena_text(arena, buf_text(&replaced));
+    buf_fini(&replaced);
+    return kept;
+}
+
+/* Sets the source and flags of `bind` from the volume called `name`. */
+static void set_source(const struct managed_pod *pod, struct arena *arena, const char *name,
+                       struct launch_bind *bind)
+{
+    bind->source = "/"; /* Always overwritten, since runtime_pod_validate() checks the name. */
+    for (size_t i = 0; i < pod->spec.volumes_count; i++) {
+        const struct runtime_volume *volume = &pod->spec.volumes[i];
+        if (strcmp(volume->name, name) != 0)
+            continue;
+        bind->source = source_of(pod, arena, volume);
+        bind->recursive =
+            volume->kind == RUNTIME_VOLUME_HOST_PATH || is_shared(&pod->spec, volume->name);
+        bind->has_node_ids = volume->has_node_ids || volume->kind == RUNTIME_VOLUME_MEMORY ||
+                             volume->kind == RUNTIME_VOLUME_IMAGE;
+    }
+}
+
+static int compare_binds(const void *a, const void *b)
+{
+    const struct launch_bind *left = a;
+    const struct launch_bind *right = b;
+    int order = strcmp(left->target, right->target);
+    return order != 0 ? order : strcmp(left->source, right->source);
+}
+
+static void build_binds(const struct managed_pod *pod, const struct runtime_container *container,
+                        struct arena *arena, struct launch_container *launch)
+{
+    static const struct {
+        const char *source;
+        const char *target;
+    } files[] = {
+        {"etc/hostname", "/etc/hostname"},
+        {"etc/hosts", "/etc/hosts"},
+        {"etc/resolv.conf", "/etc/resolv.conf"},
+    };
+    const size_t files_count = sizeof(files) / sizeof(files[0]);
+    struct launch_bind *binds =
+        ARENA_NEW_ARRAY(arena, struct launch_bind,
+                        container->mounts_count + container->files_count + files_count + 2);
+    size_t count = 0;
+    char text[IP_TEXT_BYTES_MAX];
+    const char *address = address_text(pod, text);
+    if (!is_target(container, "/dev/shm"))
+        binds[count++] = (struct launch_bind){
+            .source = pod->spec.host_ipc ? "/dev/shm" : path_in_pod(pod, arena, "shm"),
+            .target = "/dev/shm",
+            .has_node_ids = true};
+    for (size_t i = 0; i < container->mounts_count; i++) {
+        const struct runtime_mount *mount = &container->mounts[i];
+        struct launch_bind *bind = &binds[count++];
+        *bind = (struct launch_bind){.sub_path = with_address(arena, mount->sub_path, address),
+                                     .target = mount->target,
+                                     .read_only = mount->read_only,
+                                     .propagation = mount->propagation};
+        set_source(pod, arena, mount->volume, bind);
+    }
+    for (size_t i = 0; i < container->files_count; i++)
+        binds[count++] = (struct launch_bind){.source = container->files[i].source,
+                                              .target = container->files[i].target,
+                                              .read_only = !container->files[i].writable,
+                                              .has_node_ids = true};
+    /* Mount parents before their children. */
+    qsort(binds, count, sizeof(*binds), compare_binds);
+    /* Mount these last, because in many images /etc/resolv.conf links into /run, which may be a
+     * volume. */
+    for (size_t i = 0; i < files_count; i++)
+        if (!is_target(container, files[i].target))
+            binds[count++] =
+                (struct launch_bind){.source = path_in_pod(pod, arena, files[i].source),
+                                     .target = files[i].target,
+                                     .read_only = container->read_only_rootfs};
+    if (container->message_path != NULL && !is_target(container, container->message_path))
+        binds[count++] =
+            (struct launch_bind){.source = path_of(pod, arena, "logs", container->name, "message"),
+                                 .target = container->message_path};
+    launch->binds = binds;
+    launch->binds_count = count;
+}
+
+void launch_substitute_pod_ip(const struct managed_pod *pod, struct arena *arena,
+                              struct runtime_container *container)
+{
+    struct runtime_env *env = ARENA_NEW_ARRAY(arena, struct runtime_env, container->env_count);
+    const char **argv = ARENA_NEW_ARRAY(arena, const char *, container->argv_count);
+    char text[IP_TEXT_BYTES_MAX];
+    (void)address_text(pod, text);
+    for (size_t i = 0; i < container->env_count; i++)
+        env[i] = (struct runtime_env){.name = container->env[i].name,
+                                      .value = with_address(arena, container->env[i].value, text)};
+    for (size_t i = 0; i < container->argv_count; i++)
+        argv[i] = with_address(arena, container->argv[i], text);
+    container->env = env;
+    container->argv = argv;
+}
+
+void launch_clear_seccomp(struct runtime_container *container)
+{
+    container->seccomp = RUNTIME_SECCOMP_DEFAULT;
+    container->seccomp_profile = NULL;
+}
+
+int launch_check_size(const struct buf *launch, struct error *error)
+{
+    return launch->overflowed
+               ? error_set(error, ERROR_LIMIT, "arguments and environment are too long")
+               : 0;
+}
+
+void launch_build_container(const struct managed_pod *pod, size_t index, uint32_t attempt,
+                            const struct filter *filter, struct arena *arena,
+                            struct launch_container *ret_launch)
+{
+    const struct runtime *runtime = pod->runtime;
+    const struct runtime_container *container = &pod->spec.containers[index];
+    char leaf[RUNTIME_NAME_CHARS_MAX + 16];
+    char log[64];
+    struct launch_container launch = {
+        .pod_id = pod->spec.id,
+        .attempt = attempt,
+        .users_base = pod->spec.users_base,
+        .container = *container,
+        .hostname = launch_hostname(pod, arena),
+        .upper_dir = path_of(pod, arena, "c", container->name, "upper"),
+        .work_dir = path_of(pod, arena, "c", container->name, "work"),
+        .root_dir = path_of(pod, arena, "c", container->name, "root"),
+        .cgroup_v2 = runtime->groups.unified_only,
+        .caps_mask = filter->caps_mask,
+        .bpf = filter->bpf,
+        .bpf_bytes = filter->bpf_bytes,
+        .bpf_last = filter->bpf_last,
+        .log_bytes_max = runtime->log_file_bytes_max,
+        .log_files_max = runtime->log_files_max,
+    };
+    snprintf(log, sizeof(log), "%u.log", attempt);
+    launch.log_path = path_of(pod, arena, "logs", container->name, log);
+    groups_leaf_name(leaf, sizeof(leaf), container->name, attempt);
+    groups_paths(&runtime->groups, arena, pod->spec.id, leaf, &launch.cgroups);
+    launch.cgroup_mounts_count = groups_mounts(&runtime->groups, arena, &launch.cgroup_mounts);
+    build_binds(pod, container, arena, &launch);
+    launch_substitute_pod_ip(pod, arena, &launch.container);
+    launch_clear_seccomp(&launch.container);
+    /* The agent runs probes and hooks, so the shim does not need them. */
+    launch.container.startup_probe.action.kind = RUNTIME_ACTION_NONE;
+    launch.container.readiness_probe.action.kind = RUNTIME_ACTION_NONE;
+    launch.container.liveness_probe.action.kind = RUNTIME_ACTION_NONE;
+    launch.container.post_start.kind = RUNTIME_ACTION_NONE;
+    launch.container.pre_stop.kind = RUNTIME_ACTION_NONE;
+    *ret_launch = launch;
+}

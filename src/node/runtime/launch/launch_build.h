@@ -1,0 +1,34 @@
+/* Builds the shim's launch specs from a pod spec. Functions read only immutable data and may run on
+ * either thread, unless noted. */
+#ifndef SHOAL_RUNTIME_LAUNCH_BUILD_H
+#define SHOAL_RUNTIME_LAUNCH_BUILD_H
+
+#include "launch.h"
+#include "runtime_internal.h"
+#include "seccomp/filter.h"
+#include "shim/protocol.h"
+
+void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
+                      struct launch_pod *ret_launch);
+
+/* Worker thread only. */
+void launch_build_container(const struct managed_pod *pod, size_t index, uint32_t attempt,
+                            const struct filter *filter, struct arena *arena,
+                            struct launch_container *ret_launch);
+
+/* Substitutes the pod IP for RUNTIME_ENV_POD_IP in the environment and argv. Worker thread only. */
+void launch_substitute_pod_ip(const struct managed_pod *pod, struct arena *arena,
+                              struct runtime_container *container);
+
+/* Clears the Localhost profile, which is already compiled and which older shims would reject. */
+void launch_clear_seccomp(struct runtime_container *container);
+
+/* Maximum size of an encoded launch spec. Substituting the pod IP can make strings longer. */
+#define LAUNCH_BYTES_MAX (SHIM_FRAME_BYTES_MAX - 4096)
+/* Fails with ERROR_LIMIT if the encoded launch spec overflowed. */
+int launch_check_size(const struct buf *launch, struct error *error);
+
+/* Returns the pod's hostname. */
+const char *launch_hostname(const struct managed_pod *pod, struct arena *arena);
+
+#endif

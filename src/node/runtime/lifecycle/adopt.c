@@ -1,0 +1,418 @@
+/* Adopts existing pods at startup and after reconnecting to the shim. The shim's list is
+ * authoritative. Any stored pod or container that is missing from it is dead, and is cleaned up or
+ * restarted. */
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "pod/pod_codec.h"
+#include "pod/pod_store.h"
+#include "runtime_internal.h"
+#include "shim/protocol.h"
+#include "shim_client/connect.h"
+
+#define LINK_RETRY_MS 1000
+
+static const char lost_text[] =
+    "the pod's processes were lost because the node or its shim went down";
+
+static void set_aside(struct runtime *runtime, const char *pod_id, struct error *error)
+{
+    struct error second;
+    error_prefix(error, "pod %s was moved to the corrupt directory", pod_id);
+    runtime_problem(runtime, pod_id, error);
+    if (pod_store_set_aside(runtime->data_dir, pod_id, &second) < 0)
+        runtime_problem(runtime, pod_id, &second);
+}
+
+/* Decrypts a stored spec in place. Data that does not decrypt is either an old plaintext spec or
+ * corrupt, which decoding detects. */
+static void decrypt_spec(const struct runtime *runtime, const char *pod_id, struct buf *bytes)
+{
+    const struct runtime_cipher *cipher = &runtime->cipher;
+    struct buf plain;
+    buf_init(&plain, RUNTIME_POD_BYTES_MAX);
+    if (cipher->open != NULL &&
+        cipher->open(cipher->user, pod_id, (struct bytes){bytes->data, bytes->size_bytes},
+                     &plain)) {
+        buf_clear(bytes);
+        buf_append(bytes, plain.data, plain.size_bytes);
+    }
+    buf_fini(&plain);
+}
+
+static int read_spec(struct runtime *runtime, const char *pod_id, struct managed_pod **ret_pod,
+                     struct error *error)
+{
+    struct buf bytes;
+    struct arena arena;
+    struct runtime_pod spec;
+    buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
+    arena_init(&arena, SIZE_MAX); /* Bounded by the file size. */
+    int result = pod_store_read(runtime->data_dir, pod_id, "pod", &bytes, error);
+    if (result == 0)
+        decrypt_spec(runtime, pod_id, &bytes);
+    if (result == 0)
+        result = pod_decode(bytes.data, bytes.size_bytes, &arena, &spec, error);
+    if (result == 0 && strcmp(spec.id, pod_id) != 0)
+        result = error_set(error, ERROR_CORRUPT, "the stored spec belongs to pod %s", spec.id);
+    if (result == 0 && (*ret_pod = managed_pod_new(runtime, &spec)) == NULL)
+        result = error_set(error, ERROR_CORRUPT, "cannot copy the stored pod spec");
+    arena_fini(&arena);
+    buf_fini(&bytes);
+    return result;
+}
+
+static int read_record(struct managed_pod *pod, struct error *error)
+{
+    struct buf bytes;
+    buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
+    int result = pod_store_read(pod->runtime->data_dir, pod->spec.id, "record", &bytes, error);
+    if (result == 0)
+        result = record_decode(bytes.data, bytes.size_bytes, &pod->record, error);
+    buf_fini(&bytes);
+    return result;
+}
+
+/* Returns the stage that a record implies, before the shim has been consulted. */
+static enum container_stage stage_of(const struct container_record *record)
+{
+    if (record->final)
+        return CONTAINER_DONE;
+    if (record->begun && !record->ended)
+        return CONTAINER_LAUNCH;
+    return record->ended ? CONTAINER_BACKOFF : CONTAINER_WAIT;
+}
+
+static void load_one(void *user, const char *pod_id)
+{
+    struct runtime *runtime = user;
+    struct managed_pod *pod = NULL;
+    struct error error;
+    if (runtime->pods_count >= RUNTIME_PODS_MAX)
+        return;
+    if (read_spec(runtime, pod_id, &pod, &error) < 0) {
+        if (error.code == ERROR_NOT_FOUND) /* The agent died before it stored the spec. */
+            (void)pod_store_discard(runtime->data_dir, pod_id, &error);
+        else
+            set_aside(runtime, pod_id, &error);
+        return;
+    }
+    pod->stored = true;
+    pod->adopting = true;
+    /* Without a readable record, the pod starts from scratch. */
+    if (read_record(pod, &error) < 0 && error.code != ERROR_NOT_FOUND)
+        runtime_problem(runtime, pod_id, &error);
+    for (size_t i = 0; i < pod->spec.containers_count; i++) {
+        pod->containers[i].stage = stage_of(&pod->record.containers[i]);
+        container_reload_message(&pod->containers[i]);
+    }
+    pod->stage = POD_UP;
+}
+
+int adopt_load(struct runtime *runtime, struct error *error)
+{
+    return pod_store_each(runtime->data_dir, load_one, runtime, error);
+}
+
+static wall_ms_t wall_now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (wall_ms_t)now.tv_sec * 1000 + (wall_ms_t)now.tv_nsec / 1000000;
+}
+
+/* Resumes the previous agent's backoff. The current delay is half of the next one
+ * (policy/backoff.h). */
+static void resume_backoff(struct managed_container *container)
+{
+    const struct container_record *record = container_record(container);
+    uint32_t next_ms = record->backoff_ms;
+    uint64_t delay_ms = next_ms > container->pod->runtime->backoff.initial_ms ? next_ms / 2 : 0;
+    uint64_t now_ms = wall_now_ms();
+    uint64_t due_ms = record->last.finished_wall_ms + delay_ms;
+    snprintf(container->reason, sizeof(container->reason), "CrashLoopBackOff");
+    uint64_t left_ms = due_ms > now_ms && due_ms - now_ms <= delay_ms ? due_ms - now_ms : 0;
+    deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
+}
+
+/* `from` is the shim's entry for the container, or a NULL map. */
+static void adopt_container(struct managed_container *container, const struct decoded *from)
+{
+    struct container_record *record = container_record(container);
+    bool known = from->map != NULL &&
+                 decode_u64(from, SHIM_ATTEMPT, UINT32_MAX) == record->attempt && record->begun;
+    if (container->stage == CONTAINER_DONE || container->stage == CONTAINER_WAIT ||
+        container->stage == CONTAINER_FINISH || container->stage == CONTAINER_PREPARE)
+        return;
+    if (container->stage == CONTAINER_BACKOFF) {
+        if (!container->timer.is_set)
+            resume_backoff(container);
+        return;
+    }
+    if (!known) {
+        /* The shim never started this attempt, so repeat it. */
+        record->begun = false;
+        container->epoch++;
+        container->stage = CONTAINER_WAIT;
+        return;
+    }
+    pid_t pid = (pid_t)decode_u64(from, SHIM_PID, INT32_MAX);
+    wall_ms_t started_wall_ms = decode_u64(from, SHIM_WALL, UINT64_MAX);
+    container->started_wall_ms = started_wall_ms;
+    if (decode_bool(from, SHIM_HAS_EXITED)) {
+        struct container_exit end;
+        calls_read_exit(from, SHIM_END_WALL, &end);
+        container_on_exited(container, &end);
+    } else if (decode_bool(from, SHIM_READY)) {
+        container_set_running(container, pid, started_wall_ms);
+        container_stop_again(container);
+    }
+}
+
+static void adopt_pod(struct managed_pod *pod, const struct decoded *from)
+{
+    size_t count = decode_array_count(from, SHIM_CONTAINERS, RUNTIME_CONTAINERS_MAX);
+    pod->pause_pid = (pid_t)decode_u64(from, SHIM_PID, INT32_MAX);
+    pod->pause_started = true;
+    pod->network_done = true;
+    pod->stage = POD_UP;
+    if (pod->until_boot_ms == 0) /* Keep the previous agent's deadline. */
+        pod->until_boot_ms = decode_u64(from, SHIM_UNTIL, UINT64_MAX);
+    for (size_t i = 0; i < pod->spec.containers_count; i++) {
+        struct decoded map = {from->decoder, NULL};
+        for (size_t j = 0; j < count; j++) {
+            struct decoded candidate = decode_array_at(from, SHIM_CONTAINERS, j);
+            const char *name = decode_text(&candidate, SHIM_NAME);
+            if (name != NULL && strcmp(name, pod->spec.containers[i].name) == 0)
+                map = candidate;
+        }
+        adopt_container(&pod->containers[i], &map);
+    }
+    if (pod->record.stopping)
+        for (size_t i = 0; i < pod->spec.containers_count; i++)
+            container_stop(&pod->containers[i], pod->record.stop_grace_ms);
+    else if (pod->record.evicted[0] != 0)
+        managed_pod_stop_evicted(pod);
+    managed_pod_arm_deadline(pod);
+    managed_pod_check(pod);
+}
+
+/* Advances a pod after a reconnect, depending on whether the shim still has it. */
+static void reconcile(struct managed_pod *pod, const struct decoded *from)
+{
+    bool held = from->map != NULL && decode_bool(from, SHIM_READY);
+    switch (pod->stage) {
+    case POD_PREPARE:
+    case POD_RETRY:
+    case POD_REST:
+        return;
+    case POD_CLEAR:
+        return; /* The pending clear job kills the processes through the cgroup. */
+    case POD_PAUSE:
+        managed_pod_on_exited(pod, "the shim exited");
+        return;
+    case POD_UP:
+        if (held)
+            adopt_pod(pod, from);
+        else
+            managed_pod_lost(pod, lost_text);
+        return;
+    }
+}
+
+static bool is_finished(const struct managed_pod *pod)
+{
+    for (size_t i = 0; i < pod->spec.containers_count; i++)
+        if (!pod->record.containers[i].final)
+            return false;
+    return true;
+}
+
+static void report_adoption(struct managed_pod *pod, bool lost)
+{
+    struct runtime *runtime = pod->runtime;
+    struct runtime_status status;
+    status_fill(pod, &status);
+    if (runtime->callbacks.on_adopted != NULL)
+        runtime->callbacks.on_adopted(runtime->callbacks.user, &status, lost);
+}
+
+static struct decoded find_listed(const struct decoded *root, size_t count, const char *pod_id)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct decoded map = decode_array_at(root, SHIM_PODS, i);
+        const char *id = decode_text(&map, SHIM_POD);
+        if (id != NULL && strcmp(id, pod_id) == 0)
+            return map;
+    }
+    return (struct decoded){root->decoder, NULL};
+}
+
+/* Stops the shim's pods that have no record. */
+static void stop_unknown_pods(struct runtime *runtime, const struct decoded *root, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct decoded map = decode_array_at(root, SHIM_PODS, i);
+        const char *id = decode_text(&map, SHIM_POD);
+        struct shim_call call;
+        if (id == NULL || runtime_find(runtime, id) != NULL)
+            continue;
+        shim_call_begin(runtime->client, &call, SHIM_STOP_POD);
+        encode_text(&call.encoder, SHIM_POD, id);
+        shim_call_send(runtime->client, &call, NULL, NULL);
+    }
+}
+
+/* Adopts a stored pod that the shim does not have. While `adopting` is set, a stop from the
+ * callback is only recorded. */
+static void adopt_missing(struct managed_pod *pod)
+{
+    bool finished = is_finished(pod);
+    pod->stage = POD_REST;
+    for (size_t i = 0; !finished && i < pod->spec.containers_count; i++)
+        container_on_lost(&pod->containers[i], lost_text);
+    report_adoption(pod, !finished);
+    pod->adopting = false;
+    if (finished && !pod->record.stopping)
+        return;
+    job_save_record(pod, NULL);
+    managed_pod_clear(pod);
+}
+
+static void resume(struct managed_pod *pod, const struct decoded *from)
+{
+    if (!pod->adopting) {
+        reconcile(pod, from);
+    } else if (from->map != NULL && decode_bool(from, SHIM_READY)) {
+        adopt_pod(pod, from);
+        pod->adopting = false;
+        report_adoption(pod, false);
+    } else {
+        adopt_missing(pod);
+    }
+    managed_pod_mark_dirty(pod);
+}
+
+static void resume_all(struct runtime *runtime, const struct decoded *root, size_t count)
+{
+    struct managed_pod *pod;
+    struct managed_pod *next;
+    RB_FOREACH_SAFE (pod, pod_tree, &runtime->pods, next) {
+        struct decoded from = find_listed(root, count, pod->spec.id);
+        resume(pod, &from);
+    }
+}
+
+/* Reconciles all pods with the shim's list, which is empty if there is no shim. */
+static void reconcile_list(struct runtime *runtime, const struct buf *list)
+{
+    struct arena arena;
+    struct decoder decoder;
+    struct decoded root;
+    struct error error;
+    if (list->size_bytes == 0) {
+        resume_all(runtime, &(struct decoded){NULL, NULL}, 0);
+        return;
+    }
+    arena_init(&arena, 0);
+    if (decoder_init(&decoder, &arena, list->data, list->size_bytes, &root, &error) < 0) {
+        runtime_problem(runtime, NULL, &error);
+        arena_fini(&arena);
+        return;
+    }
+    size_t count = decode_array_count(&root, SHIM_PODS, RUNTIME_PODS_MAX);
+    resume_all(runtime, &root, count);
+    stop_unknown_pods(runtime, &root, count);
+    decoder_fini(&decoder);
+    arena_fini(&arena);
+}
+
+void adopt_first(struct runtime *runtime)
+{
+    reconcile_list(runtime, &runtime->first_list);
+    buf_fini(&runtime->first_list);
+    if (runtime->callbacks.on_adoption_done != NULL)
+        runtime->callbacks.on_adoption_done(runtime->callbacks.user);
+}
+
+void adopt_lost_shim(void *user)
+{
+    struct runtime *runtime = user;
+    struct error error;
+    shim_client_close(runtime->client);
+    runtime->client = NULL;
+    if (runtime->quitting && runtime->pods_count == 0) {
+        runtime_check_quit(runtime);
+        return;
+    }
+    if (runtime->pods_count == 0 && !runtime->ingress_proxy_wanted)
+        return; /* The next pod starts a new shim. */
+    error_set(&error, ERROR_UNAVAILABLE,
+              "lost the connection to the shim; its pods will be restarted");
+    runtime_problem(runtime, NULL, &error);
+    adopt_link(runtime);
+}
+
+/* A worker job that connects to the shim, or starts one, after startup. */
+struct link_job {
+    struct worker_job job;
+    struct runtime *runtime;
+    struct link link;
+    struct error error;
+    bool failed;
+    bool unusable; /* Cgroups are unavailable. */
+};
+
+static void run_link(struct worker_job *worker_job)
+{
+    struct link_job *job = WORKER_JOB_OWNER(worker_job, struct link_job);
+    struct arena arena;
+    job->failed = job->unusable = groups_open(&job->runtime->groups, &job->error) < 0;
+    if (job->unusable)
+        return;
+    arena_init(&arena, 0);
+    struct link_config config = {.run_dir = job->runtime->run_dir,
+                                 .shim_exe = job->runtime->shim_exe,
+                                 .idle_ms = RUNTIME_SHIM_IDLE_MS};
+    groups_shim_paths(&job->runtime->groups, &arena, &config.cgroups);
+    job->failed = shim_link_open(&config, &job->link, &job->error) < 0;
+    arena_fini(&arena);
+}
+
+static void done_link(struct worker_job *worker_job, bool closing)
+{
+    struct link_job *job = WORKER_JOB_OWNER(worker_job, struct link_job);
+    struct runtime *runtime = job->runtime;
+    runtime->link_running = false;
+    if (!job->failed && closing) {
+        close(job->link.fd);
+        buf_fini(&job->link.list);
+    } else if (!job->failed) {
+        runtime_use_link(runtime, &job->link);
+        reconcile_list(runtime, &job->link.list);
+        buf_fini(&job->link.list);
+        runtime_use_groups(runtime);
+        runtime_check_quit(runtime);
+    } else if (job->unusable && !closing) {
+        if (runtime->callbacks.on_unusable != NULL)
+            runtime->callbacks.on_unusable(runtime->callbacks.user, &job->error);
+    } else if (!closing) {
+        runtime_problem(runtime, NULL, &job->error);
+        deadline_set(&runtime->deadlines, &runtime->link_retry, LINK_RETRY_MS);
+    }
+    mem_free(job);
+}
+
+void adopt_link(struct runtime *runtime)
+{
+    if (runtime->link_running || runtime->closing)
+        return;
+    struct link_job *job = MEM_NEW(struct link_job);
+    *job = (struct link_job){.job = {.run = run_link, .done = done_link}, .runtime = runtime};
+    runtime->link_running = true;
+    worker_post(&runtime->worker, &job->job);
+}

@@ -1,0 +1,367 @@
+/* Worker jobs that prepare a pod or container. They store its state first, then create directories,
+ * files, cgroups and the network. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/stat.h>
+
+#include "base/memory.h"
+#include "common/fs.h"
+#include "common/ip.h"
+#include "common/netns.h"
+#include "launch/launch_build.h"
+#include "pod/pod_codec.h"
+#include "pod/pod_store.h"
+#include "runtime_internal.h"
+#include "storage/volumes.h"
+
+struct prepare_pod_job {
+    struct worker_job job;
+    struct managed_pod *pod;
+    uint32_t epoch;
+    struct buf encoded_spec; /* Empty if the spec is already stored. */
+    struct buf record;
+    struct buf fs_group_paths;
+    struct error error;
+    bool failed;
+};
+
+static int create_directory(const struct managed_pod *pod, const char *rest, mode_t mode,
+                            struct error *error)
+{
+    char path[RUNTIME_PATH_BYTES_MAX];
+    managed_pod_path(pod, path, rest);
+    if ((mkdir(path, mode) < 0 && errno != EEXIST) || chmod(path, mode) < 0)
+        return error_set_errno(error, errno, "%s", path);
+    return 0;
+}
+
+static int create_directories(const struct managed_pod *pod, struct error *error)
+{
+    static const struct {
+        const char *name;
+        mode_t mode;
+    } places[] = {{NULL, 0700},    {"etc", 0755}, {"volumes", 0755}, {"shm", 0755},
+                  {"empty", 0555}, {"c", 0700},   {"logs", 0750}};
+    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
+        if (create_directory(pod, places[i].name, places[i].mode, error) < 0)
+            return -1;
+    return 0;
+}
+
+static int write_intent(const struct prepare_pod_job *job, struct error *error)
+{
+    const char *data_dir = job->pod->runtime->data_dir;
+    const char *id = job->pod->spec.id;
+    if (job->encoded_spec.size_bytes > 0 &&
+        pod_store_write(data_dir, id, "pod", &job->encoded_spec, error) < 0)
+        return -1;
+    return pod_store_write(data_dir, id, "record", &job->record, error);
+}
+
+static void run_prepare_pod(struct worker_job *worker_job)
+{
+    struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
+    struct managed_pod *pod = job->pod;
+    struct address none = {.port = 0};
+    job->failed =
+        create_directories(pod, &job->error) < 0 || write_intent(job, &job->error) < 0 ||
+        volumes_create(pod, &job->error) < 0 ||
+        volumes_write_etc(pod, pod->spec.host_network ? &pod->runtime->host_address : &none,
+                          &job->error) < 0 ||
+        groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
+    if (!job->failed)
+        fs_group_find(pod, &job->fs_group_paths);
+}
+
+static void done_prepare_pod(struct worker_job *worker_job, bool closing)
+{
+    struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
+    if (!closing && job->fs_group_paths.size_bytes > 0 && job->pod->epoch == job->epoch)
+        fs_group_change(job->pod, &job->fs_group_paths);
+    else if (!closing)
+        managed_pod_prepared(job->pod, job->epoch, job->failed ? &job->error : NULL);
+    buf_fini(&job->fs_group_paths);
+    buf_fini(&job->encoded_spec);
+    buf_fini(&job->record);
+    mem_free(job);
+}
+
+static void encode_spec(struct managed_pod *pod, struct buf *out)
+{
+    const struct runtime_cipher *cipher = &pod->runtime->cipher;
+    struct runtime_pod spec = pod->spec;
+    struct buf plain;
+    spec.tag = pod->tag.data;
+    spec.tag_bytes = pod->tag.size_bytes;
+    buf_init(out, RUNTIME_POD_BYTES_MAX);
+    buf_init(&plain, RUNTIME_POD_BYTES_MAX);
+    pod_encode(&spec, cipher->seal != NULL ? &plain : out);
+    if (plain.overflowed)
+        out->overflowed = true; /* pod_store_write() reports the error. */
+    else if (cipher->seal != NULL)
+        cipher->seal(cipher->user, spec.id, (struct bytes){plain.data, plain.size_bytes}, out);
+    buf_fini(&plain);
+}
+
+void job_prepare_pod(struct managed_pod *pod)
+{
+    struct prepare_pod_job *job = MEM_NEW(struct prepare_pod_job);
+    job->job = (struct worker_job){.run = run_prepare_pod, .done = done_prepare_pod};
+    job->pod = pod;
+    job->epoch = pod->epoch;
+    if (!pod->stored)
+        encode_spec(pod, &job->encoded_spec);
+    record_encode(&pod->record, &job->record);
+    worker_post(&pod->runtime->worker, &job->job);
+}
+
+struct attach_job {
+    struct worker_job job;
+    struct managed_pod *pod;
+    uint32_t epoch;
+    pid_t pause_pid;
+    struct address address; /* The preferred IP on input, the assigned IP on output. */
+    struct error error;
+    bool failed;
+};
+
+static void run_attach(struct worker_job *worker_job)
+{
+    struct attach_job *job = WORKER_JOB_OWNER(worker_job, struct attach_job);
+    const struct runtime_network *network = &job->pod->runtime->network;
+    struct address wanted = job->address;
+    int fd = netns_open(job->pause_pid, job->pod->spec.id, &job->error);
+    job->failed = fd < 0 || network->attach(network->user, fd, &job->pod->spec, &wanted,
+                                            &job->address, &job->error) < 0;
+    /* If another pod has taken the previous IP, use any free one. */
+    if (job->failed && fd >= 0 && job->error.code == ERROR_EXISTS && ip_is_set(&wanted)) {
+        wanted = (struct address){.port = 0};
+        job->failed = network->attach(network->user, fd, &job->pod->spec, &wanted, &job->address,
+                                      &job->error) < 0;
+    }
+    if (fd >= 0)
+        close(fd);
+    if (job->failed) {
+        error_prefix(&job->error, "pod network");
+        return;
+    }
+    job->pod->worker_address = job->address;
+    job->failed = volumes_write_etc(job->pod, &job->address, &job->error) < 0;
+}
+
+static void done_attach(struct worker_job *worker_job, bool closing)
+{
+    struct attach_job *job = WORKER_JOB_OWNER(worker_job, struct attach_job);
+    if (!closing)
+        managed_pod_attached(job->pod, job->epoch, &job->address, job->failed ? &job->error : NULL);
+    mem_free(job);
+}
+
+void job_attach(struct managed_pod *pod)
+{
+    struct attach_job *job = MEM_NEW(struct attach_job);
+    *job = (struct attach_job){.job = {.run = run_attach, .done = done_attach},
+                               .pod = pod,
+                               .epoch = pod->epoch,
+                               .pause_pid = pod->pause_pid,
+                               .address = pod->record.ip};
+    worker_post(&pod->runtime->worker, &job->job);
+}
+
+struct prepare_container_job {
+    struct worker_job job;
+    struct managed_container *container;
+    uint32_t epoch;
+    uint32_t attempt;
+    struct buf record;
+    struct buf launch;
+    struct error error;
+    bool failed;
+};
+
+/* Creates an empty writable layer. Its root copies the image root's owner and mode, because
+ * overlayfs shows those of the upper directory. */
+static int create_layer(const struct managed_pod *pod, const struct runtime_container *container,
+                        struct error *error)
+{
+    char text[RUNTIME_NAME_CHARS_MAX + 16];
+    char path[RUNTIME_PATH_BYTES_MAX];
+    struct stat status;
+    volumes_discard_layer(pod, container->name);
+    if (stat(container->layers[0], &status) < 0)
+        return error_set_errno(error, errno, "layer %s", container->layers[0]);
+    static const char *const places[] = {"", "/upper", "/work", "/root"};
+    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+        snprintf(text, sizeof(text), "c/%s%s", container->name, places[i]);
+        if (create_directory(pod, text, 0700, error) < 0)
+            return -1;
+    }
+    snprintf(text, sizeof(text), "c/%s/upper", container->name);
+    managed_pod_path(pod, path, text);
+    if (chown(path, pod->spec.users_base + status.st_uid, pod->spec.users_base + status.st_gid) <
+            0 ||
+        chmod(path, status.st_mode & 07777) < 0)
+        return error_set_errno(error, errno, "%s", path);
+    return 0;
+}
+
+/* Creates the log directory and deletes all logs older than the previous attempt. */
+static int create_log_dir(const struct managed_pod *pod, const char *name, uint32_t attempt,
+                          struct error *error)
+{
+    char text[RUNTIME_NAME_CHARS_MAX + 16];
+    char path[RUNTIME_PATH_BYTES_MAX];
+    snprintf(text, sizeof(text), "logs/%s", name);
+    if (create_directory(pod, text, 0750, error) < 0)
+        return -1;
+    managed_pod_path(pod, path, text);
+    DIR *dir = opendir(path);
+    struct dirent *entry;
+    while (dir != NULL && (entry = readdir(dir)) != NULL) {
+        char *end;
+        unsigned long number = strtoul(entry->d_name, &end, 10);
+        if (end != entry->d_name && *end == '.' && number + 1 < attempt)
+            (void)unlinkat(dirfd(dir), entry->d_name, 0);
+    }
+    if (dir != NULL)
+        closedir(dir);
+    return 0;
+}
+
+/* Creates the termination message file in the log directory, where it counts toward the container's
+ * disk usage. */
+static int create_message_file(const struct managed_pod *pod, const char *name, struct error *error)
+{
+    char text[RUNTIME_NAME_CHARS_MAX + 16];
+    char path[RUNTIME_PATH_BYTES_MAX];
+    snprintf(text, sizeof(text), "logs/%s/message", name);
+    managed_pod_path(pod, path, text);
+    (void)unlink(path); /* An earlier attempt may have left a lease or attributes on the file. */
+    if (fs_write_text(path, "", 0666) < 0 || chmod(path, 0666) < 0)
+        return error_set_errno(error, errno, "%s", path);
+    return 0;
+}
+
+static int build_launch(struct prepare_container_job *job, struct error *error)
+{
+    const struct managed_pod *pod = job->container->pod;
+    const struct runtime_container *container = container_spec(job->container);
+    struct filter filter;
+    struct launch_container launch;
+    struct encoder encoder;
+    struct arena arena;
+    if (filter_choose(pod, container, FILTER_START, &filter, error) < 0) {
+        filter_fini(&filter);
+        return -1;
+    }
+    arena_init(&arena, 0);
+    launch_build_container(pod, job->container->index, job->attempt, &filter, &arena, &launch);
+    encoder_init(&encoder, &job->launch);
+    encode_map_begin(&encoder);
+    launch_container_encode(&launch, &encoder);
+    encode_end(&encoder);
+    arena_fini(&arena);
+    filter_fini(&filter);
+    return launch_check_size(&job->launch, error);
+}
+
+static void run_prepare_container(struct worker_job *worker_job)
+{
+    struct prepare_container_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_container_job);
+    const struct managed_pod *pod = job->container->pod;
+    const struct runtime_container *container = container_spec(job->container);
+    char leaf[RUNTIME_NAME_CHARS_MAX + 16];
+    groups_leaf_name(leaf, sizeof(leaf), container->name, job->attempt);
+    job->failed = pod_store_write(pod->runtime->data_dir, pod->spec.id, "record", &job->record,
+                                  &job->error) < 0 ||
+                  create_layer(pod, container, &job->error) < 0 ||
+                  create_log_dir(pod, container->name, job->attempt, &job->error) < 0 ||
+                  create_message_file(pod, container->name, &job->error) < 0 ||
+                  groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container,
+                                          &job->error) < 0 ||
+                  build_launch(job, &job->error) < 0;
+    if (job->failed)
+        (void)groups_destroy(&pod->runtime->groups, pod->spec.id, leaf);
+}
+
+static void done_prepare_container(struct worker_job *worker_job, bool closing)
+{
+    struct prepare_container_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_container_job);
+    if (closing)
+        buf_fini(&job->launch);
+    else
+        container_prepared(job->container, job->epoch, &job->launch,
+                           job->failed ? &job->error : NULL);
+    buf_fini(&job->record);
+    mem_free(job);
+}
+
+void job_prepare_container(struct managed_container *container)
+{
+    struct prepare_container_job *job = MEM_NEW(struct prepare_container_job);
+    job->job = (struct worker_job){.run = run_prepare_container, .done = done_prepare_container};
+    job->container = container;
+    job->epoch = container->epoch;
+    job->attempt = container_record(container)->attempt;
+    buf_init(&job->launch, LAUNCH_BYTES_MAX);
+    record_encode(&container->pod->record, &job->record);
+    worker_post(&container->pod->runtime->worker, &job->job);
+}
+
+struct save_job {
+    struct worker_job job;
+    struct managed_pod *pod;
+    struct managed_container *ended; /* May be NULL. */
+    uint32_t attempt;
+    const char *name; /* The file to write. */
+    struct buf contents;
+    struct error error;
+    bool failed;
+};
+
+static void run_save(struct worker_job *worker_job)
+{
+    struct save_job *job = WORKER_JOB_OWNER(worker_job, struct save_job);
+    job->failed = pod_store_write(job->pod->runtime->data_dir, job->pod->spec.id, job->name,
+                                  &job->contents, &job->error) < 0;
+}
+
+static void done_save(struct worker_job *worker_job, bool closing)
+{
+    struct save_job *job = WORKER_JOB_OWNER(worker_job, struct save_job);
+    if (!closing && job->failed)
+        runtime_problem(job->pod->runtime, job->pod->spec.id, &job->error);
+    else if (!closing && job->ended != NULL)
+        call_forget(job->ended, job->attempt);
+    buf_fini(&job->contents);
+    mem_free(job);
+}
+
+static struct save_job *save_job_new(struct managed_pod *pod, const char *name)
+{
+    struct save_job *job = MEM_NEW(struct save_job);
+    *job = (struct save_job){.job = {.run = run_save, .done = done_save}, .pod = pod, .name = name};
+    return job;
+}
+
+void job_save_record(struct managed_pod *pod, struct managed_container *ended)
+{
+    struct save_job *job = save_job_new(pod, "record");
+    job->ended = ended;
+    job->attempt = ended ? container_record(ended)->attempt : 0;
+    record_encode(&pod->record, &job->contents);
+    worker_post(&pod->runtime->worker, &job->job);
+}
+
+void job_save_pod(struct managed_pod *pod)
+{
+    struct save_job *job = save_job_new(pod, "pod");
+    encode_spec(pod, &job->contents);
+    worker_post(&pod->runtime->worker, &job->job);
+}

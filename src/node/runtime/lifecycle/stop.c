@@ -1,0 +1,126 @@
+/* Stops a container: runs preStop, sends the stop signal, and sends SIGKILL after the grace
+ * period. */
+#include <signal.h>
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "runtime_internal.h"
+#include "storage/nfs_abort.h"
+
+static uint64_t now_ms(const struct managed_container *container)
+{
+    return uv_now(container->pod->runtime->loop);
+}
+
+static void arm(struct managed_container *container)
+{
+    uint64_t now = now_ms(container);
+    uint64_t left_ms = container->stop_deadline_ms > now ? container->stop_deadline_ms - now : 0;
+    deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
+}
+
+/* Sends SIGKILL. Repeats on a timer while an NFS server keeps the container from exiting. */
+static void send_kill(struct managed_container *container)
+{
+    struct runtime *runtime = container->pod->runtime;
+    bool again = container->stop == STOP_KILL;
+    container->stop = STOP_KILL;
+    action_cancel(container->hook);
+    container->hook = NULL;
+    deadline_cancel(&runtime->deadlines, &container->timer);
+    call_signal(container, SIGKILL);
+    if (!nfs_is_used(container->pod))
+        return;
+    if (again)
+        nfs_abort_requests(container->pod);
+    deadline_set(&runtime->deadlines, &container->timer, NFS_FLUSH_TIMEOUT_MS);
+}
+
+static void send_term(struct managed_container *container)
+{
+    int signal = container_spec(container)->stop_signal;
+    container->stop = STOP_TERM;
+    call_signal(container, signal ? signal : SIGTERM);
+    arm(container);
+}
+
+static void on_hook_done(void *user, const struct action_result *result)
+{
+    struct managed_container *container = user;
+    /* A failed preStop hook does not prevent the stop (Kubernetes, container lifecycle hooks). */
+    (void)result;
+    container->hook = NULL;
+    send_term(container);
+}
+
+static void begin(struct managed_container *container, uint32_t grace_ms)
+{
+    const struct runtime_action *hook = &container_spec(container)->pre_stop;
+    container->stop_deadline_ms = now_ms(container) + grace_ms;
+    probes_stop(container);
+    action_cancel(container->hook); /* Cancel any running postStart hook. */
+    container->hook = NULL;
+    if (grace_ms == 0) {
+        send_kill(container);
+        return;
+    }
+    if (hook->kind == RUNTIME_ACTION_NONE) {
+        send_term(container);
+        return;
+    }
+    container->stop = STOP_HOOK;
+    container->hook = action_start(container, "preStop", hook, grace_ms, on_hook_done, container);
+    arm(container);
+}
+
+void container_stop(struct managed_container *container, uint32_t grace_ms)
+{
+    switch (container->stage) {
+    case CONTAINER_PREPARE:
+        container_record(container)->begun = false;
+        container->epoch++;
+        container->stage = CONTAINER_DONE;
+        return;
+    case CONTAINER_WAIT:
+    case CONTAINER_BACKOFF:
+        deadline_cancel(&container->pod->runtime->deadlines, &container->timer);
+        container->stage = CONTAINER_DONE;
+        return;
+    case CONTAINER_LAUNCH:
+        send_kill(container);
+        return;
+    case CONTAINER_RUN:
+        if (container->stop == STOP_NOT) {
+            begin(container, grace_ms);
+        } else if (now_ms(container) + grace_ms < container->stop_deadline_ms) {
+            container->stop_deadline_ms = now_ms(container) + grace_ms;
+            if (container->stop != STOP_KILL)
+                arm(container);
+        }
+        return;
+    case CONTAINER_FINISH:
+    case CONTAINER_DONE:
+        return;
+    }
+}
+
+void container_stop_expired(struct managed_container *container)
+{
+    if (container->stop != STOP_NOT)
+        send_kill(container);
+}
+
+void container_stop_again(struct managed_container *container)
+{
+    if (container->stop == STOP_TERM)
+        send_term(container);
+    else if (container->stop == STOP_KILL)
+        call_signal(container, SIGKILL);
+}
+
+void container_stop_forget(struct managed_container *container)
+{
+    action_cancel(container->hook);
+    container->hook = NULL;
+    container->stop = STOP_NOT;
+}

@@ -1,0 +1,194 @@
+#include "log_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/stat.h>
+
+#include "common/fs.h"
+#include "cri_format.h"
+
+#define TRIES_MAX   8
+#define BLOCK_BYTES 65536
+
+/* Number 0 is the current file, 1 the previous one, and so on. */
+static int open_number(const char *path, unsigned number)
+{
+    char name[FS_PATH_BYTES_MAX];
+    if (number == 0)
+        snprintf(name, sizeof(name), "%s", path);
+    else
+        snprintf(name, sizeof(name), "%s.%u", path, number);
+    return open(name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+}
+
+static bool same_file(int a, int b)
+{
+    struct stat left;
+    struct stat right;
+    return fstat(a, &left) == 0 && fstat(b, &right) == 0 && left.st_ino == right.st_ino &&
+           left.st_dev == right.st_dev;
+}
+
+/* Returns the highest existing number, or -1. Gaps occur only during a rotation. */
+static int oldest_number(const char *path)
+{
+    int oldest = -1;
+    for (unsigned number = 0; number < LOG_FILES_MAX; number++) {
+        int fd = open_number(path, number);
+        if (fd < 0 && number > 1)
+            break;
+        if (fd < 0)
+            continue;
+        close(fd);
+        oldest = (int)number;
+    }
+    return oldest;
+}
+
+int log_files_open_oldest(const char *path)
+{
+    for (int tries = 0; tries < TRIES_MAX; tries++) {
+        int number = oldest_number(path);
+        int fd = number < 0 ? -1 : open_number(path, (unsigned)number);
+        if (fd >= 0)
+            return fd;
+    }
+    errno = ENOENT;
+    return -1;
+}
+
+/* Returns the current number of the open file, or -1 if it was deleted. */
+static int number_of(const char *path, int fd)
+{
+    for (unsigned number = 0; number < LOG_FILES_MAX; number++) {
+        int other = open_number(path, number);
+        if (other < 0 && number > 1)
+            return -1;
+        if (other < 0)
+            continue;
+        bool same = same_file(fd, other);
+        close(other);
+        if (same)
+            return (int)number;
+    }
+    return -1;
+}
+
+int log_files_open_next(const char *path, int fd)
+{
+    for (int tries = 0; tries < TRIES_MAX; tries++) {
+        int number = number_of(path, fd);
+        if (number == 0)
+            break;
+        int next =
+            number < 0 ? log_files_open_oldest(path) : open_number(path, (unsigned)number - 1);
+        if (next < 0)
+            continue;
+        /* The two files are consecutive unless a rotation happened in between. */
+        if (number < 0 || number_of(path, fd) == number)
+            return next;
+        close(next);
+    }
+    errno = ENOENT;
+    return -1;
+}
+
+/* Scans backward for the start of the last `*lines` lines. If the file has fewer, subtracts them
+ * from `*lines` and returns false. */
+static bool seek_lines(int fd, uint64_t *lines, off_t *ret_offset)
+{
+    char block[BLOCK_BYTES];
+    struct stat status;
+    if (fstat(fd, &status) < 0)
+        return false;
+    off_t end = status.st_size;
+    /* The final newline does not start another line. */
+    off_t last = end - 1;
+    while (end > 0) {
+        off_t start = end > BLOCK_BYTES ? end - BLOCK_BYTES : 0;
+        ssize_t count = pread(fd, block, (size_t)(end - start), start);
+        if (count <= 0)
+            return false;
+        for (ssize_t i = count - 1; i >= 0; i--) {
+            if (block[i] != '\n' || start + i == last)
+                continue;
+            if (--*lines == 0) {
+                *ret_offset = start + i + 1;
+                return true;
+            }
+        }
+        end = start;
+    }
+    if (status.st_size > 0)
+        --*lines; /* The first line has no newline before it. */
+    *ret_offset = 0;
+    return *lines == 0;
+}
+
+int log_files_open_tail(const char *path, uint64_t lines)
+{
+    int oldest = oldest_number(path);
+    if (oldest < 0) {
+        errno = ENOENT;
+        return -1;
+    }
+    if (lines == 0) {
+        int fd = open_number(path, 0);
+        if (fd >= 0)
+            (void)lseek(fd, 0, SEEK_END);
+        return fd;
+    }
+    for (int number = 0; number <= oldest; number++) {
+        off_t offset = 0;
+        int fd = open_number(path, (unsigned)number);
+        if (fd < 0)
+            continue;
+        if (seek_lines(fd, &lines, &offset) || number == oldest) {
+            (void)lseek(fd, offset, SEEK_SET);
+            return fd;
+        }
+        close(fd);
+    }
+    return log_files_open_oldest(path);
+}
+
+/* Copies the record's text unless it is blank. */
+static void take_line(const char *line, size_t line_bytes, char *ret_line)
+{
+    struct log_record record;
+    if (!log_record_parse(line, line_bytes, &record))
+        return;
+    while (record.text_bytes > 0 && strchr(" \t\r", *record.text) != NULL) {
+        record.text++;
+        record.text_bytes--;
+    }
+    if (record.text_bytes > 0)
+        (void)snprintf(ret_line, LOG_LAST_LINE_BYTES_MAX, "%.*s", (int)record.text_bytes,
+                       record.text);
+}
+
+void log_files_last_line(const char *path, char ret_line[static LOG_LAST_LINE_BYTES_MAX])
+{
+    char block[2 * LOG_PIECE_BYTES_MAX]; /* Larger than the longest record. */
+    struct stat status;
+    ret_line[0] = '\0';
+    int fd = open_number(path, 0);
+    if (fd < 0)
+        return;
+    off_t start = fstat(fd, &status) == 0 && status.st_size > (off_t)sizeof(block)
+                      ? status.st_size - (off_t)sizeof(block)
+                      : 0;
+    ssize_t count = pread(fd, block, sizeof(block), start);
+    close(fd);
+    const char *end = block + (count > 0 ? count : 0);
+    for (const char *line = block, *newline = NULL; line < end; line = newline + 1) {
+        newline = memchr(line, '\n', (size_t)(end - line));
+        if (newline == NULL)
+            return;
+        take_line(line, (size_t)(newline - line), ret_line);
+    }
+}

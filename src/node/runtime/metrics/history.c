@@ -1,0 +1,58 @@
+#include "history.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+
+static uint32_t clamp_u32(uint64_t value)
+{
+    return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
+}
+
+/* Returns the rate per second. A counter that decreased was reset. */
+static uint32_t rate(uint64_t now, uint64_t before, uint64_t window_ms)
+{
+    uint64_t grown = now >= before ? now - before : now;
+    return window_ms > 0 ? clamp_u32(grown * 1000 / window_ms) : 0;
+}
+
+void history_add(struct history *history, uint64_t now_ms, const struct history_reading *reading)
+{
+    uint64_t window_ms =
+        history->last_ms != 0 && now_ms > history->last_ms ? now_ms - history->last_ms : 0;
+    const struct usage_point point = {
+        .at_s = (uint32_t)(now_ms / 1000),
+        .cpu_milli = clamp_u32(reading->cpu_milli),
+        .memory_kib = clamp_u32(reading->memory_kib),
+        .received = rate(reading->received_bytes, history->last_received_bytes, window_ms),
+        .sent = rate(reading->sent_bytes, history->last_sent_bytes, window_ms),
+    };
+    history->last_ms = now_ms;
+    history->last_received_bytes = reading->received_bytes;
+    history->last_sent_bytes = reading->sent_bytes;
+    ASSERT(history->count <= USAGE_POINTS_MAX);
+    if (history->count < USAGE_POINTS_MAX) {
+        MEM_GROW(history->points, history->count, history->capacity);
+        history->points[history->count++] = point;
+        return;
+    }
+    history->points[history->next] = point;
+    history->next = (history->next + 1) % USAGE_POINTS_MAX;
+}
+
+size_t history_copy(const struct history *history, uint32_t since_s,
+                    struct usage_point ret_points[static USAGE_POINTS_MAX])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < history->count; i++) {
+        const struct usage_point *point = &history->points[(history->next + i) % history->count];
+        if (point->at_s > since_s)
+            ret_points[count++] = *point;
+    }
+    return count;
+}
+
+void history_fini(struct history *history)
+{
+    mem_free(history->points);
+    *history = (struct history){.points = NULL};
+}

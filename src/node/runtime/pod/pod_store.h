@@ -1,0 +1,39 @@
+/* The pod store, which keeps each pod's files in DATA_DIR/pods/<id>/. The `pod` and `record` files
+ * are checksummed and replaced atomically (temporary file, fdatasync, rename, directory fsync), so
+ * a reader gets the old version, the new one or ERROR_CORRUPT. */
+#ifndef SHOAL_RUNTIME_POD_STORE_H
+#define SHOAL_RUNTIME_POD_STORE_H
+
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+
+/* Formats "DATA_DIR/pods/<id>[/<rest>]". */
+void pod_store_path(char *path, size_t size_bytes, const char *data_dir, const char *pod_id,
+                    const char *rest);
+
+/* Replaces a file durably. Fails with ERROR_NO_SPACE or ERROR_IO. */
+int pod_store_write(const char *data_dir, const char *pod_id, const char *name,
+                    const struct buf *contents, struct error *error);
+/* Fails with ERROR_NOT_FOUND, ERROR_CORRUPT or ERROR_IO. */
+int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
+                   struct buf *ret_contents, struct error *error);
+
+/* Atomically moves a pod's directory to the trash, for pod_store_empty_trash() to delete. */
+int pod_store_discard(const char *data_dir, const char *pod_id, struct error *error);
+/* Moves an unreadable pod to DATA_DIR/corrupt/. */
+int pod_store_set_aside(const char *data_dir, const char *pod_id, struct error *error);
+/* Empties the trash for about `time_ms_max` (0 for no limit). Returns 1 if more remains, or -1 if
+ * something cannot be deleted. */
+int pod_store_empty_trash(const char *data_dir, uint32_t time_ms_max, struct error *error);
+
+/* Calls `each` for every stored pod. */
+int pod_store_each(const char *data_dir, void (*each)(void *user, const char *pod_id), void *user,
+                   struct error *error);
+
+/* Creates and locks the store. Returns the descriptor that holds the lock. Fails with
+ * ERROR_UNAVAILABLE if another process holds it. */
+int pod_store_open(const char *data_dir, struct error *error);
+
+#endif

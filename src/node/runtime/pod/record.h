@@ -1,0 +1,47 @@
+/* The persistent runtime state of a pod, from which a restarted agent resumes. It is written
+ * durably before every container start, after every exit, and when a startup or readiness probe
+ * changes its verdict. */
+#ifndef SHOAL_RUNTIME_POD_RECORD_H
+#define SHOAL_RUNTIME_POD_RECORD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/address.h"
+#include "common/codec.h"
+#include "runtime/pod.h"
+
+/* `ended` implies `begun` and `has_last`. `final` implies `ended`, unless the container will never
+ * start. */
+struct container_record {
+    uint32_t attempt; /* The current or last attempt, counted from 0. */
+    bool begun;       /* The shim may have been asked to start this attempt. */
+    bool ended;       /* This attempt has exited; see `last`. */
+    bool final;       /* The container will not run again. */
+    /* Probe results for this attempt; false if the probe is not configured. */
+    bool startup_passed, ready;
+    uint32_t restart_count;
+    uint32_t backoff_ms; /* See `struct backoff`. */
+    bool has_last;
+    struct runtime_termination last;
+};
+
+struct pod_record {
+    wall_ms_t started_wall_ms;
+    struct address ip;
+    bool stopping;
+    uint32_t stop_grace_ms;
+    char stop_reason[RUNTIME_REASON_BYTES_MAX];
+    char evicted[RUNTIME_MESSAGE_BYTES_MAX]; /* The eviction message, or "" if not evicted. */
+    bool active_deadline;                    /* The eviction was for `active_ms_max`. */
+    struct container_record *containers;     /* Freed by the record's owner. */
+    size_t containers_count;
+};
+
+void record_encode(const struct pod_record *record, struct buf *out);
+/* Decodes into `record`, whose containers must be allocated to match the spec. Fails with
+ * ERROR_CORRUPT and leaves `record` unchanged. */
+int record_decode(const void *data, size_t size_bytes, struct pod_record *record,
+                  struct error *error);
+
+#endif

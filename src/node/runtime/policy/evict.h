@@ -1,0 +1,49 @@
+/* Selects pods to evict for disk usage, like the kubelet (pkg/kubelet/eviction): any pod over its
+ * own limit and, under disk pressure, the largest pod. */
+#ifndef SHOAL_RUNTIME_POLICY_EVICT_H
+#define SHOAL_RUNTIME_POLICY_EVICT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Thresholds for disk pressure. */
+#define EVICT_FREE_PERCENT       10
+#define EVICT_FREE_FILES_PERCENT 5
+
+/* A container (writable layer and logs) or an emptyDir volume. */
+struct evict_part {
+    const char *name;
+    bool is_volume;
+    uint64_t limit_bytes; /* 0 for no limit. */
+    uint64_t used_bytes;
+};
+
+struct evict_pod {
+    const char *id;
+    struct evict_part *parts;
+    size_t parts_count;
+    uint64_t files_count;
+    bool is_terminating; /* Already evicted or stopping, so its space counts as free. */
+};
+
+/* File system statistics. */
+struct evict_disk {
+    uint64_t total_bytes, free_bytes;
+    uint64_t total_files, free_files;  /* `total_files` is 0 if unlimited. */
+    uint64_t trash_bytes, trash_files; /* Pending deletion. */
+};
+
+bool evict_is_low(const struct evict_disk *disk);
+
+/* Returns true, with a message in `why`, if the pod exceeds one of its limits. */
+bool evict_beyond_limit(const struct evict_pod *pod, char *why, size_t why_bytes);
+/* Returns how much the pod can grow before it reaches a limit, or UINT64_MAX if it has none. */
+uint64_t evict_spare_bytes(const struct evict_pod *pod);
+
+/* Returns the index of the pod to evict under disk pressure. Returns `count` if enough space is or
+ * will be free, or if no pod is large enough to matter. */
+size_t evict_largest(const struct evict_disk *disk, const struct evict_pod *pods, size_t count,
+                     char *why, size_t why_bytes);
+
+#endif

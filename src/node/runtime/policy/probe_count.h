@@ -1,0 +1,22 @@
+/* Turns consecutive probe successes or failures into a verdict, as Kubernetes does. */
+#ifndef SHOAL_RUNTIME_POLICY_PROBE_COUNT_H
+#define SHOAL_RUNTIME_POLICY_PROBE_COUNT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum probe_verdict { PROBE_UNKNOWN = 0, PROBE_PASSED, PROBE_FAILED };
+
+/* At most one of the two counters is nonzero. */
+struct probe_count {
+    uint32_t successes;
+    uint32_t failures;
+    enum probe_verdict verdict;
+};
+
+/* Records a result and returns the verdict, which changes only when a threshold is reached. A
+ * threshold of 0 counts as 1. */
+enum probe_verdict probe_count_add(struct probe_count *count, bool success,
+                                   uint32_t success_threshold, uint32_t failure_threshold);
+
+#endif

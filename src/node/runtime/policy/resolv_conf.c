@@ -1,0 +1,50 @@
+#include "resolv_conf.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <string.h>
+
+#define KEYWORD "nameserver"
+
+/* Returns true if the line names a server, and copies its address. */
+static bool is_server(const char *line, size_t size_bytes, char address[static INET_ADDRSTRLEN])
+{
+    size_t at = sizeof(KEYWORD) - 1;
+    if (size_bytes <= at || memcmp(line, KEYWORD, at) != 0 || !isblank((unsigned char)line[at]))
+        return false;
+    while (at < size_bytes && isblank((unsigned char)line[at]))
+        at++;
+    size_t end = at;
+    while (end < size_bytes && !isspace((unsigned char)line[end]))
+        end++;
+    address[0] = '\0'; /* Stays empty if the address is too long for IPv4. */
+    if (end - at < INET_ADDRSTRLEN) {
+        memcpy(address, line + at, end - at);
+        address[end - at] = '\0';
+    }
+    return true;
+}
+
+static bool is_reached_by_pods(const char *address)
+{
+    struct in_addr ip;
+    return inet_pton(AF_INET, address, &ip) == 1 && ip.s_addr != htonl(INADDR_ANY) &&
+           ntohl(ip.s_addr) >> 24 != IN_LOOPBACKNET;
+}
+
+size_t resolver_filter(const char *text, struct buf *ret_text)
+{
+    size_t servers_count = 0;
+    while (*text != '\0') {
+        char address[INET_ADDRSTRLEN];
+        size_t size_bytes = strcspn(text, "\n");
+        bool server = is_server(text, size_bytes, address);
+        if (!server || is_reached_by_pods(address)) {
+            buf_append(ret_text, text, size_bytes);
+            buf_append_byte(ret_text, '\n');
+            servers_count += server;
+        }
+        text += size_bytes + (text[size_bytes] == '\n');
+    }
+    return servers_count;
+}

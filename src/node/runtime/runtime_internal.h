@@ -1,0 +1,410 @@
+/* The agent's pod and container state machines. All state belongs to the event loop thread. Worker
+ * jobs get copies and the immutable spec.
+ *
+ *  pod: PREPARE -> PAUSE -> UP -> CLEAR -> (RETRY -> PREPARE | REST | gone)
+ *  container: WAIT -> PREPARE -> LAUNCH -> RUN -> FINISH -> (BACKOFF -> PREPARE | DONE)
+ *
+ * Containers leave WAIT only while their pod is UP. A pod leaves UP only when none of its
+ * containers is in PREPARE, LAUNCH, RUN or FINISH, or when its sandbox is lost. Job results and
+ * replies from an older epoch are ignored. A pod is freed only when its last job completes. */
+#ifndef SHOAL_RUNTIME_INTERNAL_H
+#define SHOAL_RUNTIME_INTERNAL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <bsd/sys/queue.h>
+#include <bsd/sys/tree.h>
+#include <uv.h>
+
+#include "cgroup/groups.h"
+#include "common/arena.h"
+#include "common/deadline.h"
+#include "common/worker.h"
+#include "metrics/history.h"
+#include "metrics/meter.h"
+#include "pod/record.h"
+#include "policy/backoff.h"
+#include "policy/probe_count.h"
+#include "runtime/runtime.h"
+#include "shim_client/client.h"
+
+#define RUNTIME_START_MS_MAX      120000 /* From START_CONTAINER to execve(); allows for slow disks. */
+#define RUNTIME_CLEAR_RETRY_MS    5
+#define RUNTIME_CLEAR_RETRY_MAX   1000
+#define RUNTIME_SANDBOX_RETRY_MS  1000
+#define RUNTIME_SANDBOX_RETRY_MAX 60000
+#define RUNTIME_SHIM_IDLE_MS      60000
+/* Delay before an agent without pods prepares for its first one. The delay lets agents that start
+ * together discover each other first. */
+#define RUNTIME_WARM_UP_MS     5000
+#define RUNTIME_PATH_BYTES_MAX 4096
+
+struct managed_pod;
+struct runtime_log;
+struct runtime_exec;
+
+enum container_stage {
+    CONTAINER_WAIT,
+    CONTAINER_PREPARE,
+    CONTAINER_LAUNCH,
+    CONTAINER_RUN,
+    CONTAINER_FINISH,
+    CONTAINER_BACKOFF,
+    CONTAINER_DONE,
+};
+
+enum stop_stage { STOP_NOT, STOP_HOOK, STOP_TERM, STOP_KILL };
+
+/* A container's exit status, held until the finish job has inspected its cgroup. */
+struct container_exit {
+    int wait_status;
+    wall_ms_t wall_ms;
+    bool never_started;
+    bool killed_by_us; /* Killed with SIGKILL after its grace period. */
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+};
+
+struct action_run;
+
+enum probe_kind { PROBE_STARTUP, PROBE_READINESS, PROBE_LIVENESS, PROBE_KINDS };
+
+struct probe_state {
+    struct managed_container *container;
+    enum probe_kind kind;
+    struct deadline timer;    /* Starts the next probe. */
+    struct action_run *round; /* The probe in flight, or NULL. */
+    struct probe_count count;
+};
+
+struct managed_container {
+    struct managed_pod *pod;
+    size_t index; /* Index in the spec and the record. */
+    enum container_stage stage;
+    uint32_t epoch; /* Incremented to invalidate operations in flight. */
+    pid_t pid;
+    wall_ms_t started_wall_ms;
+    struct deadline timer; /* Launch timeout, grace period or backoff, depending on the stage. */
+    struct container_exit end;
+    char reason[RUNTIME_REASON_BYTES_MAX]; /* Waiting reason; "" to derive it from the stage. */
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+    enum stop_stage stop;
+    uint64_t stop_deadline_ms; /* Event loop time. */
+    struct action_run *hook;   /* The postStart or preStop hook in flight. */
+    struct probe_state probes[PROBE_KINDS];
+    bool startup_passed;
+    bool ready;
+    struct meter meter;
+    char stop_reason[RUNTIME_MESSAGE_BYTES_MAX]; /* Why the runtime stopped the container, or "". */
+    char *termination_message; /* Termination message after a successful exit; may be NULL. */
+};
+
+enum pod_stage {
+    POD_PREPARE, /* Storing the spec and creating directories and the cgroup. */
+    POD_PAUSE,   /* Creating the namespaces and network. */
+    POD_UP,
+    POD_CLEAR, /* Tearing down everything but the stored spec. */
+    POD_RETRY, /* Waiting to retry. */
+    POD_REST,  /* Finished; only the logs and the record remain. */
+};
+
+struct managed_pod {
+    RB_ENTRY(managed_pod) by_id;
+    TAILQ_ENTRY(managed_pod) in_dirty;
+    bool is_dirty;
+    struct runtime *runtime;
+    struct arena arena; /* Backs `spec`. */
+    struct runtime_pod spec;
+    struct buf tag;
+    struct pod_record record;
+    enum pod_stage stage;
+    uint32_t epoch;
+    uint64_t begun_number; /* `pods_begun_count` when the sandbox was last started. */
+    bool stored;           /* The spec is on disk. */
+    bool tag_is_newer;     /* The tag changed during the first write of the spec. */
+    bool adopting;         /* Found at startup and not yet reported. */
+    bool pause_started;
+    bool network_done;
+    /* The IP to release once the network namespace is destroyed. Only the worker thread accesses it
+     * after the pod's first job. */
+    struct address worker_address;
+    pid_t pause_pid;
+    struct deadline timer;
+    uint32_t retry_ms;
+    uint64_t stop_began_ms; /* Event loop time; 0 if the stop predates this agent. */
+    struct deadline active_deadline;
+    boot_ms_t until_boot_ms; /* Set by runtime_limit_pod(); 0 if none. */
+    char reason[RUNTIME_REASON_BYTES_MAX];
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+    bool gone;
+    struct history history;
+    struct managed_container *containers; /* Has `spec.containers_count` elements. */
+};
+
+RB_HEAD(pod_tree, managed_pod);
+int managed_pod_compare(const struct managed_pod *a, const struct managed_pod *b);
+RB_PROTOTYPE(pod_tree, managed_pod, by_id, managed_pod_compare)
+TAILQ_HEAD(pod_dirty, managed_pod);
+LIST_HEAD(runtime_logs, runtime_log);
+LIST_HEAD(action_runs, action_run);
+LIST_HEAD(runtime_execs, runtime_exec);
+LIST_HEAD(runtime_dials, runtime_dial);
+
+struct seccomp_cache; /* Used only by the worker thread. */
+
+/* Disk pressure state (storage/eviction.c). */
+struct eviction {
+    bool running;                 /* A disk check is in progress. */
+    bool is_low;                  /* Disk pressure has been reported. */
+    uint32_t enough_count;        /* Checks since then that found enough free space. */
+    uint64_t pods_begun_count;    /* Value at the last size measurement. */
+    uint64_t measured_at_ms;      /* Event loop time; 0 if never. */
+    uint64_t measured_used_bytes; /* Disk usage at `measured_at_ms`. */
+    uint64_t spare_bytes;         /* Distance to the nearest limit at `measured_at_ms`. */
+};
+
+struct runtime {
+    uv_loop_t *loop;
+    struct runtime_callbacks callbacks;
+    struct runtime_network network;
+    struct runtime_cipher cipher;
+    char data_dir[RUNTIME_PATH_BYTES_MAX / 4];
+    char run_dir[RUNTIME_PATH_BYTES_MAX / 4];
+    char node_name[RUNTIME_NAME_CHARS_MAX + 1];
+    char *shim_exe; /* NULL for this executable. */
+    void (*keep_layer)(void *user, const char *pod_id, const char *directory);
+    void *keep_layer_user;
+    void (*keep_volumes)(void *user, const char *pod_id, const char *directory);
+    void *keep_volumes_user;
+    struct address host_address;
+    uint64_t log_file_bytes_max;
+    uint32_t log_files_max;
+    struct backoff_limits backoff;
+    int lock_fd;
+    struct groups groups;
+    struct worker worker;
+    struct deadlines deadlines;
+    struct shim_client *client; /* NULL while there is no shim, as before the first pod. */
+    bool link_running;          /* A job is connecting to the shim. */
+    struct deadline link_retry;
+    struct pod_tree pods;
+    unsigned pods_count;
+    uint64_t pods_begun_count; /* Since the agent started. */
+    /* Storage for the most recent status snapshot. */
+    struct runtime_container_status statuses[RUNTIME_CONTAINERS_MAX];
+    struct pod_dirty dirty;
+    struct deadline dirty_timer;
+    struct seccomp_cache *seccomp;
+    struct worker background; /* Runs slow disk work that nothing waits for. */
+    struct worker fs_group_worker;
+    struct deadline eviction_timer;
+    uint32_t disk_interval_ms;
+    struct eviction eviction;
+    struct deadline usage_timer;
+    uint32_t usage_interval_ms;
+    struct meter meter;                        /* Node usage. */
+    struct history history;                    /* Node usage history. */
+    char metered_id[RUNTIME_POD_ID_CHARS + 1]; /* The pod sampled last; "" to start a new pass. */
+    bool trash_running;
+    bool trash_again;
+    struct runtime_logs logs;
+    struct action_runs actions;
+    struct runtime_execs sessions;
+    struct runtime_dials dials;
+    unsigned open_handles;
+    bool closing;
+    bool quitting; /* Set by runtime_shutdown(). */
+    uint32_t quit_grace_ms;
+    void (*on_quit)(void *user);
+    void *on_quit_user;
+    struct buf first_list; /* The shim's pod list, held until the first loop iteration. */
+    struct deadline adopt_timer;
+    struct deadline quit_timer;
+    struct deadline warm_up_timer;
+    struct runtime_ingress_proxy ingress_proxy; /* Valid if `ingress_proxy_wanted` is set. */
+    bool ingress_proxy_wanted;
+    struct deadline ingress_proxy_retry;
+    char build[32]; /* Build ID of `shim_exe`; "" until a shim is connected. */
+    bool groups_used;
+    bool warm; /* The default seccomp filter is compiled or queued. */
+};
+
+/* lifecycle/pod_state.c */
+struct managed_pod *managed_pod_new(struct runtime *runtime, const struct runtime_pod *pod);
+void managed_pod_free(struct managed_pod *pod);
+void managed_pod_begin(struct managed_pod *pod);
+void managed_pod_check(struct managed_pod *pod); /* Call after any container stage change. */
+void managed_pod_clear(struct managed_pod *pod);
+/* Handles the death of the pause process or the shim, which kills all containers. */
+void managed_pod_lost(struct managed_pod *pod, const char *why);
+/* Shim events: START_POD was accepted or rejected, the sandbox is running, the pause process exited
+ * unexpectedly, and the pod has stopped. */
+void managed_pod_on_accepted(struct managed_pod *pod, pid_t pause_pid, const struct error *error);
+void managed_pod_on_started(struct managed_pod *pod);
+void managed_pod_on_exited(struct managed_pod *pod, const char *why);
+void managed_pod_on_stopped(struct managed_pod *pod);
+void managed_pod_stop(struct managed_pod *pod, uint32_t grace_ms, const char *reason);
+/* Stops all containers permanently and marks the pod as failed with reason "Evicted" and message
+ * `why`. Does nothing if the pod is not running. */
+void managed_pod_evict(struct managed_pod *pod, const char *why);
+/* Stops the containers of an evicted pod and prevents restarts. */
+void managed_pod_stop_evicted(struct managed_pod *pod);
+/* Arms the timer that enforces `active_ms_max`. */
+void managed_pod_arm_deadline(struct managed_pod *pod);
+/* Returns RUNTIME_EVICTED or RUNTIME_DEADLINE_EXCEEDED. */
+const char *managed_pod_evicted_reason(const struct managed_pod *pod);
+bool managed_pod_is_terminating(const struct managed_pod *pod);
+/* Returns true if the deadline set by runtime_limit_pod() has passed. */
+bool managed_pod_is_expired(const struct managed_pod *pod);
+/* Returns true if all containers except sidecars have exited and will not restart. */
+bool managed_pod_main_finished(const struct managed_pod *pod);
+/* Returns true if all containers have exited and will not restart. */
+bool managed_pod_is_finished(const struct managed_pod *pod);
+
+/* lifecycle/container_state.c */
+void container_init(struct managed_container *container, struct managed_pod *pod, size_t index);
+void container_fini(struct managed_container *container);
+const struct runtime_container *container_spec(const struct managed_container *container);
+struct container_record *container_record(const struct managed_container *container);
+void container_start(struct managed_container *container);
+void container_set_running(struct managed_container *container, pid_t pid,
+                           wall_ms_t started_wall_ms);
+void container_on_exited(struct managed_container *container, const struct container_exit *end);
+/* Handles a container that died with an unknown exit status. */
+void container_on_lost(struct managed_container *container, const char *why);
+bool container_is_settled(const struct managed_container *container);
+
+/* lifecycle/stop.c */
+void container_stop(struct managed_container *container, uint32_t grace_ms);
+void container_stop_expired(struct managed_container *container);
+/* Resends the stop signal after reconnecting to the shim. */
+void container_stop_again(struct managed_container *container);
+void container_stop_forget(struct managed_container *container);
+
+/* Worker jobs (lifecycle/prepare.c, lifecycle/cleanup.c), each followed by the function that
+ * receives its result. */
+void job_prepare_pod(struct managed_pod *pod);
+void managed_pod_prepared(struct managed_pod *pod, uint32_t epoch, const struct error *error);
+void job_attach(struct managed_pod *pod);
+void managed_pod_attached(struct managed_pod *pod, uint32_t epoch, const struct address *address,
+                          const struct error *error);
+void job_prepare_container(struct managed_container *container);
+/* Takes ownership of `launch`, the body of START_CONTAINER. */
+void container_prepared(struct managed_container *container, uint32_t epoch, struct buf *launch,
+                        const struct error *error);
+void job_finish_container(struct managed_container *container);
+/* `last_line` is the last log line, or "" if the container succeeded or printed nothing. */
+void container_finished(struct managed_container *container, uint32_t epoch, bool had_oom_kills,
+                        const char *last_line);
+/* Reloads the termination message of a container that exited before this agent started. */
+void container_reload_message(struct managed_container *container);
+void job_clear_pod(struct managed_pod *pod, bool discard);
+void managed_pod_cleared(struct managed_pod *pod, bool busy, bool discarded,
+                         const struct error *error);
+/* Writes the record, then sends FORGET for `ended` to the shim unless it is NULL. */
+void job_save_record(struct managed_pod *pod, struct managed_container *ended);
+void job_save_pod(struct managed_pod *pod);
+struct seccomp_cache *seccomp_cache_new(void);
+void seccomp_cache_free(struct seccomp_cache *cache);
+/* Returns the container's BPF filter, or NULL and 0 if it is unconfined. Worker thread only. */
+int seccomp_cache_get(struct seccomp_cache *cache, const struct runtime_container *container,
+                      uint64_t caps_mask, const uint8_t **ret_bpf, size_t *ret_size_bytes,
+                      struct error *error);
+
+/* Decodes a container's exit status from a shim reply or pod list. */
+void calls_read_exit(const struct decoded *from, uint32_t wall_key, struct container_exit *ret_end);
+/* calls.c: requests to the shim. They do nothing while no shim is connected. */
+void call_start_pod(struct managed_pod *pod);
+void call_start_container(struct managed_container *container, const struct buf *launch);
+void call_signal(struct managed_container *container, int signal);
+/* Sends the pod's kill deadline. */
+void call_limit_pod(const struct managed_pod *pod);
+void call_stop_pod(struct managed_pod *pod);
+void call_forget(struct managed_container *container, uint32_t attempt);
+void calls_on_event(void *user, uint64_t type, const struct decoded *event);
+struct managed_container *managed_pod_find_container(struct managed_pod *pod, const char *name);
+
+/* lifecycle/adopt.c */
+void adopt_lost_shim(void *user);
+int adopt_load(struct runtime *runtime, struct error *error);
+void adopt_first(struct runtime *runtime);
+void adopt_link(struct runtime *runtime);
+
+/* exec/action.c: runs the handlers of probes and lifecycle hooks. */
+struct action_result {
+    bool success;
+    int exit_code; /* Exec only; -1 if the command did not complete. */
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+};
+typedef void action_done_fn(void *user, const struct action_result *result);
+/* Starts an action. `what` ("liveness", "preStop") names the cgroup of an exec, so only one action
+ * per name may run at a time. A `timeout_ms` of 0 means no timeout. */
+struct action_run *action_start(struct managed_container *container, const char *what,
+                                const struct runtime_action *action, uint32_t timeout_ms,
+                                action_done_fn *done, void *user);
+/* Cancels `run`, which may be NULL, without calling its callback. */
+void action_cancel(struct action_run *run);
+void action_on_exec_exited(struct runtime *runtime, const struct decoded *event);
+/* exec/exec_job.c */
+void job_exec(struct action_run *run);
+void exec_prepared(struct action_run *run, struct buf *launch, const struct error *error);
+
+/* exec/probes.c */
+/* `fresh` is true for a newly started container, whose postStart hook must run, and false for an
+ * adopted one. */
+void probes_start(struct managed_container *container, bool fresh);
+void probes_stop(struct managed_container *container);
+
+/* lifecycle/status.c */
+void managed_pod_mark_dirty(struct managed_pod *pod);
+void status_flush(void *user);
+void status_fill(const struct managed_pod *pod, struct runtime_status *ret_status);
+
+/* runtime.c */
+struct managed_pod *runtime_find(const struct runtime *runtime, const char *id);
+void runtime_problem(struct runtime *runtime, const char *pod_id, const struct error *error);
+void runtime_check_quit(struct runtime *runtime);
+/* Removes leftover cgroups once the hierarchies are open. Idempotent. */
+void runtime_use_groups(struct runtime *runtime);
+/* Starts connecting to the shim, if necessary, ahead of a new pod's jobs. */
+void runtime_warm_up(struct runtime *runtime);
+/* Takes ownership of a shim connection that has completed the handshake. */
+struct link;
+void runtime_use_link(struct runtime *runtime, const struct link *link);
+void runtime_handle_closed(uv_handle_t *handle);
+void managed_pod_path(const struct managed_pod *pod, char path[static RUNTIME_PATH_BYTES_MAX],
+                      const char *rest);
+
+/* storage/eviction.c: monitors disk usage while there are pods. */
+void eviction_on_timer(void *user);
+void eviction_begin(struct runtime *runtime);
+
+/* metrics/usage.c: samples a batch of pods and reschedules itself. */
+void usage_on_timer(void *user);
+
+/* edge.c: sends the ingress proxy settings to the shim. `user` is the runtime. */
+void ingress_proxy_send_config(void *user);
+
+/* storage/fs_group.c: appends the NUL-terminated paths of the pod's persistent volumes that its
+ * fsGroup does not own yet. Worker thread only. */
+void fs_group_find(const struct managed_pod *pod, struct buf *paths);
+/* Changes the group of `paths` on another thread, then calls managed_pod_prepared() if the pod is
+ * still waiting. */
+void fs_group_change(const struct managed_pod *pod, const struct buf *paths);
+
+/* storage/trash.c: deletes discarded directories in the background. */
+void runtime_empty_trash(struct runtime *runtime);
+
+/* exec/session.c */
+void sessions_pod_gone(struct managed_pod *pod);
+
+/* lifecycle/pod_api.c */
+/* Finds the container called `name`. If `name` is NULL, picks the only main container, or fails
+ * with ERROR_INVALID if there are several. */
+int choose_container(const struct managed_pod *pod, const char *name, size_t *ret_index,
+                     struct error *error);
+/* logs/log_reader.c */
+void logs_pod_changed(struct managed_pod *pod);
+void logs_pod_gone(struct managed_pod *pod);
+
+#endif

@@ -1,0 +1,32 @@
+#include "bpf_export.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include <sys/mman.h>
+
+#include "default_profile.h"
+
+/* Goes through a memfd, because libseccomp exports only to a file descriptor. */
+int seccomp_program_export(scmp_filter_ctx context, struct buf *out, struct error *error)
+{
+    int fd = memfd_create("seccomp", MFD_CLOEXEC);
+    if (fd < 0)
+        return error_set_errno(error, errno, "memfd_create");
+    int result = seccomp_export_bpf(context, fd);
+    uint8_t chunk[4096];
+    ssize_t count = 0;
+    off_t offset = 0;
+    while (result == 0 && (count = pread(fd, chunk, sizeof(chunk), offset)) > 0) {
+        buf_append(out, chunk, (size_t)count);
+        offset += count;
+    }
+    close(fd);
+    if (result < 0 || count < 0)
+        return error_set(error, ERROR_INTERNAL, "cannot export the seccomp profile: error %d",
+                         result);
+    if (out->size_bytes > SECCOMP_BPF_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, "%zu instructions exceed the kernel's limit of %zu",
+                         out->size_bytes / 8, (size_t)SECCOMP_BPF_BYTES_MAX / 8);
+    return 0;
+}

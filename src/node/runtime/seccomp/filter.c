@@ -1,0 +1,120 @@
+#include "filter.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include <sys/stat.h>
+
+#include "common/fs.h"
+#include "default_profile.h"
+#include "localhost_profile.h"
+#include "policy/capabilities.h"
+#include "runtime/root.h"
+
+/* The compiled profile is saved next to the writable layer for later execs, because the source file
+ * may change. */
+#define KEPT_NAME "seccomp"
+
+static void name_kept(const struct managed_pod *pod, const struct runtime_container *container,
+                      char path[static RUNTIME_PATH_BYTES_MAX])
+{
+    char text[RUNTIME_NAME_CHARS_MAX + 16];
+    (void)snprintf(text, sizeof(text), "c/%s/" KEPT_NAME, container->name);
+    managed_pod_path(pod, path, text);
+}
+
+static int keep(const char *path, const struct buf *program, struct error *error)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    ssize_t written = fd < 0 ? -1 : write(fd, program->data, program->size_bytes);
+    int errnum = written < 0 ? errno : ENOSPC;
+    if (fd >= 0)
+        (void)close(fd);
+    return written == (ssize_t)program->size_bytes ? 0 : error_set_errno(error, errnum, "%s", path);
+}
+
+/* Opens a profile. Symbolic links cannot escape the profile directory. */
+static int open_profile(const char *directory, const char *name, struct error *error)
+{
+    struct stat status;
+    int directory_fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int place_fd = directory_fd < 0 ? -1 : root_open(directory_fd, name, false);
+    int errnum = errno;
+    if (directory_fd >= 0)
+        (void)close(directory_fd);
+    if (place_fd < 0)
+        return error_set_errno(error, errnum, "not found in %s on this node", directory);
+    char path[FD_PATH_BYTES_MAX];
+    bool is_file = fstat(place_fd, &status) == 0 && S_ISREG(status.st_mode);
+    int fd = is_file ? open(fd_path(place_fd, path), O_RDONLY | O_CLOEXEC) : -1;
+    (void)close(place_fd);
+    return fd >= 0 ? fd : error_set(error, ERROR_INVALID, "not a readable regular file");
+}
+
+static int read_profile(const char *directory, const char *name, struct buf *text,
+                        struct error *error)
+{
+    char path[FD_PATH_BYTES_MAX];
+    int fd = open_profile(directory, name, error);
+    if (fd < 0)
+        return -1;
+    int result = fs_read_all(fd_path(fd, path), SECCOMP_LOCALHOST_BYTES_MAX, text, error);
+    (void)close(fd);
+    return result;
+}
+
+static int compile(const struct managed_pod *pod, const char *name, struct filter *filter,
+                   struct error *error)
+{
+    char directory[RUNTIME_PATH_BYTES_MAX];
+    struct buf text = BUF_INIT;
+    (void)snprintf(directory, sizeof(directory), "%s/" RUNTIME_PROFILES_NAME,
+                   pod->runtime->data_dir);
+    int result = read_profile(directory, name, &text, error);
+    if (result == 0)
+        result = seccomp_localhost_compile((struct bytes){text.data, text.size_bytes},
+                                           filter->caps_mask, &filter->own, error);
+    buf_fini(&text);
+    return result;
+}
+
+static int choose_localhost(const struct managed_pod *pod,
+                            const struct runtime_container *container, enum filter_use use,
+                            struct filter *filter, struct error *error)
+{
+    char kept[RUNTIME_PATH_BYTES_MAX];
+    name_kept(pod, container, kept);
+    int result = use == FILTER_START
+                     ? compile(pod, container->seccomp_profile, filter, error)
+                     : fs_read_all(kept, SECCOMP_BPF_BYTES_MAX, &filter->own, error);
+    if (result == 0 && use == FILTER_START)
+        result = keep(kept, &filter->own, error);
+    if (result < 0)
+        return error_prefix(error, "seccomp profile %s", container->seccomp_profile);
+    filter->bpf = filter->own.data;
+    filter->bpf_bytes = filter->own.size_bytes;
+    /* A filter that is installed last need not allow the setup calls. That requires no_new_privs,
+     * and is not possible under our init process, which must be filtered too. */
+    filter->bpf_last = container->no_new_privs && !container->init_process;
+    return 0;
+}
+
+int filter_choose(const struct managed_pod *pod, const struct runtime_container *container,
+                  enum filter_use use, struct filter *ret_filter, struct error *error)
+{
+    *ret_filter = (struct filter){.own = BUF_INIT};
+    if (caps_resolve(container, &ret_filter->caps_mask, error) < 0)
+        return -1;
+    if (container->seccomp == RUNTIME_SECCOMP_LOCALHOST && !container->privileged &&
+        use != FILTER_COPY)
+        return choose_localhost(pod, container, use, ret_filter, error);
+    return seccomp_cache_get(pod->runtime->seccomp, container, ret_filter->caps_mask,
+                             &ret_filter->bpf, &ret_filter->bpf_bytes, error);
+}
+
+void filter_fini(struct filter *filter)
+{
+    buf_fini(&filter->own);
+}

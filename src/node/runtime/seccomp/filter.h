@@ -1,0 +1,26 @@
+/* Selects the capabilities and seccomp filter for a container's processes. */
+#ifndef SHOAL_RUNTIME_SECCOMP_FILTER_H
+#define SHOAL_RUNTIME_SECCOMP_FILTER_H
+
+#include "runtime_internal.h"
+
+enum filter_use {
+    FILTER_START, /* Container start: reload any Localhost profile. */
+    FILTER_ENTER, /* Exec: reuse the running container's filter. */
+    FILTER_COPY,  /* File copy: ignore a Localhost profile, which may forbid it. */
+};
+
+struct filter {
+    uint64_t caps_mask;
+    const uint8_t *bpf; /* NULL if unconfined. */
+    size_t bpf_bytes;
+    bool bpf_last; /* See `struct launch_container`. */
+    struct buf own;
+};
+
+/* Worker thread only. The program is valid until the next call or filter_fini(). */
+int filter_choose(const struct managed_pod *pod, const struct runtime_container *container,
+                  enum filter_use use, struct filter *ret_filter, struct error *error);
+void filter_fini(struct filter *filter); /* Call even after a failure. */
+
+#endif

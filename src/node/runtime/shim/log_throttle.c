@@ -1,0 +1,53 @@
+/* Rate-limits container logs. The shim's one thread serves all containers, so it stops reading from
+ * a container that exceeds its rate. The container then blocks on its full pipe, and no output is
+ * lost. The limit applies to bytes written to disk, because a 1-byte line becomes a 45-byte
+ * record. */
+#include "shim_internal.h"
+
+/* Sustained rate per container: ample for logs, yet cheap in CPU and disk. */
+#define BYTES_PER_MS ((uint64_t)8 << 10)
+/* Allows for startup output and stack traces. */
+#define BURST_BYTES ((uint64_t)16 << 20)
+/* Reading resumes once this much of the burst is available again. */
+#define PAUSE_BYTES ((uint64_t)1 << 20)
+
+void throttle_charge(struct shim *shim, struct instance *instance, uint64_t size_bytes)
+{
+    uint64_t now_ms = shim_boot_ms();
+    uint64_t paid_bytes = (now_ms - instance->log_debt_ms) * BYTES_PER_MS;
+    uint64_t debt_bytes =
+        instance->log_debt_bytes > paid_bytes ? instance->log_debt_bytes - paid_bytes : 0;
+    instance->log_debt_bytes = debt_bytes + size_bytes;
+    instance->log_debt_ms = now_ms;
+    if (instance->is_throttled || instance->log_debt_bytes <= BURST_BYTES)
+        return;
+    instance->is_throttled = true;
+    instance->log_resume_ms =
+        now_ms + (instance->log_debt_bytes - BURST_BYTES + PAUSE_BYTES) / BYTES_PER_MS;
+    LIST_INSERT_HEAD(&shim->throttled, instance, in_throttled);
+    instance_update_reading(shim, instance);
+}
+
+void throttle_forget(struct instance *instance)
+{
+    if (instance->is_throttled)
+        LIST_REMOVE(instance, in_throttled);
+    instance->is_throttled = false;
+}
+
+uint64_t throttle_resume(struct shim *shim, uint64_t now_ms)
+{
+    uint64_t next_ms = UINT64_MAX;
+    struct instance *instance = LIST_FIRST(&shim->throttled);
+    while (instance != NULL) {
+        struct instance *next = LIST_NEXT(instance, in_throttled);
+        if (instance->log_resume_ms <= now_ms) {
+            throttle_forget(instance);
+            instance_update_reading(shim, instance);
+        } else if (instance->log_resume_ms < next_ms) {
+            next_ms = instance->log_resume_ms;
+        }
+        instance = next;
+    }
+    return next_ms;
+}

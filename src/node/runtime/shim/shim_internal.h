@@ -1,0 +1,314 @@
+/* The shim's state. The shim has one thread and handles one epoll event at a time, so a handler may
+ * free its own object.
+ *
+ * A process is in `processes` from clone3() until waitpid() returns it. An exited instance stays in
+ * its pod's list until the agent sends FORGET or STOP_POD. A pod whose pause process has exited has
+ * no live instance. */
+#ifndef SHOAL_RUNTIME_SHIM_INTERNAL_H
+#define SHOAL_RUNTIME_SHIM_INTERNAL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include <bsd/sys/queue.h>
+#include <bsd/sys/tree.h>
+
+#include "base/buf.h"
+#include "child/step.h"
+#include "common/codec.h"
+#include "logs/cri_format.h"
+#include "runtime/pod.h"
+
+#define SHIM_PODS_MAX  4096
+#define SHIM_EXECS_MAX 1024
+
+struct shim;
+
+/* A file descriptor registered with epoll. */
+struct watch {
+    int fd; /* -1 if closed. */
+    void (*ready)(struct shim *shim, struct watch *watch);
+};
+
+enum process_kind { PROCESS_POD, PROCESS_INSTANCE, PROCESS_EXEC, PROCESS_INGRESS_PROXY };
+
+/* State common to pods, instances and execs. */
+struct process {
+    RB_ENTRY(process) by_pid;
+    enum process_kind kind;
+    pid_t pid; /* 0 if not started or already reaped. */
+    int pidfd;
+    int wait_status;
+    uint64_t started_wall_ms;
+    uint64_t exited_wall_ms;
+    /* The error pipe, which is read while the process starts. */
+    struct watch start;
+    bool ready; /* The process reached execve(). */
+    size_t failure_bytes;
+    struct step_failure failure;
+};
+
+RB_HEAD(shim_processes, process);
+RB_PROTOTYPE(shim_processes, process, by_pid, shim_compare_processes)
+
+/* The log of one container attempt. */
+struct logger {
+    char *path;
+    int fd; /* -1 if the file cannot be opened; output then counts as lost. */
+    uint64_t size_bytes;
+    uint64_t bytes_max;
+    uint32_t files_max;
+    uint64_t lost_bytes;
+    uint64_t written_bytes;           /* Total across rotations. */
+    struct log_splitter splitters[2]; /* Indexed by `enum log_stream`. */
+};
+
+struct instance {
+    struct process process;
+    LIST_ENTRY(instance) in_pod;
+    struct pod *pod;
+    char name[RUNTIME_NAME_CHARS_MAX + 1];
+    uint32_t attempt;
+    struct watch output[2]; /* Indexed by `enum log_stream`. */
+    bool output_paused;     /* Reading is paused by rate limiting or a slow attached client. */
+    struct logger logger;
+    /* Used by shim/attach.c. */
+    struct watch channel; /* Receives the stdin or terminal descriptors. */
+    int input_fd;         /* The container's stdin or terminal; -1 if none. */
+    bool takes_input, input_once, has_terminal;
+    bool is_blocked;     /* An attached client has unread output. */
+    bool keeps_early;    /* No client has attached yet. */
+    struct buf early[2]; /* The latest output before the first attach, per stream. */
+    /* Log rate limiting (shim/log_throttle.c). Output is not read while the instance is throttled.
+     */
+    LIST_ENTRY(instance) in_throttled;
+    bool is_throttled;
+    uint64_t log_debt_bytes;
+    uint64_t log_debt_ms; /* Boot time at which `log_debt_bytes` was computed. */
+    uint64_t log_resume_ms;
+};
+
+LIST_HEAD(instance_list, instance);
+
+struct pod {
+    struct process process; /* The pause process. */
+    RB_ENTRY(pod) by_id;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    struct instance_list instances;
+    uint64_t until_ms; /* Kill deadline in boot time; UINT64_MAX if none. */
+    bool is_expired;   /* The pod was killed at `until_ms`. */
+};
+
+RB_HEAD(shim_pods, pod);
+RB_PROTOTYPE(shim_pods, pod, by_id, shim_compare_pods)
+
+struct exec {
+    struct process process;
+    LIST_ENTRY(exec) in_shim;
+    uint64_t call_id;
+    uint64_t deadline_ms; /* Boot time; UINT64_MAX if none. */
+    bool timed_out;
+    char *cgroup;            /* Contains the exec and its descendants; may be NULL. */
+    const char *cgroup_name; /* The suffix of `cgroup` that starts at the pod ID. */
+    struct watch channel;    /* Interactive execs only; the agent closes it to hang up. */
+    struct watch output[2];  /* Both streams are collected in `text`. */
+    struct buf text;
+    size_t text_bytes_max;
+};
+
+LIST_HEAD(exec_list, exec);
+
+/* An attached client, which receives a copy of a container's output through pipes to the agent. */
+struct attachment {
+    LIST_ENTRY(attachment) in_shim;
+    /* NULL once the container has exited; buffered output still drains. */
+    struct instance *instance;
+    uint64_t call_id;
+    struct watch output[2]; /* Indexed by `enum log_stream`. */
+    struct buf left[2];     /* Output that did not fit in the pipes. */
+    uint64_t detach_at_ms;  /* Boot time at which to detach; UINT64_MAX if nothing is buffered. */
+};
+
+LIST_HEAD(attachment_list, attachment);
+
+/* The ingress proxy process and its listening sockets (shim/ingress_proxy.c). The shim also holds
+ * the sockets, so that connections queue instead of being refused while the proxy is replaced. */
+enum {
+    INGRESS_PROXY_TABLE,
+    INGRESS_PROXY_DNS_UDP,
+    INGRESS_PROXY_DNS_TCP,
+    INGRESS_PROXY_HTTP,
+    INGRESS_PROXY_HTTPS,
+    INGRESS_PROXY_SOCKETS_COUNT
+};
+struct ingress_proxy_socket {
+    int fd; /* -1 if closed. */
+    uint32_t ip;
+    uint16_t port;
+};
+struct ingress_proxy {
+    struct process process; /* `pid` is 0 while the proxy is not running. */
+    struct ingress_proxy_socket sockets[INGRESS_PROXY_SOCKETS_COUNT];
+    int exe_fd; /* -1 if the proxy is disabled. */
+    char build[65];
+    uint64_t started_ms;
+    uint64_t pause_ms;
+    uint64_t restart_ms; /* UINT64_MAX if no restart is scheduled. */
+};
+
+struct shim {
+    int epoll_fd;
+    int pause_image_fd;
+    struct watch listener;
+    struct watch signals;
+    struct watch connection; /* `fd` is -1 while no agent is connected. */
+    int passed_fd;           /* Descriptor received with the current call; -1 if none. */
+    struct buf input;
+    struct buf output;
+    bool output_blocked; /* Waiting for EPOLLOUT. */
+    struct shim_pods pods;
+    unsigned pods_count;
+    struct shim_processes processes;
+    uint64_t limit_ms; /* Lower bound on every pod's `until_ms`. */
+    struct exec_list execs;
+    unsigned execs_count;
+    struct attachment_list attachments;
+    unsigned attachments_count;
+    struct instance_list throttled;
+    struct ingress_proxy ingress_proxy;
+    uint64_t idle_since_ms;
+    uint64_t idle_max_ms;
+    char build[65];
+    bool quit;
+};
+
+/* shim/event_loop.c */
+int watch_add(struct shim *shim, struct watch *watch, int fd,
+              void (*ready)(struct shim *shim, struct watch *watch));
+void watch_close(struct shim *shim, struct watch *watch);
+/* Suspend and resume events for a descriptor without closing it. */
+void watch_pause(struct shim *shim, const struct watch *watch);
+void watch_resume(struct shim *shim, struct watch *watch);
+/* Enables or disables writability events. Hangups are always reported. */
+void watch_writable(struct shim *shim, struct watch *watch, bool wanted);
+uint64_t shim_boot_ms(void);
+uint64_t shim_wall_ns(void);
+
+/* shim/processes.c */
+struct pod *shim_find_pod(struct shim *shim, const char *id);
+struct instance *shim_find_instance(struct pod *pod, const char *name);
+void shim_pod_free(struct shim *shim, struct pod *pod);
+void instance_free(struct shim *shim, struct instance *instance);
+/* Pauses or resumes reading the instance's output according to its flags. */
+void instance_update_reading(struct shim *shim, struct instance *instance);
+void exec_free(struct shim *shim, struct exec *exec);
+/* Kills the exec and all its descendants, even those that left its session (containerd#4594). */
+void exec_kill(const struct exec *exec);
+void process_track(struct shim *shim, struct process *process);
+/* Stops tracking the process, which may keep running. */
+void process_release(struct shim *shim, struct process *process);
+void shim_reap(struct shim *shim);
+void process_kill(const struct process *process, int signal);
+
+/* shim/start.c. `body` is the encoded launch spec. */
+void shim_start_pod(struct shim *shim, uint64_t call_id, const struct decoded *body);
+void shim_start_container(struct shim *shim, uint64_t call_id, const struct decoded *body);
+void shim_start_exec(struct shim *shim, uint64_t call_id, const struct decoded *body);
+/* Starts copying `fds` to the instance's log. `fds[1]` may be -1. */
+void shim_read_output(struct shim *shim, struct instance *instance, const int fds[static 2]);
+/* Drains the error pipe of a process that has exited. */
+void shim_finish_start(struct shim *shim, struct process *process);
+/* If the process exited before execve(), encodes the failure that it reported, or else its exit
+ * status. */
+void shim_explain_start(const struct process *process, struct encoder *encoder);
+/* Returns the `type` object that embeds `process`. */
+#define PROCESS_OWNER(process, type) ((type *)(void *)((char *)(process)-offsetof(type, process)))
+
+/* shim/spawn.c */
+struct spawn_fds {
+    int error_fd;      /* Read end of the error pipe. */
+    int output_fds[2]; /* stdout and stderr; -1 if unused. */
+    int channel_fd;    /* Receives the streams of an attachable container; otherwise -1. */
+};
+struct launch_pod;
+struct launch_container;
+struct launch_exec;
+int spawn_pod(struct shim *shim, const struct launch_pod *launch, struct process *process,
+              struct spawn_fds *ret_fds, struct step_failure *failure);
+/* `target_pidfd` is the container whose PID namespace to join, or -1. */
+int spawn_container(struct shim *shim, const struct launch_container *launch,
+                    const struct process *pause, int target_pidfd, struct process *process,
+                    struct spawn_fds *ret_fds, struct step_failure *failure);
+/* The exec sends its standard streams over `channel_fd`. If that is -1, they go to `ret_fds`. */
+int spawn_exec(struct shim *shim, const struct launch_exec *launch, const struct process *target,
+               int channel_fd, struct process *process, struct spawn_fds *ret_fds,
+               struct step_failure *failure);
+
+/* shim/log_writer.c */
+int logger_open(struct logger *logger, const char *path, uint64_t bytes_max, uint32_t files_max);
+void logger_feed(struct logger *logger, enum log_stream stream, const char *data,
+                 size_t size_bytes);
+/* Flushes and closes the log. Idempotent. */
+void logger_close(struct logger *logger);
+
+/* shim/kill_deadline.c */
+/* Sets or extends the boot time at which the pod is killed. */
+void limit_pod(struct shim *shim, struct pod *pod, uint64_t until_ms);
+/* Kills pods whose deadline has passed. Returns the next time to check, or UINT64_MAX. */
+uint64_t limit_enforce(struct shim *shim, uint64_t now_ms);
+
+/* shim/log_throttle.c */
+/* Charges `size_bytes` of log output against the instance's rate limit. */
+void throttle_charge(struct shim *shim, struct instance *instance, uint64_t size_bytes);
+/* Resumes throttled instances that are due. Returns the next due time, or UINT64_MAX. */
+uint64_t throttle_resume(struct shim *shim, uint64_t now_ms);
+void throttle_forget(struct instance *instance);
+
+/* Used by shim/attach.c. */
+/* Waits for the container to send its streams over `channel_fd`. Takes ownership of the
+ * descriptor. */
+void attach_expect(struct shim *shim, struct instance *instance, int channel_fd,
+                   const struct runtime_container *container);
+/* Receives the streams if they have arrived. */
+void attach_take_streams(struct shim *shim, struct instance *instance);
+/* Handles SHIM_ATTACH. */
+void attach_begin(struct shim *shim, uint64_t call_id, const struct decoded *call);
+/* Forwards container output to attached clients. */
+void attach_pass(struct shim *shim, struct instance *instance, enum log_stream stream,
+                 const char *data, size_t size_bytes);
+/* Ends the attachments of an exited container after its last output. Idempotent. */
+void attach_leave(struct shim *shim, struct instance *instance);
+/* Detaches clients that have stalled. Returns the next time to check. */
+uint64_t attach_expire(struct shim *shim, uint64_t now_ms);
+/* Drops all attachments after the agent disconnects. */
+void attach_forget_all(struct shim *shim);
+
+/* shim/ingress_proxy.c */
+void ingress_proxy_init(struct ingress_proxy *ingress_proxy);
+void ingress_proxy_fini(struct shim *shim);
+/* Handles SHIM_INGRESS_PROXY. Keeps a running proxy that matches the request. Otherwise starts a
+ * new one and lets the old one drain. */
+void ingress_proxy_serve(struct shim *shim, uint64_t call_id, const struct decoded *body);
+void ingress_proxy_exited(struct shim *shim);
+/* Restarts the proxy if a restart is due. Returns the scheduled time, or UINT64_MAX. */
+uint64_t ingress_proxy_resume(struct shim *shim, uint64_t now_ms);
+/* Returns true if the proxy serves HTTP, in which case the shim keeps running without pods. */
+bool ingress_proxy_is_needed(const struct ingress_proxy *ingress_proxy);
+
+/* shim/server.c */
+void serve_accept(struct shim *shim, struct watch *watch);
+void serve_disconnect(struct shim *shim);
+void serve_flush(struct shim *shim);
+/* An outgoing frame. Sending drops it if no agent is connected. */
+struct frame {
+    struct buf bytes;
+    struct encoder encoder;
+};
+void frame_begin(struct frame *frame, uint64_t type, uint64_t id);
+void frame_send(struct shim *shim, struct frame *frame);
+void reply_failure(struct shim *shim, uint64_t id, uint64_t error_code,
+                   const struct step_failure *failure);
+void reply_error(struct shim *shim, uint64_t id, uint64_t error_code, const char *text);
+
+#endif

@@ -1,0 +1,346 @@
+/* Handles the calls that start pods, containers and execs, and reports the outcome. */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/wait.h>
+
+#include "base/memory.h"
+#include "child/child.h"
+#include "launch/launch.h"
+#include "protocol.h"
+#include "shim_internal.h"
+
+#define READ_BYTES ((size_t)64 << 10)
+
+/* Shared by all output reads, since there is only one thread. */
+static char read_buffer[READ_BYTES];
+
+#define PROCESS_OF(watch)                                                                          \
+    ((struct process *)(void *)((char *)(watch)-offsetof(struct process, start)))
+/* Returns the object whose output[stream] is `watch`. */
+#define OUTPUT_OWNER(watch, stream, type)                                                          \
+    ((type *)(void *)((char *)((watch) - (stream)) - offsetof(type, output)))
+
+void shim_explain_start(const struct process *process, struct encoder *encoder)
+{
+    if (process->ready)
+        return;
+    struct step_failure failure = process->failure;
+    int status = process->wait_status;
+    bool has_report = process->failure_bytes >= offsetof(struct step_failure, text);
+    failure.text[sizeof(failure.text) - 1] = 0;
+    if (has_report && failure.step == STEP_PROGRAM)
+        program_explain(&failure);
+    else if (!has_report && WIFSIGNALED(status))
+        step_fail(&failure, STEP_FORK, 0, "killed by signal %d during startup%s", WTERMSIG(status),
+                  WTERMSIG(status) == SIGKILL ? " (is the memory limit too small?)" : "");
+    else if (!has_report)
+        step_fail(&failure, STEP_FORK, 0, "exited with code %d during startup",
+                  WEXITSTATUS(status));
+    encode_u64(encoder, SHIM_STEP, failure.step);
+    encode_u64(encoder, SHIM_ERRNO, (uint64_t)failure.errnum);
+    encode_text(encoder, SHIM_TEXT, failure.text);
+}
+
+/* Reports that a pod or container reached execve(). Execs are reported only when they exit. */
+static void report_started(struct shim *shim, struct process *process)
+{
+    struct frame frame;
+    if (process->kind == PROCESS_INSTANCE) {
+        const struct instance *instance = PROCESS_OWNER(process, struct instance);
+        frame_begin(&frame, SHIM_STARTED, 0);
+        encode_text(&frame.encoder, SHIM_POD, instance->pod->id);
+        encode_text(&frame.encoder, SHIM_NAME, instance->name);
+        encode_u64(&frame.encoder, SHIM_ATTEMPT, instance->attempt);
+        frame_send(shim, &frame);
+    } else if (process->kind == PROCESS_POD) {
+        frame_begin(&frame, SHIM_POD_STARTED, 0);
+        encode_text(&frame.encoder, SHIM_POD, PROCESS_OWNER(process, struct pod)->id);
+        frame_send(shim, &frame);
+    }
+}
+
+static void reply_accepted(struct shim *shim, uint64_t call_id, const struct process *process)
+{
+    struct frame frame;
+    frame_begin(&frame, SHIM_REPLY, call_id);
+    encode_u64(&frame.encoder, SHIM_PID, (uint64_t)process->pid);
+    encode_u64(&frame.encoder, SHIM_WALL, process->started_wall_ms);
+    frame_send(shim, &frame);
+}
+
+/* Reads from the error pipe. Returns true at EOF. */
+static bool read_start(struct process *process)
+{
+    char bytes[1 + sizeof(process->failure)];
+    for (;;) {
+        ssize_t count = read(process->start.fd, bytes, sizeof(bytes));
+        if (count < 0 && errno == EINTR)
+            continue;
+        if (count < 0)
+            return errno != EAGAIN;
+        if (count == 0)
+            return true;
+        size_t at = 0;
+        if (!process->ready && process->failure_bytes == 0 && bytes[0] == CHILD_READY) {
+            process->ready = true;
+            at = 1;
+        }
+        size_t free_bytes = sizeof(process->failure) - process->failure_bytes;
+        size_t taken = (size_t)count - at < free_bytes ? (size_t)count - at : free_bytes;
+        memcpy((char *)&process->failure + process->failure_bytes, bytes + at, taken);
+        process->failure_bytes += taken;
+    }
+}
+
+void shim_finish_start(struct shim *shim, struct process *process)
+{
+    (void)read_start(process);
+    watch_close(shim, &process->start);
+    if (process->failure_bytes > 0)
+        process->ready = false;
+    if (process->ready)
+        report_started(shim, process);
+}
+
+/* EOF means that execve() succeeded or that the process is exiting. */
+static void start_ready(struct shim *shim, struct watch *watch)
+{
+    struct process *process = PROCESS_OF(watch);
+    if (read_start(process))
+        shim_finish_start(shim, process);
+}
+
+static void process_begin(struct shim *shim, struct process *process, uint64_t call_id,
+                          int error_fd)
+{
+    process_track(shim, process);
+    (void)watch_add(shim, &process->start, error_fd, start_ready);
+    reply_accepted(shim, call_id, process);
+}
+
+static void process_init(struct process *process, enum process_kind kind)
+{
+    *process = (struct process){.kind = kind, .pidfd = -1, .start.fd = -1};
+}
+
+void shim_start_pod(struct shim *shim, uint64_t call_id, const struct decoded *body)
+{
+    struct launch_pod launch;
+    struct step_failure failure;
+    struct spawn_fds fds;
+    launch_pod_decode(body, &launch);
+    if (body->decoder->bad || strlen(launch.pod_id) != RUNTIME_POD_ID_CHARS) {
+        reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
+        return;
+    }
+    if (shim_find_pod(shim, launch.pod_id) != NULL) {
+        reply_error(shim, call_id, ERROR_EXISTS, "the pod already exists");
+        return;
+    }
+    if (shim->pods_count >= SHIM_PODS_MAX) {
+        reply_error(shim, call_id, ERROR_LIMIT, "too many pods on this node");
+        return;
+    }
+    struct pod *pod = MEM_NEW(struct pod);
+    process_init(&pod->process, PROCESS_POD);
+    LIST_INIT(&pod->instances);
+    pod->until_ms = UINT64_MAX;
+    strcpy(pod->id, launch.pod_id); /* NOLINT: length checked above */
+    if (spawn_pod(shim, &launch, &pod->process, &fds, &failure) < 0) {
+        reply_failure(shim, call_id, ERROR_IO, &failure);
+        mem_free(pod);
+        return;
+    }
+    RB_INSERT(shim_pods, &shim->pods, pod);
+    shim->pods_count++;
+    process_begin(shim, &pod->process, call_id, fds.error_fd);
+}
+
+/* Reads one chunk of output. Closes the watch at EOF. */
+static void read_log(struct shim *shim, struct watch *watch, enum log_stream stream)
+{
+    struct instance *instance = OUTPUT_OWNER(watch, stream, struct instance);
+    ssize_t count = read(watch->fd, read_buffer, sizeof(read_buffer));
+    if (count > 0) {
+        uint64_t written_bytes = instance->logger.written_bytes;
+        logger_feed(&instance->logger, stream, read_buffer, (size_t)count);
+        written_bytes = instance->logger.written_bytes - written_bytes;
+        throttle_charge(shim, instance,
+                        written_bytes > (uint64_t)count ? written_bytes : (uint64_t)count);
+        attach_pass(shim, instance, stream, read_buffer, (size_t)count);
+    } else if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
+        watch_close(shim, watch);
+    }
+}
+
+static void stdout_ready(struct shim *shim, struct watch *watch)
+{
+    read_log(shim, watch, LOG_STDOUT);
+}
+
+static void stderr_ready(struct shim *shim, struct watch *watch)
+{
+    read_log(shim, watch, LOG_STDERR);
+}
+
+void shim_read_output(struct shim *shim, struct instance *instance, const int fds[static 2])
+{
+    (void)watch_add(shim, &instance->output[LOG_STDOUT], fds[0], stdout_ready);
+    if (fds[1] >= 0)
+        (void)watch_add(shim, &instance->output[LOG_STDERR], fds[1], stderr_ready);
+}
+
+static void start_instance(struct shim *shim, uint64_t call_id, struct pod *pod,
+                           const struct launch_container *launch, int target_pidfd)
+{
+    struct step_failure failure;
+    struct spawn_fds fds;
+    struct instance *instance = MEM_NEW(struct instance);
+    process_init(&instance->process, PROCESS_INSTANCE);
+    instance->pod = pod;
+    instance->attempt = launch->attempt;
+    snprintf(instance->name, sizeof(instance->name), "%s", launch->container.name);
+    instance->output[0].fd = instance->output[1].fd = instance->channel.fd = -1;
+    instance->input_fd = -1;
+    LIST_INSERT_HEAD(&pod->instances, instance, in_pod);
+    if (logger_open(&instance->logger, launch->log_path, launch->log_bytes_max,
+                    launch->log_files_max) < 0)
+        step_fail(&failure, STEP_LOG, errno, "%s", launch->log_path);
+    else if (spawn_container(shim, launch, &pod->process, target_pidfd, &instance->process, &fds,
+                             &failure) == 0) {
+        process_begin(shim, &instance->process, call_id, fds.error_fd);
+        if (fds.channel_fd >= 0)
+            attach_expect(shim, instance, fds.channel_fd, &launch->container);
+        else
+            shim_read_output(shim, instance, fds.output_fds);
+        return;
+    }
+    reply_failure(shim, call_id, ERROR_IO, &failure);
+    instance_free(shim, instance);
+}
+
+void shim_start_container(struct shim *shim, uint64_t call_id, const struct decoded *body)
+{
+    struct launch_container launch;
+    launch_container_decode(body, &launch);
+    if (body->decoder->bad || strlen(launch.container.name) > RUNTIME_NAME_CHARS_MAX) {
+        reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
+        return;
+    }
+    struct pod *pod = shim_find_pod(shim, launch.pod_id);
+    if (pod == NULL || pod->process.pid == 0) {
+        reply_error(shim, call_id, ERROR_NOT_FOUND, "the pod is not running");
+        return;
+    }
+    struct instance *old = shim_find_instance(pod, launch.container.name);
+    if (old != NULL && old->process.pid != 0) {
+        reply_error(shim, call_id, ERROR_EXISTS, "the container is already running");
+        return;
+    }
+    const char *target_name = launch.container.target;
+    const struct instance *target =
+        target_name != NULL ? shim_find_instance(pod, target_name) : NULL;
+    if (target_name != NULL && (target == NULL || target->process.pid == 0)) {
+        reply_error(shim, call_id, ERROR_NOT_FOUND, "the target container is not running");
+        return;
+    }
+    if (old != NULL)
+        instance_free(shim, old);
+    start_instance(shim, call_id, pod, &launch, target != NULL ? target->process.pidfd : -1);
+}
+
+static void read_exec(struct shim *shim, struct watch *watch, int stream)
+{
+    struct exec *exec = OUTPUT_OWNER(watch, stream, struct exec);
+    ssize_t count = read(watch->fd, read_buffer, sizeof(read_buffer));
+    if (count > 0) {
+        size_t free_bytes = exec->text_bytes_max - exec->text.size_bytes;
+        buf_append(&exec->text, read_buffer,
+                   (size_t)count < free_bytes ? (size_t)count : free_bytes);
+    } else if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
+        watch_close(shim, watch);
+    }
+}
+
+static void exec_stdout_ready(struct shim *shim, struct watch *watch)
+{
+    read_exec(shim, watch, 0);
+}
+
+static void exec_stderr_ready(struct shim *shim, struct watch *watch)
+{
+    read_exec(shim, watch, 1);
+}
+
+#define CHANNEL_OWNER(watch)                                                                       \
+    ((struct exec *)(void *)((char *)(watch)-offsetof(struct exec, channel)))
+
+/* The only event on the channel is EOF, which means that the client has disconnected. */
+static void channel_ready(struct shim *shim, struct watch *watch)
+{
+    process_kill(&CHANNEL_OWNER(watch)->process, SIGHUP);
+    watch_close(shim, watch);
+}
+
+static void start_exec(struct shim *shim, uint64_t call_id, struct instance *instance,
+                       const struct launch_exec *launch)
+{
+    struct step_failure failure;
+    struct spawn_fds fds;
+    struct exec *exec = MEM_NEW(struct exec);
+    process_init(&exec->process, PROCESS_EXEC);
+    exec->call_id = call_id;
+    exec->output[0].fd = exec->output[1].fd = exec->channel.fd = -1;
+    exec->text_bytes_max = launch->output_bytes_max;
+    if (launch->own_cgroup != NULL) {
+        exec->cgroup = mem_strdup(launch->own_cgroup);
+        exec->cgroup_name = strstr(exec->cgroup, launch->pod_id);
+    }
+    exec->deadline_ms = launch->timeout_ms ? shim_boot_ms() + launch->timeout_ms : UINT64_MAX;
+    LIST_INSERT_HEAD(&shim->execs, exec, in_shim);
+    shim->execs_count++;
+    if (launch->streams.wanted) {
+        (void)watch_add(shim, &exec->channel, shim->passed_fd, channel_ready);
+        shim->passed_fd = -1;
+    }
+    if (spawn_exec(shim, launch, &instance->process, exec->channel.fd, &exec->process, &fds,
+                   &failure) < 0) {
+        reply_failure(shim, call_id, ERROR_IO, &failure);
+        exec_free(shim, exec);
+        return;
+    }
+    process_begin(shim, &exec->process, call_id, fds.error_fd);
+    if (launch->streams.wanted)
+        return;
+    (void)watch_add(shim, &exec->output[0], fds.output_fds[0], exec_stdout_ready);
+    (void)watch_add(shim, &exec->output[1], fds.output_fds[1], exec_stderr_ready);
+}
+
+void shim_start_exec(struct shim *shim, uint64_t call_id, const struct decoded *body)
+{
+    struct launch_exec launch;
+    launch_exec_decode(body, &launch);
+    if (body->decoder->bad || (launch.streams.wanted && shim->passed_fd < 0) ||
+        (launch.own_cgroup != NULL && strstr(launch.own_cgroup, launch.pod_id) == NULL)) {
+        reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
+        return;
+    }
+    struct pod *pod = shim_find_pod(shim, launch.pod_id);
+    struct instance *instance = pod ? shim_find_instance(pod, launch.container_name) : NULL;
+    if (instance == NULL || instance->attempt != launch.attempt || instance->process.pid == 0 ||
+        !instance->process.ready) {
+        reply_error(shim, call_id, ERROR_NOT_FOUND, "the container is not running");
+        return;
+    }
+    /* Probes and hooks are limited by the number of containers. If they could be rejected here, one
+     * pod's processes would make the liveness probes of all others fail. */
+    if (launch.streams.wanted && shim->execs_count >= SHIM_EXECS_MAX) {
+        reply_error(shim, call_id, ERROR_LIMIT, "too many exec sessions on this node");
+        return;
+    }
+    start_exec(shim, call_id, instance, &launch);
+}

@@ -1,0 +1,288 @@
+#include "client.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "child/step.h"
+#include "shim/protocol.h"
+
+#define READ_BYTES ((size_t)64 << 10)
+
+struct pending {
+    LIST_ENTRY(pending) next;
+    uint64_t id;
+    shim_reply_fn *on_reply;
+    const void *user;
+};
+
+LIST_HEAD(pending_list, pending);
+
+struct shim_client {
+    uv_pipe_t pipe;
+    struct shim_client_callbacks callbacks;
+    struct pending_list pending;
+    uint64_t last_id;
+    struct buf input;
+    bool lost;
+    bool closed;
+    size_t passing_count; /* Descriptor handles that are still being sent. */
+    char read_bytes[READ_BYTES];
+};
+
+struct write_request {
+    uv_write_t request;
+    struct shim_client *client;
+    uint8_t *data;
+    uv_pipe_t passed; /* Sent with the data if `has_passed` is set. */
+    bool has_passed;
+};
+
+static void lose(struct shim_client *client);
+
+static void deliver(struct shim_client *client, struct pending *pending,
+                    const struct decoded *reply, const struct error *error)
+{
+    shim_reply_fn *on_reply = pending->on_reply;
+    /* Cast away const, which exists only for shim_client_forget(). */
+    void *user;
+    memcpy(&user, &pending->user, sizeof(user));
+    LIST_REMOVE(pending, next);
+    mem_free(pending);
+    (void)client;
+    if (on_reply != NULL)
+        on_reply(user, reply, error);
+}
+
+static void handle_reply(struct shim_client *client, const struct decoded *root)
+{
+    uint64_t id = decode_u64(root, SHIM_ID, UINT64_MAX);
+    struct pending *pending = LIST_FIRST(&client->pending);
+    while (pending != NULL && pending->id != id)
+        pending = LIST_NEXT(pending, next);
+    if (pending == NULL)
+        return;
+    uint64_t code = decode_u64(root, SHIM_ERROR, UINT32_MAX);
+    if (code == 0) {
+        deliver(client, pending, root, NULL);
+        return;
+    }
+    struct error error = {.code = code <= ERROR_INTERNAL ? (enum error_code)code : ERROR_IO};
+    error.errnum = (int)decode_u64(root, SHIM_ERRNO, INT32_MAX);
+    decode_text_into(root, SHIM_TEXT, error.message, sizeof(error.message));
+    uint32_t step = (uint32_t)decode_u64(root, SHIM_STEP, UINT32_MAX);
+    if (step != STEP_NONE)
+        error_prefix(&error, "%s", step_name(step));
+    deliver(client, pending, NULL, &error);
+}
+
+static bool handle_frame(struct shim_client *client, const uint8_t *data, size_t size_bytes)
+{
+    struct arena arena;
+    struct decoder decoder;
+    struct decoded root;
+    struct error error;
+    arena_init(&arena, 0);
+    bool good = decoder_init(&decoder, &arena, data, size_bytes, &root, &error) == 0;
+    if (good) {
+        uint64_t type = decode_u64(&root, SHIM_TYPE, UINT32_MAX);
+        if (type == SHIM_REPLY)
+            handle_reply(client, &root);
+        else
+            client->callbacks.on_event(client->callbacks.user, type, &root);
+        decoder_fini(&decoder);
+    }
+    arena_fini(&arena);
+    return good;
+}
+
+/* Returns false if the input is malformed. */
+static bool handle_input(struct shim_client *client)
+{
+    while (client->input.size_bytes >= SHIM_HEADER_BYTES) {
+        const uint8_t *data = client->input.data;
+        size_t body_bytes =
+            (size_t)data[0] << 24 | (size_t)data[1] << 16 | (size_t)data[2] << 8 | (size_t)data[3];
+        if (body_bytes > SHIM_FRAME_BYTES_MAX)
+            return false;
+        if (client->input.size_bytes - SHIM_HEADER_BYTES < body_bytes)
+            break;
+        if (!handle_frame(client, data + SHIM_HEADER_BYTES, body_bytes))
+            return false;
+        if (client->lost)
+            return true;
+        buf_consume(&client->input, SHIM_HEADER_BYTES + body_bytes);
+    }
+    if (client->input.size_bytes == 0)
+        buf_fini(&client->input);
+    return true;
+}
+
+static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
+{
+    struct shim_client *client = handle->data;
+    (void)suggested_bytes;
+    *ret_buffer = uv_buf_init(client->read_bytes, sizeof(client->read_bytes));
+}
+
+static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
+{
+    struct shim_client *client = stream->data;
+    if (count > 0) {
+        buf_append(&client->input, buffer->base, (size_t)count);
+        if (!client->input.overflowed && handle_input(client))
+            return;
+    }
+    if (count != 0 && !client->lost)
+        lose(client);
+}
+
+static void check_closed(struct shim_client *client)
+{
+    struct shim_client_callbacks callbacks = client->callbacks;
+    if (!client->closed || client->passing_count > 0)
+        return;
+    buf_fini(&client->input);
+    mem_free(client);
+    callbacks.on_closed(callbacks.user);
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct shim_client *client = handle->data;
+    client->closed = true;
+    check_closed(client);
+}
+
+static void fail_pending(struct shim_client *client)
+{
+    struct error error;
+    struct pending *pending;
+    error_set(&error, ERROR_UNAVAILABLE, "lost the connection to the shim");
+    while ((pending = LIST_FIRST(&client->pending)) != NULL)
+        deliver(client, pending, NULL, &error);
+}
+
+static void lose(struct shim_client *client)
+{
+    client->lost = true;
+    uv_read_stop((uv_stream_t *)&client->pipe);
+    fail_pending(client);
+    client->callbacks.on_lost(client->callbacks.user);
+}
+
+struct shim_client *shim_client_new(uv_loop_t *loop, int fd,
+                                    const struct shim_client_callbacks *callbacks)
+{
+    struct shim_client *client = MEM_NEW(struct shim_client);
+    client->callbacks = *callbacks;
+    LIST_INIT(&client->pending);
+    buf_init(&client->input, 2 * SHIM_FRAME_BYTES_MAX);
+    ASSERT(uv_pipe_init(loop, &client->pipe, 1) == 0);
+    client->pipe.data = client;
+    ASSERT(uv_pipe_open(&client->pipe, fd) == 0);
+    ASSERT(uv_read_start((uv_stream_t *)&client->pipe, on_alloc, on_read) == 0);
+    return client;
+}
+
+void shim_client_close(struct shim_client *client)
+{
+    if (client == NULL)
+        return;
+    client->lost = true;
+    struct pending *pending;
+    while ((pending = LIST_FIRST(&client->pending)) != NULL) {
+        LIST_REMOVE(pending, next);
+        mem_free(pending);
+    }
+    uv_close((uv_handle_t *)&client->pipe, on_closed);
+}
+
+void shim_call_begin(struct shim_client *client, struct shim_call *call, uint64_t type)
+{
+    call->id = ++client->last_id;
+    buf_init(&call->frame, SHIM_FRAME_BYTES_MAX);
+    buf_append(&call->frame, (const uint8_t[SHIM_HEADER_BYTES]){0}, SHIM_HEADER_BYTES);
+    encoder_init(&call->encoder, &call->frame);
+    encode_map_begin(&call->encoder);
+    encode_u64(&call->encoder, SHIM_TYPE, type);
+    encode_u64(&call->encoder, SHIM_ID, call->id);
+}
+
+static void on_passed(uv_handle_t *handle)
+{
+    struct write_request *write = handle->data;
+    struct shim_client *client = write->client;
+    mem_free(write);
+    client->passing_count--;
+    check_closed(client);
+}
+
+static void on_written(uv_write_t *request, int status)
+{
+    struct write_request *write = request->data;
+    (void)status; /* The read side detects a broken connection. */
+    mem_free(write->data);
+    if (write->has_passed)
+        uv_close((uv_handle_t *)&write->passed, on_passed);
+    else
+        mem_free(write);
+}
+
+static void pass(struct write_request *write, int fd)
+{
+    struct shim_client *client = write->client;
+    ASSERT(uv_pipe_init(client->pipe.loop, &write->passed, 0) == 0);
+    ASSERT(uv_pipe_open(&write->passed, fd) == 0);
+    write->passed.data = write;
+    write->has_passed = true;
+    client->passing_count++;
+}
+
+static void send_frame(struct shim_client *client, struct shim_call *call, int fd)
+{
+    struct write_request *write = MEM_NEW(struct write_request);
+    size_t size_bytes;
+    size_t body_bytes = call->frame.size_bytes - SHIM_HEADER_BYTES;
+    for (int i = 0; i < SHIM_HEADER_BYTES; i++)
+        call->frame.data[i] = (uint8_t)(body_bytes >> (24 - 8 * i));
+    write->data = buf_take(&call->frame, &size_bytes);
+    write->request.data = write;
+    write->client = client;
+    if (fd >= 0)
+        pass(write, fd);
+    uv_buf_t buffer = uv_buf_init((char *)write->data, (unsigned)size_bytes);
+    uv_stream_t *passed = write->has_passed ? (uv_stream_t *)&write->passed : NULL;
+    if (uv_write2(&write->request, (uv_stream_t *)&client->pipe, &buffer, 1, passed, on_written) <
+        0)
+        on_written(&write->request, UV_EPIPE);
+}
+
+uint64_t shim_call_send(struct shim_client *client, struct shim_call *call, shim_reply_fn *on_reply,
+                        void *user)
+{
+    return shim_call_send_with(client, call, -1, on_reply, user);
+}
+
+uint64_t shim_call_send_with(struct shim_client *client, struct shim_call *call, int fd,
+                             shim_reply_fn *on_reply, void *user)
+{
+    struct pending *pending = MEM_NEW(struct pending);
+    encode_end(&call->encoder);
+    ASSERT(!call->frame.overflowed); /* Callers check sizes that depend on the pod. */
+    *pending = (struct pending){.id = call->id, .on_reply = on_reply, .user = user};
+    LIST_INSERT_HEAD(&client->pending, pending, next);
+    send_frame(client, call, fd);
+    return call->id;
+}
+
+void shim_client_forget(struct shim_client *client, const void *user)
+{
+    struct pending *pending;
+    if (client == NULL)
+        return;
+    LIST_FOREACH (pending, &client->pending, next)
+        if (pending->user == user)
+            pending->on_reply = NULL;
+}

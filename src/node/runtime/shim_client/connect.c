@@ -1,0 +1,279 @@
+#include "connect.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+#include "base/memory.h"
+#include "common/codec.h"
+#include "common/fs.h"
+#include "common/unix_socket.h"
+#include "shim/protocol.h"
+#include "start_shim.h"
+
+#define RESPONSE_MS_MAX 5000
+/* Replacing an old shim takes up to three tries, because it may accept one more connection after
+ * QUIT. The fourth covers a shim that was about to exit anyway. */
+#define CONNECT_TRIES 4
+#define SOCKET_NAME   "socket"
+
+/* The shim's reply to HELLO. */
+struct hello {
+    uint64_t protocol;
+    uint64_t pods_count;
+    pid_t pid;
+    char build[LINK_BUILD_CHARS + 1];
+};
+
+static int open_dir(const char *run_dir, struct error *error)
+{
+    char path[FS_PATH_BYTES_MAX];
+    snprintf(path, sizeof(path), "%s/keeper", run_dir);
+    if (fs_create_dirs(path, 0755) < 0 || chmod(path, 0700) < 0)
+        return error_set_errno(error, errno, "%s", path);
+    int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    return fd < 0 ? error_set_errno(error, errno, "%s", path) : fd;
+}
+
+static int64_t now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+/* Reads exactly `size_bytes`, or fails at the deadline. */
+static int read_exactly(int fd, void *data, size_t size_bytes, int64_t deadline_ms,
+                        struct error *error)
+{
+    size_t at = 0;
+    while (at < size_bytes) {
+        struct pollfd wait = {.fd = fd, .events = POLLIN};
+        int64_t left_ms = deadline_ms - now_ms();
+        int ready = left_ms > 0 ? poll(&wait, 1, (int)left_ms) : 0;
+        if (ready < 0 && errno == EINTR)
+            continue;
+        if (ready <= 0)
+            return error_set(
+                error, ERROR_UNAVAILABLE,
+                "the shim is not responding; is another agent using this run directory?");
+        ssize_t count = read(fd, (char *)data + at, size_bytes - at);
+        if (count < 0 && errno == EINTR)
+            continue;
+        if (count <= 0)
+            return error_set_errno(error, ECONNRESET, "the shim closed the connection");
+        at += (size_t)count;
+    }
+    return 0;
+}
+
+/* Reads the body of one frame. */
+static int read_frame(int fd, int64_t deadline_ms, struct buf *ret_body, struct error *error)
+{
+    uint8_t header[SHIM_HEADER_BYTES];
+    if (read_exactly(fd, header, sizeof(header), deadline_ms, error) < 0)
+        return -1;
+    size_t size_bytes = (size_t)header[0] << 24 | (size_t)header[1] << 16 | (size_t)header[2] << 8 |
+                        (size_t)header[3];
+    if (size_bytes > SHIM_FRAME_BYTES_MAX)
+        return error_set(error, ERROR_CORRUPT, "malformed message from the shim");
+    buf_clear(ret_body);
+    uint8_t *data = mem_alloc(1, size_bytes);
+    int result = read_exactly(fd, data, size_bytes, deadline_ms, error);
+    if (result == 0)
+        buf_append(ret_body, data, size_bytes);
+    mem_free(data);
+    return result;
+}
+
+static bool is_reply(const struct buf *body)
+{
+    struct arena arena;
+    struct decoder decoder;
+    struct decoded root;
+    struct error ignored;
+    /* Treat a malformed frame as the reply, so that the caller reports it. */
+    uint64_t type = SHIM_REPLY;
+    arena_init(&arena, 0);
+    if (decoder_init(&decoder, &arena, body->data, body->size_bytes, &root, &ignored) == 0) {
+        type = decode_u64(&root, SHIM_TYPE, UINT32_MAX);
+        decoder_fini(&decoder);
+    }
+    arena_fini(&arena);
+    return type == SHIM_REPLY;
+}
+
+static int send_call(int fd, uint64_t type, struct error *error)
+{
+    struct buf frame = BUF_INIT;
+    struct encoder encoder;
+    buf_append(&frame, (const uint8_t[SHIM_HEADER_BYTES]){0}, SHIM_HEADER_BYTES);
+    encoder_init(&encoder, &frame);
+    encode_map_begin(&encoder);
+    encode_u64(&encoder, SHIM_TYPE, type);
+    encode_end(&encoder);
+    frame.data[3] = (uint8_t)(frame.size_bytes - SHIM_HEADER_BYTES);
+    ssize_t sent = send(fd, frame.data, frame.size_bytes, MSG_NOSIGNAL);
+    bool whole = sent == (ssize_t)frame.size_bytes;
+    buf_fini(&frame);
+    return whole ? 0 : error_set_errno(error, ECONNRESET, "the shim closed the connection");
+}
+
+/* Sends a call without arguments and returns the reply's body. Skips events for the previous
+ * agent's calls, because LIST reports the same state. */
+static int call(int fd, uint64_t type, struct buf *ret_body, struct error *error)
+{
+    int64_t deadline_ms = now_ms() + RESPONSE_MS_MAX;
+    int result = send_call(fd, type, error);
+    do {
+        if (result == 0)
+            result = read_frame(fd, deadline_ms, ret_body, error);
+    } while (result == 0 && !is_reply(ret_body));
+    return result;
+}
+
+static int send_hello(int fd, struct hello *ret_hello, struct error *error)
+{
+    struct buf body = BUF_INIT;
+    struct arena arena;
+    struct decoder decoder;
+    struct decoded root;
+    arena_init(&arena, 0);
+    int result = call(fd, SHIM_HELLO, &body, error);
+    if (result == 0)
+        result = decoder_init(&decoder, &arena, body.data, body.size_bytes, &root, error);
+    if (result == 0) {
+        ret_hello->protocol = decode_u64(&root, SHIM_PROTOCOL_NUMBER, UINT32_MAX);
+        ret_hello->pods_count = decode_u64(&root, SHIM_COUNT, UINT32_MAX);
+        ret_hello->pid = (pid_t)decode_u64(&root, SHIM_PID, INT32_MAX);
+        decode_text_into(&root, SHIM_BUILD, ret_hello->build, sizeof(ret_hello->build));
+        if (decoder.bad || ret_hello->protocol == 0)
+            result = error_set(error, ERROR_CORRUPT, "malformed message from the shim");
+        decoder_fini(&decoder);
+    }
+    arena_fini(&arena);
+    buf_fini(&body);
+    return result;
+}
+
+int shim_link_quit(int fd, struct error *error)
+{
+    struct buf body = BUF_INIT;
+    char byte;
+    int result = call(fd, SHIM_QUIT, &body, error);
+    if (result < 0 && error->errnum == ECONNRESET) /* The shim was already exiting. */
+        result = 0;
+    /* Wait for EOF, which means that the shim has exited. */
+    if (result == 0) {
+        struct error ignored;
+        (void)read_exactly(fd, &byte, 1, now_ms() + RESPONSE_MS_MAX, &ignored);
+    }
+    buf_fini(&body);
+    close(fd);
+    return result;
+}
+
+static int start_shim(const struct link_config *config, int dir_fd, const struct shim_image *image,
+                      struct error *error)
+{
+    int listen_fd = unix_socket_listen(dir_fd, SOCKET_NAME);
+    if (listen_fd < 0)
+        return error_set_errno(error, errno, "cannot create the shim's socket");
+    int result = shim_start(image, listen_fd, dir_fd, &config->cgroups, config->idle_ms, error);
+    close(listen_fd);
+    if (result < 0)
+        return -1;
+    int fd = unix_socket_connect(dir_fd, SOCKET_NAME);
+    return fd < 0 ? error_set_errno(error, errno, "cannot connect to the shim") : fd;
+}
+
+/* Performs the handshake on `fd`, or starts a shim if `fd` is -1. A shim that disconnects was
+ * exiting, so the function tries again. */
+static int handshake(const struct link_config *config, int dir_fd, int fd,
+                     const struct shim_image *image, struct link *link, struct error *error)
+{
+    for (int attempt = 0; attempt < CONNECT_TRIES; attempt++) {
+        struct hello hello = {.pid = 0};
+        if (fd < 0 && config->connect_only)
+            return 0;
+        if (fd < 0)
+            fd = start_shim(config, dir_fd, image, error);
+        if (fd < 0)
+            return -1;
+        if (send_hello(fd, &hello, error) < 0) {
+            close(fd);
+            if (error->errnum != ECONNRESET || attempt + 1 == CONNECT_TRIES)
+                return -1;
+            fd = unix_socket_connect(dir_fd, SOCKET_NAME);
+            continue;
+        }
+        bool stale = strcmp(hello.build, image->build) != 0 && hello.pods_count == 0;
+        if (stale && attempt + 1 < CONNECT_TRIES) {
+            if (shim_link_quit(fd, error) < 0)
+                return -1;
+            fd = unix_socket_connect(dir_fd, SOCKET_NAME);
+            continue;
+        }
+        link->fd = fd;
+        link->shim_pid = hello.pid;
+        snprintf(link->build, sizeof(link->build), "%s", hello.build);
+        return 0;
+    }
+    return error_set(error, ERROR_INTERNAL,
+                     "cannot replace the shim: its replacement is also from another build");
+}
+
+bool shim_link_was_used(const char *run_dir)
+{
+    char path[FS_PATH_BYTES_MAX];
+    snprintf(path, sizeof(path), "%s/keeper", run_dir);
+    return access(path, F_OK) == 0;
+}
+
+int shim_link_open(const struct link_config *config, struct link *ret_link, struct error *error)
+{
+    struct shim_image image;
+    struct link link = {.fd = -1};
+    int dir_fd = open_dir(config->run_dir, error);
+    if (dir_fd < 0)
+        return -1;
+    int fd = unix_socket_connect(dir_fd, SOCKET_NAME);
+    if (fd < 0 && config->connect_only) {
+        close(dir_fd);
+        *ret_link = link;
+        return 0;
+    }
+    if (shim_image_open(config->shim_exe, &image, error) < 0) {
+        if (fd >= 0)
+            close(fd);
+        close(dir_fd);
+        return -1;
+    }
+    int result = handshake(config, dir_fd, fd, &image, &link, error);
+    snprintf(link.own_build, sizeof(link.own_build), "%s", image.build);
+    shim_image_close(&image);
+    close(dir_fd);
+    if (result < 0)
+        return -1;
+    if (link.fd < 0) {
+        *ret_link = link;
+        return 0;
+    }
+    buf_init(&link.list, SHIM_FRAME_BYTES_MAX);
+    if (call(link.fd, SHIM_LIST, &link.list, error) < 0) {
+        close(link.fd);
+        buf_fini(&link.list);
+        return -1;
+    }
+    *ret_link = link;
+    return 0;
+}

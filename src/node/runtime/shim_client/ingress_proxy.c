@@ -1,0 +1,77 @@
+/* Configures the ingress proxy through the shim, and connects the agent to it. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/ip.h"
+#include "common/unix_socket.h"
+#include "launch/launch.h"
+#include "runtime_internal.h"
+#include "shim/protocol.h"
+
+/* Retry interval, for example when another program is using the port. */
+#define RETRY_MS 30000
+
+static void on_reply(void *user, const struct decoded *reply, const struct error *error)
+{
+    struct runtime *runtime = user;
+    const char *problem = reply != NULL ? decode_text(reply, SHIM_TEXT) : error->message;
+    if (problem != NULL)
+        deadline_set(&runtime->deadlines, &runtime->ingress_proxy_retry, RETRY_MS);
+    if (runtime->callbacks.on_ingress_proxy != NULL)
+        runtime->callbacks.on_ingress_proxy(runtime->callbacks.user, problem);
+}
+
+void ingress_proxy_send_config(void *user)
+{
+    struct runtime *runtime = user;
+    struct shim_call call;
+    char exe[64];
+    char dir[RUNTIME_PATH_BYTES_MAX + 16];
+    if (runtime->client == NULL || !runtime->ingress_proxy_wanted || runtime->quitting)
+        return;
+    (void)snprintf(exe, sizeof(exe), "/proc/%d/exe", (int)getpid());
+    (void)snprintf(dir, sizeof(dir), "%s/keeper", runtime->run_dir);
+    const struct launch_ingress_proxy launch = {
+        .exe = runtime->shim_exe != NULL ? runtime->shim_exe : exe,
+        .build = runtime->build,
+        .dir = dir,
+        .dns_ip = runtime->ingress_proxy.dns_ip,
+        .http_port = runtime->ingress_proxy.http_port,
+        .https_port = runtime->ingress_proxy.https_port,
+    };
+    shim_call_begin(runtime->client, &call, SHIM_INGRESS_PROXY);
+    encode_map_key_begin(&call.encoder, SHIM_BODY);
+    launch_ingress_proxy_encode(&launch, &call.encoder);
+    encode_end(&call.encoder);
+    shim_call_send(runtime->client, &call, on_reply, runtime);
+}
+
+void runtime_start_ingress_proxy(struct runtime *runtime)
+{
+    if (!runtime->warm && !runtime->closing)
+        deadline_set(&runtime->deadlines, &runtime->warm_up_timer, 0);
+}
+
+void runtime_serve_ingress_proxy(struct runtime *runtime,
+                                 const struct runtime_ingress_proxy *ingress_proxy)
+{
+    runtime->ingress_proxy = *ingress_proxy;
+    runtime->ingress_proxy_wanted = true;
+    deadline_cancel(&runtime->deadlines, &runtime->ingress_proxy_retry);
+    ingress_proxy_send_config(runtime); /* Repeated when a shim connects. */
+}
+
+int runtime_connect_ingress_proxy(const struct runtime *runtime, struct error *error)
+{
+    char dir[RUNTIME_PATH_BYTES_MAX + 16];
+    (void)snprintf(dir, sizeof(dir), "%s/keeper", runtime->run_dir);
+    int dir_fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int fd = dir_fd >= 0 ? unix_socket_connect(dir_fd, "edge") : -1;
+    int errnum = errno;
+    if (dir_fd >= 0)
+        close(dir_fd);
+    return fd >= 0 ? fd : error_set_errno(error, errnum, "%s/edge", dir);
+}

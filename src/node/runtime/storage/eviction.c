@@ -1,0 +1,298 @@
+/* Monitors disk usage and evicts pods. A cheap statvfs() runs every few seconds. Pod directories
+ * are measured only under disk pressure, or when usage has grown enough for a pod to have exceeded
+ * its limit. Both run in the background, and policy/evict.c makes the decisions. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/statvfs.h>
+
+#include "base/memory.h"
+#include "dirtree/dirtree.h"
+#include "policy/evict.h"
+#include "runtime_internal.h"
+
+/* Measure at least this often while usage changes, because space freed elsewhere can hide a pod's
+ * growth. */
+#define MEASURE_MS_MAX 60000
+/* Time budget for measuring, divided among all pods. */
+#define WALK_MS_MAX 10000
+#define WALK_MS_MIN 100
+/* Up to this size, the files in a pod's etc directory are taken to be the ones that we wrote. */
+#define ETC_BYTES_FREE ((uint64_t)1 << 20)
+/* Consecutive good checks needed to clear disk pressure. */
+#define ENOUGH_COUNT 3
+
+struct eviction_job {
+    struct worker_job job;
+    struct runtime *runtime;
+    struct arena arena; /* Backs `pods`. */
+    struct evict_disk disk;
+    bool failed;
+    /* Used only when the job measures pods. */
+    struct evict_pod *pods;
+    size_t pods_count;
+    uint64_t pods_begun_count;
+};
+
+static void job_free(struct eviction_job *job)
+{
+    arena_fini(&job->arena);
+    mem_free(job);
+}
+
+/* ---- Background thread */
+
+static void stat_disk(struct eviction_job *job)
+{
+    struct statvfs info;
+    job->failed = statvfs(job->runtime->data_dir, &info) != 0;
+    if (job->failed)
+        return;
+    job->disk.total_bytes = (uint64_t)info.f_blocks * info.f_frsize;
+    job->disk.free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
+    job->disk.total_files = info.f_files;
+    job->disk.free_files = info.f_favail;
+}
+
+static void run_check(struct worker_job *worker_job)
+{
+    stat_disk(WORKER_JOB_OWNER(worker_job, struct eviction_job));
+}
+
+static struct dirtree_size size_of(int dir_fd, const char *name, uint32_t time_ms_max)
+{
+    struct dirtree_size size = {.bytes = 0};
+    dirtree_measure(dir_fd, name, time_ms_max, &size);
+    return size;
+}
+
+static void measure_pod(const struct eviction_job *job, struct evict_pod *pod, uint32_t time_ms_max)
+{
+    static const char *const places[][2] = {{"c", "logs"}, {"volumes", NULL}};
+    for (size_t i = 0; i < pod->parts_count; i++) {
+        struct evict_part *part = &pod->parts[i];
+        for (size_t j = 0; j < 2 && places[part->is_volume][j] != NULL; j++) {
+            char path[RUNTIME_PATH_BYTES_MAX];
+            snprintf(path, sizeof(path), "%s/pods/%s/%s", job->runtime->data_dir, pod->id,
+                     places[part->is_volume][j]);
+            int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+            if (fd < 0)
+                continue;
+            struct dirtree_size size = size_of(fd, part->name, time_ms_max);
+            part->used_bytes += size.bytes;
+            pod->files_count += size.files_count;
+            close(fd);
+        }
+    }
+}
+
+/* Containers can write to /etc/hosts and the files beside it (CVE-2020-8557). They are shared, and
+ * count toward the first container. */
+static void measure_etc(const struct eviction_job *job, struct evict_pod *pod)
+{
+    char path[RUNTIME_PATH_BYTES_MAX];
+    snprintf(path, sizeof(path), "%s/pods/%s", job->runtime->data_dir, pod->id);
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    uint64_t size_bytes = size_of(fd, "etc", WALK_MS_MIN).bytes;
+    pod->parts[0].used_bytes += size_bytes > ETC_BYTES_FREE ? size_bytes : 0;
+    close(fd);
+}
+
+static void run_measure(struct worker_job *worker_job)
+{
+    struct eviction_job *job = WORKER_JOB_OWNER(worker_job, struct eviction_job);
+    uint32_t each_ms = job->pods_count == 0 ? WALK_MS_MAX : WALK_MS_MAX / (uint32_t)job->pods_count;
+    if (each_ms < WALK_MS_MIN)
+        each_ms = WALK_MS_MIN;
+    for (size_t i = 0; i < job->pods_count; i++) {
+        measure_pod(job, &job->pods[i], each_ms);
+        measure_etc(job, &job->pods[i]);
+    }
+    int fd = open(job->runtime->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0) {
+        struct dirtree_size trash = size_of(fd, "trash", WALK_MS_MAX / 10);
+        job->disk.trash_bytes = trash.bytes;
+        job->disk.trash_files = trash.files_count;
+        close(fd);
+    }
+    stat_disk(job);
+}
+
+/* ---- Event loop thread */
+
+static void arm(struct runtime *runtime)
+{
+    /* A node that is low on space gets no pods, so it must keep checking without any. */
+    bool is_needed = runtime->pods_count > 0 || runtime->eviction.is_low;
+    if (is_needed && !runtime->eviction.running && !runtime->eviction_timer.is_set)
+        deadline_set(&runtime->deadlines, &runtime->eviction_timer, runtime->disk_interval_ms);
+}
+
+static void finish(struct eviction_job *job)
+{
+    job->runtime->eviction.running = false;
+    arm(job->runtime);
+    job_free(job);
+}
+
+static void evict(struct eviction_job *job, size_t index, const char *why)
+{
+    struct managed_pod *pod = runtime_find(job->runtime, job->pods[index].id);
+    job->pods[index].is_terminating = true;
+    if (pod != NULL)
+        managed_pod_evict(pod, why);
+}
+
+static void measured(struct worker_job *worker_job, bool closing)
+{
+    struct eviction_job *job = WORKER_JOB_OWNER(worker_job, struct eviction_job);
+    struct eviction *eviction = &job->runtime->eviction;
+    char why[RUNTIME_MESSAGE_BYTES_MAX];
+    if (closing) {
+        job_free(job);
+        return;
+    }
+    eviction->spare_bytes = UINT64_MAX;
+    for (size_t i = 0; i < job->pods_count; i++) {
+        if (!job->pods[i].is_terminating && evict_beyond_limit(&job->pods[i], why, sizeof(why)))
+            evict(job, i, why);
+        uint64_t spare_bytes = evict_spare_bytes(&job->pods[i]);
+        if (!job->pods[i].is_terminating && spare_bytes < eviction->spare_bytes)
+            eviction->spare_bytes = spare_bytes;
+    }
+    size_t largest = evict_largest(&job->disk, job->pods, job->pods_count, why, sizeof(why));
+    if (largest < job->pods_count)
+        evict(job, largest, why);
+    eviction->measured_at_ms = uv_now(job->runtime->loop);
+    eviction->measured_used_bytes = job->disk.total_bytes - job->disk.free_bytes;
+    eviction->pods_begun_count = job->pods_begun_count;
+    finish(job);
+}
+
+static bool has_limits(const struct managed_pod *pod)
+{
+    for (size_t i = 0; i < pod->spec.containers_count; i++)
+        if (pod->spec.containers[i].resources.disk_limit_bytes > 0)
+            return true;
+    for (size_t i = 0; i < pod->spec.volumes_count; i++)
+        if (pod->spec.volumes[i].kind == RUNTIME_VOLUME_EMPTY_DIR &&
+            pod->spec.volumes[i].size_limit_bytes > 0)
+            return true;
+    return false;
+}
+
+static void add_pod(struct eviction_job *job, const struct managed_pod *pod)
+{
+    const struct runtime_pod *spec = &pod->spec;
+    struct evict_part *parts = ARENA_NEW_ARRAY(&job->arena, struct evict_part,
+                                               spec->containers_count + spec->volumes_count);
+    size_t count = 0;
+    for (size_t i = 0; i < spec->containers_count; i++)
+        parts[count++] =
+            (struct evict_part){.name = arena_text(&job->arena, spec->containers[i].name),
+                                .limit_bytes = spec->containers[i].resources.disk_limit_bytes};
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == RUNTIME_VOLUME_EMPTY_DIR)
+            parts[count++] =
+                (struct evict_part){.name = arena_text(&job->arena, spec->volumes[i].name),
+                                    .is_volume = true,
+                                    .limit_bytes = spec->volumes[i].size_limit_bytes};
+    job->pods[job->pods_count++] =
+        (struct evict_pod){.id = arena_text(&job->arena, spec->id),
+                           .parts = parts,
+                           .parts_count = count,
+                           .is_terminating = managed_pod_is_terminating(pod)};
+}
+
+/* Reposts `job` to measure all pods, or only those with limits. */
+static void measure(struct eviction_job *job, bool all)
+{
+    struct runtime *runtime = job->runtime;
+    struct managed_pod *pod;
+    job->pods = ARENA_NEW_ARRAY(&job->arena, struct evict_pod, runtime->pods_count);
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
+        if (pod->stage != POD_REST && (all || has_limits(pod)))
+            add_pod(job, pod);
+    job->pods_begun_count = runtime->pods_begun_count;
+    job->job = (struct worker_job){.run = run_measure, .done = measured};
+    worker_post(&runtime->background, &job->job);
+}
+
+static void report_pressure(struct runtime *runtime, const struct evict_disk *disk, bool is_low)
+{
+    struct eviction *eviction = &runtime->eviction;
+    char reason[160];
+    eviction->enough_count = is_low ? 0 : eviction->enough_count + 1;
+    if (is_low == eviction->is_low || (!is_low && eviction->enough_count < ENOUGH_COUNT))
+        return;
+    eviction->is_low = is_low;
+    uint64_t free_percent = disk->free_bytes / (disk->total_bytes / 100 + 1);
+    if (free_percent < EVICT_FREE_PERCENT)
+        snprintf(reason, sizeof(reason),
+                 "disk is almost full: %llu%% of %s is free, less than %d%%",
+                 (unsigned long long)free_percent, runtime->data_dir, EVICT_FREE_PERCENT);
+    else
+        snprintf(reason, sizeof(reason), "disk is running out of inodes in %s", runtime->data_dir);
+    if (runtime->callbacks.on_disk_low != NULL)
+        runtime->callbacks.on_disk_low(runtime->callbacks.user, is_low ? reason : NULL);
+}
+
+/* Returns true if a pod may have exceeded its limit since the last measurement. */
+static bool is_outdated(const struct runtime *runtime, const struct evict_disk *disk)
+{
+    const struct eviction *eviction = &runtime->eviction;
+    uint64_t used_bytes = disk->total_bytes - disk->free_bytes;
+    if (eviction->measured_at_ms == 0 || eviction->pods_begun_count != runtime->pods_begun_count)
+        return true;
+    if (used_bytes > eviction->measured_used_bytes &&
+        used_bytes - eviction->measured_used_bytes > eviction->spare_bytes / 2)
+        return true;
+    return used_bytes != eviction->measured_used_bytes &&
+           uv_now(runtime->loop) - eviction->measured_at_ms >= MEASURE_MS_MAX;
+}
+
+static bool any_limits(struct runtime *runtime)
+{
+    struct managed_pod *pod;
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
+        if (pod->stage != POD_REST && has_limits(pod))
+            return true;
+    return false;
+}
+
+static void checked(struct worker_job *worker_job, bool closing)
+{
+    struct eviction_job *job = WORKER_JOB_OWNER(worker_job, struct eviction_job);
+    struct runtime *runtime = job->runtime;
+    if (closing) {
+        job_free(job);
+        return;
+    }
+    bool is_low = !job->failed && evict_is_low(&job->disk);
+    if (!job->failed)
+        report_pressure(runtime, &job->disk, is_low);
+    if (is_low || (!job->failed && is_outdated(runtime, &job->disk) && any_limits(runtime)))
+        measure(job, is_low);
+    else
+        finish(job);
+}
+
+void eviction_on_timer(void *user)
+{
+    struct runtime *runtime = user;
+    struct eviction_job *job = MEM_NEW(struct eviction_job);
+    *job = (struct eviction_job){.job = {.run = run_check, .done = checked}, .runtime = runtime};
+    arena_init(&job->arena, 0);
+    runtime->eviction.running = true;
+    worker_post(&runtime->background, &job->job);
+}
+
+void eviction_begin(struct runtime *runtime)
+{
+    arm(runtime);
+}

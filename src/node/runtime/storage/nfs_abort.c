@@ -1,0 +1,76 @@
+#include "nfs_abort.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+
+/* Allows one thread at a time, so that threads blocked in the kernel do not pile up. */
+static atomic_flag is_busy = ATOMIC_FLAG_INIT;
+
+struct abort_job {
+    int namespace_fd; /* The pod's mount namespace (child/nfs.c). */
+    size_t paths_count;
+    char paths[][RUNTIME_PATH_BYTES_MAX];
+};
+
+/* MNT_FORCE aborts pending requests (umount2(2)). The pause process keeps the mount busy, so it
+ * stays in place and this can be repeated. */
+static void *run(void *context)
+{
+    struct abort_job *abort_job = context;
+    /* Without unshare(), setns(2) would affect the whole agent. */
+    if (unshare(CLONE_FS) == 0 && setns(abort_job->namespace_fd, CLONE_NEWNS) == 0)
+        for (size_t i = 0; i < abort_job->paths_count; i++)
+            (void)umount2(abort_job->paths[i], MNT_FORCE | UMOUNT_NOFOLLOW);
+    (void)close(abort_job->namespace_fd);
+    mem_free(abort_job);
+    atomic_flag_clear(&is_busy);
+    return NULL;
+}
+
+static struct abort_job *prepare(const struct managed_pod *pod)
+{
+    size_t count = pod->spec.volumes_count;
+    struct abort_job *abort_job =
+        mem_alloc(1, sizeof(*abort_job) + count * sizeof(abort_job->paths[0]));
+    char text[RUNTIME_NAME_CHARS_MAX + 32];
+    for (size_t i = 0; i < count; i++) {
+        if (pod->spec.volumes[i].kind != RUNTIME_VOLUME_NFS)
+            continue;
+        (void)snprintf(text, sizeof(text), "volumes/%s", pod->spec.volumes[i].name);
+        managed_pod_path(pod, abort_job->paths[abort_job->paths_count++], text);
+    }
+    (void)snprintf(text, sizeof(text), "/proc/%d/ns/mnt", (int)pod->pause_pid);
+    abort_job->namespace_fd = open(text, O_RDONLY | O_CLOEXEC);
+    return abort_job;
+}
+
+bool nfs_is_used(const struct managed_pod *pod)
+{
+    for (size_t i = 0; i < pod->spec.volumes_count; i++)
+        if (pod->spec.volumes[i].kind == RUNTIME_VOLUME_NFS)
+            return true;
+    return false;
+}
+
+void nfs_abort_requests(const struct managed_pod *pod)
+{
+    pthread_t thread;
+    if (pod->pause_pid <= 0 || atomic_flag_test_and_set(&is_busy))
+        return;
+    struct abort_job *abort_job = prepare(pod);
+    if (abort_job->namespace_fd >= 0 && pthread_create(&thread, NULL, run, abort_job) == 0) {
+        (void)pthread_detach(thread);
+        return;
+    }
+    if (abort_job->namespace_fd >= 0)
+        (void)close(abort_job->namespace_fd);
+    mem_free(abort_job);
+    atomic_flag_clear(&is_busy);
+}

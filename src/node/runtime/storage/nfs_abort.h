@@ -1,0 +1,16 @@
+/* Unblocks pods whose NFS server is unreachable. The kernel does not let their processes exit, even
+ * on SIGKILL, while writes to the server are pending. */
+#ifndef SHOAL_RUNTIME_STORAGE_NFS_ABORT_H
+#define SHOAL_RUNTIME_STORAGE_NFS_ABORT_H
+
+#include "runtime_internal.h"
+
+/* How long killed processes may spend flushing their writes. */
+#define NFS_FLUSH_TIMEOUT_MS 5000
+
+bool nfs_is_used(const struct managed_pod *pod);
+/* Fails the pod's pending NFS requests so that its processes can exit. Returns immediately. May
+ * need to be repeated, because closing each file can issue new requests. */
+void nfs_abort_requests(const struct managed_pod *pod);
+
+#endif

@@ -1,0 +1,221 @@
+#include "volumes.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/stat.h>
+
+#include "common/fs.h"
+#include "common/ip.h"
+#include "launch/launch_build.h"
+#include "policy/resolv_conf.h"
+
+#define RESOLV_CONF_BYTES_MAX ((size_t)64 << 10)
+#define HOSTS_BYTES_MAX       ((size_t)8 << 20) /* Ad-blocking lists can have 100,000 lines. */
+
+static int create_empty_dir(const struct managed_pod *pod, const struct runtime_volume *volume,
+                            struct error *error)
+{
+    char text[128];
+    char path[RUNTIME_PATH_BYTES_MAX];
+    snprintf(text, sizeof(text), "volumes/%s", volume->name);
+    managed_pod_path(pod, path, text);
+    if (mkdir(path, 0777) < 0 && errno != EEXIST)
+        return error_set_errno(error, errno, "volume %s", volume->name);
+    /* An emptyDir is writable by every user, as in Kubernetes. With an fsGroup, new files inherit
+     * that group. */
+    if ((pod->spec.has_fs_group && chown(path, (uid_t)-1, pod->spec.fs_group) < 0) ||
+        chmod(path, pod->spec.has_fs_group ? 02777 : 0777) < 0)
+        return error_set_errno(error, errno, "volume %s", volume->name);
+    return 0;
+}
+
+static int create_host_file(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0644);
+    if (fd < 0)
+        return -1;
+    close(fd);
+    return 0;
+}
+
+static int check_host_path(const struct runtime_volume *volume, struct error *error)
+{
+    static const struct {
+        mode_t mode;
+        const char *name; /* NULL accepts any type. */
+    } kinds[] = {
+        [RUNTIME_HOST_PATH_ANY] = {0, NULL},
+        [RUNTIME_HOST_PATH_DIRECTORY] = {S_IFDIR, "a directory"},
+        [RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE] = {S_IFDIR, "a directory"},
+        [RUNTIME_HOST_PATH_FILE] = {S_IFREG, "a file"},
+        [RUNTIME_HOST_PATH_FILE_OR_CREATE] = {S_IFREG, "a file"},
+        [RUNTIME_HOST_PATH_SOCKET] = {S_IFSOCK, "a socket"},
+        [RUNTIME_HOST_PATH_CHAR_DEVICE] = {S_IFCHR, "a character device"},
+        [RUNTIME_HOST_PATH_BLOCK_DEVICE] = {S_IFBLK, "a block device"},
+    };
+    const char *path = volume->host_path;
+    struct stat status;
+    if (volume->host_path_kind == RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE &&
+        fs_create_dirs(path, 0755) < 0)
+        return error_set_errno(error, errno, "hostPath %s", path);
+    if (volume->host_path_kind == RUNTIME_HOST_PATH_FILE_OR_CREATE && create_host_file(path) < 0)
+        return error_set_errno(error, errno, "hostPath %s", path);
+    if (stat(path, &status) < 0)
+        return error_set_errno(error, errno, "hostPath %s", path);
+    if (kinds[volume->host_path_kind].name == NULL ||
+        (status.st_mode & S_IFMT) == kinds[volume->host_path_kind].mode)
+        return 0;
+    return error_set(error, ERROR_INVALID, "hostPath %s is not %s", path,
+                     kinds[volume->host_path_kind].name);
+}
+
+int volumes_create(const struct managed_pod *pod, struct error *error)
+{
+    for (size_t i = 0; i < pod->spec.volumes_count; i++) {
+        const struct runtime_volume *volume = &pod->spec.volumes[i];
+        /* The pause process mounts these (child/nfs.c, child/image_volumes.c). The agent never
+         * touches an NFS volume, because its server may be down. */
+        if (volume->kind == RUNTIME_VOLUME_NFS || volume->kind == RUNTIME_VOLUME_IMAGE)
+            continue;
+        int result = volume->kind == RUNTIME_VOLUME_HOST_PATH
+                         ? check_host_path(volume, error)
+                         : create_empty_dir(pod, volume, error);
+        if (result < 0)
+            return error_prefix(error, "volume %s", volume->name);
+    }
+    return 0;
+}
+
+static int write_etc(const struct managed_pod *pod, const char *name, const char *text,
+                     struct error *error)
+{
+    char path[RUNTIME_PATH_BYTES_MAX];
+    managed_pod_path(pod, path, name);
+    if (fs_write_text(path, text, 0644) < 0 || chmod(path, 0644) < 0)
+        return error_set_errno(error, errno, "%s", path);
+    return 0;
+}
+
+/* Copies the host's /etc/hosts for a host-network pod (Kubernetes, hostAliases). Returns false if
+ * the default contents apply, as when the file is missing or too large. */
+static bool copy_host_names(const struct managed_pod *pod, struct buf *text)
+{
+    struct error ignored;
+    if (!pod->spec.host_network)
+        return false;
+    if (fs_read_all("/etc/hosts", HOSTS_BYTES_MAX, text, &ignored) < 0)
+        buf_clear(text);
+    if (text->size_bytes == 0)
+        return false;
+    if (text->data[text->size_bytes - 1] != '\n')
+        buf_append_byte(text, '\n');
+    return true;
+}
+
+static int write_hosts(const struct managed_pod *pod, const struct address *address,
+                       const char *hostname, struct error *error)
+{
+    struct buf text = BUF_INIT;
+    bool is_copied = copy_host_names(pod, &text);
+    if (!is_copied)
+        buf_append_text(&text, "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
+    if (!is_copied && ip_is_set(address)) {
+        char ip[IP_TEXT_BYTES_MAX];
+        buf_printf(&text, "%s\t", ip_format(address, ip));
+        if (pod->spec.domain != NULL)
+            buf_printf(&text, "%s.%s\t", hostname, pod->spec.domain);
+        buf_printf(&text, "%s\n", hostname);
+    }
+    if (pod->spec.hosts_extra != NULL)
+        buf_append_text(&text, pod->spec.hosts_extra);
+    int result = write_etc(pod, "etc/hosts", buf_text(&text), error);
+    buf_fini(&text);
+    return result;
+}
+
+/* Reads the host's resolv.conf or, behind a loopback resolver (systemd-resolved, NetworkManager
+ * with dnsmasq), its upstream list. The result is empty if the pod can reach none of the
+ * servers. */
+static void read_resolver(bool host_network, struct buf *ret_text)
+{
+    static const char *const paths[] = {
+        "/etc/resolv.conf",
+        "/run/systemd/resolve/resolv.conf",
+        "/run/NetworkManager/no-stub-resolv.conf",
+    };
+    struct error ignored;
+    struct buf text;
+    buf_init(&text, RESOLV_CONF_BYTES_MAX + 1);
+    if (host_network) {
+        (void)fs_read_all(paths[0], RESOLV_CONF_BYTES_MAX, ret_text, &ignored);
+        return;
+    }
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        buf_clear(&text);
+        if (fs_read_all(paths[i], RESOLV_CONF_BYTES_MAX, &text, &ignored) == 0 &&
+            resolver_filter(buf_text(&text), ret_text) > 0)
+            break;
+        buf_clear(ret_text);
+    }
+    buf_fini(&text);
+}
+
+int volumes_write_etc(const struct managed_pod *pod, const struct address *address,
+                      struct error *error)
+{
+    struct arena arena;
+    struct buf resolver;
+    char line[80];
+    buf_init(&resolver, 2 * RESOLV_CONF_BYTES_MAX);
+    arena_init(&arena, 0);
+    const char *hostname = launch_hostname(pod, &arena);
+    snprintf(line, sizeof(line), "%s\n", hostname);
+    if (pod->spec.resolv_conf != NULL)
+        buf_append_text(&resolver, pod->spec.resolv_conf);
+    else
+        read_resolver(pod->spec.host_network, &resolver);
+    int result = write_etc(pod, "etc/hostname", line, error) < 0 ||
+                         write_hosts(pod, address, hostname, error) < 0 ||
+                         write_etc(pod, "etc/resolv.conf", buf_text(&resolver), error) < 0
+                     ? -1
+                     : 0;
+    buf_fini(&resolver);
+    arena_fini(&arena);
+    return result;
+}
+
+/* Moves a directory to the trash, where another thread deletes it. */
+static void discard(const struct managed_pod *pod, const char *place)
+{
+    char from[RUNTIME_PATH_BYTES_MAX];
+    char to[RUNTIME_PATH_BYTES_MAX];
+    const char *base = strrchr(place, '/');
+    managed_pod_path(pod, from, place);
+    for (unsigned i = 0; i < 100000; i++) {
+        snprintf(to, sizeof(to), "%s/trash/%s-%s.%u", pod->runtime->data_dir, pod->spec.id,
+                 base ? base + 1 : place, i);
+        if (rename(from, to) == 0 || (errno != ENOTEMPTY && errno != EEXIST))
+            return;
+    }
+}
+
+void volumes_discard_layer(const struct managed_pod *pod, const char *container)
+{
+    char place[RUNTIME_NAME_CHARS_MAX + 8];
+    snprintf(place, sizeof(place), "c/%s", container);
+    discard(pod, place);
+}
+
+void volumes_discard_data(const struct managed_pod *pod)
+{
+    discard(pod, "volumes");
+}
+
+void volumes_discard_layers(const struct managed_pod *pod)
+{
+    discard(pod, "c");
+}

@@ -1,0 +1,18 @@
+/* Manages a pod's volumes, /etc files and writable layers on disk. Worker thread only. */
+#ifndef SHOAL_RUNTIME_STORAGE_VOLUMES_H
+#define SHOAL_RUNTIME_STORAGE_VOLUMES_H
+
+#include "runtime_internal.h"
+
+/* Creates emptyDir volumes and checks hostPath volumes. */
+int volumes_create(const struct managed_pod *pod, struct error *error);
+/* Writes etc/hostname, etc/hosts and etc/resolv.conf. `address` may be unset. */
+int volumes_write_etc(const struct managed_pod *pod, const struct address *address,
+                      struct error *error);
+/* Moves a container's writable layer to the trash. */
+void volumes_discard_layer(const struct managed_pod *pod, const char *container);
+void volumes_discard_layers(const struct managed_pod *pod);
+/* Moves the pod's emptyDir volumes to the trash. */
+void volumes_discard_data(const struct managed_pod *pod);
+
+#endif

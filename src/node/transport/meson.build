@@ -1,0 +1,20 @@
+transport_inc = include_directories('include')
+transport_lib = static_library('transport',
+  files(
+    'accept.c',
+    'connection.c',
+    'connection_read.c',
+    'connection_write.c',
+    'message.c',
+    'net.c',
+    'packet_filter.c',
+    'resolve.c',
+    'sockaddr.c',
+    'token_file.c',
+    'tunnel.c',
+    'udp.c',
+    'watch.c',
+  ),
+  include_directories: transport_inc, dependencies: [base_dep, seal_dep, uv_dep, cares_dep], c_args: gnu_source)
+transport_dep = declare_dependency(link_with: transport_lib, include_directories: transport_inc,
+  dependencies: [base_dep, seal_dep, uv_dep, cares_dep])

@@ -1,0 +1,85 @@
+/* Stores the data of PersistentVolumeClaims on this node's disk, separately from pod directories.
+ * The layout under DATA_DIR is:
+ *
+ * - volumes/NAME/data: what pods mount
+ * - volumes/NAME/about: the manifest (volume/manifest.h)
+ * - volumes/.trash/TIME-NAME: deleted volumes (volume/trash.h)
+ * - volumes/.incoming/NAME/data: a copy in progress
+ * - volumes-made/NAME: a record that the volume was created
+ *
+ * `volumes` may be a separate disk. If it is not mounted, the creation records distinguish a
+ * missing volume from a new one, so that no database starts with an empty directory. Most calls can
+ * block on the disk for a long time. Names are single path components without a leading dot. */
+#ifndef SHOAL_VOLUME_H
+#define SHOAL_VOLUME_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "dirtree/dirtree.h"
+
+#define VOLUME_NAME_BYTES_MAX  256
+#define VOLUME_ABOUT_BYTES_MAX 4096
+/* Format string that takes the volume name. */
+#define VOLUME_MISSING "the data of volume %s is missing from this node; see `shoal status`"
+/* A copy or move must leave this percentage of the disk free. Below 10%, a node evicts pods
+ * (node/runtime/policy/evict.h). */
+#define VOLUME_FREE_PERCENT_MIN 12
+
+/* Appends the path of the volume's data. Returns false and appends nothing if it does not exist.
+ * Fast. */
+bool volume_find(const char *data_dir, const char *name, struct buf *path);
+/* Reads the volume's `about` file into `data`. The result is empty if it cannot be read. Fast. */
+struct bytes volume_about(const char *data_dir, const char *name,
+                          uint8_t data[static VOLUME_ABOUT_BYTES_MAX]);
+/* Durably creates the volume if it does not exist, and replaces its `about` file. A new volume is
+ * world-writable, like an emptyDir. Fails with ERROR_NOT_FOUND if the volume was created earlier
+ * and is now missing. */
+int volume_create(const char *data_dir, const char *name, struct bytes about, struct error *error);
+/* Calls `visit` with each volume and its `about` file, until it returns false. A missing volumes
+ * directory is not an error. */
+typedef bool (*volume_visit)(void *context, const char *name, struct bytes about);
+int volume_each(const char *data_dir, volume_visit visit, void *context, struct error *error);
+/* Renames a volume durably, and atomically if the file system can exchange directories. Existing
+ * data under the new name is kept as "TO-old-NUMBER". */
+int volume_rename(const char *data_dir, const char *from, const char *to, struct error *error);
+bool volume_is_name(const char *name);
+
+/* Returns true if the volume has had data on this node. `volume_create` never recreates such a
+ * volume. */
+bool volume_was_created(const char *data_dir, const char *name);
+int volume_note_created(const char *data_dir, const char *name, struct error *error);
+/* Returns true if the data directory has creation records. Without them, as after a restore onto an
+ * empty disk, `volume_was_created` is unreliable. `create` starts the records. */
+bool volume_records_exist(const char *data_dir, bool create);
+/* Makes `volume_records_exist` return false until the records are started again. A restored state
+ * may have PVCs whose volumes were deleted later, and those are no longer in the records. */
+int volume_distrust_records(const char *data_dir, struct error *error);
+
+/* Appends the staging path for a volume that comes from another node. Nothing exists at that path
+ * yet. */
+int volume_receive(const char *data_dir, const char *name, struct buf *path, struct error *error);
+/* Durably turns the staged data into the volume. Existing data is kept as "NAME-old-NUMBER". */
+int volume_accept(const char *data_dir, const char *name, struct bytes about, struct error *error);
+/* Removes staged data that was not accepted. */
+void volume_forget_received(const char *data_dir);
+/* Creates the volume from a copy of the directory `from`, which may change during the copy (see
+ * `dirtree_copy`). The volume appears only once it is complete and durable. Fails with
+ * ERROR_NO_SPACE if too little space would remain for pods. Setting `cancelled` stops the copy. */
+int volume_copy(const char *data_dir, const char *name, const char *from, struct bytes about,
+                const atomic_bool *cancelled, struct error *error);
+
+/* Calls `visit` for each volume in the trash, with its deletion time. */
+typedef void (*volume_trash_visit)(void *context, const char *name, uint64_t since_seconds,
+                                   struct bytes about);
+int volume_each_discarded(const char *data_dir, volume_trash_visit visit, void *context,
+                          struct error *error);
+/* Measures a volume's disk usage. `since_seconds` selects a trash entry, or a live volume if it is
+ * 0. Stops after about `time_ms_max`. */
+struct dirtree_size volume_measure(const char *data_dir, const char *name, uint64_t since_seconds,
+                                   uint32_t time_ms_max);
+
+#endif

@@ -1,0 +1,110 @@
+#include "volume/manifest.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "volume_internal.h"
+
+/* IDs are hex strings, because JSON numbers cannot hold 64 bits. */
+static uint64_t decode_id(const json_t *json)
+{
+    return strtoull(json_text(json), NULL, 16);
+}
+
+static json_t *encode_id(uint64_t id)
+{
+    char text[17];
+    (void)snprintf(text, sizeof(text), "%016" PRIx64, id);
+    return json_string(text);
+}
+
+/* Drops a string that does not fit, because a truncated name could match another. */
+static void decode_text(const json_t *json, char *text, size_t size_bytes)
+{
+    if (strlen(json_text(json)) < size_bytes)
+        (void)snprintf(text, size_bytes, "%s", json_text(json));
+}
+
+void volume_manifest_decode(struct bytes text, struct volume_manifest *ret_manifest)
+{
+    json_t *json = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
+    const json_t *nodes = json_object_get(json, "nodes");
+    struct volume_manifest manifest = {
+        .retain = json_is_true(json_object_get(json, "retain")),
+        .policy_version = decode_id(json_object_get(json, "policyVersion")),
+        .inode = decode_id(json_object_get(json, "inode")),
+        .moved_digest = decode_id(json_object_get(json, "movedDigest")),
+        .stale = json_is_true(json_object_get(json, "stale"))};
+    decode_text(json_object_get(json, "claim"), manifest.pvc, sizeof(manifest.pvc));
+    decode_text(json_object_get(json, "uid"), manifest.uid, sizeof(manifest.uid));
+    decode_text(json_object_get(json, "size"), manifest.size, sizeof(manifest.size));
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        volume_manifest_add_node(&manifest, decode_id(json_array_get(nodes, i)));
+    json_decref(json);
+    *ret_manifest = manifest;
+}
+
+static json_t *encode(const struct volume_manifest *manifest)
+{
+    json_t *nodes = json_array();
+    for (size_t i = 0; i < VOLUME_NODES_MAX && manifest->nodes[i] != 0; i++)
+        (void)json_array_append_new(nodes, encode_id(manifest->nodes[i]));
+    return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:b}", "claim", manifest->pvc, "uid",
+                     manifest->uid, "size", manifest->size, "retain", (int)manifest->retain,
+                     "policyVersion", encode_id(manifest->policy_version), "nodes", nodes, "inode",
+                     encode_id(manifest->inode), "movedDigest", encode_id(manifest->moved_digest),
+                     "stale", (int)manifest->stale);
+}
+
+void volume_manifest_read(const char *data_dir, const char *name,
+                          struct volume_manifest *ret_manifest)
+{
+    uint8_t data[VOLUME_ABOUT_BYTES_MAX];
+    volume_manifest_decode(volume_about(data_dir, name, data), ret_manifest);
+}
+
+int volume_manifest_write(const char *data_dir, const char *name,
+                          const struct volume_manifest *manifest, struct error *error)
+{
+    char text[VOLUME_ABOUT_BYTES_MAX];
+    json_t *json = encode(manifest);
+    size_t size_bytes = json_dumpb(json, text, sizeof(text), JSON_COMPACT);
+    json_decref(json);
+    if (size_bytes == 0 || size_bytes > sizeof(text))
+        return error_set(error, ERROR_INVALID, "cannot encode the manifest of volume %s", name);
+    return volume_set_about(data_dir, name, (struct bytes){(const uint8_t *)text, size_bytes},
+                            error);
+}
+
+bool volume_manifest_equal(const struct volume_manifest *a, const struct volume_manifest *b)
+{
+    json_t *first = encode(a), *second = encode(b);
+    bool equal = json_equal(first, second);
+    json_decref(first);
+    json_decref(second);
+    return equal;
+}
+
+bool volume_manifest_has_node(const struct volume_manifest *manifest, uint64_t node)
+{
+    for (size_t i = 0; i < VOLUME_NODES_MAX && node != 0; i++)
+        if (manifest->nodes[i] == node)
+            return true;
+    return false;
+}
+
+void volume_manifest_add_node(struct volume_manifest *manifest, uint64_t node)
+{
+    size_t end = 0;
+    if (node == 0 || volume_manifest_has_node(manifest, node))
+        return;
+    while (end < VOLUME_NODES_MAX && manifest->nodes[end] != 0)
+        end++;
+    if (end == VOLUME_NODES_MAX)
+        memmove(manifest->nodes, manifest->nodes + 1, --end * sizeof(manifest->nodes[0]));
+    manifest->nodes[end] = node;
+}

@@ -1,6 +1,0 @@
-register_inc = include_directories('include')
-register_lib = static_library('register',
-  files('acceptor.c', 'change.c', 'collector.c', 'driver.c', 'listing.c', 'proposer.c', 'records.c', 'register.c', 'report.c', 'roster.c'),
-  include_directories: register_inc, dependencies: [base_dep, wire_dep], c_args: core_args)
-register_dep = declare_dependency(link_with: register_lib, include_directories: register_inc,
-  dependencies: [base_dep, wire_dep])

@@ -1,8 +1,0 @@
-seal_inc = include_directories('include')
-seal_lib = static_library('seal',
-  files('cluster.c', 'datagram.c', 'digest.c', 'handshake.c', 'identity.c', 'pairs.c', 'random.c', 'replay.c',
-    'signer.c', 'stream.c', 'text.c', 'token.c', 'verdict.c'),
-  include_directories: seal_inc, dependencies: [base_dep, sodium_dep])
-# The pure core sees the values (seal/signer.h) and links nothing of it.
-seal_values_dep = declare_dependency(include_directories: seal_inc, dependencies: [base_dep])
-seal_dep = declare_dependency(link_with: seal_lib, include_directories: seal_inc, dependencies: [base_dep, sodium_dep])

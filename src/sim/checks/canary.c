@@ -1,0 +1,132 @@
+/* Invariant 24: a canary reaches its last step, but not before its pauses have elapsed. A partition
+ * or restart does not stop it, but a pod that fails its probe does. */
+#include <string.h>
+
+#include "base/hash.h"
+#include "model/decode/ingress.h"
+#include "sim_internal.h"
+
+#define KEY         "ingresses.networking.k8s.io/default/canary"
+#define STEPS       "10:3s, 30:3s, 60"
+#define LAST_WEIGHT 60
+/* Both pauses, minus a possible clock jump. Not checked with drift, which exceeds the pauses by
+ * now. */
+#define PAUSES_MS_MIN 4000
+/* Much longer than healing and all steps together. */
+#define WAIT_MS_MAX 60000
+/* An interval without new pods that spans several controller polls, and how often to wait for
+ * one. */
+#define STABLE_MS        3000
+#define STABLE_TRIES_MAX 20
+/* Runs for one seed in this many, because it takes 30 s of virtual time. */
+#define SEEDS_CHECKED 4
+
+struct seen {
+    uint32_t weight;
+    bool stopped;
+};
+
+static struct seen observe(struct sim *sim)
+{
+    const struct core *core = sim_any_core(sim, UINT32_MAX);
+    struct error error = ERROR_INIT;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct seen seen = {.weight = 0};
+    struct core_object object;
+    struct model_ingress ingress;
+    if (!core_object(core, KEY, &object) || model_ingress_decode(object.body, &ingress, &error) < 0)
+        return seen;
+    seen.stopped = ingress.canary.stopped[0] != '\0';
+    model_ingress_fini(&ingress);
+    const struct model_key key = model_canary_progress_key("default", object.uid);
+    if (core_object(core, model_key_format(&key, text), &object))
+        seen.weight = model_canary_progress_weight(object.body);
+    return seen;
+}
+
+static void write_canary(struct sim *sim, struct sim_node *node, uint32_t number)
+{
+    char text[512];
+    (void)snprintf(text, sizeof(text),
+                   "apiVersion: networking.k8s.io/v1\n"
+                   "kind: Ingress\n"
+                   "metadata: {name: canary, annotations: {%scanary: 'true', %s: '%s'}}\n"
+                   "spec: {defaultBackend: {service: {name: s%u, port: {number: 80}}}}\n",
+                   MODEL_INGRESS_ANNOTATION, MODEL_ANNOTATION_CANARY_STEPS, STEPS, number);
+    sim_trace(sim, "user creates a canary of w%u at m%u", number, node->index);
+    users_write_service(sim, node, number);
+    jobs_create(sim, node, KEY, text);
+}
+
+static void inject_fault(struct sim *sim, struct prng *prng)
+{
+    struct sim_node *node = &sim->nodes[prng_below(prng, sim->options.nodes)];
+    uint64_t for_ms = prng_between(prng, 100, 6000);
+    if (prng_below(prng, 2) == 0)
+        fault_crash(sim, node, for_ms);
+    else
+        sim->side[node->index] = 1;
+    (void)sim_run_until(sim, sim->now_ms + for_ms);
+    fault_heal(sim);
+}
+
+/* Runs until the canary stops or reaches `weight`, for at most `WAIT_MS_MAX`. */
+static struct seen await(struct sim *sim, uint32_t weight)
+{
+    uint64_t end_ms = sim->now_ms + WAIT_MS_MAX;
+    struct seen seen = observe(sim);
+    while (!seen.stopped && seen.weight != weight && sim->now_ms < end_ms &&
+           sim_run_until(sim, sim->now_ms + 500))
+        seen = observe(sim);
+    return seen;
+}
+
+static void probe_all(struct sim *sim, const uint8_t workload_uid[static 16], bool ready)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
+             pod = sim_pods_next(pod))
+            if (memcmp(pod->slot.workload_uid, workload_uid, 16) == 0 && !pod->stopping)
+                sim_pods_probe(sim, &sim->nodes[i], pod, ready);
+}
+
+static void check_failure(struct sim *sim, const uint8_t workload_uid[static 16])
+{
+    /* All pods must be seen Ready first, including those that move to a returning node. */
+    uint64_t started_count = UINT64_MAX;
+    for (int i = 0; i < STABLE_TRIES_MAX && started_count != sim->result->pods_started; i++) {
+        if (!sim_await_quiet(sim, "after the steps of a canary"))
+            return;
+        started_count = sim->result->pods_started;
+        (void)sim_run_until(sim, sim->now_ms + STABLE_MS);
+    }
+    probe_all(sim, workload_uid, false);
+    if (!await(sim, UINT32_MAX).stopped)
+        sim_break(sim, "invariant 24: a canary with failing pods is not stopped");
+    probe_all(sim, workload_uid, true);
+    (void)sim_await_quiet(sim, "after a canary was stopped");
+}
+
+void check_canary(struct sim *sim)
+{
+    struct prng prng;
+    struct core_object workload;
+    prng_seed(&prng, hash64_pair(sim->options.seed, 24));
+    uint32_t number = (uint32_t)prng_below(&prng, sim->workloads_count);
+    if (prng_below(&prng, SEEDS_CHECKED) != 0 || !sim_await_quiet(sim, "before a canary"))
+        return;
+    struct sim_node *node = users_pick(sim);
+    if (node == NULL || !core_object(node->core, sim->workloads[number].key, &workload))
+        return;
+    write_canary(sim, node, number);
+    (void)sim_run_until(sim, sim->now_ms + prng_between(&prng, 1000, PAUSES_MS_MIN));
+    if (observe(sim).weight == LAST_WEIGHT && !sim_has_fault(sim, SIM_FAULT_DRIFT))
+        sim_break(sim, "invariant 24: a canary reached its last step before its pauses elapsed");
+    if (sim->options.faults != 0 && sim->options.nodes > 2)
+        inject_fault(sim, &prng);
+    struct seen seen = await(sim, LAST_WEIGHT);
+    if (seen.stopped || seen.weight != LAST_WEIGHT)
+        sim_break(sim, "invariant 24: a canary with healthy pods %s at weight %u",
+                  seen.stopped ? "is stopped" : "stays", seen.weight);
+    check_failure(sim, workload.uid);
+}

@@ -1,0 +1,258 @@
+/* Invariants 10 and 18: after the faults, all nodes soon agree, with exactly one assignment per
+ * slot. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "model/decode/workload.h"
+#include "sim_internal.h"
+
+struct holders {
+    struct sim *sim;
+    const struct core_object *object;
+    struct model_workload spec;
+    uint32_t *counts; /* Indexed by ordinal. */
+    uint64_t *nodes;
+    bool all_ready, all_current, extra;
+    uint32_t extra_ordinal;
+    uint64_t extra_node;
+};
+
+static bool note_holder(void *context, const struct wire_assignment *assignment)
+{
+    struct holders *holders = context;
+    if (assignment->slot.ordinal >= holders->spec.replicas) {
+        holders->extra = true;
+        holders->extra_ordinal = assignment->slot.ordinal;
+        holders->extra_node = assignment->node;
+        return true;
+    }
+    holders->counts[assignment->slot.ordinal]++;
+    holders->nodes[assignment->slot.ordinal] = assignment->node;
+    holders->all_ready = holders->all_ready && assignment->ready;
+    holders->all_current =
+        holders->all_current && assignment->template_hash == holders->spec.template_hash;
+    return true;
+}
+
+static bool collect(struct sim *sim, struct core *core, const struct core_object *object,
+                    struct holders *holders)
+{
+    struct error error = ERROR_INIT;
+    *holders =
+        (struct holders){.sim = sim, .object = object, .all_ready = true, .all_current = true};
+    if (model_workload_decode(object->body, &holders->spec, &error) < 0)
+        return false;
+    holders->counts = MEM_NEW_ARRAY(uint32_t, holders->spec.replicas + 1);
+    holders->nodes = MEM_NEW_ARRAY(uint64_t, holders->spec.replicas + 1);
+    core_each_assignment_of(core, object->uid, note_holder, holders);
+    return true;
+}
+
+static void holders_fini(struct holders *holders)
+{
+    model_workload_fini(&holders->spec);
+    mem_free(holders->counts);
+    mem_free(holders->nodes);
+}
+
+/* Returns true if this node sees exactly one Ready, current assignment per slot (invariant 10). */
+static bool workload_settled(struct sim *sim, struct core *core, const char *key, char *reason)
+{
+    struct core_object object;
+    struct holders holders;
+    bool settled = true;
+    if (!core_object(core, key, &object))
+        return true;
+    if (!collect(sim, core, &object, &holders))
+        return false;
+    for (uint32_t i = 0; i < holders.spec.replicas && settled; i++)
+        if (holders.counts[i] != 1) {
+            (void)snprintf(reason, SIM_REASON_BYTES, "%s slot %u has %u assignments", key, i,
+                           holders.counts[i]);
+            settled = false;
+        }
+    if (settled && (!holders.all_ready || !holders.all_current || holders.extra)) {
+        if (holders.extra)
+            (void)snprintf(reason, SIM_REASON_BYTES, "%s has an extra pod in slot %u on %016llx",
+                           key, holders.extra_ordinal, (unsigned long long)holders.extra_node);
+        else
+            (void)snprintf(reason, SIM_REASON_BYTES, "%s has pods that are %s", key,
+                           !holders.all_ready ? "not Ready" : "outdated");
+        settled = false;
+    }
+    holders_fini(&holders);
+    return settled;
+}
+
+static size_t pods_of(struct sim_node *node)
+{
+    size_t count = 0;
+    for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod))
+        count += !pod->finished;
+    return count;
+}
+
+struct assignment_count {
+    bool voters_lost; /* The voter majority may be lost, so volumes may never bind. */
+    size_t count, unsettled;
+    char example[128]; /* Describes one unsettled pod. */
+};
+
+static bool count_assignment(void *context, const struct wire_assignment *assignment)
+{
+    struct assignment_count *count = context;
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
+        return true;
+    if (count->voters_lost && volumes_has(assignment) &&
+        assignment->state == WIRE_ASSIGNMENT_STATE_INTENT)
+        return true;
+    count->count++;
+    if (assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING && count->unsettled++ == 0)
+        (void)snprintf(
+            count->example, sizeof(count->example), "%.*s on %016llx, %s",
+            (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
+            (unsigned long long)assignment->node, wire_assignment_state_name(assignment->state));
+    return true;
+}
+
+/* A search for a pod's assignment, or an assignment's pod. */
+struct counterpart {
+    struct sim *sim;
+    const uint8_t *pod_uid; /* The pod whose assignment is wanted. */
+    bool found;
+    char *reason;
+};
+
+static bool find_assignment_of_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct counterpart *search = context;
+    search->found = memcmp(assignment->pod_uid, search->pod_uid, sizeof(assignment->pod_uid)) == 0;
+    return !search->found;
+}
+
+static bool find_assignment_without_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct counterpart *search = context;
+    bool has_pod = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+                   assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
+    for (uint32_t i = 0; i < search->sim->options.nodes && !has_pod; i++)
+        has_pod = search->sim->nodes[i].node_id == assignment->node &&
+                  sim_pods_find(&search->sim->nodes[i], assignment->pod_uid) != NULL;
+    if (!has_pod)
+        (void)snprintf(
+            search->reason, SIM_REASON_BYTES, "the assignment of %.*s on %016llx has no pod",
+            (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
+            (unsigned long long)assignment->node);
+    return has_pod;
+}
+
+/* Names an assignment that has no pod, or a pod that has no assignment. */
+static void explain_mismatch(struct sim *sim, struct core *core, char *reason)
+{
+    struct counterpart search = {.sim = sim, .reason = reason};
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct sim_pod *pod = sim_pods_first(&sim->nodes[i]);
+        for (; pod != NULL; pod = sim_pods_next(pod)) {
+            search.pod_uid = pod->uid;
+            search.found = false;
+            core_each_assignment(core, find_assignment_of_pod, &search);
+            if (!search.found)
+                (void)snprintf(reason, SIM_REASON_BYTES, "pod %02x%02x on m%u has no assignment",
+                               pod->uid[0], pod->uid[1], i);
+        }
+    }
+    core_each_assignment(core, find_assignment_without_pod, &search);
+}
+
+struct undecided {
+    uint64_t node;
+};
+
+/* Finds a member that is neither alive nor evictable. Its assignments still count, even if it is
+ * gone for good, like the old identity of a node that lost its disk. */
+static bool find_undecided(void *context, const struct core_member *member)
+{
+    struct undecided *undecided = context;
+    if (member->status == CORE_MEMBER_UNKNOWN || member->status == CORE_MEMBER_SUSPECT ||
+        (member->status == CORE_MEMBER_DEAD && !member->evictable))
+        undecided->node = member->node;
+    return undecided->node == 0;
+}
+
+struct core *sim_any_core(const struct sim *sim, uint32_t but)
+{
+    struct core *core = NULL;
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct undecided undecided = {.node = 0};
+        if (i == but || sim->nodes[i].core == NULL)
+            continue;
+        core = sim->nodes[i].core;
+        core_each_member(core, find_undecided, &undecided);
+        if (undecided.node == 0)
+            break; /* Prefer it to a new node that does not know who is dead. */
+    }
+    return core;
+}
+
+bool check_quiet(struct sim *sim, char *reason)
+{
+    struct core_stats first = {.objects = 0};
+    struct core_stats stats;
+    size_t pods_count = 0;
+    bool any = false;
+    struct core *core = NULL;
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct sim_node *node = &sim->nodes[i];
+        if (node->core == NULL)
+            continue;
+        core = node->core;
+        core_stats(node->core, &stats);
+        pods_count += pods_of(node);
+        if (any && stats.digest_root != first.digest_root) {
+            (void)snprintf(reason, SIM_REASON_BYTES,
+                           "the state of m%u differs from that of the preceding nodes", i);
+            return false;
+        }
+        struct undecided undecided = {.node = 0};
+        core_each_member(node->core, find_undecided, &undecided);
+        if (undecided.node != 0) {
+            (void)snprintf(reason, SIM_REASON_BYTES, "m%u does not know the status of %016llx yet",
+                           i, (unsigned long long)undecided.node);
+            return false;
+        }
+        if (any && stats.members_alive != first.members_alive) {
+            (void)snprintf(reason, SIM_REASON_BYTES,
+                           "m%u sees %u members alive, but another node sees %u", i,
+                           stats.members_alive, first.members_alive);
+            return false;
+        }
+        first = stats;
+        any = true;
+    }
+    if (core == NULL)
+        return true;
+    for (uint32_t i = 0; i < sim->workloads_count; i++)
+        if (!workload_settled(sim, core, sim->workloads[i].key, reason) ||
+            !workload_settled(sim, sim_any_core(sim, UINT32_MAX), sim->workloads[i].key, reason))
+            return false;
+    if (!jobs_settled(sim, reason) || !daemons_settled(sim, reason) ||
+        !affinity_settled(sim, reason) || !volumes_settled(sim, reason) ||
+        !statefulset_settled(sim, reason))
+        return false;
+    struct assignment_count assignments = {.voters_lost = durability_lost_disks(sim)};
+    core_each_assignment(core, count_assignment, &assignments);
+    if (assignments.unsettled > 0) {
+        (void)snprintf(reason, SIM_REASON_BYTES, "%zu pods are starting or stopping: %s",
+                       assignments.unsettled, assignments.example);
+        return false;
+    }
+    if (assignments.count != pods_count) {
+        (void)snprintf(reason, SIM_REASON_BYTES, "there are %zu assignments for %zu pods",
+                       assignments.count, pods_count);
+        explain_mismatch(sim, core, reason);
+        return false;
+    }
+    return true;
+}

@@ -1,0 +1,177 @@
+/* Invariant 9: during a rollout without a partition, Ready >= desired - maxUnavailable and total <=
+ * desired + maxSurge. The pods that actually run are counted at every pod transition. If the
+ * workload is also scaled, only slots that exist before and after count. Up to two broken templates
+ * precede the working one.
+ *
+ * Updates may be late or lost, but the check stops once a member is considered dead, because
+ * successors then start their own pods. A successor also fills a slot if the new assignment is lost
+ * or arrives 100 ms late, so the surge is checked only when updates arrive promptly. */
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "model/decode/workload.h"
+#include "sim_internal.h"
+
+#define ROLLOUTS 2
+/* In a larger cluster, counting all pods would dominate the run time. */
+#define NODES_MAX_CHECKED 100
+
+static const char *const strategies[] = {
+    "{\"rollingUpdate\":{\"maxSurge\":0,\"maxUnavailable\":1}}",
+    "{\"rollingUpdate\":{\"maxSurge\":2,\"maxUnavailable\":2}}",
+    "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}",
+    "{\"rollingUpdate\":{\"maxSurge\":\"25%\",\"maxUnavailable\":\"25%\"}}",
+};
+
+/* Returns true if the pod is stopping or draining. */
+static bool is_stopping(const struct sim_node *node, const struct sim_pod *pod)
+{
+    const struct wire_assignment *assignment =
+        node->core != NULL ? core_assignment_of_pod(node->core, pod->uid) : NULL;
+    return pod->stopping ||
+           (assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
+}
+
+static void count_pods(struct sim *sim, uint32_t *ret_ready, uint32_t *ret_total)
+{
+    const struct sim_rollout *rollout = &sim->rollout;
+    *ret_ready = *ret_total = 0;
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
+             pod = sim_pods_next(pod)) {
+            if (pod->slot.ordinal >= rollout->desired ||
+                memcmp(pod->slot.workload_uid, rollout->uid, sizeof(rollout->uid)) != 0 ||
+                is_stopping(&sim->nodes[i], pod))
+                continue;
+            *ret_ready += pod->ready;
+            *ret_total += 1;
+        }
+}
+
+void check_rollout(struct sim *sim)
+{
+    const struct sim_rollout *rollout = &sim->rollout;
+    uint32_t ready = 0, total = 0;
+    if (!rollout->checked)
+        return;
+    count_pods(sim, &ready, &total);
+    if (ready + rollout->unavailable < rollout->desired)
+        sim_break(sim, "invariant 9: %u of %u pods are Ready, but maxUnavailable is %u", ready,
+                  rollout->desired, rollout->unavailable);
+    if (!rollout->updates_lost && total > rollout->desired + rollout->surge)
+        sim_break(sim, "invariant 9: %u pods for %u slots, but maxSurge is %u", total,
+                  rollout->desired, rollout->surge);
+}
+
+void check_rollout_member(struct sim *sim, const struct sim_node *node, uint64_t node_id)
+{
+    struct core_member member;
+    if (sim->rollout.checked && core_member(node->core, node_id, &member) &&
+        (member.status == CORE_MEMBER_DEAD || member.status == CORE_MEMBER_LEFT)) {
+        sim_trace(sim, "m%u considers a member dead, so the rollout is not checked", node->index);
+        sim->rollout.checked = false;
+    }
+}
+
+/* Injects a fault that delays updates but kills no node. */
+static void inject_fault(struct sim *sim, struct prng *prng)
+{
+    struct sim_node *node = &sim->nodes[prng_below(prng, sim->options.nodes)];
+    uint64_t for_ms = prng_between(prng, 50, 400);
+    switch (prng_below(prng, 5)) {
+    case 0:
+        fault_stall(sim, node, for_ms);
+        return;
+    case 1:
+        node->disk_busy_until_ms = sim->now_ms + for_ms;
+        return;
+    case 2:
+        sim->rollout.updates_lost = true;
+        sim->loss_ppm = 50000;
+        return;
+    case 3:
+        sim->rollout.updates_lost = true;
+        sim->side[node->index] = 1;
+        (void)sim_run_until(sim, sim->now_ms + for_ms);
+        fault_heal(sim);
+        return;
+    default:
+        return;
+    }
+}
+
+/* A workload's next template and rollout strategy. */
+struct change {
+    uint32_t number, replicas;
+    const char *strategy;
+};
+
+static bool draw_change(struct sim *sim, struct prng *prng, struct change *ret_change)
+{
+    struct sim_rollout *rollout = &sim->rollout;
+    struct core_object object;
+    struct model_workload spec;
+    struct error error = ERROR_INIT;
+    struct core *core = sim_any_core(sim, UINT32_MAX);
+    uint32_t number = (uint32_t)prng_below(prng, sim->workloads_count);
+    bool scales = prng_below(prng, 3) == 0;
+    uint32_t replicas = (uint32_t)prng_between(prng, 1, 8);
+    const char *strategy = strategies[prng_below(prng, sizeof(strategies) / sizeof(strategies[0]))];
+    if (!core_object(core, sim->workloads[number].key, &object) ||
+        model_workload_decode(object.body, &spec, &error) < 0)
+        return false;
+    uint32_t before = spec.replicas;
+    model_workload_fini(&spec);
+    *rollout = (struct sim_rollout){.desired = before,
+                                    .updates_lost = sim_has_fault(sim, SIM_FAULT_REORDER)};
+    memcpy(rollout->uid, object.uid, sizeof(rollout->uid));
+    if (!scales)
+        replicas = before;
+    if (replicas < before)
+        rollout->desired = replicas;
+    *ret_change = (struct change){.number = number, .replicas = replicas, .strategy = strategy};
+    return true;
+}
+
+static void apply(struct sim *sim, const struct change *change, bool works)
+{
+    struct sim_rollout *rollout = &sim->rollout;
+    struct model_workload spec;
+    struct error error = ERROR_INIT;
+    char *body = users_body(sim, change->number, change->replicas, change->strategy);
+    if (model_workload_decode((struct bytes){(const uint8_t *)body, strlen(body)}, &spec, &error) ==
+        0) {
+        model_strategy_resolve(&spec.strategy, spec.replicas, &rollout->surge,
+                               &rollout->unavailable);
+        rollout->checked = sim->options.nodes <= NODES_MAX_CHECKED;
+        if (!works)
+            sim->broken_template = spec.template_hash;
+        model_workload_fini(&spec);
+    }
+    users_put(sim, change->number, body, change->replicas);
+    mem_free(body);
+}
+
+void check_rollouts(struct sim *sim)
+{
+    struct prng prng;
+    struct change change;
+    uint32_t loss_ppm = sim->loss_ppm;
+    prng_seed(&prng, hash64_pair(sim->options.seed, 16));
+    for (int i = 0; i < ROLLOUTS && sim_await_quiet(sim, "before a rollout"); i++) {
+        sim->loss_ppm = 0;
+        if (!draw_change(sim, &prng, &change))
+            continue;
+        for (uint64_t failed = prng_below(&prng, 3); failed > 0; failed--) {
+            apply(sim, &change, false);
+            (void)sim_run_until(sim, sim->now_ms + prng_between(&prng, 100, 3000));
+        }
+        apply(sim, &change, true);
+        if (sim->options.faults != 0)
+            inject_fault(sim, &prng);
+        (void)sim_await_quiet(sim, "after a rollout");
+        sim->rollout.checked = false;
+    }
+    sim->loss_ppm = loss_ppm;
+}

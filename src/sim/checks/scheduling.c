@@ -1,0 +1,97 @@
+/* Invariants that hold on every node at all times: hard constraints (12) and reasons for pending
+ * slots (17). */
+#include <string.h>
+
+#include "model/decode/workload.h"
+#include "sim_internal.h"
+
+/* Every third workload selects nodes with a fast disk, which are the even ones. */
+bool sim_wants_fast(uint32_t workload)
+{
+    return workload % 3 == 2;
+}
+
+bool sim_is_fast(uint32_t node)
+{
+    return node % 2 == 0;
+}
+
+/* Invariant 12: hard constraints are never violated. */
+void check_constraints(struct sim *sim, const struct sim_node *node,
+                       const struct wire_assignment *assignment)
+{
+    for (uint32_t i = 0; i < sim->workloads_count; i++) {
+        const char *key = sim->workloads[i].key;
+        if (strlen(key) == assignment->workload_key.size_bytes &&
+            memcmp(key, assignment->workload_key.data, assignment->workload_key.size_bytes) == 0 &&
+            sim_wants_fast(i) && !sim_is_fast(node->index))
+            sim_break(sim, "invariant 12: m%u runs a pod of %s, which its selector excludes",
+                      node->index, key);
+    }
+}
+
+struct ready_slots {
+    bool ready[1024];
+};
+
+static bool note_ready(void *context, const struct wire_assignment *assignment)
+{
+    struct ready_slots *slots = context;
+    if (assignment->ready && assignment->slot.ordinal < 1024)
+        slots->ready[assignment->slot.ordinal] = true;
+    return true;
+}
+
+static void check_workload(struct sim *sim, struct sim_node *node, const char *key)
+{
+    struct core_object object;
+    struct model_workload spec;
+    struct error error = ERROR_INIT;
+    struct ready_slots slots = {.ready = {false}};
+    uint8_t uid[16];
+    char text[512];
+    if (!core_object(node->core, key, &object) ||
+        model_workload_decode(object.body, &spec, &error) < 0)
+        return;
+    memcpy(uid, object.uid, sizeof(uid));
+    core_each_assignment_of(node->core, uid, note_ready, &slots);
+    for (uint32_t i = 0; i < spec.replicas && i < 1024; i++) {
+        (void)core_why_pending(node->core, uid, i, text, sizeof(text));
+        if (!slots.ready[i] && text[0] == '\0')
+            sim_break(sim, "invariant 17: m%u gives no reason why slot %u of %s is pending",
+                      node->index, i, key);
+    }
+    model_workload_fini(&spec);
+}
+
+static bool backs_off(const struct sim *sim, struct core *core)
+{
+    struct core_object object;
+    char text[512];
+    for (uint32_t i = 0; i < sim->workloads_count; i++) {
+        bool there = core_object(core, sim->workloads[i].key, &object);
+        for (uint32_t k = 0; there && k < sim->workloads[i].replicas; k++)
+            if (strstr(core_why_pending(core, object.uid, k, text, sizeof(text)), "back-off") !=
+                NULL)
+                return true;
+    }
+    return false;
+}
+
+bool sim_backs_off(const struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        if (sim->nodes[i].core != NULL && backs_off(sim, sim->nodes[i].core))
+            return true;
+    return false;
+}
+
+void check_reasons(struct sim *sim)
+{
+    uint32_t number = (uint32_t)prng_below(&sim->prng, sim->options.nodes);
+    struct sim_node *node = &sim->nodes[number];
+    if (node->core == NULL || node->stalled || sim->workloads_count == 0)
+        return;
+    uint32_t workload = (uint32_t)prng_below(&sim->prng, sim->workloads_count);
+    check_workload(sim, node, sim->workloads[workload].key);
+}

@@ -1,0 +1,313 @@
+/* A simulated node: its power, its agent's core, a disk that loses unsynced writes, and pods that
+ * outlive the agent. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "scenario/absences.h"
+#include "scenario/stats.h"
+#include "sim_internal.h"
+
+static uint64_t drifted_ms(const struct sim_node *node, uint64_t now_ms)
+{
+    return (uint64_t)((int64_t)now_ms + (int64_t)now_ms * node->drift_ppm / 1000000);
+}
+
+/* Returns the first virtual time at which the node's clock shows `boot_ms`. */
+static uint64_t undrifted_ms(const struct sim_node *node, boot_ms_t boot_ms)
+{
+    if (node->drift_ppm == 0)
+        return boot_ms;
+    uint64_t now_ms = (uint64_t)((int64_t)boot_ms * 1000000 / (1000000 + node->drift_ppm));
+    while (drifted_ms(node, now_ms) >= boot_ms)
+        now_ms--;
+    while (drifted_ms(node, now_ms) < boot_ms)
+        now_ms++;
+    return now_ms;
+}
+
+static void notice(struct sim *sim, struct sim_node *node, const struct effect *effect)
+{
+    const char *key = (const char *)effect->key.data;
+    uint64_t node_id = 0;
+    if (effect->table == EFFECT_TABLE_OBJECT) {
+        check_object(sim, node, key);
+        stats_object(sim, node, key);
+        absences_check_object(sim, node, key);
+    } else if (effect->table == EFFECT_TABLE_MEMBER) {
+        for (size_t i = 0; i < effect->key.size_bytes; i++)
+            node_id = node_id << 8 | effect->key.data[i];
+        stats_member(sim, node, node_id);
+        check_rollout_member(sim, node, node_id);
+    }
+}
+
+static void apply_effect(struct sim *sim, struct sim_node *node, const struct effect *effect,
+                         struct buf *batch, uint64_t *sequence)
+{
+    switch (effect->kind) {
+    case EFFECT_DATAGRAM:
+        sim_send_datagram(sim, node->index, effect);
+        return;
+    case EFFECT_STREAM:
+        if (!copies_receive(sim, node->index, effect))
+            sim_send_stream(sim, node->index, effect);
+        return;
+    case EFFECT_WATCH:
+        sim_watch(sim, node, effect);
+        return;
+    case EFFECT_PERSIST:
+        sim_disk_collect(batch, effect);
+        *sequence = node->requested_sequence = effect->sequence;
+        return;
+    case EFFECT_POD_START:
+        sim_pods_start(sim, node, effect);
+        return;
+    case EFFECT_POD_STOP:
+        sim_pods_stop(sim, node, effect);
+        return;
+    case EFFECT_POD_UNTIL:
+        sim_pods_limit(sim, node, effect, undrifted_ms(node, effect->until_boot_ms));
+        return;
+    case EFFECT_REPLY:
+        if (!leases_reply(sim, effect))
+            users_reply(sim, node, effect);
+        return;
+    case EFFECT_NOTIFY:
+        notice(sim, node, effect);
+        return;
+    case EFFECT_FATAL:
+        sim_break(sim, "node %u reports a fatal error: %s", node->index,
+                  (const char *)effect->text.data);
+        return;
+    case EFFECT_SERVICES:
+        (void)core_services(node->core);
+        return;
+    case EFFECT_TRACK: /* There is no simulated server to track. */
+    case EFFECT_KEYS:  /* The simulated network is not encrypted. */
+        return;
+    case EFFECT_TRACE:
+        sim_trace(sim, "m%u %s", node->index, (const char *)effect->text.data);
+        return;
+    }
+    UNREACHABLE();
+}
+
+static void plan_wake(struct sim *sim, struct sim_node *node)
+{
+    boot_ms_t deadline_ms = core_deadline(node->core);
+    if (deadline_ms == BOOT_MS_NEVER)
+        return;
+    deadline_ms = undrifted_ms(node, deadline_ms);
+    if (deadline_ms < sim->now_ms)
+        deadline_ms = sim->now_ms;
+    if (deadline_ms == node->wake_at_ms)
+        return;
+    node->wake_at_ms = deadline_ms;
+    struct sim_event event = {.kind = SIM_WAKE,
+                              .to = node->index,
+                              .from = node->index,
+                              .incarnation = node->incarnation,
+                              .number = ++node->wake_number,
+                              .at_ms = deadline_ms};
+    sim_schedule(sim, &event);
+}
+
+struct instant node_now(const struct sim *sim, const struct sim_node *node)
+{
+    uint64_t boot_ms = drifted_ms(node, sim->now_ms);
+    return (struct instant){.boot_ms = boot_ms,
+                            .wall_ms = SIM_EPOCH_WALL_MS + boot_ms + (uint64_t)node->clock_skew_ms};
+}
+
+void node_step(struct sim *sim, struct sim_node *node, const struct event *event)
+{
+    struct buf batch = BUF_INIT;
+    uint64_t sequence = 0;
+    ASSERT(node->core != NULL);
+    sim->result->steps++;
+    effects_clear(&sim->effects);
+    core_step(node->core, node_now(sim, node), event, &sim->effects);
+    sim->hash = hash64_pair(sim->hash, sim->now_ms ^ (uint64_t)node->index << 40);
+    sim->hash = effects_hash(&sim->effects, sim->hash);
+    for (size_t i = 0; i < sim->effects.count; i++)
+        apply_effect(sim, node, &sim->effects.items[i], &batch, &sequence);
+    sim_disk_commit(sim, node, &batch, sequence);
+    buf_fini(&batch);
+    plan_wake(sim, node);
+    /* Validate often enough to catch a violation near its cause, but rarely enough to stay fast. */
+    if (sim->options.cron_runs == 0 && /* workloads/cron_soak.c validates at each sample. */
+        sim->result->steps % (sim->options.nodes <= SIM_SMALL_NODES ? 997 : 99991) == 0)
+        core_validate(node->core);
+}
+
+void node_boot(struct sim *sim, struct sim_node *node)
+{
+    char name[16];
+    if (node->core != NULL || !node->powered)
+        return;
+    struct core_config *config = MEM_NEW(struct core_config);
+    node->incarnation++;
+    node->generation++;
+    node->wake_at_ms = BOOT_MS_NEVER;
+    node_configure(sim, node, name, config);
+    absences_configure(sim, node, config);
+    soak_configure(sim, config);
+    node->core = core_new(config, node_now(sim, node));
+    mem_free(config);
+    sim_trace(sim, "m%u starts its agent, generation %u", node->index, (unsigned)node->generation);
+    sim_disk_restore(sim, node);
+    node_step(sim, node, &(struct event){.kind = EVENT_START});
+    sim_pods_adopt(sim, node);
+    node_step(sim, node, &(struct event){.kind = EVENT_ADOPTION_DONE});
+}
+
+static bool is_about_pod(enum sim_event_kind kind)
+{
+    return kind == SIM_POD_READY || kind == SIM_POD_ENDED || kind == SIM_POD_GONE;
+}
+
+void node_kill_agent(struct sim *sim, struct sim_node *node)
+{
+    if (node->core == NULL)
+        return;
+    sim_trace(sim, "m%u: the agent is killed", node->index);
+    core_free(node->core);
+    node->core = NULL;
+    node->stalled = false;
+    sim_disk_die(sim, node);
+    node->incarnation++;
+    node->watched = SIM_NO_NODE;
+    if (node->powered)
+        sim_close_watches(sim, node);
+    memset(node->is_shown, 0, sizeof(node->is_shown));
+    for (size_t i = 0; i < node->parked_count; i++) {
+        /* Pods keep running without the agent. */
+        if (is_about_pod(node->parked[i].kind))
+            sim_pods_deliver(sim, node, &node->parked[i]);
+        sim_release(node->parked[i].payload);
+    }
+    node->parked_count = 0;
+}
+
+void node_power_off(struct sim *sim, struct sim_node *node)
+{
+    leases_power_off(sim, node);
+    sim_trace(sim, "m%u loses power", node->index);
+    node->powered = false;
+    node_kill_agent(sim, node);
+    sim_pods_lose(node);
+}
+
+static void park(struct sim_node *node, const struct sim_event *event)
+{
+    MEM_GROW(node->parked, node->parked_count, node->parked_capacity);
+    node->parked[node->parked_count++] = *event;
+}
+
+static void resume(struct sim *sim, struct sim_node *node)
+{
+    struct sim_event *parked = node->parked;
+    size_t parked_count = node->parked_count;
+    node->parked = NULL;
+    node->parked_count = node->parked_capacity = 0;
+    node->stalled = false;
+    sim_trace(sim, "m%u resumes", node->index);
+    node->wake_at_ms = BOOT_MS_NEVER;
+    node_step(sim, node, &(struct event){.kind = EVENT_TIMER});
+    for (size_t i = 0; i < parked_count; i++)
+        node_deliver(sim, node, &parked[i]);
+    mem_free(parked);
+}
+
+static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim_event *event)
+{
+    struct event out = {.address = event->address, .payload = event->payload};
+    out.node = sim->nodes[event->from].node_id;
+    switch (event->kind) {
+    case SIM_DATAGRAM:
+        out.kind = EVENT_DATAGRAM;
+        break;
+    case SIM_STREAM:
+        out.kind = EVENT_STREAM;
+        break;
+    case SIM_STREAM_FAILED:
+        out.kind = EVENT_STREAM_FAILED;
+        out.node = event->number;
+        break;
+    case SIM_WATCH_LOST:
+        out.kind = EVENT_WATCH_LOST;
+        out.node = event->number;
+        break;
+    case SIM_REJECTED:
+        out.kind = EVENT_UNREACHABLE;
+        out.refused = true;
+        break;
+    case SIM_PERSISTED:
+        sim_disk_apply(sim, node, event->payload);
+        node->persisted_sequence = event->number;
+        out = (struct event){.kind = EVENT_PERSISTED, .sequence = event->number};
+        break;
+    default:
+        if (event->number != node->wake_number)
+            return;
+        node->wake_at_ms = BOOT_MS_NEVER;
+        out = (struct event){.kind = EVENT_TIMER};
+        break;
+    }
+    node_step(sim, node, &out);
+}
+
+void node_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event)
+{
+    if (event->kind == SIM_POD_UNTIL) {
+        sim_pods_expire(sim, node, event);
+    } else if (event->kind == SIM_BOOT) {
+        if (event->incarnation != node->incarnation)
+            return; /* It has been started in the meantime. */
+        node->powered = true;
+        node_boot(sim, node);
+    } else if (event->kind == SIM_RESUME) {
+        if (node->stalled && node->core != NULL)
+            resume(sim, node);
+    } else if (is_about_pod(event->kind)) {
+        if (node->stalled) {
+            park(node, event);
+            return;
+        }
+        sim_pods_deliver(sim, node, event);
+    } else if (node->core != NULL && event->incarnation == node->incarnation) {
+        if (node->stalled) {
+            park(node, event);
+            return;
+        }
+        deliver_now(sim, node, event);
+    }
+    sim_release(event->payload);
+}
+
+void node_init(struct sim *sim, uint32_t index)
+{
+    struct sim_node *node = &sim->nodes[index];
+    node->index = index;
+    node->node_id = hash64(&index, sizeof(index), 77) | 1;
+    node->generation = 1000;
+    node->powered = true;
+    node->watched = SIM_NO_NODE;
+    node->clock_skew_ms = (int64_t)prng_below(&sim->prng, 100);
+    RB_INIT(&node->disk);
+    RB_INIT(&node->pods);
+    RB_INIT(&node->slots);
+    RB_INIT(&node->deleted);
+}
+
+void node_fini(struct sim *sim, struct sim_node *node)
+{
+    core_free(node->core);
+    sim_pods_lose(node);
+    node_lose_disk(sim, node);
+    for (size_t i = 0; i < node->parked_count; i++)
+        sim_release(node->parked[i].payload);
+    mem_free(node->parked);
+}

@@ -1,0 +1,245 @@
+/* The simulated container runtime. Pods take time to become Ready and to stop, and outlive the
+ * agent. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "scenario/stats.h"
+#include "sim_internal.h"
+
+static int compare_pods(const struct sim_pod *a, const struct sim_pod *b)
+{
+    return memcmp(a->uid, b->uid, sizeof(a->uid));
+}
+
+TREE_GENERATE(sim_pods, sim_pod, link, compare_pods)
+
+struct sim_pod *sim_pods_first(struct sim_node *node)
+{
+    return RB_MIN(sim_pods, &node->pods);
+}
+
+struct sim_pod *sim_pods_next(struct sim_pod *pod)
+{
+    return RB_NEXT(sim_pods, NULL, pod);
+}
+
+struct sim_pod *sim_pods_find(struct sim_node *node, const uint8_t uid[static 16])
+{
+    struct sim_pod probe;
+    memcpy(probe.uid, uid, sizeof(probe.uid));
+    return RB_FIND(sim_pods, &node->pods, &probe);
+}
+
+static void drop_pod(struct sim_node *node, struct sim_pod *pod)
+{
+    node->used_cpu_milli -= pod->cpu_milli;
+    node->used_memory_bytes -= pod->memory_bytes;
+    RB_REMOVE(sim_pods, &node->pods, pod);
+    sim_release(pod->tag);
+    mem_free(pod);
+}
+
+static void schedule_pod(struct sim *sim, struct sim_node *node, const uint8_t uid[static 16],
+                         enum sim_event_kind kind, uint64_t in_ms)
+{
+    struct sim_event event = {.kind = kind,
+                              .to = node->index,
+                              .from = node->index,
+                              .at_ms = sim->now_ms + in_ms,
+                              .incarnation = 0};
+    memcpy(event.pod_uid, uid, sizeof(event.pod_uid));
+    sim_schedule(sim, &event);
+}
+
+void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect *effect)
+{
+    struct wire_arena arena;
+    struct wire_assignment assignment;
+    wire_arena_init(&arena, (size_t)1 << 20);
+    ASSERT(wire_assignment_decode(effect->payload, &arena, &assignment) == WIRE_OK);
+    if (sim_pods_find(node, effect->pod_uid) != NULL) {
+        sim_break(sim, "node %u gets a request to start a pod that is already running",
+                  node->index);
+    } else {
+        struct sim_pod *pod = MEM_NEW(struct sim_pod);
+        memcpy(pod->uid, effect->pod_uid, sizeof(pod->uid));
+        pod->tag = sim_copy(effect->payload);
+        pod->slot = assignment.slot;
+        pod->slot.unknown = (struct bytes){.data = NULL};
+        pod->generation = assignment.object_generation;
+        pod->template_hash = assignment.template_hash;
+        pod->in_statefulset = statefulset_has(&assignment);
+        pod->cpu_milli = assignment.requests.cpu_milli;
+        pod->memory_bytes = assignment.requests.memory_bytes;
+        RB_INSERT(sim_pods, &node->pods, pod);
+        node->used_cpu_milli += pod->cpu_milli;
+        node->used_memory_bytes += pod->memory_bytes;
+        sim->result->pods_started++;
+        sim->stats->pods_started++;
+        check_pod_started(sim, node, &assignment);
+        check_rollout(sim);
+        sim_trace(sim, "m%u starts %.*s, slot %u of %.*s", node->index,
+                  (int)assignment.pod_name.size_bytes, (const char *)assignment.pod_name.data,
+                  assignment.slot.ordinal, (int)assignment.workload_key.size_bytes,
+                  (const char *)assignment.workload_key.data);
+        schedule_pod(sim, node, pod->uid, SIM_POD_READY, prng_between(&sim->prng, 20, 300));
+        if (jobs_has(&assignment))
+            schedule_pod(sim, node, pod->uid, SIM_POD_ENDED,
+                         prng_between(&sim->job_prng, 300, 3000));
+        uint64_t runs_ms = once_pod_started(sim, pod, &assignment);
+        if (runs_ms > 0)
+            schedule_pod(sim, node, pod->uid, SIM_POD_ENDED, runs_ms);
+    }
+    wire_arena_fini(&arena);
+}
+
+void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *effect)
+{
+    struct sim_pod *pod = sim_pods_find(node, effect->pod_uid);
+    if (pod != NULL && pod->stopping)
+        return;
+    if (pod != NULL)
+        pod->stopping = true;
+    check_rollout(sim);
+    check_drained(sim, node, effect->pod_uid);
+    sim->stats->pods_stopped++;
+    sim_trace(sim, "m%u stops pod %02x%02x: %s", node->index, effect->pod_uid[0],
+              effect->pod_uid[1], (const char *)effect->text.data);
+    schedule_pod(sim, node, effect->pod_uid, SIM_POD_GONE, prng_between(&sim->prng, 1, 500));
+}
+
+static void report_pod(struct sim *sim, struct sim_node *node, enum event_kind kind,
+                       const uint8_t uid[static 16], enum wire_assignment_state state, bool ready,
+                       struct bytes tag)
+{
+    struct event event = {.kind = kind, .payload = tag, .pod = {.state = state, .ready = ready}};
+    memcpy(event.pod.pod_uid, uid, 16);
+    event.pod.ip[10] = event.pod.ip[11] = 0xff;
+    event.pod.ip[12] = 10;
+    node_step(sim, node, &event);
+}
+
+static enum wire_assignment_state state_of(const struct sim_pod *pod)
+{
+    return pod->stopping   ? WIRE_ASSIGNMENT_STATE_STOPPING
+           : pod->failed   ? WIRE_ASSIGNMENT_STATE_FAILED
+           : pod->finished ? WIRE_ASSIGNMENT_STATE_SUCCEEDED
+           : pod->ready    ? WIRE_ASSIGNMENT_STATE_RUNNING
+                           : WIRE_ASSIGNMENT_STATE_STARTING;
+}
+
+void sim_pods_probe(struct sim *sim, struct sim_node *node, struct sim_pod *pod, bool ready)
+{
+    pod->ready = ready;
+    check_rollout(sim);
+    if (node->core != NULL)
+        report_pod(sim, node, EVENT_POD_STATUS, pod->uid, state_of(pod), ready,
+                   (struct bytes){.data = NULL});
+}
+
+static void end_pod(struct sim *sim, struct sim_node *node, struct sim_pod *pod)
+{
+    struct wire_arena arena;
+    struct wire_assignment assignment;
+    wire_arena_init(&arena, (size_t)1 << 20);
+    ASSERT(wire_assignment_decode(pod->tag, &arena, &assignment) == WIRE_OK);
+    pod->finished = true;
+    pod->ready = false;
+    pod->failed = jobs_has(&assignment) ? jobs_pod_fails(sim, &assignment)
+                                        : pod->is_cron_run && prng_below(&sim->job_prng, 8) == 0;
+    node->used_cpu_milli -= pod->cpu_milli;
+    node->used_memory_bytes -= pod->memory_bytes;
+    pod->cpu_milli = pod->memory_bytes = 0;
+    sim_trace(sim, "m%u: %.*s has %s", node->index, (int)assignment.pod_name.size_bytes,
+              (const char *)assignment.pod_name.data, pod->failed ? "failed" : "succeeded");
+    wire_arena_fini(&arena);
+    if (node->core != NULL)
+        report_pod(sim, node, EVENT_POD_STATUS, pod->uid, state_of(pod), false,
+                   (struct bytes){.data = NULL});
+}
+
+void sim_pods_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event)
+{
+    struct sim_pod *pod = sim_pods_find(node, event->pod_uid);
+    if (event->kind == SIM_POD_ENDED) {
+        if (pod != NULL && !pod->stopping)
+            end_pod(sim, node, pod);
+        return;
+    }
+    if (event->kind == SIM_POD_READY) {
+        if (pod != NULL && !pod->stopping && pod->template_hash != sim->broken_template)
+            sim_pods_probe(sim, node, pod, !pod->late);
+        return;
+    }
+    if (pod != NULL)
+        drop_pod(node, pod);
+    check_rollout(sim);
+    if (node->core != NULL)
+        report_pod(sim, node, EVENT_POD_STATUS, event->pod_uid, WIRE_ASSIGNMENT_STATE_RELEASED,
+                   false, (struct bytes){.data = NULL});
+}
+
+static void start_again(struct sim *sim, struct sim_node *node, struct sim_pod *pod)
+{
+    struct wire_arena arena;
+    struct wire_assignment assignment;
+    wire_arena_init(&arena, (size_t)1 << 20);
+    ASSERT(wire_assignment_decode(pod->tag, &arena, &assignment) == WIRE_OK);
+    pod->late = false;
+    sim_trace(sim, "m%u starts %.*s again", node->index, (int)assignment.pod_name.size_bytes,
+              (const char *)assignment.pod_name.data);
+    statefulset_pod_started(sim, node, &assignment);
+    (void)once_pod_started(sim, pod, &assignment);
+    schedule_pod(sim, node, pod->uid, SIM_POD_READY, prng_between(&sim->prng, 20, 300));
+    wire_arena_fini(&arena);
+}
+
+void sim_pods_limit(struct sim *sim, struct sim_node *node, const struct effect *effect,
+                    uint64_t at_ms)
+{
+    struct sim_pod *pod = sim_pods_find(node, effect->pod_uid);
+    if (pod == NULL)
+        return;
+    pod->until_boot_ms = effect->until_boot_ms;
+    if (pod->late && !pod->stopping && pod->until_boot_ms > node_now(sim, node).boot_ms)
+        start_again(sim, node, pod);
+    schedule_pod(sim, node, pod->uid, SIM_POD_UNTIL, at_ms > sim->now_ms ? at_ms - sim->now_ms : 0);
+}
+
+void sim_pods_expire(struct sim *sim, struct sim_node *node, const struct sim_event *event)
+{
+    struct sim_pod *pod = sim_pods_find(node, event->pod_uid);
+    if (pod == NULL || pod->finished || pod->until_boot_ms > node_now(sim, node).boot_ms)
+        return;
+    sim_trace(sim, "m%u: the shim stops pod %02x%02x at its deadline", node->index, pod->uid[0],
+              pod->uid[1]);
+    if (node->core == NULL || pod->stopping) {
+        drop_pod(node, pod);
+        return;
+    }
+    pod->late = true;
+    pod->ready = false;
+    schedule_pod(sim, node, pod->uid, SIM_POD_READY, 1); /* Reports it as not ready. */
+}
+
+void sim_pods_adopt(struct sim *sim, struct sim_node *node)
+{
+    struct sim_pod *pod = NULL;
+    struct sim_pod *next = NULL;
+    RB_FOREACH_SAFE (pod, sim_pods, &node->pods, next)
+        if (pod->late)
+            drop_pod(node, pod);
+    RB_FOREACH (pod, sim_pods, &node->pods)
+        report_pod(sim, node, EVENT_POD_ADOPTED, pod->uid, state_of(pod),
+                   pod->ready && !pod->stopping, pod->tag);
+}
+
+void sim_pods_lose(struct sim_node *node)
+{
+    struct sim_pod *pod = NULL;
+    while ((pod = RB_ROOT(&node->pods)) != NULL) {
+        check_pod_interrupted(node, pod);
+        drop_pod(node, pod);
+    }
+}

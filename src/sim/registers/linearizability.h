@@ -1,0 +1,46 @@
+/* A linearizability checker for the history of one register: Wing and Gong 1993 with Lowe's
+ * memoization (2017), as in Porcupine. The register starts empty (sequence 0), and its values have
+ * consecutive sequences and unique tags. After a register may have been freed (proto/registers.md
+ * 6.3), its first value may have any sequence above all earlier ones. */
+#ifndef SHOAL_SIM_REGISTERS_LINEARIZABILITY_H
+#define SHOAL_SIM_REGISTERS_LINEARIZABILITY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define LINEAR_OPERATIONS_MAX 64
+/* The smallest ballot counter. A history without such a sequence or a deletion must count from
+ * 1. */
+#define LINEAR_JUMP_MIN    (UINT64_C(1) << 40)
+#define LINEAR_NO_RESPONSE UINT64_MAX
+
+enum linear_kind {
+    LINEAR_READ,  /* Observed (`sequence`, `tag`) through a read or a conflict. */
+    LINEAR_WRITE, /* Wrote (`sequence`, `tag`) over `sequence` - 1. */
+    /* A write with an unknown outcome. It happened at most once, at any time after its call. */
+    LINEAR_MAYBE,
+    LINEAR_DELETE,       /* Removed the value. */
+    LINEAR_MAYBE_DELETE, /* A deletion with an unknown outcome. */
+};
+
+struct linear_operation {
+    enum linear_kind kind;
+    uint64_t call_us, return_us; /* `LINEAR_NO_RESPONSE` if the outcome is unknown. */
+    uint64_t sequence, tag;      /* Unused for `LINEAR_MAYBE`. */
+    bool checks; /* A `LINEAR_MAYBE` or deletion requires the sequence `expected`. */
+    uint64_t expected;
+};
+
+enum linear_verdict {
+    LINEAR_HOLDS,
+    LINEAR_BROKEN,
+    LINEAR_TOO_LARGE, /* Undecided, because the search exceeded its limit. */
+};
+
+/* Checks at most `LINEAR_OPERATIONS_MAX` operations. The cost is exponential in the number of
+ * overlapping completed operations, up to 2^20 states, and linear in those with unknown
+ * outcomes. */
+enum linear_verdict linear_check(const struct linear_operation *operations, size_t count);
+
+#endif

@@ -1,0 +1,88 @@
+/* Scenario files, which have one statement per line. Virtual time passes only in `run` and `await`.
+ * A file is parsed once and run for many seeds. The comment on each verb lists the fields that it
+ * uses. */
+#ifndef SHOAL_SIM_SCENARIO_SCRIPT_H
+#define SHOAL_SIM_SCENARIO_SCRIPT_H
+
+#include "sim/sim.h"
+
+#define SCRIPT_STATEMENTS_MAX 512
+#define SCRIPT_SETS_MAX       3
+#define SCRIPT_RANGES_MAX     8
+
+enum script_verb {
+    SCRIPT_START,     /* sets[0] */
+    SCRIPT_INTRODUCE, /* sets[0] */
+    SCRIPT_KILL,
+    SCRIPT_POWER_OFF,
+    SCRIPT_RESTART,
+    SCRIPT_STALL,     /* sets[0], ms */
+    SCRIPT_PARTITION, /* sets */
+    SCRIPT_ONE_WAY,
+    SCRIPT_BRIDGE, /* sets[0] | sets[1] via sets[2] */
+    SCRIPT_HEAL,
+    SCRIPT_LOSS,     /* number: ppm */
+    SCRIPT_ABSENCES, /* count: rounds */
+    SCRIPT_NO_SEEDS,
+    SCRIPT_RUN,     /* ms */
+    SCRIPT_AWAIT,   /* condition, sets[0], ms, median_ms */
+    SCRIPT_UPDATES, /* count, every ms, number: bytes */
+    SCRIPT_APPLY,   /* count: replicas */
+    SCRIPT_RESET,
+    SCRIPT_EXPECT, /* metric, comparison, value */
+    SCRIPT_REPEAT, /* count; jump: the matching end */
+    SCRIPT_END,    /* jump: the matching repeat */
+};
+
+enum script_condition {
+    SCRIPT_AGREED,       /* Every running node sees exactly the running nodes alive. */
+    SCRIPT_FIRST_DEAD,   /* Some node considers the whole set dead. */
+    SCRIPT_ALL_DEAD,     /* All other nodes consider the set dead. */
+    SCRIPT_RESTART_SEEN, /* All other nodes know the set's current generations. */
+    SCRIPT_DELIVERED,    /* Every running node has every update. */
+    SCRIPT_SETTLED,      /* All nodes agree, with one Ready pod per slot. */
+};
+
+struct script_set {
+    struct {
+        uint32_t first, last;
+    } ranges[SCRIPT_RANGES_MAX];
+    uint32_t ranges_count;
+    uint32_t random_count; /* The number of random nodes, or 0 to use the ranges. */
+    bool all, same;        /* `same` repeats the last random set. */
+};
+
+struct script_statement {
+    uint32_t line;
+    enum script_verb verb;
+    enum script_condition condition;
+    struct script_set sets[SCRIPT_SETS_MAX];
+    uint32_t sets_count;
+    uint64_t ms, median_ms;
+    uint64_t count, number;
+    char metric[32];
+    char comparison; /* '<' at most, '>' at least, '=' equal. */
+    double value;
+    uint32_t jump;
+    /* Results of all runs: milliseconds for `await`, or the metric for `expect`. */
+    double *measures;
+    size_t measures_count, measures_capacity;
+};
+
+struct script {
+    const char *path;
+    uint32_t nodes;
+    struct script_statement statements[SCRIPT_STATEMENTS_MAX];
+    uint32_t statements_count;
+};
+
+/* Returns NULL after printing "FILE:LINE: error" to stderr. */
+struct script *script_load(const char *path);
+void script_free(struct script *script);
+/* Prints the measurements of each statement. Returns false if a median exceeds its limit. */
+bool script_report(struct script *script);
+
+struct sim;
+void script_run(struct sim *sim, struct script *script);
+
+#endif

@@ -1,0 +1,62 @@
+/* Measurements of a run: failure detection, update latency and traffic. `stats_reset` starts a new
+ * window. Invariant: `latencies_count` is the sum of all `seen_count` values. */
+#ifndef SHOAL_SIM_SCENARIO_STATS_H
+#define SHOAL_SIM_SCENARIO_STATS_H
+
+#include "sim_internal.h"
+
+#define STATS_UPDATES_MAX 4096
+#define STATS_SAMPLE_MS   100
+
+/* One write, to a unique key so that none supersedes another. */
+struct stats_update {
+    uint64_t at_ms;
+    uint32_t number, seen_count; /* `seen_count` nodes have it. */
+    uint8_t *seen;               /* One bit per node; owned. */
+};
+
+/* The minimum and maximum number of members that any running node sees alive. */
+struct stats_sample {
+    uint64_t at_ms;
+    uint32_t running_count, alive_min, alive_max;
+};
+
+struct stats {
+    uint64_t begin_ms, begin_datagrams, begin_datagram_bytes, begin_streams, begin_stream_bytes;
+    uint64_t deaths;          /* Times that any member declared another dead. */
+    uint64_t false_positives; /* Deaths of nodes that had no fault. */
+    /* False positives declared by nodes that had no fault either. */
+    uint64_t false_positives_minus;
+    uint64_t false_evictions; /* Nodes without a fault that became evictable. */
+    uint64_t pods_started, pods_stopped;
+    struct stats_update *updates;
+    size_t updates_count, updates_capacity;
+    uint32_t updates_numbered;
+    uint32_t *latencies_ms; /* Delivery time for each (write, node) pair. */
+    size_t latencies_count, latencies_capacity;
+    struct stats_sample *samples;
+    size_t samples_count, samples_capacity;
+};
+
+void stats_init(struct sim *sim);
+void stats_free(struct sim *sim);
+void stats_reset(struct sim *sim);
+/* Call when a node's view of a member or an object changes. */
+void stats_member(struct sim *sim, const struct sim_node *node, uint64_t node_id);
+void stats_object(struct sim *sim, const struct sim_node *node, const char *key);
+/* Starts tracking a write to a new key, and returns its number. */
+uint32_t stats_update(struct sim *sim, char key[static 64]);
+/* Returns true if every running node has every update of the window. */
+bool stats_delivered(const struct sim *sim);
+void stats_sample(struct sim *sim);
+/* Counts healthy nodes that some node considers evictable. */
+void stats_count_evictions(struct sim *sim);
+
+/* Returns false for an unknown metric. Times are in milliseconds. */
+bool stats_metric(struct sim *sim, const char *name, double *ret_value);
+extern const char *const stats_metric_names[]; /* NULL-terminated. */
+
+/* ---- svg_plot.c */
+void plot_write(const struct sim *sim, FILE *file);
+
+#endif

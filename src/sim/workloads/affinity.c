@@ -1,0 +1,181 @@
+/* Deployments with pod affinity and topology spread rules, which users create, change and delete
+ * during faults. Invariant 21: after convergence, no two pods of `apart` share a zone, no pod of
+ * `together` is alone in its zone, and zones differ by at most one pod of `even`. A node's zone is
+ * its index modulo 3. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "model/decode/workload.h"
+#include "model/load.h"
+#include "sim_internal.h"
+
+#define PREFIX      "deployments.apps/default/"
+#define ZONES_COUNT 3
+#define SLOTS_MAX   9
+
+#define REQUIRED(kind, name)                                                                       \
+    "\"affinity\":{\"" kind "\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{"            \
+    "\"topologyKey\":\"zone\",\"labelSelector\":{\"matchLabels\":{\"app\":\"" name "\"}}}]}},"
+
+enum ruled { APART, TOGETHER, EVEN, RULED_COUNT };
+
+static const struct {
+    const char *name;
+    uint32_t replicas_max;
+    const char *rule;
+} table[RULED_COUNT] = {
+    [APART] = {"apart", ZONES_COUNT, REQUIRED("podAntiAffinity", "apart")},
+    [TOGETHER] = {"together", 4, REQUIRED("podAffinity", "together")},
+    [EVEN] = {"even", SLOTS_MAX,
+              "\"topologySpreadConstraints\":[{\"maxSkew\":1,\"topologyKey\":\"zone\","
+              "\"whenUnsatisfiable\":\"DoNotSchedule\","
+              "\"labelSelector\":{\"matchLabels\":{\"app\":\"even\"}}}],"},
+};
+
+uint32_t sim_zone(uint32_t node)
+{
+    return node % ZONES_COUNT;
+}
+
+static void key_of(enum ruled ruled, char key[static 64])
+{
+    (void)snprintf(key, 64, PREFIX "%s", table[ruled].name);
+}
+
+bool affinity_has(const struct wire_assignment *assignment)
+{
+    char key[64];
+    for (enum ruled i = 0; i < RULED_COUNT; i++) {
+        key_of(i, key);
+        if (assignment->workload_key.size_bytes == strlen(key) &&
+            memcmp(assignment->workload_key.data, key, strlen(key)) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, const char *key,
+                    struct bytes body)
+{
+    struct event event = {
+        .kind = EVENT_REQUEST,
+        .request = {.id = ++sim->requests, .verb = verb, .key = key, .body = body}};
+    node_step(sim, node, &event);
+}
+
+/* Sets maxUnavailable, because a rule may leave no place for a new pod until an old one stops. */
+static void apply(struct sim *sim, struct sim_node *node, enum ruled ruled, uint32_t replicas)
+{
+    char text[1024], key[64];
+    struct model_objects objects;
+    struct model_issues issues;
+    const char *name = table[ruled].name;
+    int size = snprintf(
+        text, sizeof(text),
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"%s\"},"
+        "\"spec\":{\"replicas\":%u,\"strategy\":{\"rollingUpdate\":{\"maxUnavailable\":1}},"
+        "\"selector\":{\"matchLabels\":{\"app\":\"%s\"}},\"template\":{"
+        "\"metadata\":{\"labels\":{\"app\":\"%s\"}},\"spec\":{%s\"containers\":[{"
+        "\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
+        name, replicas, name, name, table[ruled].rule, ++sim->affinity_writes_count / 3);
+    ASSERT(size > 0 && (size_t)size < sizeof(text));
+    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
+    key_of(ruled, key);
+    sim_trace(sim, "user applies %s at m%u: %u replicas", key, node->index, replicas);
+    request(
+        sim, node, CORE_APPLY, key,
+        (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+}
+
+void affinity_write(struct sim *sim, struct sim_node *node)
+{
+    enum ruled ruled = (enum ruled)prng_below(&sim->affinity_prng, RULED_COUNT);
+    uint64_t choice = prng_below(&sim->affinity_prng, 12);
+    struct core_object object;
+    char key[64];
+    key_of(ruled, key);
+    uint32_t replicas_max = table[ruled].replicas_max;
+    if (ruled == APART && sim->options.nodes < replicas_max)
+        replicas_max = sim->options.nodes;
+    if (choice == 0 && core_object(node->core, key, &object)) {
+        sim_trace(sim, "user deletes %s at m%u", key, node->index);
+        request(sim, node, CORE_DELETE, key, (struct bytes){.data = NULL});
+    } else if (choice < 6) {
+        apply(sim, node, ruled, (uint32_t)prng_between(&sim->affinity_prng, 1, replicas_max));
+    }
+}
+
+struct placed {
+    struct sim *sim;
+    struct model_workload spec;
+    uint32_t counts[SLOTS_MAX]; /* Assignments per slot. */
+    uint32_t zones[ZONES_COUNT];
+    bool stale; /* A pod is not Ready, outdated or unwanted. */
+};
+
+static bool note_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct placed *placed = context;
+    bool known = assignment->slot.ordinal < placed->spec.replicas;
+    placed->stale = placed->stale || !known || !assignment->ready ||
+                    assignment->template_hash != placed->spec.template_hash;
+    if (known)
+        placed->counts[assignment->slot.ordinal]++;
+    for (uint32_t i = 0; i < placed->sim->options.nodes; i++)
+        if (placed->sim->nodes[i].node_id == assignment->node)
+            placed->zones[sim_zone(i)]++;
+    return true;
+}
+
+static bool holds(const struct sim *sim, enum ruled ruled, const struct placed *placed)
+{
+    uint32_t most = 0, least = UINT32_MAX;
+    bool lonely = false;
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        uint32_t count = placed->zones[sim_zone(i)];
+        if (sim->nodes[i].core == NULL)
+            continue;
+        most = count > most ? count : most;
+        least = count < least ? count : least;
+        lonely = lonely || (count == 1 && placed->spec.replicas > 1);
+    }
+    return ruled == APART ? most <= 1 : ruled == TOGETHER ? !lonely : most <= least + 1;
+}
+
+static bool is_settled(struct sim *sim, uint32_t observer, enum ruled ruled, char *reason)
+{
+    struct placed placed = {.sim = sim};
+    struct error error = ERROR_INIT;
+    struct core_object object;
+    char key[64];
+    key_of(ruled, key);
+    struct core *core = sim->nodes[observer].core;
+    if (!core_object(core, key, &object))
+        return true;
+    ASSERT(model_workload_decode(object.body, &placed.spec, &error) == 0);
+    core_each_assignment_of(core, object.uid, note_pod, &placed);
+    bool settled = !placed.stale;
+    for (uint32_t i = 0; i < placed.spec.replicas; i++)
+        settled = settled && placed.counts[i] == 1;
+    bool right = holds(sim, ruled, &placed);
+    if (!settled || !right)
+        (void)snprintf(reason, SIM_REASON_BYTES,
+                       "%s %s according to m%u: %u replicas, with %u, %u and %u pods per zone", key,
+                       settled ? "violates its rule (invariant 21)" : "is not settled", observer,
+                       placed.spec.replicas, placed.zones[0], placed.zones[1], placed.zones[2]);
+    model_workload_fini(&placed.spec);
+    return settled && right;
+}
+
+bool affinity_settled(struct sim *sim, char *reason)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (enum ruled ruled = 0; ruled < RULED_COUNT; ruled++)
+            if (sim->nodes[i].core != NULL && !is_settled(sim, i, ruled, reason))
+                return false;
+    return true;
+}

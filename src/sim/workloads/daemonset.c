@@ -1,0 +1,126 @@
+/* A DaemonSet that users create, change and delete during faults. Invariant 10: after convergence,
+ * each selected node runs exactly one pod of the current template, and no other node runs any. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "model/decode/workload.h"
+#include "model/load.h"
+#include "sim_internal.h"
+
+#define KEY "daemonsets.apps/default/d"
+
+bool daemons_has(const struct wire_assignment *assignment)
+{
+    return assignment->workload_key.size_bytes == strlen(KEY) &&
+           memcmp(assignment->workload_key.data, KEY, strlen(KEY)) == 0;
+}
+
+static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, struct bytes body)
+{
+    struct event event = {.kind = EVENT_REQUEST,
+                          .request = {.id = ++sim->requests,
+                                      .verb = verb,
+                                      .key = KEY,
+                                      .body = body,
+                                      /* Applies only to deletions. */
+                                      .foreground = sim->daemons_count % 3 > 0}};
+    node_step(sim, node, &event);
+}
+
+static void apply(struct sim *sim, struct sim_node *node, bool fast)
+{
+    char text[1024];
+    struct model_objects objects;
+    struct model_issues issues;
+    sim->daemons_count++;
+    int size =
+        snprintf(text, sizeof(text),
+                 "{\"apiVersion\":\"apps/v1\",\"kind\":\"DaemonSet\",\"metadata\":{\"name\":\"d\"},"
+                 "\"spec\":{\"updateStrategy\":{\"rollingUpdate\":{%s}},"
+                 "\"selector\":{\"matchLabels\":{\"app\":\"d\"}},\"template\":{"
+                 "\"metadata\":{\"labels\":{\"app\":\"d\"}},\"spec\":{%s\"containers\":[{"
+                 "\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
+                 sim->daemons_count % 2 > 0 ? "\"maxSurge\":1,\"maxUnavailable\":0" : "",
+                 fast ? "\"nodeSelector\":{\"disk\":\"fast\"}," : "", sim->daemons_count);
+    ASSERT(size > 0 && (size_t)size < sizeof(text));
+    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
+    sim_trace(sim, "user applies %s at m%u, version %u%s", KEY, node->index, sim->daemons_count,
+              fast ? ", on fast disks" : "");
+    request(
+        sim, node, CORE_APPLY,
+        (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+}
+
+void daemons_write(struct sim *sim, struct sim_node *node)
+{
+    uint64_t choice = prng_below(&sim->daemon_prng, 12);
+    struct core_object object;
+    if (choice == 0 && core_object(node->core, KEY, &object)) {
+        sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
+        request(sim, node, CORE_DELETE, (struct bytes){.data = NULL});
+    } else if (choice < 4) {
+        apply(sim, node, choice == 3);
+    }
+}
+
+struct daemons {
+    struct sim *sim;
+    const struct core_object *object; /* NULL if there is none. */
+    struct model_workload spec;
+    uint32_t counts[SIM_NODES_MAX];
+    bool stale; /* A pod is not Ready, or has another UID or template. */
+};
+
+static bool note_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct daemons *daemons = context;
+    if (!daemons_has(assignment))
+        return true;
+    for (uint32_t i = 0; i < daemons->sim->options.nodes; i++)
+        daemons->counts[i] += daemons->sim->nodes[i].node_id == assignment->node;
+    daemons->stale = daemons->stale || daemons->object == NULL || !assignment->ready ||
+                     assignment->template_hash != daemons->spec.template_hash ||
+                     memcmp(assignment->slot.workload_uid, daemons->object->uid,
+                            sizeof(daemons->object->uid)) != 0;
+    return true;
+}
+
+static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
+{
+    struct daemons daemons = {.sim = sim};
+    struct error error = ERROR_INIT;
+    struct core_object object;
+    struct core *core = sim->nodes[observer].core;
+    if (core_object(core, KEY, &object)) {
+        ASSERT(model_workload_decode(object.body, &daemons.spec, &error) == 0);
+        daemons.object = &object;
+    }
+    bool fast = daemons.spec.node_selector.count > 0;
+    core_each_assignment(core, note_pod, &daemons);
+    bool settled = !daemons.stale;
+    if (daemons.stale)
+        (void)snprintf(reason, SIM_REASON_BYTES, "%s has a stale pod according to m%u", KEY,
+                       observer);
+    for (uint32_t i = 0; i < sim->options.nodes && settled; i++) {
+        bool wanted =
+            daemons.object != NULL && sim->nodes[i].core != NULL && (!fast || sim_is_fast(i));
+        settled = daemons.counts[i] == wanted;
+        if (!settled)
+            (void)snprintf(reason, SIM_REASON_BYTES, "%s has %u pods on m%u according to m%u", KEY,
+                           daemons.counts[i], i, observer);
+    }
+    model_workload_fini(&daemons.spec);
+    return settled;
+}
+
+bool daemons_settled(struct sim *sim, char *reason)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        if (sim->nodes[i].core != NULL && !is_settled(sim, i, reason))
+            return false;
+    return true;
+}

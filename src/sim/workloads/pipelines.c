@@ -1,0 +1,49 @@
+/* Pipeline runs with two sequential steps. Their Jobs share the names and invariants of jobs.c, and
+ * every run must finish after the faults. */
+#include <stdio.h>
+#include <string.h>
+
+#include "model/encoding/json_field.h"
+#include "model/object/owner.h"
+#include "sim_internal.h"
+
+#define KEY_PREFIX "pipelineruns.shoal.dev/default/j"
+
+#define STEP(name, after)                                                                          \
+    "{\"name\":\"" name "\"," after "\"retries\":99,\"template\":{\"spec\":{\"containers\":[{"     \
+    "\"name\":\"c\",\"image\":\"i:0\",\"resources\":{\"requests\":{\"cpu\":\"100m\",\"memory\":"   \
+    "\"128Mi\"}}}]}}}"
+
+void runs_write(struct sim *sim, struct sim_node *node, uint32_t number)
+{
+    char key[64], text[1024];
+    (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", number);
+    (void)snprintf(text, sizeof(text),
+                   "{\"apiVersion\":\"shoal.dev/v1\",\"kind\":\"PipelineRun\",\"metadata\":{"
+                   "\"name\":\"j%u\"},\"spec\":{\"steps\":[" STEP(
+                       "b", "\"after\":[\"a\"],") "," STEP("a", "") "]}}",
+                   number);
+    sim_trace(sim, "user creates %s at m%u", key, node->index);
+    jobs_create(sim, node, key, text);
+}
+
+bool runs_settled(const struct sim_node *node, uint32_t number, char *reason)
+{
+    struct model_key key;
+    struct core_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(text, sizeof(text), KEY_PREFIX "%u", number);
+    if (node->core == NULL || !core_object(node->core, text, &object) ||
+        !model_key_parse(text, &key))
+        return true;
+    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, object.uid);
+    json_t *json = NULL;
+    if (core_object(node->core, model_key_format(&key, text), &object))
+        json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    bool succeeded = strcmp(field_text(json, "status.phase"), "Succeeded") == 0;
+    json_decref(json);
+    if (!succeeded)
+        (void)snprintf(reason, SIM_REASON_BYTES, KEY_PREFIX "%u has not succeeded according to m%u",
+                       number, node->index);
+    return succeeded;
+}

@@ -1,0 +1,197 @@
+/* Work that must not run twice, created during faults. Invariant 45: a Pod with restartPolicy Never
+ * starts at most once, and terminates. Invariant 46: with concurrencyPolicy Forbid, neither two
+ * runs nor two pods of one slot overlap. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "model/encoding/json_field.h"
+#include "model/load.h"
+#include "sim_internal.h"
+
+#define POD_PREFIX  "pods/default/o"
+#define RUN_PREFIX  "jobs.batch/default/f-"
+#define CRONJOB_KEY "cronjobs.batch/default/f"
+#define PODS_MAX    256
+/* Reserved for checks/tolerations.c. */
+#define PODS_SPARE 8
+/* A lost node is awaited for 300 s. A run takes up to 80 s, and the next one starts a minute later.
+ */
+#define SETTLE_MS 480000
+
+struct sim_once {
+    uint32_t pods_count;
+    bool has_started[PODS_MAX], is_endless[PODS_MAX];
+    uint64_t run_started_ms; /* Start of the CronJob's newest pod. */
+};
+
+static struct sim_once *once_of(struct sim *sim)
+{
+    if (sim->once == NULL)
+        sim->once = MEM_NEW(struct sim_once);
+    return sim->once;
+}
+
+/* ---- Users */
+
+static void apply_pod(struct sim *sim, struct sim_node *node, uint32_t number, uint64_t image)
+{
+    char key[64], text[512];
+    struct model_objects objects;
+    struct model_issues issues;
+    (void)snprintf(key, sizeof(key), POD_PREFIX "%u", number);
+    (void)snprintf(
+        text, sizeof(text),
+        "{apiVersion: v1, kind: Pod, metadata: {name: o%u}, spec: {restartPolicy: Never, "
+        "containers: [{name: c, image: 'i:%u'}]}}",
+        number, (unsigned)image);
+    ASSERT(model_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
+    sim_trace(sim, "user applies %s at m%u: i:%u", key, node->index, (unsigned)image);
+    const struct bytes body = {(const uint8_t *)objects.items[0].canonical,
+                               objects.items[0].size_bytes};
+    node_step(
+        sim, node,
+        &(struct event){
+            .kind = EVENT_REQUEST,
+            .request = {.id = ++sim->requests, .verb = CORE_APPLY, .key = key, .body = body}});
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+}
+
+uint32_t once_create(struct sim *sim, struct sim_node *node, bool ends)
+{
+    uint32_t number = once_of(sim)->pods_count++;
+    ASSERT(number < PODS_MAX);
+    sim->once->is_endless[number] = !ends;
+    apply_pod(sim, node, number, 0);
+    return number;
+}
+
+void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *policy,
+                         uint32_t parallelism)
+{
+    char text[512];
+    (void)snprintf(text, sizeof(text),
+                   "{apiVersion: batch/v1, kind: CronJob, metadata: {name: f}, spec: {schedule: "
+                   "'* * * * *', concurrencyPolicy: %s, jobTemplate: {spec: {backoffLimit: 0, "
+                   "parallelism: %u, completions: %u, template: {spec: {restartPolicy: Never, "
+                   "containers: [{name: c, image: 'i:0'}]}}}}}}",
+                   policy, parallelism, parallelism);
+    jobs_create(sim, node, CRONJOB_KEY, text);
+}
+
+static bool find_pod(const struct sim_node *node, uint32_t number, struct core_object *ret_object)
+{
+    char key[64];
+    (void)snprintf(key, sizeof(key), POD_PREFIX "%u", number);
+    return node->core != NULL && core_object(node->core, key, ret_object);
+}
+
+void once_write(struct sim *sim)
+{
+    struct sim_once *once = once_of(sim);
+    struct sim_node *node = users_pick(sim);
+    struct core_object object;
+    if (node == NULL || sim->writes_left == 0)
+        return;
+    sim->writes_left--;
+    if (once->pods_count == 0)
+        once_create_cronjob(sim, node, "Forbid", 1 + (uint32_t)(sim->options.seed % 2));
+    else if (prng_below(&sim->job_prng, 4) == 0 && find_pod(node, once->pods_count - 1, &object))
+        apply_pod(sim, node, once->pods_count - 1, sim->requests);
+    if (once->pods_count < PODS_MAX - PODS_SPARE)
+        (void)once_create(sim, node, true);
+}
+
+/* ---- Pod starts */
+
+static bool has_prefix(struct bytes key, const char *prefix)
+{
+    return key.size_bytes > strlen(prefix) && memcmp(key.data, prefix, strlen(prefix)) == 0;
+}
+
+static void check_overlap(struct sim *sim, const struct sim_pod *pod,
+                          const struct wire_assignment *assignment)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (struct sim_pod *other = sim_pods_first(&sim->nodes[i]); other != NULL;
+             other = sim_pods_next(other)) {
+            bool same_run = memcmp(other->slot.workload_uid, pod->slot.workload_uid, 16) == 0;
+            if (other != pod && other->is_cron_run && !other->finished && !other->late &&
+                (!same_run || other->slot.ordinal == pod->slot.ordinal))
+                sim_break(sim, "invariant 46: %.*s starts while %s runs on m%u",
+                          (int)assignment->pod_name.size_bytes,
+                          (const char *)assignment->pod_name.data,
+                          same_run ? "another pod of its slot" : "another run", i);
+        }
+}
+
+uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod,
+                          const struct wire_assignment *assignment)
+{
+    pod->is_cron_run = has_prefix(assignment->workload_key, RUN_PREFIX);
+    if (pod->is_cron_run && sim->options.cron_runs > 0)
+        return prng_between(&sim->job_prng, 300, 2000);
+    if (pod->is_cron_run) {
+        check_overlap(sim, pod, assignment);
+        once_of(sim)->run_started_ms = sim->now_ms;
+        return prng_between(&sim->job_prng, 10000, 80000);
+    }
+    if (!has_prefix(assignment->workload_key, POD_PREFIX))
+        return 0;
+    uint32_t number = 0;
+    for (size_t i = strlen(POD_PREFIX); i < assignment->workload_key.size_bytes; i++)
+        number = number * 10 + (uint32_t)(assignment->workload_key.data[i] - '0');
+    if (sim->once->has_started[number])
+        sim_break(sim, "invariant 45: Pod o%u starts a second time", number);
+    sim->once->has_started[number] = true;
+    return sim->once->is_endless[number] ? 0 : prng_between(&sim->job_prng, 300, 15000);
+}
+
+/* ---- After the faults */
+
+bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase)
+{
+    struct core_object object;
+    if (!find_pod(node, number, &object))
+        return phase == NULL; /* It was lost before it reached a disk. */
+    json_t *status = core_workload_status(node->core, object.uid);
+    const char *shown = field_text(status, "phase");
+    bool ended = phase != NULL ? strcmp(shown, phase) == 0
+                               : strcmp(shown, "Succeeded") == 0 || strcmp(shown, "Failed") == 0;
+    json_decref(status);
+    return ended;
+}
+
+static bool is_settled(struct sim *sim, uint64_t since_ms, char *reason)
+{
+    struct core_object object;
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (uint32_t number = 0; number < sim->once->pods_count; number++)
+            if (sim->nodes[i].core == NULL || !once_has_ended(&sim->nodes[i], number, NULL)) {
+                (void)snprintf(reason, SIM_REASON_BYTES,
+                               "invariant 45: Pod o%u has not terminated according to m%u", number,
+                               i);
+                return false;
+            }
+    (void)snprintf(reason, SIM_REASON_BYTES, "invariant 46: the CronJob no longer runs");
+    /* Lost disks may have destroyed the voter majority. */
+    return sim->once->run_started_ms > since_ms || durability_lost_disks(sim) ||
+           !core_object(sim->nodes[0].core, CRONJOB_KEY, &object);
+}
+
+void once_settle(struct sim *sim)
+{
+    char reason[SIM_REASON_BYTES];
+    uint64_t since_ms = sim->now_ms;
+    (void)once_of(sim);
+    while (sim_run_until(sim, sim->now_ms + 10000) && !is_settled(sim, since_ms, reason))
+        if (sim->now_ms > since_ms + SETTLE_MS)
+            sim_break(sim, "%s", reason);
+    sim->result->settled_ms = sim->now_ms - since_ms;
+    if (!sim->result->broken && !durability_lost_disks(sim))
+        check_waits(sim);
+}

@@ -1,0 +1,154 @@
+/* A StatefulSet that users create, scale, change and delete during faults. Invariant 3: two pods
+ * with the same name never run at once. Invariant 10: after convergence, each ordinal has one Ready
+ * pod of the current template. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "model/decode/workload.h"
+#include "model/load.h"
+#include "sim_internal.h"
+
+#define KEY         "statefulsets.apps/default/s"
+#define MEMBERS_MAX 4
+/* Time after the faults for agents to start, compare clocks and receive all writes. */
+#define SPREAD_MS 5000
+
+bool statefulset_has(const struct wire_assignment *assignment)
+{
+    return assignment->workload_key.size_bytes == strlen(KEY) &&
+           memcmp(assignment->workload_key.data, KEY, strlen(KEY)) == 0;
+}
+
+static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, struct bytes body)
+{
+    struct event event = {
+        .kind = EVENT_REQUEST,
+        .request = {.id = ++sim->requests, .verb = verb, .key = KEY, .body = body}};
+    node_step(sim, node, &event);
+}
+
+static void apply(struct sim *sim, struct sim_node *node)
+{
+    char text[1024];
+    struct model_objects objects;
+    struct model_issues issues;
+    uint32_t replicas = (uint32_t)prng_between(&sim->statefulset_prng, 1, MEMBERS_MAX);
+    sim->sets_count += prng_below(&sim->statefulset_prng, 2) == 0;
+    int size = snprintf(
+        text, sizeof(text),
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"s\"},"
+        "\"spec\":{\"replicas\":%u,\"podManagementPolicy\":\"%s\",\"selector\":{\"matchLabels\":{"
+        "\"app\":\"s\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"s\"}},\"spec\":{"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
+        replicas, sim->options.seed % 2 == 0 ? "Parallel" : "OrderedReady", sim->sets_count);
+    ASSERT(size > 0 && (size_t)size < sizeof(text));
+    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
+           objects.count == 1);
+    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", KEY, node->index, replicas,
+              sim->sets_count);
+    request(
+        sim, node, CORE_APPLY,
+        (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+}
+
+void statefulset_write(struct sim *sim, struct sim_node *node)
+{
+    uint64_t choice = prng_below(&sim->statefulset_prng, 16);
+    if (choice == 0) {
+        sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
+        request(sim, node, CORE_DELETE, (struct bytes){.data = NULL});
+    } else if (choice < 6) {
+        apply(sim, node);
+    }
+}
+
+/* Lost disks may have destroyed the voter majority, so that no pod of the set can start. The user
+ * then deletes the set, once all nodes know its newest version. */
+void statefulset_faults_end(struct sim *sim)
+{
+    struct sim_node *node =
+        durability_lost_disks(sim) && sim_run_until(sim, sim->now_ms + SPREAD_MS) ? users_pick(sim)
+                                                                                  : NULL;
+    if (node != NULL)
+        request(sim, node, CORE_DELETE, (struct bytes){.data = NULL});
+}
+
+void statefulset_pod_started(struct sim *sim, const struct sim_node *node,
+                             const struct wire_assignment *assignment)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
+             pod = sim_pods_next(pod))
+            if (pod->in_statefulset && !pod->late &&
+                pod->slot.ordinal == assignment->slot.ordinal &&
+                memcmp(pod->uid, assignment->pod_uid, sizeof(pod->uid)) != 0)
+                sim_break(sim, "invariant 3: m%u starts %.*s, which still runs on m%u", node->index,
+                          (int)assignment->pod_name.size_bytes,
+                          (const char *)assignment->pod_name.data, i);
+}
+
+struct members {
+    const struct core_object *object; /* NULL if there is none. */
+    struct model_workload spec;
+    uint32_t counts[MEMBERS_MAX];
+    /* Describes a pod that is outdated, not Ready or unwanted; "" if there is none. */
+    char stale[SIM_REASON_BYTES / 2];
+};
+
+static bool note_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct members *members = context;
+    if (!statefulset_has(assignment))
+        return true;
+    bool wanted = members->object != NULL && assignment->slot.ordinal < members->spec.replicas &&
+                  memcmp(assignment->slot.workload_uid, members->object->uid,
+                         sizeof(members->object->uid)) == 0;
+    if (wanted)
+        members->counts[assignment->slot.ordinal]++;
+    if (wanted && assignment->ready && assignment->template_hash == members->spec.template_hash)
+        return true;
+    (void)snprintf(members->stale, sizeof(members->stale), "%.*s on %016llx is %s, %s: %.*s",
+                   (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
+                   (unsigned long long)assignment->node,
+                   wire_assignment_state_name(assignment->state),
+                   !wanted             ? "unwanted"
+                   : assignment->ready ? "old"
+                                       : "not Ready",
+                   (int)assignment->message.size_bytes, (const char *)assignment->message.data);
+    return true;
+}
+
+static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
+{
+    struct members members = {.object = NULL};
+    struct error error = ERROR_INIT;
+    struct core_object object;
+    struct core *core = sim->nodes[observer].core;
+    if (core_object(core, KEY, &object)) {
+        ASSERT(model_workload_decode(object.body, &members.spec, &error) == 0);
+        members.object = &object;
+    }
+    core_each_assignment(core, note_pod, &members);
+    bool settled = members.stale[0] == '\0';
+    if (!settled)
+        (void)snprintf(reason, SIM_REASON_BYTES, "according to m%u, %s", observer, members.stale);
+    for (uint32_t i = 0; i < members.spec.replicas && settled; i++) {
+        settled = members.counts[i] == 1;
+        if (!settled)
+            (void)snprintf(reason, SIM_REASON_BYTES, "s-%u has %u pods according to m%u", i,
+                           members.counts[i], observer);
+    }
+    model_workload_fini(&members.spec);
+    return settled;
+}
+
+bool statefulset_settled(struct sim *sim, char *reason)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        if (sim->nodes[i].core != NULL && !is_settled(sim, i, reason))
+            return false;
+    return true;
+}

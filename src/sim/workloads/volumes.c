@@ -1,0 +1,279 @@
+/* A PVC with a Deployment that uses it, and a StatefulSet with a PVC per replica, which users
+ * create, change and delete during faults. Invariant 23: all pods of a PVC start on one node
+ * despite any fault, and run there after convergence. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "model/decode/workload.h"
+#include "model/load.h"
+#include "model/object/volume.h"
+#include "sim_internal.h"
+
+#define PVC_KEY    "persistentvolumeclaims/default/v"
+#define KEY        "deployments.apps/default/v"
+#define PODS_COUNT 2
+#define SET_KEY    "statefulsets.apps/default/w"
+#define SET_PVC    "persistentvolumeclaims/default/v-w-" /* Followed by the ordinal. */
+#define SET_MAX    3
+
+static bool is_of(const struct wire_assignment *assignment, const char *key)
+{
+    return assignment->workload_key.size_bytes == strlen(key) &&
+           memcmp(assignment->workload_key.data, key, strlen(key)) == 0;
+}
+
+bool volumes_has(const struct wire_assignment *assignment)
+{
+    return is_of(assignment, KEY) || is_of(assignment, SET_KEY);
+}
+
+/* Returns the key of the PVC that the pod uses. */
+static const char *pvc_key(const struct wire_assignment *assignment, char text[static 64])
+{
+    if (is_of(assignment, SET_KEY))
+        (void)snprintf(text, 64, SET_PVC "%u", assignment->slot.ordinal);
+    else
+        (void)snprintf(text, 64, "%s", PVC_KEY);
+    return text;
+}
+
+static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, const char *key,
+                    const char *text)
+{
+    struct model_objects objects = {.count = 0};
+    struct model_issues issues;
+    struct event event = {.kind = EVENT_REQUEST,
+                          .request = {.id = ++sim->requests, .verb = verb, .key = key}};
+    if (node->core == NULL)
+        return;
+    if (text != NULL) {
+        ASSERT(model_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0);
+        ASSERT(objects.count == 1);
+        event.request.body = (struct bytes){(const uint8_t *)objects.items[0].canonical,
+                                            objects.items[0].size_bytes};
+    }
+    sim_trace(sim, "user %s %s at m%u", text != NULL ? "applies" : "deletes", key, node->index);
+    node_step(sim, node, &event);
+    if (text == NULL)
+        return;
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+}
+
+static void apply_pvc(struct sim *sim, struct sim_node *node)
+{
+    request(sim, node, CORE_APPLY, PVC_KEY,
+            "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{\"name\":"
+            "\"v\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{"
+            "\"storage\":\"1Gi\"}}}}");
+}
+
+static void apply_deployment(struct sim *sim, struct sim_node *node, uint32_t image)
+{
+    char text[512];
+    (void)snprintf(
+        text, sizeof(text),
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"v\"},"
+        "\"spec\":{\"replicas\":%u,\"selector\":{\"matchLabels\":{\"app\":\"v\"}},\"template\":{"
+        "\"metadata\":{\"labels\":{\"app\":\"v\"}},\"spec\":{\"volumes\":[{\"name\":\"v\","
+        "\"persistentVolumeClaim\":{\"claimName\":\"v\"}}],\"containers\":[{\"name\":\"c\","
+        "\"image\":\"i:%u\"}]}}}}",
+        (unsigned)PODS_COUNT, image);
+    request(sim, node, CORE_APPLY, KEY, text);
+}
+
+static void apply_set(struct sim *sim, struct sim_node *node, uint32_t replicas, uint32_t image)
+{
+    char text[1024];
+    (void)snprintf(
+        text, sizeof(text),
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"w\"},"
+        "\"spec\":{\"replicas\":%u,\"podManagementPolicy\":\"Parallel\",\"selector\":{"
+        "\"matchLabels\":{\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},"
+        "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:%u\"}]}},"
+        "\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"v\"},\"spec\":{\"accessModes\":["
+        "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}]}}",
+        replicas, image);
+    request(sim, node, CORE_APPLY, SET_KEY, text);
+}
+
+void volumes_write(struct sim *sim, struct sim_node *node)
+{
+    uint64_t choice = prng_below(&sim->volume_prng, 12);
+    if (choice == 0) /* It is then re-created with a new UID. */
+        request(sim, node, CORE_DELETE, PVC_KEY, NULL);
+    if (choice < 4)
+        apply_pvc(sim, node);
+    if (choice < 8)
+        apply_deployment(sim, node, ++sim->pvc_users_count);
+}
+
+/* Each replica must have a PVC, even if users delete PVCs or re-create the set. */
+void volumes_write_set(struct sim *sim, struct sim_node *node)
+{
+    uint64_t choice = prng_below(&sim->volume_prng, 12);
+    if (choice == 0)
+        request(sim, node, CORE_DELETE, SET_PVC "0", NULL);
+    if (choice == 1)
+        request(sim, node, CORE_DELETE, SET_KEY, NULL);
+    if (choice < 6)
+        apply_set(sim, node, (uint32_t)prng_between(&sim->volume_prng, 1, SET_MAX),
+                  ++sim->pvc_users_count);
+}
+
+void volumes_apply_all(struct sim *sim, struct sim_node *node)
+{
+    apply_pvc(sim, node);
+    apply_deployment(sim, node, 0);
+    apply_set(sim, node, SET_MAX, 0);
+}
+
+void volumes_delete_all(struct sim *sim, struct sim_node *node)
+{
+    char key[64];
+    request(sim, node, CORE_DELETE, KEY, NULL);
+    request(sim, node, CORE_DELETE, SET_KEY, NULL);
+    if (!sim_await_quiet(sim, "after the workloads with PVCs were deleted"))
+        return;
+    request(sim, node, CORE_DELETE, PVC_KEY, NULL);
+    for (uint32_t i = 0; i < SET_MAX; i++) {
+        (void)snprintf(key, sizeof(key), SET_PVC "%u", i);
+        request(sim, node, CORE_DELETE, key, NULL);
+    }
+}
+
+void volumes_pod_started(struct sim *sim, const struct sim_node *node,
+                         const struct wire_assignment *assignment)
+{
+    struct core_object object;
+    char key[64];
+    if (!core_object(node->core, pvc_key(assignment, key), &object)) {
+        sim_break(sim, "invariant 23: m%u starts a pod whose PVC it does not know", node->index);
+        return;
+    }
+    for (size_t i = 0; i < sim->volumes_count; i++) {
+        struct sim_volume *volume = &sim->volumes[i];
+        if (memcmp(volume->pvc_uid, object.uid, sizeof(object.uid)) != 0)
+            continue;
+        if (volume->node_id != node->node_id)
+            sim_break(
+                sim,
+                "invariant 23: m%u starts a pod whose PVC %02x%02x has its data on node %016llx",
+                node->index, object.uid[0], object.uid[1], (unsigned long long)volume->node_id);
+        return;
+    }
+    MEM_GROW(sim->volumes, sim->volumes_count, sim->volumes_capacity);
+    struct sim_volume *volume = &sim->volumes[sim->volumes_count++];
+    (void)snprintf(volume->pvc_key, sizeof(volume->pvc_key), "%s", key);
+    memcpy(volume->pvc_uid, object.uid, sizeof(object.uid));
+    volume->node_id = node->node_id;
+}
+
+/* Counts the pods of one PVC. */
+struct tally {
+    const struct sim *sim;
+    const char *pvc_key;
+    uint64_t node; /* The node that has the data. */
+    uint32_t there, elsewhere, idle;
+    /* The part of `elsewhere` that is with the data of an earlier PVC of this name. */
+    uint32_t earlier;
+};
+
+static bool had_data(const struct sim *sim, const char *pvc_key, uint64_t node)
+{
+    for (size_t i = 0; i < sim->volumes_count; i++)
+        if (sim->volumes[i].node_id == node && strcmp(sim->volumes[i].pvc_key, pvc_key) == 0)
+            return true;
+    return false;
+}
+
+static bool note_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct tally *tally = context;
+    char key[64];
+    if (!volumes_has(assignment) || strcmp(pvc_key(assignment, key), tally->pvc_key) != 0)
+        return true;
+    tally->there += assignment->node == tally->node;
+    tally->elsewhere += assignment->node != tally->node;
+    tally->earlier +=
+        assignment->node != tally->node && had_data(tally->sim, key, assignment->node);
+    tally->idle += !assignment->ready;
+    return true;
+}
+
+/* With `replaced`, pods may keep using the data of a deleted PVC of the same name. */
+static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint32_t pods_count,
+                       bool replaced, char *reason)
+{
+    struct core *core = sim->nodes[observer].core;
+    struct core_object assignment, object;
+    struct model_binding binding = {.node = 0};
+    struct tally tally = {.sim = sim, .pvc_key = key};
+    char binding_key[MODEL_KEY_TEXT_BYTES_MAX];
+    bool exists = core_object(core, key, &assignment);
+    bool bound = exists && model_binding_key(key, assignment.uid, binding_key) &&
+                 core_object(core, binding_key, &object) &&
+                 model_binding_read(object.body, &binding);
+    bool node_alive = false; /* A node that lost its disk has a new ID. */
+    tally.node = binding.node;
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        node_alive =
+            node_alive || (sim->nodes[i].core != NULL && sim->nodes[i].node_id == binding.node);
+    core_each_assignment(core, note_pod, &tally);
+    /* Lost disks may have destroyed the voter majority. */
+    if (!bound && durability_lost_disks(sim))
+        return true;
+    if (bound && tally.idle == 0 && tally.there == (node_alive ? pods_count : 0))
+        return true;
+    /* Pods of an earlier PVC may keep running if the write that would replace them lost a
+     * conflict. */
+    if (exists && (replaced || tally.elsewhere == tally.earlier) && tally.idle == 0 &&
+        tally.there + tally.elsewhere == pods_count)
+        return true;
+    (void)snprintf(reason, SIM_REASON_BYTES,
+                   "%s has %u pods on the node with its data, %u elsewhere and %u not Ready "
+                   "according to m%u; it is %s",
+                   key, tally.there, tally.elsewhere, tally.idle, observer,
+                   !exists      ? "missing"
+                   : !bound     ? "not bound"
+                   : node_alive ? "bound"
+                                : "lost with a disk");
+    return false;
+}
+
+static bool set_is_settled(struct sim *sim, uint32_t observer, char *reason)
+{
+    struct core_object set;
+    struct model_workload spec;
+    struct error error = ERROR_INIT;
+    char key[64];
+    bool settled = true;
+    if (!core_object(sim->nodes[observer].core, SET_KEY, &set))
+        return true;
+    ASSERT(model_workload_decode(set.body, &spec, &error) == 0);
+    for (uint32_t i = 0; i < spec.replicas && settled; i++) {
+        (void)snprintf(key, sizeof(key), SET_PVC "%u", i);
+        settled = is_settled(sim, observer, key, 1, true, reason);
+    }
+    model_workload_fini(&spec);
+    return settled;
+}
+
+bool volumes_settled(struct sim *sim, char *reason)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct core *core = sim->nodes[i].core;
+        struct core_object object;
+        if (core == NULL)
+            continue;
+        /* Pods keep running with the data of a deleted PVC. */
+        bool wanted = core_object(core, KEY, &object) && core_object(core, PVC_KEY, &object);
+        if (wanted && !is_settled(sim, i, PVC_KEY, PODS_COUNT, false, reason))
+            return false;
+        if (!set_is_settled(sim, i, reason))
+            return false;
+    }
+    return true;
+}

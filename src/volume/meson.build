@@ -1,4 +1,0 @@
-volume_inc = include_directories('include')
-volume_lib = static_library('volume', files('copy.c', 'import.c', 'manifest.c', 'receipt.c', 'rename.c', 'state.c', 'trash.c', 'volume.c'),
-  include_directories: volume_inc, dependencies: [base_dep, dirtree_dep, jansson_dep], c_args: gnu_source)
-volume_dep = declare_dependency(link_with: volume_lib, include_directories: volume_inc, dependencies: [base_dep, dirtree_dep])

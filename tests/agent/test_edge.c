@@ -1,0 +1,396 @@
+/* What pods and the edge process are told of names: pure, so no process is needed. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "dns/zone.h"
+#include "ingress/feed.h"
+#include "ingress_proxy/request_counts.h"
+#include "ingress_proxy/service_entries.h"
+#include "ingress_proxy/table_cache.h"
+#include "pods/resolv_conf.h"
+
+#define IP(a, b, c, d) ((uint32_t)(a) << 24 | (uint32_t)(b) << 16 | (uint32_t)(c) << 8 | (d))
+
+/* ---- resolv.conf */
+
+static const char *const servers[] = {"10.0.0.53"}, *const searches[] = {"corp.example"};
+static const struct {
+    struct model_dns dns;
+    const char *text;
+} resolvers[] = {
+    {{.policy = MODEL_DNS_CLUSTER, .options = ""},
+     "search shop.svc.cluster.local svc.cluster.local cluster.local\n"
+     "nameserver 10.128.0.1\noptions ndots:5\n"},
+    {{.policy = MODEL_DNS_CLUSTER,
+      .options = "ndots:2 edns0",
+      .servers = {servers, 1},
+      .searches = {searches, 1}},
+     "search shop.svc.cluster.local svc.cluster.local cluster.local corp.example\n"
+     "nameserver 10.128.0.1\nnameserver 10.0.0.53\noptions ndots:5\noptions ndots:2 edns0\n"},
+    {{.policy = MODEL_DNS_NONE, .options = "", .servers = {servers, 1}},
+     "\nnameserver 10.0.0.53\n"},
+    {{.policy = MODEL_DNS_HOST, .options = ""}, NULL},
+};
+
+START_TEST(writes_resolv_conf)
+{
+    struct arena arena;
+    arena_init(&arena, 4096);
+    const char *text = resolv_conf_build(&resolvers[_i].dns, "shop", "10.128.0.1", &arena);
+    if (resolvers[_i].text == NULL)
+        ck_assert_ptr_null(text);
+    else
+        ck_assert_str_eq(text, resolvers[_i].text);
+    arena_fini(&arena);
+}
+END_TEST
+
+/* ---- names of a Service */
+
+/* "A 10.1.2.3", one a line, for each frame. */
+static void describe(const struct buf *frames, struct buf *text)
+{
+    struct ingress_frame frame;
+    size_t size_bytes;
+    for (size_t at = 0; at < frames->size_bytes; at += size_bytes) {
+        ck_assert(ingress_take_frame((struct bytes){frames->data + at, frames->size_bytes - at},
+                                     &frame, &size_bytes));
+        ck_assert_uint_gt(size_bytes, 0);
+        if (frame.kind == INGRESS_BACKEND) {
+            buf_printf(text, "%.*s %zu\n", (int)frame.key.size_bytes, (const char *)frame.key.data,
+                       frame.value.size_bytes / 7);
+            continue;
+        }
+        struct dns_name name = {.size_bytes = (uint8_t)frame.key.size_bytes};
+        char name_text[DNS_NAME_TEXT_BYTES_MAX];
+        uint16_t type;
+        struct bytes data;
+        memcpy(name.data, frame.key.data, frame.key.size_bytes);
+        buf_append_text(text, dns_name_format(&name, name_text));
+        while (dns_record_take(&frame.value, &type, &data))
+            buf_printf(text, " %u/%zu", type, data.size_bytes);
+        buf_append_byte(text, '\n');
+    }
+}
+
+static void expect_entries(const struct service *service, bool backends, const char *expected)
+{
+    struct buf frames = BUF_INIT, text = BUF_INIT;
+    table_entries_of_service(service, backends, &frames);
+    describe(&frames, &text);
+    ck_assert_str_eq(buf_text(&text), expected);
+    buf_fini(&frames);
+    buf_fini(&text);
+}
+
+static struct model_service_port ports[] = {
+    {.name = "http", .protocol = MODEL_PROTOCOL_TCP, .port = 80}};
+static const uint16_t pod_ports[] = {8080};
+static const struct service_endpoint endpoints[] = {
+    {.ip = IP(10, 1, 0, 2), .hostname = "db-0", .serving = true, .ready = true, .ports = pod_ports},
+    {.ip = IP(10, 1, 0, 3), .hostname = "", .serving = true, .ready = true, .ports = pod_ports},
+    {.ip = IP(10, 1, 0, 4),
+     .hostname = "",
+     .serving = true,
+     .terminating = true,
+     .ports = pod_ports},
+};
+
+START_TEST(names_pods_of_a_headless_service)
+{
+    const struct model_service spec = {.headless = true, .ports = ports, .ports_count = 1};
+    const struct service service = {.spec = &spec,
+                                    .namespace_name = "shop",
+                                    .name = "db",
+                                    .endpoints = endpoints,
+                                    .endpoints_count = 3};
+    expect_entries(&service, true,
+                   "3.0.1.10.in-addr.arpa 12/36\n"
+                   "10-1-0-3.db.shop.svc.cluster.local 1/4\n"
+                   "2.0.1.10.in-addr.arpa 12/32\n"
+                   "db-0.db.shop.svc.cluster.local 1/4\n"
+                   "db.shop.svc.cluster.local 1/4 1/4 33/38 33/42\n"
+                   "_http._tcp.db.shop.svc.cluster.local 33/38 33/42\n"
+                   "shop/db:80 3\n"
+                   "shop/db:http 3\n");
+}
+END_TEST
+
+START_TEST(names_the_address_of_a_service)
+{
+    const struct model_service spec = {.ports = ports, .ports_count = 1};
+    struct service service = {.spec = &spec,
+                              .namespace_name = "shop",
+                              .name = "web",
+                              .cluster_ip = IP(10, 96, 0, 1),
+                              .endpoints = &endpoints[2],
+                              .endpoints_count = 1};
+    /* One that is about to stop is better than none. */
+    expect_entries(&service, true,
+                   "web.shop.svc.cluster.local 1/4 33/34\n"
+                   "1.0.96.10.in-addr.arpa 12/28\n"
+                   "_http._tcp.web.shop.svc.cluster.local 33/34\n"
+                   "shop/web:80 1\n"
+                   "shop/web:http 1\n");
+    service.cluster_ip = 0; /* another Service has it */
+    service.endpoints_count = 0;
+    expect_entries(&service, false, "");
+}
+END_TEST
+
+/* TCP and UDP of one number are one server. A port that the pod lacks is none. */
+START_TEST(names_each_server_once)
+{
+    static const struct model_service_port unnamed[] = {
+        {.name = "", .protocol = MODEL_PROTOCOL_TCP, .port = 53},
+        {.name = "", .protocol = MODEL_PROTOCOL_UDP, .port = 53},
+        {.name = "", .port = 80},
+        {.name = "", .port = 81}};
+    static const uint16_t numbers[] = {5353, 5353, 0, 8081};
+    const struct service_endpoint pod = {
+        .ip = IP(10, 1, 0, 2), .hostname = "db-0", .ready = true, .ports = numbers};
+    const struct model_service spec = {.headless = true, .ports = unnamed, .ports_count = 4};
+    const struct service service = {.spec = &spec,
+                                    .namespace_name = "shop",
+                                    .name = "db",
+                                    .endpoints = &pod,
+                                    .endpoints_count = 1};
+    expect_entries(&service, false,
+                   "2.0.1.10.in-addr.arpa 12/32\n"
+                   "db-0.db.shop.svc.cluster.local 1/4\n"
+                   "db.shop.svc.cluster.local 1/4 33/38 33/38\n");
+}
+END_TEST
+
+START_TEST(pods_with_one_hostname_share_its_entry)
+{
+    const struct service_endpoint pods[] = {
+        {.ip = IP(10, 1, 0, 3), .hostname = "db-0", .ready = true},
+        {.ip = IP(10, 1, 0, 2), .hostname = "db-0", .ready = true}};
+    const struct model_service spec = {.headless = true};
+    const struct service service = {.spec = &spec,
+                                    .namespace_name = "shop",
+                                    .name = "db",
+                                    .endpoints = pods,
+                                    .endpoints_count = 2};
+    expect_entries(&service, false,
+                   "2.0.1.10.in-addr.arpa 12/32\n"
+                   "3.0.1.10.in-addr.arpa 12/32\n"
+                   "db-0.db.shop.svc.cluster.local 1/4 1/4\n"
+                   "db.shop.svc.cluster.local 1/4 1/4\n");
+}
+END_TEST
+
+/* ---- what has changed */
+
+static void put(struct buf *frames, const char *key, const char *value)
+{
+    ingress_put_frame(frames, INGRESS_BACKEND, (struct bytes){(const uint8_t *)key, strlen(key)},
+                      (struct bytes){(const uint8_t *)value, strlen(value)});
+}
+
+static void expect_same(const struct buf *a, const struct buf *b)
+{
+    ck_assert_uint_eq(a->size_bytes, b->size_bytes);
+    ck_assert_int_eq(memcmp(a->data, b->data, a->size_bytes), 0);
+}
+
+START_TEST(mirror_tells_changes_and_repeats_all)
+{
+    struct table_cache *mirror = table_cache_new();
+    struct buf frames = BUF_INIT, changes = BUF_INIT, expected = BUF_INIT;
+    table_cache_mark(mirror, "s/a");
+    table_cache_mark(mirror, "s/a");
+    ck_assert_str_eq(table_cache_marked(mirror), "s/a");
+    put(&frames, "one", "1");
+    put(&frames, "two", "2");
+    put(&frames, "three", "3");
+    table_cache_set(mirror, "s/a", &frames, &changes);
+    ck_assert_ptr_null(table_cache_marked(mirror));
+    buf_clear(&changes);
+    table_cache_mark(mirror, "s/a");
+    put(&frames, "one", "1");
+    put(&frames, "two", "4");
+    table_cache_set(mirror, "s/a", &frames, &changes);
+    put(&expected, "two", "4");
+    put(&expected, "three", "");
+    expect_same(&changes, &expected);
+
+    buf_clear(&changes);
+    buf_clear(&expected);
+    put(&expected, "one", "1");
+    put(&expected, "two", "4");
+    table_cache_rewind(mirror);
+    while (table_cache_next(mirror, &changes))
+        continue;
+    expect_same(&changes, &expected);
+    buf_fini(&changes);
+    buf_fini(&expected);
+    table_cache_free(mirror);
+}
+END_TEST
+
+/* Gives the object `mib` MiB of frames. Returns true if they fit the budget. */
+static bool set_large(struct table_cache *mirror, const char *object, uint8_t mib)
+{
+    static const uint8_t value[(1 << 20) - 100];
+    struct buf frames = BUF_INIT, changes = BUF_INIT;
+    for (uint8_t i = 0; i < mib; i++)
+        ingress_put_frame(&frames, INGRESS_BACKEND, (struct bytes){&i, 1},
+                          (struct bytes){value, sizeof(value)});
+    table_cache_mark(mirror, object);
+    bool fits = table_cache_admit(mirror, object, &frames);
+    table_cache_set(mirror, object, &frames, &changes);
+    ck_assert(fits || changes.size_bytes == 0);
+    buf_fini(&changes);
+    return fits;
+}
+
+START_TEST(each_namespace_has_a_budget_in_the_mirror)
+{
+    struct table_cache *mirror = table_cache_new();
+    ck_assert(set_large(mirror, "s/a/one", 15));
+    ck_assert(!set_large(mirror, "s/a/two", 2));
+    ck_assert(set_large(mirror, "s/b/one", 2));
+    ck_assert_ptr_null(table_cache_marked(mirror));
+    ck_assert(set_large(mirror, "s/a/one", 0));
+    ck_assert_str_eq(table_cache_marked(mirror), "s/a/two");
+    ck_assert(set_large(mirror, "s/a/two", 2));
+    table_cache_free(mirror);
+}
+END_TEST
+
+/* Expects the last reverse name in `frames` to have these records, as `describe` writes them. */
+static void expect_pointer(struct buf *frames, const char *expected)
+{
+    static const char suffix[] = ".in-addr.arpa";
+    struct buf text = BUF_INIT;
+    describe(frames, &text);
+    const char *last = strstr(buf_text(&text), suffix);
+    ck_assert_ptr_nonnull(last);
+    for (const char *at = last; at != NULL; at = strstr(at + 1, suffix))
+        last = at;
+    last += strlen(suffix);
+    ck_assert_msg(strncmp(last, expected, strlen(expected)) == 0, "%s", buf_text(&text));
+    buf_fini(&text);
+    buf_clear(frames);
+}
+
+/* Gives the headless Service `name` one pod at 10.1.0.2; none if `hostname` is NULL. */
+static void set_headless(struct table_cache *mirror, const char *name, const char *hostname,
+                         struct buf *changes)
+{
+    const struct model_service spec = {.headless = true};
+    const struct service_endpoint pod = {
+        .ip = IP(10, 1, 0, 2), .hostname = hostname, .ready = true};
+    const struct service service = {.spec = &spec,
+                                    .namespace_name = "shop",
+                                    .name = name,
+                                    .endpoints = &pod,
+                                    .endpoints_count = hostname != NULL};
+    struct buf frames = BUF_INIT;
+    table_entries_of_service(&service, false, &frames);
+    table_cache_mark(mirror, name);
+    table_cache_set(mirror, name, &frames, changes);
+}
+
+START_TEST(services_share_the_reverse_name_of_a_pod)
+{
+    static const char hostname[] = " 12/32\n"; /* db-0.db.shop... */
+    static const char dashed[] = " 12/39\n";   /* 10-1-0-2.peers.shop... */
+    struct table_cache *mirror = table_cache_new();
+    struct buf changes = BUF_INIT;
+    set_headless(mirror, "db", "db-0", &changes);
+    set_headless(mirror, "peers", "", &changes);
+    expect_pointer(&changes, hostname);
+    table_cache_rewind(mirror);
+    while (table_cache_next(mirror, &changes))
+        continue;
+    expect_pointer(&changes, hostname);
+    set_headless(mirror, "db", NULL, &changes);
+    expect_pointer(&changes, dashed);
+    set_headless(mirror, "peers", NULL, &changes);
+    expect_pointer(&changes, "\n");
+    set_headless(mirror, "peers", "", &changes);
+    expect_pointer(&changes, dashed);
+    buf_fini(&changes);
+    table_cache_free(mirror);
+}
+END_TEST
+
+/* ---- counts of requests */
+
+static void tell_counts(struct request_counts *counts, uint64_t good_count, uint64_t failed_count)
+{
+    static const char key[] = "default/canary * / default/web:80";
+    struct buf value = BUF_INIT, frame = BUF_INIT;
+    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
+        ingress_put_u64(&value, i == 2 ? good_count : i == 5 ? failed_count : 0);
+    for (size_t i = 0; i < INGRESS_BUCKETS_COUNT + 2; i++)
+        ingress_put_u64(&value, 0);
+    ingress_put_frame(&frame, INGRESS_COUNTS, (struct bytes){(const uint8_t *)key, strlen(key)},
+                      (struct bytes){value.data, value.size_bytes});
+    ck_assert(request_counts_parse(counts, frame.data, frame.size_bytes));
+    buf_fini(&value);
+    buf_fini(&frame);
+}
+
+struct judgement {
+    uint64_t requests_count, failed_count;
+    bool too_many;
+};
+
+static bool judge(void *user, const char *ingress, uint64_t requests_count, uint64_t failed_count)
+{
+    struct judgement *judgement = user;
+    ck_assert_str_eq(ingress, "default/canary");
+    judgement->requests_count = requests_count;
+    judgement->failed_count = failed_count;
+    return judgement->too_many;
+}
+
+START_TEST(judges_the_last_requests)
+{
+    static const struct {
+        uint64_t good_count, failed_count; /* since the process began */
+        bool too_many;
+        uint64_t asked_count, asked_failed_count; /* 0: nobody is asked */
+    } steps[] = {
+        {1000, 900, false, 0, 0}, /* nobody knows since when */
+        {1050, 900, false, 0, 0}, {1060, 902, false, 62, 2}, {1100, 903, false, 103, 3},
+        {1110, 904, true, 11, 1}, {1120, 905, false, 11, 1},
+    };
+    struct request_counts *counts = request_counts_new();
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        struct judgement judgement = {.too_many = steps[i].too_many};
+        tell_counts(counts, steps[i].good_count, steps[i].failed_count);
+        request_counts_check_canaries(counts, judge, &judgement);
+        ck_assert_uint_eq(judgement.requests_count, steps[i].asked_count);
+        ck_assert_uint_eq(judgement.failed_count, steps[i].asked_failed_count);
+    }
+    request_counts_free(counts);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("edge");
+    TCase *cases = tcase_create("names");
+    tcase_add_loop_test(cases, writes_resolv_conf, 0,
+                        (int)(sizeof(resolvers) / sizeof(resolvers[0])));
+    tcase_add_test(cases, names_pods_of_a_headless_service);
+    tcase_add_test(cases, names_the_address_of_a_service);
+    tcase_add_test(cases, names_each_server_once);
+    tcase_add_test(cases, pods_with_one_hostname_share_its_entry);
+    tcase_add_test(cases, mirror_tells_changes_and_repeats_all);
+    tcase_add_test(cases, each_namespace_has_a_budget_in_the_mirror);
+    tcase_add_test(cases, services_share_the_reverse_name_of_a_pod);
+    tcase_add_test(cases, judges_the_last_requests);
+    suite_add_tcase(suite, cases);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,179 @@
+/* What a Job wishes of its slots, and what users see of it, without a cluster. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "workload/controller.h"
+
+#define SLOTS 4
+#define NOW   UINT64_C(1000000)
+
+static struct slot_assignments slots[SLOTS];
+static struct slot_action wishes[SLOTS];
+static struct model_workload spec;
+static struct workload_view view;
+
+static void setup(void)
+{
+    memset(slots, 0, sizeof(slots));
+    spec = (struct model_workload){.name = "train",
+                                   .namespace_name = "default",
+                                   .replicas = SLOTS,
+                                   .run = {.parallelism = 2,
+                                           .completions = SLOTS,
+                                           .indexed = true,
+                                           .retries = 6,
+                                           .retries_per_index = UINT32_MAX,
+                                           .failed_indexes_max = UINT32_MAX,
+                                           .ttl_seconds = -1}};
+    view = (struct workload_view){.spec = &spec,
+                                  .slots = slots,
+                                  .slots_count = SLOTS,
+                                  .now = {.boot_ms = NOW, .wall_ms = NOW}};
+}
+
+static boot_ms_t decide(void)
+{
+    memset(wishes, 0, sizeof(wishes));
+    return controller_job.decide(&view, wishes);
+}
+
+/* One letter a slot: f(ill) or w(ait). */
+static void expect_fill(const char *expected)
+{
+    char fill[SLOTS + 1] = "";
+    (void)decide();
+    for (int i = 0; i < SLOTS; i++)
+        fill[i] = wishes[i].fill == SLOT_FILL ? 'f' : 'w';
+    ck_assert_str_eq(fill, expected);
+}
+
+/* The reason of the condition of that type; "": there is none. */
+static const char *reason(const char *type)
+{
+    static char text[64];
+    json_t *status = json_object();
+    controller_job.status(&view, status);
+    const json_t *conditions = json_object_get(status, "conditions");
+    text[0] = '\0';
+    for (size_t i = 0; i < json_array_size(conditions); i++) {
+        const json_t *condition = json_array_get(conditions, i);
+        if (strcmp(json_string_value(json_object_get(condition, "type")), type) == 0)
+            strcpy(text, json_string_value(json_object_get(condition, "reason")));
+    }
+    json_decref(status);
+    return text;
+}
+
+START_TEST(as_many_run_as_parallelism_says_and_the_first_come_first)
+{
+    expect_fill("ffww");
+    slots[0].outcome.succeeded = true;
+    expect_fill("wffw");
+    slots[2].outcome.succeeded = true;
+    expect_fill("wfwf");
+    spec.run.suspended = true;
+    slots[1].own.present = true;
+    expect_fill("wwww");
+    ck_assert_str_eq(wishes[1].stop, "the Job is suspended");
+}
+END_TEST
+
+START_TEST(after_a_failure_the_next_pod_waits_longer_each_time)
+{
+    static const boot_ms_t pauses_ms[] = {10000, 20000, 40000, 80000, 160000, 320000};
+    for (uint32_t i = 0; i < sizeof(pauses_ms) / sizeof(pauses_ms[0]); i++) {
+        slots[0].outcome.failures = i + 1;
+        slots[0].outcome.failed_boot_ms = NOW;
+        expect_fill("wfww");
+        ck_assert_uint_eq(decide(), NOW + pauses_ms[i]);
+    }
+    view.now.boot_ms = NOW + 320000;
+    expect_fill("ffww");
+}
+END_TEST
+
+START_TEST(failures_that_do_not_count_have_their_pauses_too)
+{
+    spec.run.retries = 0;
+    slots[0].outcome = (struct slot_outcome){.ignored = 2, .failed_boot_ms = NOW};
+    expect_fill("wfww");
+    ck_assert_uint_eq(decide(), NOW + 20000);
+    ck_assert_str_eq(wishes[0].idle, "backing off after a failure");
+}
+END_TEST
+
+START_TEST(too_many_failures_end_it)
+{
+    slots[0].outcome.failures = 4;
+    slots[1].outcome.failures = 2;
+    expect_fill("ffww");
+    slots[1].outcome.failures = 3; /* seven, with a limit of six */
+    slots[1].own.present = true;
+    expect_fill("wwww");
+    ck_assert_ptr_null(wishes[1].stop); /* before all members know how it ended */
+    strcpy(view.progress.result, "BackoffLimitExceeded");
+    (void)decide();
+    ck_assert_str_eq(wishes[1].stop, "the Job has finished");
+    ck_assert_str_eq(reason("Failed"), "BackoffLimitExceeded");
+    ck_assert_str_eq(reason("Complete"), "");
+}
+END_TEST
+
+START_TEST(an_index_may_fail_without_the_others)
+{
+    spec.run.retries = UINT32_MAX;
+    spec.run.retries_per_index = 1;
+    slots[0].outcome.failures = 2;
+    expect_fill("wffw");
+    slots[1].outcome.given_up = true; /* by a rule */
+    expect_fill("wwff");
+    json_t *status = json_object();
+    controller_job.status(&view, status);
+    ck_assert_str_eq(json_string_value(json_object_get(status, "failedIndexes")), "0-1");
+    json_decref(status);
+    spec.run.failed_indexes_max = 1;
+    expect_fill("wwww");
+}
+END_TEST
+
+START_TEST(it_ends_at_its_deadline)
+{
+    spec.run.deadline_seconds = 60;
+    view.progress.started_wall_ms = NOW;
+    ck_assert_uint_eq(decide(), NOW + 60000);
+    view.now.wall_ms = view.now.boot_ms = NOW + 60000;
+    expect_fill("wwww");
+}
+END_TEST
+
+START_TEST(pods_that_share_their_work_end_with_the_first_success)
+{
+    spec.run.any_completes = true;
+    spec.run.parallelism = SLOTS;
+    expect_fill("ffff");
+    slots[1].outcome.succeeded = true;
+    expect_fill("wwww");
+    ck_assert_ptr_null(wishes[0].stop); /* the others finish their part */
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("control: job");
+    TCase *tcase = tcase_create("job");
+    tcase_add_checked_fixture(tcase, setup, NULL);
+    tcase_add_test(tcase, as_many_run_as_parallelism_says_and_the_first_come_first);
+    tcase_add_test(tcase, after_a_failure_the_next_pod_waits_longer_each_time);
+    tcase_add_test(tcase, failures_that_do_not_count_have_their_pauses_too);
+    tcase_add_test(tcase, too_many_failures_end_it);
+    tcase_add_test(tcase, an_index_may_fail_without_the_others);
+    tcase_add_test(tcase, it_ends_at_its_deadline);
+    tcase_add_test(tcase, pods_that_share_their_work_end_with_the_first_success);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

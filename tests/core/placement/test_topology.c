@@ -1,0 +1,128 @@
+/* Rules about other pods, as Kubernetes documents them. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "placement/topology.h"
+
+/* Nodes 0 and 1 are in zone a, 2 in b, 3 in c; 4 is in none. */
+static struct wire_label zones[] = {
+    {.name = {(const uint8_t *)"zone", 4}, .value = {(const uint8_t *)"a", 1}},
+    {.name = {(const uint8_t *)"zone", 4}, .value = {(const uint8_t *)"a", 1}},
+    {.name = {(const uint8_t *)"zone", 4}, .value = {(const uint8_t *)"b", 1}},
+    {.name = {(const uint8_t *)"zone", 4}, .value = {(const uint8_t *)"c", 1}}};
+#define NODES_COUNT 5
+#define ALL         "aabc-"
+
+static struct place_topology topology;
+
+/* `pods`: a digit for each node; `counted`: '-' where the node makes no domain. */
+static void given(const char *pods, const char *counted)
+{
+    place_topology_init(&topology, NODES_COUNT);
+    for (size_t i = 0; i < NODES_COUNT; i++) {
+        const struct wire_member member = {.labels = i < 4 ? &zones[i] : NULL,
+                                           .labels_count = i < 4};
+        place_topology_add_node(&topology, &member, "zone", counted[i] != '-');
+    }
+    for (size_t i = 0; i < NODES_COUNT; i++)
+        for (char pod = '0'; pod < pods[i]; pod++)
+            place_topology_add_pod(&topology, i);
+}
+
+/* One '1' for each node where the next pod may run. */
+static const char *allowed(const struct model_pod_rule *rule, bool counts_itself)
+{
+    static char text[NODES_COUNT + 1];
+    for (size_t i = 0; i < NODES_COUNT; i++)
+        text[i] = place_rule_allows(rule, &topology, counts_itself, i) ? '1' : '0';
+    place_topology_fini(&topology);
+    return text;
+}
+
+static const struct model_pod_rule apart = {
+    .kind = MODEL_RULE_ANTI_AFFINITY, .required = true, .topology_key = "zone"};
+static const struct model_pod_rule near = {
+    .kind = MODEL_RULE_AFFINITY, .required = true, .topology_key = "zone"};
+static const struct model_pod_rule spread = {.kind = MODEL_RULE_SPREAD,
+                                             .required = true,
+                                             .topology_key = "zone",
+                                             .skew_max = 1,
+                                             .domains_min = 1};
+
+/* Mutation: counts of the node instead of its domain; node 1 is then allowed. */
+START_TEST(apart_means_the_domain_and_a_node_without_one_is_apart)
+{
+    given("10000", ALL);
+    ck_assert_str_eq(allowed(&apart, true), "00111");
+}
+END_TEST
+
+START_TEST(near_means_a_domain_that_has_one)
+{
+    given("00100", ALL);
+    ck_assert_str_eq(allowed(&near, true), "00100");
+    given("00000", ALL); /* the first of a group may go anywhere, or no group would ever begin */
+    ck_assert_str_eq(allowed(&near, true), "11110");
+    given("00000", ALL);
+    ck_assert_str_eq(allowed(&near, false), "00000");
+    given("00001", ALL); /* somewhere without a label: nobody can be near it */
+    ck_assert_str_eq(allowed(&near, true), "00000");
+}
+END_TEST
+
+START_TEST(spread_keeps_the_skew)
+{
+    struct model_pod_rule rule = spread;
+    given("10000", ALL);
+    ck_assert_str_eq(allowed(&rule, true), "00110");
+    given("11110", ALL);
+    ck_assert_str_eq(allowed(&rule, true), "00110");
+    given("10000", ALL); /* pods that the rule does not count add nothing */
+    ck_assert_str_eq(allowed(&rule, false), "11110");
+    given("10100", "aab--"); /* zone c is no domain */
+    ck_assert_str_eq(allowed(&rule, true), "11110");
+    rule.domains_min = 4; /* one too few: the least is 0 */
+    given("10110", ALL);
+    ck_assert_str_eq(allowed(&rule, true), "00000");
+    rule = spread;
+    rule.skew_max = 2;
+    given("11000", ALL);
+    ck_assert_str_eq(allowed(&rule, true), "00110");
+}
+END_TEST
+
+START_TEST(preferences_forbid_nothing_and_are_worth_their_weight)
+{
+    static const struct {
+        enum model_pod_rule_kind kind;
+        int64_t points[NODES_COUNT];
+    } cases[] = {{MODEL_RULE_AFFINITY, {30, 30, 10, 0, 0}},
+                 {MODEL_RULE_ANTI_AFFINITY, {-30, -30, -10, 0, 0}},
+                 {MODEL_RULE_SPREAD, {-30, -30, -10, 0, -50}}};
+    const struct model_pod_rule rule = {
+        .kind = cases[_i].kind, .weight = 10, .topology_key = "zone", .skew_max = 1};
+    given("21100", ALL);
+    for (size_t i = 0; i < NODES_COUNT; i++) {
+        ck_assert(place_rule_allows(&rule, &topology, true, i));
+        ck_assert_int_eq(place_rule_points(&rule, &topology, i), cases[_i].points[i]);
+    }
+    place_topology_fini(&topology);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("topology");
+    TCase *cases = tcase_create("rules");
+    tcase_add_test(cases, apart_means_the_domain_and_a_node_without_one_is_apart);
+    tcase_add_test(cases, near_means_a_domain_that_has_one);
+    tcase_add_test(cases, spread_keeps_the_skew);
+    tcase_add_loop_test(cases, preferences_forbid_nothing_and_are_worth_their_weight, 0, 3);
+    suite_add_tcase(suite, cases);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

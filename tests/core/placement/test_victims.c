@@ -1,0 +1,69 @@
+/* Kubernetes, "Pod Priority and Preemption": no more pods go than needed, and the least important.
+ */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "placement/preemption.h"
+
+#define ROOM 10
+
+/* "P:A" for each pod: its priority (a digit) and amount. */
+struct victims_case {
+    const char *pods;
+    int32_t priority;
+    uint64_t asked;
+    const char *victims; /* of the pods, by their places; NULL: it cannot be */
+};
+
+static const struct victims_case cases[] = {
+    {"0:5 0:5", 1, 5, "1"},                                   /* the younger one */
+    {"1:5 0:5", 2, 5, "1"},                                   /* the less important one */
+    {"0:2 0:2 0:6", 1, 6, "2"},                               /* one is enough */
+    {"0:2 0:2 1:6", 2, 4, "01"}, {"0:2 0:2 1:6", 1, 6, NULL}, /* nobody goes for an equal */
+    {"0:2 0:2", 1, 6, ""},                                    /* there is room */
+    {"0:9", 1, 11, NULL},                                     /* larger than the node */
+};
+
+START_TEST(the_least_important_go_and_no_more)
+{
+    const struct victims_case *test = &cases[_i];
+    struct place_occupant occupants[8] = {{.amounts = {0}}};
+    struct place_cost price;
+    const uint64_t room = ROOM;
+    size_t count = 0;
+    char victims[9] = "";
+    for (const char *pod = test->pods; *pod != '\0'; pod += strcspn(pod, " "), pod += *pod == ' ') {
+        occupants[count] = (struct place_occupant){.priority = pod[0] - '0',
+                                                   .amounts = {(uint64_t)(pod[2] - '0')},
+                                                   .created_wall_ms = count};
+        occupants[count].pod_uid[0] = (uint8_t)count;
+        count++;
+    }
+    bool helps =
+        place_choose_victims(&room, &test->asked, 1, test->priority, occupants, count, &price);
+    ck_assert_int_eq(helps, test->victims != NULL);
+    if (!helps)
+        return;
+    for (uint8_t uid = 0; uid < count; uid++)
+        for (size_t i = 0; i < count; i++)
+            if (occupants[i].pod_uid[0] == uid && occupants[i].is_victim)
+                victims[strlen(victims)] = (char)('0' + uid);
+    ck_assert_str_eq(victims, test->victims);
+    ck_assert_uint_eq(price.count, strlen(victims));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("victims");
+    TCase *tcase = tcase_create("victims");
+    tcase_add_loop_test(tcase, the_least_important_go_and_no_more, 0,
+                        sizeof(cases) / sizeof(cases[0]));
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,19 @@
+core_libs = [base_lib, effect_lib, wire_runtime_lib, wire_lib, model_lib, membership_lib, gossip_lib, store_lib, register_lib,
+             placement_lib, service_lib, controllers_lib, step_lib]
+check_imports = find_program('check_imports.py')
+test('core/step/imports', check_imports, args: core_libs, suite: 'unit')
+test('core/step/imports-finds', check_imports, suite: 'unit',
+  args: ['--expect', 'time', '--expect', 'rand', '--expect', 'puts', '--expect', 'impure_calls_count',
+         '--expect', 'impure_started', static_library('impure', 'impure.c'), core_libs])
+
+step_test_lib = static_library('brain_test', files('cluster.c'), dependencies: [step_dep, check_dep])
+foreach name : ['acks', 'autoscaler', 'bootstrap', 'bindings', 'bulk', 'capacity', 'claimtemplates', 'clocks', 'duplicates', 'edge', 'garbage', 'leaving', 'life', 'once', 'problems', 'quarantine', 'remote', 'rollout']
+  test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_test_lib,
+      dependencies: [step_dep, check_dep]), suite: 'unit', timeout: 180)
+endforeach
+step_town = static_library('step_town', 'town.c', dependencies: [step_dep, check_dep])
+foreach name : ['bans', 'keys']
+  test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_town,
+      include_directories: include_directories('../../../src'), dependencies: [step_dep, check_dep]),
+    suite: 'unit', timeout: 300)
+endforeach

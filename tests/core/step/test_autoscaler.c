@@ -1,0 +1,221 @@
+/* Three nodes whose pods share a load: the autoscaler follows it, does not flap, and survives the
+ * death of the node that decides. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "cluster.h"
+#include "model/validation/canonical.h"
+
+#define DEPLOYMENT "deployments.apps/default/web"
+#define AUTOSCALER "horizontalpodautoscalers.autoscaling/default/web"
+#define INGRESS    "ingresses.networking.k8s.io/default/web"
+#define DECISION   "scaledecisions.shoal.dev/default/deployment.web"
+#define STEP_MS    15000
+
+static struct cluster c;
+static uint32_t load_milli;     /* of all pods together */
+static uint32_t requests_milli; /* a second, that each machine passes on for the Ingress */
+
+static void put(const char *key, const char *text)
+{
+    struct error error = ERROR_INIT;
+    char *body = NULL;
+    size_t size_bytes = 0;
+    json_t *json = json_loads(text, 0, NULL);
+    ck_assert_ptr_nonnull(json);
+    ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
+    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 50);
+    mem_free(body);
+    json_decref(json);
+}
+
+/* `metric` and what follows it in the spec, with ' for ". */
+static void put_autoscaler(const char *metric)
+{
+    char text[1000];
+    (void)snprintf(text, sizeof(text),
+                   "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
+                   "'name':'web'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':"
+                   "'Deployment','name':'web'},'minReplicas':1,'maxReplicas':8,'metrics':[{%s}],"
+                   "'behavior':{'scaleDown':{'stabilizationWindowSeconds':60}}}}",
+                   metric);
+    for (char *letter = text; *letter != '\0'; letter++)
+        *letter = *letter == '\'' ? '"' : *letter;
+    put(AUTOSCALER, text);
+}
+
+static void put_deployment(int replicas)
+{
+    json_t *json =
+        json_pack("{s:s, s:s, s:{s:s}, s:{s:i, s:{s:{s:s}}, s:{s:{s:{s:s}}, s:{s:[{s:s, s:s, "
+                  "s:{s:{s:s}}}]}}}}",
+                  "apiVersion", "apps/v1", "kind", "Deployment", "metadata", "name", "web", "spec",
+                  "replicas", replicas, "selector", "matchLabels", "app", "web", "template",
+                  "metadata", "labels", "app", "web", "spec", "containers", "name", "web", "image",
+                  "web:1", "resources", "requests", "cpu", "100m");
+    char *text = json_dumps(json, 0);
+    put(DEPLOYMENT, text);
+    free(text);
+    json_decref(json);
+}
+
+static void setup(void)
+{
+    cluster_init(&c, 3, 1000);
+    c.pods_run = true;
+    for (size_t i = 0; i < 3; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    cluster_run(&c, 1000);
+    put_deployment(2);
+    put_autoscaler("'type':'Resource','resource':{'name':'cpu','target':{'type':'Utilization',"
+                   "'averageUtilization':50}}");
+    requests_milli = 0;
+    cluster_run(&c, 3000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+static size_t pods_count(void)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < 3; i++)
+        count += c.peers[i].core != NULL ? c.peers[i].pods_count : 0;
+    return count;
+}
+
+/* As the agents do: each tells its brain what its own pods use. */
+static void meter(void)
+{
+    size_t count = pods_count();
+    for (size_t i = 0; i < 3; i++) {
+        const struct peer *peer = &c.peers[i];
+        struct wire_pod_usage uses[RUNNING_PODS_MAX];
+        for (size_t pod = 0; pod < peer->pods_count; pod++) {
+            uses[pod] = (struct wire_pod_usage){.cpu_milli = load_milli / (uint32_t)count,
+                                                .memory_kib = 1024};
+            memcpy(uses[pod].pod_uid, peer->pods[pod].uid, sizeof(uses[pod].pod_uid));
+        }
+        struct wire_request_rate rate = {.requests_milli = requests_milli};
+        struct core_object ingress;
+        bool counts = peer->core != NULL && core_object(peer->core, INGRESS, &ingress);
+        if (counts)
+            memcpy(rate.object_uid, ingress.uid, sizeof(rate.object_uid));
+        const struct wire_usage usage = {.usages = uses,
+                                         .usages_count = peer->pods_count,
+                                         .rates = &rate,
+                                         .rates_count = counts ? 1 : 0};
+        if (peer->core != NULL && usage.usages_count + usage.rates_count > 0)
+            cluster_step(&c, i, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+    }
+}
+
+/* Returns how often the number of pods changed. */
+static unsigned run(uint32_t milli, unsigned steps)
+{
+    unsigned changes = 0;
+    load_milli = milli;
+    for (unsigned i = 0; i < steps; i++) {
+        size_t before = pods_count();
+        meter();
+        cluster_run(&c, STEP_MS);
+        changes += pods_count() != before;
+    }
+    return changes;
+}
+
+START_TEST(it_follows_the_load)
+{
+    ck_assert_uint_eq(pods_count(), 2);
+    ck_assert_uint_eq(run(100, 4), 0); /* 50m each: as it should be */
+    (void)run(290, 6);
+    ck_assert_uint_eq(pods_count(), 6);
+    ck_assert_uint_eq(run(290, 4), 0);
+    (void)run(60, 3);
+    ck_assert_uint_eq(pods_count(), 6); /* not before a minute is over */
+    (void)run(60, 6);
+    ck_assert_uint_eq(pods_count(), 2);
+    ck_assert_uint_eq(run(60, 8), 0);
+    (void)run(5000, 8);
+    ck_assert_uint_eq(pods_count(), 8);
+}
+END_TEST
+
+/* All machines take requests: only their sum counts. */
+START_TEST(it_follows_requests)
+{
+    put(INGRESS, "{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"Ingress\",\"metadata\":{"
+                 "\"name\":\"web\"},\"spec\":{\"defaultBackend\":{\"service\":{\"name\":\"web\","
+                 "\"port\":{\"number\":80}}}}}");
+    put_autoscaler("'type':'Object','object':{'describedObject':{'apiVersion':"
+                   "'networking.k8s.io/v1','kind':'Ingress','name':'web'},'metric':{'name':"
+                   "'requests-per-second'},'target':{'type':'AverageValue','averageValue':'10'}}");
+    requests_milli = 20000;
+    (void)run(100, 6);
+    ck_assert_uint_eq(pods_count(), 6);
+    ck_assert_uint_eq(run(100, 4), 0);
+    requests_milli = 6000;
+    (void)run(100, 3);
+    ck_assert_uint_eq(pods_count(), 6); /* not before a minute is over */
+    (void)run(100, 6);
+    ck_assert_uint_eq(pods_count(), 2);
+    ck_assert_uint_eq(run(100, 8), 0);
+}
+END_TEST
+
+/* Mutation: without the seed of the first proposal, the next node lets pods go at once. */
+START_TEST(the_next_node_goes_on)
+{
+    for (size_t victim = 0; victim < 2; victim++) { /* one of two is the first of the chain */
+        (void)run(290, 6);
+        ck_assert_uint_eq(pods_count(), 6);
+        cluster_kill(&c, victim);
+        cluster_run(&c, 10000);
+        (void)run(290, 4);
+        ck_assert_uint_eq(pods_count(), 6);
+        cluster_start(&c, victim);
+        (void)cluster_agree(&c, 60000);
+    }
+}
+END_TEST
+
+START_TEST(who_scales_to_none_gets_none)
+{
+    (void)run(290, 6);
+    put_deployment(0);
+    (void)run(290, 2);
+    ck_assert_uint_eq(pods_count(), 0);
+    put_deployment(1); /* the decision of before counts again */
+    (void)run(290, 6);
+    ck_assert_uint_eq(pods_count(), 6);
+    (void)cluster_write(&c, 1, CORE_DELETE, AUTOSCALER, "", CORE_ACK_LOCAL, 0);
+    (void)run(290, 2);
+    ck_assert(!cluster_has(&c, 2, DECISION)); /* and the user's own count is left */
+    ck_assert_uint_eq(pods_count(), 1);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("brain: autoscaler");
+    TCase *tcase = tcase_create("autoscaler");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_set_timeout(tcase, 120);
+    tcase_add_test(tcase, it_follows_the_load);
+    tcase_add_test(tcase, it_follows_requests);
+    tcase_add_test(tcase, the_next_node_goes_on);
+    tcase_add_test(tcase, who_scales_to_none_gets_none);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,168 @@
+/* A PersistentVolumeClaim that is created twice keeps the volume that it has (docs/adr/0062). */
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster.h"
+#include "model/object/volume.h"
+
+#define PEERS    6
+#define CLAIM    "persistentvolumeclaims/default/data"
+#define WORKLOAD "deployments.apps/default/db"
+
+static struct cluster c;
+static bool describes_volume; /* the manifest has a PersistentVolume, which the claim names */
+
+static void setup(void)
+{
+    cluster_init(&c, PEERS, 1000);
+    c.pods_run = true;
+    describes_volume = false;
+    for (size_t i = 0; i < PEERS; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    cluster_run(&c, 1000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+static void put(size_t peer, const char *key, const char *body)
+{
+    (void)cluster_write(&c, peer, body[0] != '\0' ? CORE_APPLY : CORE_DELETE, key, body,
+                        CORE_ACK_LOCAL, 0);
+}
+
+static void apply_claim(size_t peer)
+{
+    char body[512];
+    if (describes_volume)
+        put(peer, "persistentvolumes//disk",
+            "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"disk\"},"
+            "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"capacity\":{\"storage\":\"1Mi\"},"
+            "\"hostPath\":{\"path\":\"/disk\"}}}");
+    (void)snprintf(body, sizeof(body),
+                   "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
+                   "\"name\":\"data\",\"namespace\":\"default\"},\"spec\":{\"accessModes\":["
+                   "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}%s}}",
+                   describes_volume ? ",\"volumeName\":\"disk\"" : "");
+    put(peer, CLAIM, body);
+}
+
+static void apply(size_t peer)
+{
+    apply_claim(peer);
+    put(peer, WORKLOAD,
+        "{\"apiVersion\":\"apps/"
+        "v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"db\",\"namespace\":\"default\"},"
+        "\"spec\":{\"replicas\":1,\"selector\":{\"matchLabels\":{\"app\":\"db\"}},\"template\":{"
+        "\"metadata\":{\"labels\":{\"app\":\"db\"}},\"spec\":{\"containers\":[{\"image\":\"db\","
+        "\"name\":\"main\"}],\"volumes\":[{\"name\":\"data\",\"persistentVolumeClaim\":{"
+        "\"claimName\":\"data\"}}]}}}}");
+}
+
+static void isolate(size_t peer, bool cut)
+{
+    for (size_t i = 0; i < PEERS; i++)
+        if (i != peer)
+            cluster_cut(&c, peer, i, cut);
+}
+
+static struct model_binding binding_at(size_t peer)
+{
+    struct core_object claim, object;
+    struct model_binding binding;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    ck_assert(core_object(c.peers[peer].core, CLAIM, &claim) &&
+              model_binding_key(CLAIM, claim.uid, key));
+    ck_assert_msg(core_object(c.peers[peer].core, key, &object), "not bound at peer %zu", peer);
+    ck_assert(model_binding_read(object.body, &binding));
+    return binding;
+}
+
+static bool count(void *context, const struct core_object *object)
+{
+    (void)object;
+    ++*(size_t *)context;
+    return true;
+}
+
+static void expect_only(const struct model_binding *wanted)
+{
+    for (size_t i = 0; i < PEERS; i++) {
+        const struct model_binding binding = binding_at(i);
+        size_t bindings_count = 0;
+        ck_assert_mem_eq(binding.claim_uid, wanted->claim_uid, sizeof(binding.claim_uid));
+        core_each_object(c.peers[i].core, "volumebindings", count, &bindings_count);
+        ck_assert_uint_eq(bindings_count, 1);
+    }
+}
+
+/* Peer 0 is the only voter. With five duplicates the store drops the claim that has the volume. */
+START_TEST(the_bound_claim_wins_after_a_partition)
+{
+    size_t duplicates_count = _i % 2 == 0 ? 1 : PEERS - 1;
+    describes_volume = _i >= 2;
+    for (size_t i = 1; i < PEERS; i++)
+        isolate(i, true);
+    apply(0);
+    cluster_run(&c, 15000);
+    const struct model_binding first = binding_at(0);
+    for (size_t i = 1; i <= duplicates_count; i++)
+        apply_claim(i);
+    for (size_t i = 1; i < PEERS; i++)
+        isolate(i, false);
+    (void)cluster_agree(&c, 60000);
+    cluster_run(&c, 8000);
+    expect_only(&first);
+    ck_assert_uint_eq(c.peers[0].pods_stopped, 0);
+}
+END_TEST
+
+START_TEST(a_claim_that_was_deleted_begins_again)
+{
+    describes_volume = _i == 1;
+    for (size_t i = 0; i < PEERS; i++)
+        apply(i);
+    cluster_run(&c, 15000);
+    const struct model_binding first = binding_at(0);
+    expect_only(&first);
+    put(1, WORKLOAD, "");
+    put(1, CLAIM, "");
+    apply(1);
+    cluster_run(&c, 8000);
+    const struct model_binding second = binding_at(0);
+    ck_assert_mem_ne(first.claim_uid, second.claim_uid, sizeof(first.claim_uid));
+    expect_only(&second);
+}
+END_TEST
+
+/* The claim arrives before the namespace that it was created in. */
+START_TEST(a_claim_is_not_deleted_for_a_namespace_that_is_on_its_way)
+{
+    put(0, "namespaces//default", "{\"metadata\":{\"name\":\"default\"}}");
+    put(0, "namespaces//default", "");
+    cluster_run(&c, 1000);
+    apply_claim(0);
+    cluster_run(&c, 10000);
+    ck_assert(cluster_has(&c, 0, CLAIM));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("brain/duplicates");
+    TCase *tcase = tcase_create("duplicates");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, the_bound_claim_wins_after_a_partition, 0, 4);
+    tcase_add_loop_test(tcase, a_claim_that_was_deleted_begins_again, 0, 2);
+    tcase_add_test(tcase, a_claim_is_not_deleted_for_a_namespace_that_is_on_its_way);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,209 @@
+/* What goes with its namespace or its owner, at whichever peer, and what stays (decisions 2 and 3).
+ */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster.h"
+#include "model/object/owner.h"
+
+#define NAMESPACE      "namespaces//lab"
+#define NAMESPACE_BODY "{\"metadata\":{\"name\":\"lab\"}}"
+#define MANY           100
+
+static struct cluster c;
+
+static void setup(void)
+{
+    cluster_init(&c, 3, 1000);
+    for (size_t i = 0; i < 3; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    cluster_run(&c, 1000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+static void put(size_t peer, const char *key, const char *body)
+{
+    (void)cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 20);
+}
+
+static void delete (size_t peer, const char *key)
+{
+    (void)cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+}
+
+static bool count(void *context, const struct core_object *object)
+{
+    (void)object;
+    ++*(size_t *)context;
+    return true;
+}
+
+static size_t contents(size_t peer)
+{
+    size_t found = 0;
+    core_each_object(c.peers[peer].core, "configmaps/lab/", count, &found);
+    return found;
+}
+
+static void fill(size_t peer)
+{
+    char key[64];
+    put(peer, NAMESPACE, NAMESPACE_BODY);
+    for (int i = 0; i < MANY; i++) {
+        (void)snprintf(key, sizeof(key), "configmaps/lab/c%d", i);
+        put(peer, key, "{\"data\":{\"a\":\"b\"}}");
+    }
+    (void)cluster_agree(&c, 10000);
+}
+
+/* Mutation: without RANK_MS in tasks_run, only the first node of each chain looks. */
+START_TEST(a_namespace_is_emptied_although_the_peer_that_took_the_deletion_dies)
+{
+    fill(0);
+    ck_assert_uint_eq(contents(2), MANY);
+    delete (0, NAMESPACE);
+    cluster_run(&c, 2); /* its datagrams are out */
+    cluster_kill(&c, 0);
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(contents(1), 0);
+    ck_assert_uint_eq(contents(2), 0);
+}
+END_TEST
+
+START_TEST(what_was_made_elsewhere_at_the_same_time_goes_too)
+{
+    put(0, NAMESPACE, NAMESPACE_BODY);
+    cluster_cut(&c, 2, 0, true);
+    cluster_cut(&c, 2, 1, true);
+    put(2, "configmaps/lab/late", "{\"data\":{\"a\":\"b\"}}");
+    delete (0, NAMESPACE);
+    cluster_run(&c, 1000);
+    ck_assert_uint_eq(contents(2), 1);
+    cluster_cut(&c, 2, 0, false);
+    cluster_cut(&c, 2, 1, false);
+    cluster_run(&c, 20000);
+    for (size_t i = 0; i < 3; i++)
+        ck_assert_uint_eq(contents(i), 0);
+}
+END_TEST
+
+START_TEST(a_namespace_that_is_made_again_keeps_what_is_new)
+{
+    fill(0);
+    delete (0, NAMESPACE);
+    cluster_run(&c, 2000);
+    put(1, NAMESPACE, NAMESPACE_BODY);
+    put(1, "configmaps/lab/new", "{\"data\":{\"a\":\"b\"}}");
+    cluster_run(&c, 15000);
+    for (size_t i = 0; i < 3; i++)
+        ck_assert_uint_eq(contents(i), 1);
+}
+END_TEST
+
+/* The deletion's version is then later than the creation time of everything new. */
+START_TEST(a_namespace_that_is_made_again_after_clocks_were_ahead_keeps_what_is_new)
+{
+    for (size_t i = 0; i < 3; i++)
+        c.peers[i].wall_ahead_ms = INT64_C(365) * 86400000;
+    cluster_run(&c, 3000);
+    put(0, NAMESPACE, NAMESPACE_BODY);
+    for (size_t i = 0; i < 3; i++)
+        c.peers[i].wall_ahead_ms = 0;
+    cluster_run(&c, 3000);
+    delete (0, NAMESPACE);
+    cluster_run(&c, 2000);
+    put(1, NAMESPACE, NAMESPACE_BODY);
+    put(1, "configmaps/lab/new", "{\"data\":{\"a\":\"b\"}}");
+    cluster_run(&c, 15000);
+    ck_assert_uint_eq(contents(0), 1);
+}
+END_TEST
+
+static void put_child(const char *key, const char *uid)
+{
+    char body[512];
+    (void)snprintf(body, sizeof(body),
+                   "{\"metadata\":{\"namespace\":\"default\",\"ownerReferences\":[{\"apiVersion\":"
+                   "\"v1\",\"kind\":\"ConfigMap\",\"name\":\"owner\",\"uid\":\"%s\"}]}}",
+                   uid);
+    put(1, key, body);
+}
+
+static void put_owner_and_child(void)
+{
+    struct core_object owner;
+    char uid[MODEL_UID_TEXT_BYTES];
+    put(0, "configmaps/default/owner", "{\"data\":{\"a\":\"b\"}}");
+    ck_assert(core_object(c.peers[0].core, "configmaps/default/owner", &owner));
+    put_child("configmaps/default/child", model_uid_format(owner.uid, uid));
+}
+
+static void expect_child(bool there)
+{
+    cluster_run(&c, 12000);
+    for (size_t i = 0; i < 3; i++)
+        ck_assert_int_eq(cluster_has(&c, i, "configmaps/default/child"), there);
+}
+
+START_TEST(what_is_owned_goes_with_its_owner_and_not_before)
+{
+    put_owner_and_child();
+    expect_child(true);
+    delete (2, "configmaps/default/owner");
+    expect_child(false);
+    put(0, "configmaps/default/owner", "{\"data\":{\"a\":\"b\"}}"); /* another one */
+    expect_child(false);
+}
+END_TEST
+
+START_TEST(an_owner_that_nobody_knows_deletes_nothing)
+{
+    put_child("configmaps/default/child", "00000000-0000-4000-8000-000000000001");
+    expect_child(true);
+}
+END_TEST
+
+START_TEST(orphans_stay_without_an_owner)
+{
+    struct core_object child;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    put_owner_and_child();
+    cluster_step(&c, 0,
+                 &(struct event){.kind = EVENT_REQUEST,
+                                 .request = {.id = 60,
+                                             .verb = CORE_DELETE,
+                                             .key = "configmaps/default/owner",
+                                             .orphans = true}});
+    expect_child(true);
+    ck_assert(core_object(c.peers[2].core, "configmaps/default/child", &child));
+    ck_assert_uint_eq(model_owners_of(child.body, owners), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("brain: garbage");
+    TCase *tcase = tcase_create("garbage");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, a_namespace_is_emptied_although_the_peer_that_took_the_deletion_dies);
+    tcase_add_test(tcase, what_was_made_elsewhere_at_the_same_time_goes_too);
+    tcase_add_test(tcase, a_namespace_that_is_made_again_keeps_what_is_new);
+    tcase_add_test(tcase, a_namespace_that_is_made_again_after_clocks_were_ahead_keeps_what_is_new);
+    tcase_add_test(tcase, what_is_owned_goes_with_its_owner_and_not_before);
+    tcase_add_test(tcase, an_owner_that_nobody_knows_deletes_nothing);
+    tcase_add_test(tcase, orphans_stay_without_an_owner);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,345 @@
+/* proto/placement.md 13: what operators do to pods that wait for a node or must not run twice. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster.h"
+#include "model/encoding/json_field.h"
+#include "model/load.h"
+
+#define POD        "pods/default/p"
+#define DEPLOYMENT "deployments.apps/default/d"
+#define JOB        "jobs.batch/default/j"
+#define CONTAINERS "containers: [{name: c, image: i}]"
+
+static struct cluster c;
+
+static void start(size_t count, bool cordoned)
+{
+    cluster_init(&c, count + 1, 1000); /* the last one joins later, if at all */
+    c.pods_run = true;
+    for (size_t i = 0; i < count; i++) {
+        c.peers[i].cordoned = cordoned;
+        cluster_start(&c, i);
+    }
+    (void)cluster_agree(&c, 10000);
+    cluster_run(&c, 20000);
+}
+
+static void end(void)
+{
+    cluster_fini(&c);
+}
+
+static void apply(size_t peer, const char *key, const char *format, const char *argument)
+{
+    char text[1024];
+    struct model_objects objects;
+    struct model_issues issues;
+    const char *hole = strchr(format, '$');
+    (void)snprintf(text, sizeof(text), "%.*s%s%s", (int)(hole - format), format, argument,
+                   hole + 1);
+    ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
+    (void)cluster_write(&c, peer, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+    cluster_run(&c, 3000);
+}
+
+static void apply_pod(size_t peer, const char *image)
+{
+    apply(peer, POD,
+          "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {restartPolicy: Never, "
+          "containers: [{name: c, image: $}]}}",
+          image);
+}
+
+static void apply_deployment(const char *tolerations)
+{
+    apply(0, DEPLOYMENT,
+          "{apiVersion: apps/v1, kind: Deployment, metadata: {name: d}, spec: {selector: "
+          "{matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {"
+          "tolerations: [$], " CONTAINERS "}}}}",
+          tolerations);
+}
+
+static uint64_t starts(void)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < c.peers_count; i++)
+        count += c.peers[i].pods_started;
+    return count;
+}
+
+/* Returns the peer that has started a pod. */
+static size_t runner(void)
+{
+    size_t peer = 0;
+    ck_assert_uint_eq(starts(), 1);
+    while (c.peers[peer].pods_started == 0)
+        peer++;
+    return peer;
+}
+
+static void expect_status(size_t peer, const char *phase, const char *reason)
+{
+    struct core_object object;
+    ck_assert(core_object(c.peers[peer].core, POD, &object));
+    json_t *status = core_workload_status(c.peers[peer].core, object.uid);
+    ck_assert_str_eq(field_text(status, "phase"), phase);
+    ck_assert_str_eq(field_text(status, "reason"), reason);
+    json_decref(status);
+}
+
+static void leave(size_t peer)
+{
+    const struct core_request request = {
+        .id = ++c.requests, .verb = CORE_LEAVE, .ack_timeout_ms = 10000};
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_REQUEST, .request = request});
+    for (int i = 0; i < 60000 && cluster_response(&c, request.id) == NULL; i++)
+        cluster_run(&c, 1);
+    ck_assert_int_eq(cluster_response(&c, request.id)->code, ERROR_NONE);
+    cluster_kill(&c, peer);
+    cluster_run(&c, 20000);
+}
+
+static void ban(size_t at, size_t peer)
+{
+    char key[128];
+    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016llx",
+                   (unsigned long long)c.peers[peer].node);
+    (void)cluster_write(&c, at, CORE_APPLY, key, "{}", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 10000);
+}
+
+static bool note_uid(void *context, const struct wire_assignment *claim)
+{
+    memcpy(context, claim->pod_uid, sizeof(claim->pod_uid));
+    return false;
+}
+
+/* The runtime reports this of the cluster's only pod. */
+static void report(size_t peer, enum wire_assignment_state state)
+{
+    struct event event = {.kind = EVENT_POD_STATUS, .pod = {.state = state}};
+    core_each_assignment(c.peers[peer].core, note_uid, event.pod.pod_uid);
+    cluster_step(&c, peer, &event);
+    cluster_run(&c, 3000);
+}
+
+/* ---- tolerations */
+
+#define NO_CONTACT "key: node.kubernetes.io/unreachable, operator: Exists"
+#define NOT_READY  "key: node.kubernetes.io/not-ready, operator: Exists"
+#define FOR(s)     ", effect: NoExecute, tolerationSeconds: " #s
+
+static const struct {
+    const char *tolerations;
+    bool waits;
+} matches[] = {
+    {"", false},
+    {"{" NO_CONTACT "}", true},
+    {"{" NOT_READY FOR(300) "}", true},
+    {"{operator: Exists}", true},
+    {"{operator: Exists, effect: NoSchedule}", false},
+    {"{key: other, operator: Exists}", false},
+    {"{key: node.kubernetes.io/unreachable, value: x}", false},
+    {"{" NO_CONTACT FOR(0) "}", false},
+    {"{" NOT_READY FOR(300) "}, {" NO_CONTACT FOR(5) "}", false},
+    {"{" NO_CONTACT FOR(9223372036854775806) "}", true},
+};
+
+START_TEST(only_a_matching_toleration_delays_the_replacement)
+{
+    start(3, false);
+    apply_deployment(matches[_i].tolerations);
+    cluster_kill(&c, runner());
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(starts(), matches[_i].waits ? 1 : 2);
+}
+END_TEST
+
+START_TEST(banning_the_node_ends_the_wait)
+{
+    start(3, false);
+    apply_deployment("{operator: Exists}");
+    size_t peer = runner();
+    cluster_kill(&c, peer);
+    cluster_run(&c, 20000);
+    ban((peer + 1) % 3, peer);
+    ck_assert_uint_eq(starts(), 2);
+}
+END_TEST
+
+/* The node comes back with the same name and address, and a new identity. */
+static void reinstall(size_t peer)
+{
+    cluster_kill(&c, peer);
+    cluster_run(&c, 20000);
+    c.peers[peer].node += 1000;
+    cluster_start(&c, peer);
+    cluster_run(&c, 20000);
+}
+
+START_TEST(reinstalling_the_node_ends_the_wait)
+{
+    start(3, false);
+    apply_deployment("{operator: Exists}");
+    reinstall(runner());
+    ck_assert_uint_eq(starts(), 2);
+}
+END_TEST
+
+/* ---- run-once Pods */
+
+START_TEST(a_pod_fails_when_its_node_is_reinstalled)
+{
+    start(3, false);
+    apply_pod(0, "i");
+    size_t peer = runner();
+    reinstall(peer);
+    ck_assert_uint_eq(starts(), 1);
+    expect_status(peer, "Failed", "NodeLost");
+}
+END_TEST
+
+START_TEST(a_pod_fails_when_its_node_leaves)
+{
+    start(3, false);
+    apply_pod(0, "i");
+    size_t peer = runner();
+    leave(peer);
+    ck_assert_uint_eq(starts(), 1);
+    expect_status((peer + 1) % 3, "Failed", "Evicted");
+}
+END_TEST
+
+START_TEST(a_pod_fails_when_its_node_is_banned)
+{
+    start(3, false);
+    apply_pod(0, "i");
+    size_t peer = runner(), other = (peer + 1) % 3;
+    cluster_kill(&c, peer);
+    cluster_run(&c, 20000);
+    ban(other, peer);
+    ck_assert_uint_eq(starts(), 1);
+    expect_status(other, "Failed", "NodeLost");
+}
+END_TEST
+
+START_TEST(a_pending_pod_outlives_the_node_that_accepted_it)
+{
+    start(3, true);
+    apply_pod(1, "i");
+    leave(1);
+    cluster_start(&c, 3);
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(runner(), 3);
+}
+END_TEST
+
+START_TEST(a_pod_needs_no_majority)
+{
+    start(3, false);
+    cluster_kill(&c, 0);
+    cluster_kill(&c, 1);
+    cluster_run(&c, 30000);
+    apply_pod(2, "i");
+    ck_assert_uint_eq(runner(), 2);
+}
+END_TEST
+
+START_TEST(an_edit_replaces_only_a_pod_that_never_ran)
+{
+    bool has_run = _i == 1;
+    start(1, false);
+    c.pods_run = false;
+    apply_pod(0, "wrong");
+    report(0, WIRE_ASSIGNMENT_STATE_WAITING);
+    if (has_run)
+        report(0, WIRE_ASSIGNMENT_STATE_RUNNING);
+    apply_pod(0, "right");
+    ck_assert_uint_eq(c.peers[0].pods_stopped, has_run ? 0 : 1);
+    report(0, WIRE_ASSIGNMENT_STATE_RELEASED);
+    ck_assert_uint_eq(starts(), has_run ? 1 : 2);
+}
+END_TEST
+
+/* ---- Jobs */
+
+START_TEST(a_finished_job_does_not_run_again)
+{
+    start(3, false);
+    apply(0, JOB,
+          "{apiVersion: batch/v1, kind: Job, metadata: {name: $}, spec: {template: {spec: {"
+          "restartPolicy: Never, " CONTAINERS "}}}}",
+          "j");
+    size_t peer = runner();
+    report(peer, WIRE_ASSIGNMENT_STATE_SUCCEEDED);
+    leave(peer);
+    cluster_start(&c, 3);
+    cluster_run(&c, 20000);
+    leave((peer + 1) % 3);
+    leave((peer + 2) % 3);
+    ck_assert(cluster_has(&c, 3, JOB));
+    ck_assert_uint_eq(starts(), 1);
+}
+END_TEST
+
+static size_t problems_count(size_t peer)
+{
+    struct core_member self;
+    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
+    return self.problems_count;
+}
+
+START_TEST(a_cronjob_that_forbids_needs_a_majority)
+{
+    start(3, false);
+    cluster_cut(&c, 2, 0, true);
+    cluster_cut(&c, 2, 1, true);
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(problems_count(2), 1); /* NoMajority */
+    apply(
+        2, "cronjobs.batch/default/c",
+        "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: '* * * * *', "
+        "concurrencyPolicy: $, jobTemplate: {spec: {template: {spec: {restartPolicy: "
+        "Never, " CONTAINERS "}}}}}}",
+        "Forbid");
+    cluster_run(&c, 130000);
+    ck_assert_uint_eq(starts(), 0);
+    ck_assert_uint_eq(problems_count(2), 2); /* and CronJobsBlocked */
+    cluster_cut(&c, 2, 0, false);
+    cluster_cut(&c, 2, 1, false);
+    cluster_run(&c, 130000);
+    ck_assert_uint_eq(starts(), 1);
+    ck_assert_uint_eq(problems_count(2), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("brain: run-once work");
+    TCase *tcase = tcase_create("once");
+    tcase_set_timeout(tcase, 120);
+    tcase_add_checked_fixture(tcase, NULL, end);
+    tcase_add_loop_test(tcase, only_a_matching_toleration_delays_the_replacement, 0,
+                        sizeof(matches) / sizeof(matches[0]));
+    tcase_add_test(tcase, banning_the_node_ends_the_wait);
+    tcase_add_test(tcase, reinstalling_the_node_ends_the_wait);
+    tcase_add_test(tcase, a_pod_fails_when_its_node_is_reinstalled);
+    tcase_add_test(tcase, a_pod_fails_when_its_node_leaves);
+    tcase_add_test(tcase, a_pod_fails_when_its_node_is_banned);
+    tcase_add_test(tcase, a_pending_pod_outlives_the_node_that_accepted_it);
+    tcase_add_test(tcase, a_pod_needs_no_majority);
+    tcase_add_loop_test(tcase, an_edit_replaces_only_a_pod_that_never_ran, 0, 2);
+    tcase_add_test(tcase, a_finished_job_does_not_run_again);
+    tcase_add_test(tcase, a_cronjob_that_forbids_needs_a_majority);
+    suite_add_tcase(suite, tcase);
+    SRunner *tests = srunner_create(suite);
+    srunner_run_all(tests, CK_NORMAL);
+    int failed_count = srunner_ntests_failed(tests);
+    srunner_free(tests);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

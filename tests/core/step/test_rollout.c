@@ -1,0 +1,160 @@
+/* What becomes of a rollout is known, also when time goes on; and one that failed is undone where
+ * that is asked for. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "cluster.h"
+#include "model/encoding/json_field.h"
+#include "model/validation/canonical.h"
+
+#define DEPLOYMENT       "deployments.apps/default/web"
+#define DEADLINE_SECONDS 20
+
+static struct cluster c;
+
+static void put(int number, bool undo)
+{
+    struct error error = ERROR_INIT;
+    char *body = NULL;
+    size_t size_bytes = 0;
+    json_t *json =
+        json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:{s:i, s:i, s:{s:{s:s}}, s:{s:{s:{s:s}}, "
+                  "s:{s:[{s:s, s:o}]}}}}",
+                  "apiVersion", "apps/v1", "kind", "Deployment", "metadata", "name", "web",
+                  "annotations", "shoal.dev/undo-on-failure", undo ? "true" : "false", "spec",
+                  "replicas", 3, "progressDeadlineSeconds", DEADLINE_SECONDS, "selector",
+                  "matchLabels", "app", "web", "template", "metadata", "labels", "app", "web",
+                  "spec", "containers", "name", "web", "image", json_sprintf("web:%d", number));
+    ck_assert_ptr_nonnull(json);
+    ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
+    (void)cluster_write(&c, 0, CORE_APPLY, DEPLOYMENT, body, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 50);
+    mem_free(body);
+    json_decref(json);
+}
+
+static void setup(void)
+{
+    cluster_init(&c, 3, 1000);
+    c.pods_run = true;
+    for (size_t i = 0; i < 3; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    cluster_run(&c, 1000);
+    put(1, true);
+    cluster_run(&c, 5000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+/* The reason in the condition Progressing, as any peer says it. */
+static void expect_progress(const char *reason)
+{
+    for (size_t i = 0; i < 3; i++) {
+        struct core_object object;
+        if (c.peers[i].core == NULL)
+            continue;
+        ck_assert(core_object(c.peers[i].core, DEPLOYMENT, &object));
+        json_t *status = core_workload_status(c.peers[i].core, object.uid);
+        const json_t *condition =
+            field_find(json_object_get(status, "conditions"), "type", "Progressing");
+        ck_assert_msg(strcmp(field_text(condition, "reason"), reason) == 0, "peer %zu: %s: %s", i,
+                      field_text(condition, "reason"), field_text(condition, "message"));
+        json_decref(status);
+    }
+}
+
+static void expect_image(const char *image)
+{
+    struct core_object object;
+    ck_assert(core_object(c.peers[1].core, DEPLOYMENT, &object));
+    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    const json_t *containers = field_at(json, "spec.template.spec.containers");
+    ck_assert_str_eq(field_text(json_array_get(containers, 0), "image"), image);
+    json_decref(json);
+}
+
+START_TEST(one_that_works_is_complete_for_good)
+{
+    expect_progress("NewReplicaSetAvailable");
+    put(2, true);
+    cluster_run(&c, 5000);
+    expect_progress("NewReplicaSetAvailable");
+    /* What happens to its pods later is no matter of the rollout. */
+    c.pods_run = false;
+    cluster_kill(&c, 2);
+    cluster_run(&c, 3 * DEADLINE_SECONDS * 1000);
+    expect_progress("ReplicaSetUpdated");
+    expect_image("web:2");
+}
+END_TEST
+
+START_TEST(one_that_fails_is_told)
+{
+    c.pods_run = false;
+    put(2, false);
+    cluster_run(&c, DEADLINE_SECONDS * 1000 / 2);
+    expect_progress("ReplicaSetUpdated");
+    cluster_run(&c, DEADLINE_SECONDS * 1000);
+    expect_progress("ProgressDeadlineExceeded");
+    expect_image("web:2");
+    c.pods_run = true;
+    put(3, false);
+    cluster_run(&c, 5000);
+    expect_progress("NewReplicaSetAvailable");
+}
+END_TEST
+
+START_TEST(one_that_fails_is_undone)
+{
+    c.pods_run = false;
+    put(2, true);
+    cluster_run(&c, DEADLINE_SECONDS * 1000 / 2);
+    expect_image("web:2");
+    cluster_run(&c, DEADLINE_SECONDS * 1000);
+    expect_image("web:1");
+    expect_progress("ProgressDeadlineExceeded"); /* what was wanted does not run */
+    /* The next change is judged by itself. */
+    c.pods_run = true;
+    put(3, true);
+    cluster_run(&c, 5000);
+    expect_image("web:3");
+    expect_progress("NewReplicaSetAvailable");
+}
+END_TEST
+
+/* The node that decides first is dead, and the others do it. */
+START_TEST(any_node_undoes_it)
+{
+    c.pods_run = false;
+    put(2, true);
+    cluster_run(&c, 1000);
+    cluster_kill(&c, (size_t)_i == 1 ? 2 : 0);
+    cluster_run(&c, 2 * DEADLINE_SECONDS * 1000);
+    expect_image("web:1");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("rollout");
+    TCase *tcase = tcase_create("results");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, one_that_works_is_complete_for_good);
+    tcase_add_test(tcase, one_that_fails_is_told);
+    tcase_add_test(tcase, one_that_fails_is_undone);
+    tcase_add_loop_test(tcase, any_node_undoes_it, 0, 2);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,4 +1,0 @@
-foreach name : ['expand', 'ignore', 'parse']
-  test('dockerfile/' + name, executable('test_dockerfile_' + name, 'test_' + name + '.c', dependencies: [dockerfile_dep, check_dep],
-    c_args: gnu_source), suite: 'unit', timeout: 60)
-endforeach

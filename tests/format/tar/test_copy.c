@@ -1,0 +1,234 @@
+/* What one side packs the other has afterwards; and nothing else, whatever the stream says. */
+#include <check.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#include "dirtree/dirtree.h"
+#include "header.h"
+#include "tar/tarball.h"
+
+static char place[] = "/dev/shm/shoal-tarball-XXXXXX";
+static char notes_text[4096];
+
+static void setup(void)
+{
+    ck_assert_ptr_nonnull(mkdtemp(place));
+    ck_assert_int_eq(chdir(place), 0);
+    notes_text[0] = '\0';
+}
+
+static void teardown(void)
+{
+    ck_assert_int_eq(chdir("/"), 0);
+    int fd = open("/dev/shm", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    ck_assert_int_eq(dirtree_remove(fd, strrchr(place, '/') + 1), 0);
+    ck_assert_int_eq(close(fd), 0);
+}
+
+static void say(void *user, const char *text)
+{
+    (void)user;
+    size_t length = strlen(notes_text);
+    (void)snprintf(notes_text + length, sizeof(notes_text) - length, "%s\n", text);
+}
+
+static const struct tarball_notes notes = {.warn = say};
+
+static void shell(const char *script)
+{
+    ck_assert_msg(system(script) == 0, "%s", script); /* NOLINT: the words are ours */
+}
+
+static int new_stream(void)
+{
+    int fd = memfd_create("stream", MFD_CLOEXEC);
+    ck_assert_int_ge(fd, 0);
+    return fd;
+}
+
+static int unpack(int fd, const char *path, bool into, struct error *error)
+{
+    const struct tarball_target target = {.path = path, .into = into};
+    ck_assert_int_eq(lseek(fd, 0, SEEK_SET), 0);
+    int result = tarball_unpack(fd, &target, &notes, error);
+    close(fd);
+    return result;
+}
+
+static void copy(const char *from, const char *to, bool into)
+{
+    struct error error = ERROR_INIT;
+    int fd = new_stream();
+    ck_assert_msg(tarball_pack(fd, from, &notes, &error) == 0, "%s", error.message);
+    ck_assert_msg(unpack(fd, to, into, &error) == 0, "%s: %s", error.message, notes_text);
+}
+
+static void expect_file(const char *path, const char *text)
+{
+    char found[256] = "";
+    FILE *file = fopen(path, "r");
+    ck_assert_msg(file != NULL, "%s is not there", path);
+    (void)!fread(found, 1, sizeof(found) - 1, file);
+    (void)fclose(file);
+    ck_assert_str_eq(found, text);
+}
+
+START_TEST(a_tree_arrives_as_it_was)
+{
+    shell("mkdir -p from/closed from/empty from/$(printf %0150d 7); cd from; echo one > one; chmod "
+          "640 one;"
+          "printf %0700d 1 > $(printf %0150d 7)/$(printf %0200d 8); head -c 200000 /dev/urandom > "
+          "closed/random;"
+          "ln -s one link; ln -s closed/../one odd; ln -s ../one closed/up; echo '#!' > tool; "
+          "chmod 755 tool;"
+          "touch -d 2001-02-03T04:05:06Z closed/random; chmod 500 closed");
+    copy("from", "to", false);
+    ck_assert_ptr_nonnull(strstr(notes_text, "skipped from/odd"));
+    shell(
+        "rm from/odd; diff -r --no-dereference from to; cd from; find . -printf '%p %m %y %T@\n' |"
+        "sed 's/[.][0-9]*$//' | sort > ../a; cd ../to; find . -printf '%p %m %y %T@\n' | sed "
+        "'s/[.][0-9]*$//' |"
+        "sort > ../b; cd ..; grep -v ' l ' a > a1; grep -v ' l ' b > b1; sed -i '/^[.] /d' a1 b1; "
+        "diff a1 b1");
+}
+END_TEST
+
+START_TEST(it_is_a_tar_archive)
+{
+    struct error error = ERROR_INIT;
+    shell("mkdir -p from/$(printf %0150d 7); echo one > from/$(printf %0150d 7)/one");
+    int fd = open("archive", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    ck_assert_int_eq(tarball_pack(fd, "from", &notes, &error), 0);
+    close(fd);
+    shell("mkdir gnu; tar -C gnu -xf archive; diff -r from gnu/from");
+}
+END_TEST
+
+START_TEST(names_are_as_cp_has_them)
+{
+    shell("mkdir -p tree/sub there; echo one > one; echo two > tree/sub/two");
+    copy("one", "new/folder/name", false);
+    expect_file("new/folder/name", "one\n");
+    copy("one", "there", false);
+    expect_file("there/one", "one\n");
+    copy("./one", "fresh/", false);
+    expect_file("fresh/one", "one\n");
+    copy("tree", "there", false); /* kubectl cp POD:tree there */
+    expect_file("there/sub/two", "two\n");
+    copy("tree/", "there", true); /* kubectl cp tree POD:there */
+    expect_file("there/tree/sub/two", "two\n");
+    copy("tree/.", "contents", true);
+    expect_file("contents/sub/two", "two\n");
+    shell("ln -s ../one tree/link; ln -s one pointer");
+    copy("pointer", "followed", false);
+    expect_file("followed", "one\n");
+}
+END_TEST
+
+START_TEST(what_is_there_is_replaced)
+{
+    struct error error = ERROR_INIT;
+    shell("mkdir from to outside; echo new > from/a; echo new > from/b; mkdir from/dir; echo new > "
+          "from/dir/c;"
+          "echo old, and longer > to/a; ln -s ../outside/b to/b; echo safe > outside/b; ln -s "
+          "../outside to/dir");
+    int fd = new_stream();
+    ck_assert_int_eq(tarball_pack(fd, "from", &notes, &error), 0);
+    ck_assert_int_eq(unpack(fd, "to", false, &error), -1); /* a link is where a folder should be */
+    expect_file("to/a", "new\n");
+    expect_file("to/b", "new\n");
+    expect_file("outside/b", "safe\n");
+    ck_assert_int_eq(access("outside/c", F_OK), -1);
+}
+END_TEST
+
+/* ---- a stream that somebody made up */
+
+static void add(int fd, enum tar_type type, const char *path, const char *text)
+{
+    uint8_t block[TAR_BLOCK_BYTES];
+    struct tar_entry entry = {.type = (char)type, .mode = 0755};
+    (void)snprintf(entry.path, sizeof(entry.path), "%s", path);
+    if (type == TAR_LINK)
+        (void)snprintf(entry.link, sizeof(entry.link), "%s", text);
+    entry.size_bytes = type == TAR_FILE ? strlen(text) : 0;
+    tar_write_header(&entry, block);
+    ck_assert_int_eq(write(fd, block, sizeof(block)), sizeof(block));
+    if (type != TAR_FILE)
+        return;
+    memset(block, 0, sizeof(block));
+    memcpy(block, text, strlen(text));
+    ck_assert_int_eq(write(fd, block, sizeof(block)), sizeof(block));
+}
+
+START_TEST(nothing_leads_out)
+{
+    static const char *const names[] = {
+        "../evil",          "/dev/shm/evil",     "tree/../evil",
+        "tree/../../evil",  "tree/a/../../evil", "evil",
+        "treeevil",         "tree/out/evil",     "tree/up/evil",
+        "tree/sub/../evil", "tree//../evil",     "tree/..",
+        "tree/sub/up/evil",
+    };
+    struct error error = ERROR_INIT;
+    const uint8_t end[2 * TAR_BLOCK_BYTES] = {0};
+    int fd = new_stream();
+    add(fd, TAR_DIRECTORY, "tree", "");
+    add(fd, TAR_DIRECTORY, "tree/sub", "");
+    add(fd, TAR_LINK, "tree/out", "/dev/shm");
+    add(fd, TAR_LINK, "tree/up", "..");
+    add(fd, TAR_LINK, "tree/sub/up", "..");
+    add(fd, TAR_LINK, "tree/chain", "sub/up/..");
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        add(fd, TAR_FILE, names[i], "evil");
+    add(fd, TAR_FILE, "tree/good", "good");
+    ck_assert_int_eq(write(fd, end, sizeof(end)), sizeof(end));
+    ck_assert_int_eq(mkdir("jail", 0700), 0);
+    ck_assert_int_eq(unpack(fd, "jail/tree", false, &error), -1);
+    expect_file("jail/tree/good", "good");
+    /* Links that lead out are not made, so what should go through them has no folder. */
+    shell("test -z \"$(find . /dev/shm -maxdepth 1 -name '*evil*'; find jail -name '*evil*')\";"
+          "test \"$(find jail -type l)\" = jail/tree/sub/up");
+}
+END_TEST
+
+START_TEST(a_broken_stream_says_so)
+{
+    struct error error = ERROR_INIT;
+    int fd = new_stream();
+    ck_assert_int_eq(unpack(fd, "to", false, &error), -1);
+    ck_assert_ptr_nonnull(strstr(error.message, "truncated"));
+    fd = new_stream();
+    for (int i = 0; i < 100; i++)
+        ck_assert_int_eq(write(fd, "no archive", 10), 10);
+    ck_assert_int_eq(unpack(fd, "to", false, &error), -1);
+    ck_assert_ptr_nonnull(strstr(error.message, "not a tar archive"));
+    ck_assert_int_eq(tarball_pack(1, "absent", &notes, &error), -1);
+    ck_assert_int_eq(error.code, ERROR_NOT_FOUND);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("tarball");
+    TCase *tcase = tcase_create("copy");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, a_tree_arrives_as_it_was);
+    tcase_add_test(tcase, it_is_a_tar_archive);
+    tcase_add_test(tcase, names_are_as_cp_has_them);
+    tcase_add_test(tcase, what_is_there_is_replaced);
+    tcase_add_test(tcase, nothing_leads_out);
+    tcase_add_test(tcase, a_broken_stream_says_so);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? 0 : 1;
+}

@@ -1,0 +1,157 @@
+"""Runs the edge process (src/ingress) as the keeper does, on free ports of the loopback, and feeds it as the agent does."""
+
+import os
+import pathlib
+import resource
+import signal
+import socket
+import struct
+import subprocess
+import tempfile
+
+BEGIN, END, DOMAIN, NAME, BACKEND, ROUTES, CERTIFICATE, COUNTS, RESOLVER, TRUSTED_PROXIES = range(1, 11)
+TLS_HOSTS = 2  # for `redirects`
+
+
+def text(value):
+    return value.encode() + b"\0"
+
+
+def name(value):
+    return b"".join(bytes([len(label)]) + label.encode() for label in value.split(".") if label) + b"\0"
+
+
+def record(kind, data):
+    return struct.pack(">HH", kind, len(data)) + data
+
+
+def address(ip):
+    return record(1, socket.inet_aton(ip))
+
+
+def frame(kind, key=b"", value=b""):
+    return struct.pack(">IBH", 3 + len(key) + len(value), kind, len(key)) + key + value
+
+
+def backend(key, *addresses, finishing=()):
+    """Each address: (ip, port)."""
+    pods = [(address, 1) for address in addresses] + [(address, 0) for address in finishing]
+    return frame(BACKEND, key.encode(), b"".join(socket.inet_aton(ip) + struct.pack(">HB", port, takes) for (ip, port), takes in pods))
+
+
+def routes(key, *rules, order=0, redirects=False, h2=False, body_max=1 << 60, silence_ms=60000,
+           owner="me", canary=(0, 0, "", "", ""), mirrors=False):
+    """Each rule: (host, path, exact, backend[, replacement, replaces all]). Canary: total, weight, header, value, cookie."""
+    body = struct.pack(">QBQQ", order, h2, body_max, silence_ms) + text(owner)
+    body += struct.pack(">II", *canary[:2]) + bytes([mirrors]) + b"".join(text(rule) for rule in canary[2:])
+    for host, path, exact, to, *change in rules:
+        replacement, whole = change or ("", False)
+        body += text(host) + text(path) + bytes([exact, redirects]) + text(to) + text(replacement) + bytes([whole])
+    return frame(ROUTES, key.encode(), body)
+
+
+def certificate(key, chain, private_key, *hosts, order=0, owner="me"):
+    return frame(CERTIFICATE, key.encode(), struct.pack(">Q", order) + b"".join(map(text, (owner, chain, private_key, *hosts))))
+
+
+def frame2(kind, flags, stream, payload=b""):
+    """Of HTTP/2."""
+    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
+
+
+def make_certificate(name):
+    """Its chain and its key."""
+    with tempfile.TemporaryDirectory() as folder:
+        chain, key = (pathlib.Path(folder) / end for end in ("chain", "key"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+                        "-subj", f"/CN={name}", "-out", chain, "-keyout", key], check=True, capture_output=True)
+        return chain.read_text(), key.read_text()
+
+
+def counts(edge):
+    """The next report: {routes: numbers}."""
+    found = {}
+    data = edge.agent.recv(1 << 20)
+    while data:
+        size, kind, key_size = struct.unpack(">IBH", data[:7])
+        assert kind == COUNTS
+        value = data[7 + key_size : 4 + size]
+        found[data[7 : 7 + key_size].decode()] = struct.unpack(f">{len(value) // 8}Q", value)
+        data = data[4 + size :]
+    return found
+
+
+def listen(port=0):
+    tcp = socket.socket()
+    tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    tcp.bind(("127.0.0.1", port))
+    tcp.listen(1000)
+    return tcp
+
+
+def same_port():
+    """Sockets for UDP and TCP; another program may have the port for one of them."""
+    while True:
+        udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        udp.bind(("127.0.0.1", 0))
+        try:
+            return udp, listen(udp.getsockname()[1])
+        except OSError:
+            udp.close()
+
+
+class Edge:
+    def __init__(self, exe, files_max=None):
+        self.exe, self.files_max = exe, files_max
+        self.folder = tempfile.TemporaryDirectory()
+        self.path = str(pathlib.Path(self.folder.name) / "edge")
+        table = socket.socket(socket.AF_UNIX)
+        table.bind(self.path)
+        os.chmod(self.path, 0o777)
+        table.listen(4)
+        udp, names = same_port()
+        self.port = udp.getsockname()[1]
+        listeners = [names, listen(), listen()]
+        self.http, self.https = (listener.getsockname()[1] for listener in listeners[1:])
+        self.sockets = [table, udp, *listeners]
+        self.process = self.start()
+        self.agent = None
+        self.connect()
+
+    def start(self):
+        numbers = [held.fileno() for held in self.sockets]
+
+        def place():
+            high = [os.dup2(number, 100 + index) for index, number in enumerate(numbers)]
+            for index, number in enumerate(high):
+                os.dup2(number, 3 + index)
+            if self.files_max is not None:
+                resource.setrlimit(resource.RLIMIT_NOFILE, (self.files_max // 2, self.files_max))
+
+        return subprocess.Popen([self.exe, "edge"], preexec_fn=place, pass_fds=range(3, 3 + len(numbers)))
+
+    def connect(self):
+        if self.agent is not None:
+            self.agent.close()
+        self.agent = socket.socket(socket.AF_UNIX)
+        self.agent.connect(self.path)
+
+    def feed(self, *frames):
+        self.agent.sendall(b"".join(frames))
+
+    def replace(self):
+        """Another process takes over the sockets; the old one finishes what it has begun."""
+        old = self.process
+        self.process = self.start()
+        old.send_signal(signal.SIGTERM)
+        while self.agent.recv(1 << 20):  # until the old one takes no agents any more
+            pass
+        self.connect()
+        return old
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+        for held in [self.agent, *self.sockets]:
+            held.close()
+        self.folder.cleanup()

@@ -1,0 +1,139 @@
+#!/usr/bin/env python3
+"""DNS of the edge process, by UDP and TCP, with and without an agent."""
+
+import os
+import pathlib
+import random
+import socket
+import struct
+import sys
+import threading
+import time
+import unittest
+
+from rig import BEGIN, DOMAIN, END, NAME, Edge, address, frame, name, text
+
+EXE = sys.argv.pop(1)
+
+
+def question(host, kind=1):
+    return struct.pack(">HHHHHH", random.randrange(65536), 0x100, 1, 0, 0, 0) + name(host) + struct.pack(">HH", kind, 1)
+
+
+def ask(port, host, kind=1, tcp=False):
+    """Returns the answer's code and its IPv4 addresses."""
+    query = question(host, kind)
+    if tcp:
+        with socket.create_connection(("127.0.0.1", port), 5) as client:
+            client.sendall(struct.pack(">H", len(query)) + query)
+            reader = client.makefile("rb")
+            reply = reader.read(struct.unpack(">H", reader.read(2))[0])
+    else:
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+            client.settimeout(5)
+            client.sendto(query, ("127.0.0.1", port))
+            reply = client.recv(4096)
+    assert reply[:2] == query[:2]
+    answers = struct.unpack(">H", reply[6:8])[0]
+    found = []
+    at = len(query)
+    for _ in range(answers):
+        while reply[at] not in (0, 0xC0) and reply[at] < 0xC0:
+            at += 1 + reply[at]
+        at += 2 if reply[at] >= 0xC0 else 1
+        kind, _, _, size = struct.unpack(">HHIH", reply[at : at + 10])
+        if kind == 1:
+            found.append(socket.inet_ntoa(reply[at + 10 : at + 14]))
+        at += 10 + size
+    return reply[3] & 15, found
+
+
+class Names(unittest.TestCase):
+    def setUp(self):
+        self.edge = Edge(EXE)
+
+    def tearDown(self):
+        self.edge.close()
+
+    def expect(self, host, answer, **options):
+        """What was fed last may not have arrived yet."""
+        deadline = time.monotonic() + 5
+        while (got := ask(self.edge.port, host, **options)) != answer and time.monotonic() < deadline:
+            time.sleep(0.01)
+        self.assertEqual(got, answer)
+
+    def feed_all(self, *hosts):
+        self.edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")),
+                       *(frame(NAME, name(host), address("10.1.1.1")) for host in hosts), frame(END))
+
+    def test_answers(self):
+        early = []
+        thread = threading.Thread(target=lambda: early.append(ask(self.edge.port, "a.x.svc.cluster.local")))
+        thread.start()  # it knows nothing yet
+        time.sleep(0.1)
+        self.feed_all("a.x.svc.cluster.local", "b.x.svc.cluster.local")
+        self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))
+        thread.join()
+        self.assertEqual(early, [(0, ["10.1.1.1"])])
+        self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]), tcp=True)
+        self.expect("c.x.svc.cluster.local", (3, []))
+        self.feed_all("b.x.svc.cluster.local")
+        self.expect("a.x.svc.cluster.local", (3, []))
+        self.edge.feed(frame(NAME, name("b.x.svc.cluster.local")))
+        self.expect("b.x.svc.cluster.local", (3, []))
+
+    def test_goes_on_without_an_agent(self):
+        self.feed_all("a.x.svc.cluster.local")
+        self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))
+        self.edge.agent.close()
+        self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))
+        self.edge.connect()
+        self.feed_all("b.x.svc.cluster.local")
+        self.expect("a.x.svc.cluster.local", (3, []))
+
+    def test_nonsense(self):
+        self.feed_all("a.x.svc.cluster.local")
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+            for size in range(64):
+                client.sendto(os.urandom(size), ("127.0.0.1", self.edge.port))
+        with socket.create_connection(("127.0.0.1", self.edge.port), 5) as client:
+            client.sendall(b"\xff" * 100)
+            self.assertEqual(client.recv(1), b"")
+        self.edge.feed(b"\xff" * 100)
+        self.edge.connect()
+        self.feed_all("a.x.svc.cluster.local")
+        self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))
+
+    def test_has_no_privileges(self):
+        self.feed_all("a.x.svc.cluster.local")
+        self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))
+        with open(f"/proc/{self.edge.process.pid}/status", encoding="ascii") as file:
+            status = dict(line.split(":", 1) for line in file)
+        self.assertNotIn("0", status["Uid"].split())
+        self.assertEqual(int(status["CapEff"], 16) | int(status["CapPrm"], 16), 0)
+        self.assertEqual(status["NoNewPrivs"].strip(), "1")
+        process = pathlib.Path(f"/proc/{self.edge.process.pid}")
+        if "libasan" not in (process / "maps").read_text():  # see src/ingress/process/sandbox.h
+            self.assertEqual([path.name for path in (process / "root").rglob("*")], ["dev", "urandom"])
+            self.assertRegex((process / "limits").read_text(), r"Max address space +1073741824 ")
+
+    def test_replaced_without_a_lost_query(self):
+        self.feed_all("a.x.svc.cluster.local")
+        self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))
+        codes = []
+
+        def keep_asking():
+            while len(codes) < 2000:
+                codes.append(ask(self.edge.port, "a.x.svc.cluster.local")[0])
+
+        thread = threading.Thread(target=keep_asking)
+        thread.start()
+        old = self.edge.replace()
+        self.feed_all("a.x.svc.cluster.local")
+        thread.join()
+        old.wait(10)
+        self.assertEqual(set(codes), {0})
+
+
+if __name__ == "__main__":
+    unittest.main()

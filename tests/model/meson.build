@@ -1,0 +1,36 @@
+model_test_lib = static_library('spec_test', 'support.c', dependencies: [model_dep, check_dep], c_args: gnu_source)
+model_test_dep = declare_dependency(link_with: model_test_lib, dependencies: [model_dep, check_dep],
+  compile_args: gnu_source + [
+    '-DMANIFESTS="' + meson.current_source_dir() / 'manifests' + '"',
+    '-DTABLE="' + meson.project_source_root() / 'src' / 'spec' / 'fields.md' + '"',
+    '-DEXAMPLES="' + meson.project_source_root() / 'examples' + '"'])
+foreach name, suite : {
+    'bounds': 'unit',
+    'budget': 'unit',
+    'canary': 'unit',
+    'config': 'unit',
+    'document': 'unit',
+    'ingress': 'unit',
+    'managed': 'unit',
+    'mlflow': 'unit',
+    'manifests': 'golden',
+    'patch': 'unit',
+    'pipeline': 'unit',
+    'podsecurity': 'unit',
+    'property': 'property',
+    'protobuf': 'unit',
+    'qos': 'unit',
+    'query': 'unit',
+    'schedule': 'unit',
+    'schema': 'unit',
+    'slice': 'property',
+    'stored': 'property',
+    'typed': 'unit',
+    'values': 'unit',
+  }
+  test('model/' + name, executable('test_model_' + name, 'test_' + name + '.c', dependencies: model_test_dep),
+    suite: suite, timeout: 120)
+endforeach
+# Debian's interpreter, because python3-protobuf is installed for it.
+test('model/protobuf-differential', find_program('/usr/bin/python3'), suite: 'property', timeout: 120,
+  args: ['-B', files('protobuf_differential.py'), executable('decode_bodies', 'decode_bodies.c', dependencies: model_test_dep)])

@@ -1,0 +1,110 @@
+/* What a PodDisruptionBudget allows, as Kubernetes' disruption controller counts. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "model/decode/disruption_budget.h"
+
+static const struct {
+    const char *spec;
+    struct model_budget_pods pods; /* there are, are wanted, are healthy */
+    uint32_t expected, desired_healthy, allowed;
+} rows[] = {
+    {"{\"minAvailable\":2}", {3, 5, 3}, 3, 2, 1},
+    {"{\"minAvailable\":2}", {3, 3, 2}, 3, 2, 0},
+    {"{\"minAvailable\":2}", {3, 3, 1}, 3, 2, 0},
+    {"{\"minAvailable\":0}", {3, 3, 3}, 3, 0, 3},
+    {"{\"minAvailable\":0}", {0, 3, 0}, 0, 0, 0},
+    /* Percentages are of what is wanted, and are rounded up. */
+    {"{\"minAvailable\":\"50%\"}", {5, 7, 7}, 7, 4, 3},
+    {"{\"minAvailable\":\"100%\"}", {7, 7, 7}, 7, 7, 0},
+    {"{\"maxUnavailable\":1}", {3, 3, 3}, 3, 2, 1},
+    {"{\"maxUnavailable\":1}", {2, 3, 2}, 3, 2, 0},
+    {"{\"maxUnavailable\":0}", {3, 3, 3}, 3, 3, 0},
+    {"{\"maxUnavailable\":5}", {3, 3, 3}, 3, 0, 3},
+    {"{\"maxUnavailable\":\"30%\"}", {7, 7, 7}, 7, 4, 3},
+    /* More than are wanted, as in a rollout. */
+    {"{\"maxUnavailable\":1}", {4, 3, 4}, 3, 2, 2},
+};
+
+static struct model_budget decoded(const char *spec)
+{
+    struct model_budget budget;
+    json_t *object = json_pack("{s:o}", "spec", json_loads(spec, 0, NULL));
+    ck_assert(model_budget_decode(object, &budget));
+    json_decref(object);
+    return budget;
+}
+
+START_TEST(counts_as_kubernetes_does)
+{
+    struct model_budget budget = decoded(rows[_i].spec);
+    struct model_budget_state state = model_budget_count(&budget, &rows[_i].pods);
+    ck_assert_uint_eq(state.expected, rows[_i].expected);
+    ck_assert_uint_eq(state.desired_healthy, rows[_i].desired_healthy);
+    ck_assert_uint_eq(state.healthy, rows[_i].pods.healthy_count);
+    ck_assert_uint_eq(state.allowed, rows[_i].allowed);
+    model_budget_fini(&budget);
+}
+END_TEST
+
+/* A pod that is not Ready goes if the others are enough, or always if the budget says so. */
+START_TEST(lets_unhealthy_pods_go)
+{
+    static const struct {
+        const char *spec;
+        uint32_t healthy_count;
+        bool allows_healthy, allows_unhealthy;
+    } cases[] = {
+        {"{\"minAvailable\":2}", 3, true, true},
+        {"{\"minAvailable\":2}", 2, false, true},
+        {"{\"minAvailable\":2}", 1, false, false},
+        {"{\"minAvailable\":2,\"unhealthyPodEvictionPolicy\":\"IfHealthyBudget\"}", 1, false,
+         false},
+        {"{\"minAvailable\":2,\"unhealthyPodEvictionPolicy\":\"AlwaysAllow\"}", 1, false, true},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct model_budget_pods pods = {3, 3, cases[i].healthy_count};
+        struct model_budget budget = decoded(cases[i].spec);
+        struct model_budget_state state = model_budget_count(&budget, &pods);
+        ck_assert_int_eq(model_budget_allows(&budget, &state, true), cases[i].allows_healthy);
+        ck_assert_int_eq(model_budget_allows(&budget, &state, false), cases[i].allows_unhealthy);
+        model_budget_fini(&budget);
+    }
+}
+END_TEST
+
+START_TEST(selects_by_labels)
+{
+    static const struct {
+        const char *spec;
+        bool selects;
+    } cases[] = {
+        {"{\"minAvailable\":1}", false}, /* policy/v1: none; {}: all */
+        {"{\"minAvailable\":1,\"selector\":{}}", true},
+        {"{\"minAvailable\":1,\"selector\":{\"matchLabels\":{\"app\":\"web\"}}}", true},
+        {"{\"minAvailable\":1,\"selector\":{\"matchLabels\":{\"app\":\"db\"}}}", false},
+    };
+    json_t *pod = json_pack("{s:{s:{s:s}}}", "metadata", "labels", "app", "web");
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct model_budget budget = decoded(cases[i].spec);
+        ck_assert_int_eq(model_budget_selects(&budget, pod), cases[i].selects);
+        model_budget_fini(&budget);
+    }
+    json_decref(pod);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("spec: budget");
+    TCase *tcase = tcase_create("budget");
+    tcase_add_loop_test(tcase, counts_as_kubernetes_does, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_test(tcase, lets_unhealthy_pods_go);
+    tcase_add_test(tcase, selects_by_labels);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,224 @@
+/* What a pod takes of ConfigMaps and Secrets: which it names, what is missing, files, variables. */
+#include "model/pod/config_refs.h"
+
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "model/load.h"
+#include "model/pod/process.h"
+
+static const char pod_yaml[] =
+    "apiVersion: v1\n"
+    "kind: Pod\n"
+    "metadata: {name: p, labels: {a: b, c: d}}\n"
+    "spec:\n"
+    "  volumes:\n"
+    "  - {name: all, configMap: {name: a, defaultMode: 0400}}\n"
+    "  - {name: one, configMap: {name: a, items: [{key: bin, path: x/y, mode: 0640}]}}\n"
+    "  - {name: key, secret: {secretName: s, defaultMode: 0400}}\n"
+    "  - name: many\n"
+    "    projected:\n"
+    "      defaultMode: 0440\n"
+    "      sources:\n"
+    "      - {secret: {name: s, items: [{key: password, path: in/p}]}}\n"
+    "      - {configMap: {name: none, optional: true}}\n"
+    "      - downwardAPI:\n"
+    "          items:\n"
+    "          - {path: labels, fieldRef: {fieldPath: metadata.labels}}\n"
+    "          - {path: cpu, mode: 0600, resourceFieldRef: {containerName: c, resource: "
+    "limits.cpu}}\n"
+    "  containers:\n"
+    "  - name: c\n"
+    "    image: r.example/x:1\n"
+    "    command: [run, '$(LEVEL)', '$(P_level)']\n"
+    "    envFrom: [{prefix: P_, configMapRef: {name: a}}, {configMapRef: {name: b, optional: "
+    "true}}]\n"
+    "    env:\n"
+    "    - {name: LEVEL, valueFrom: {configMapKeyRef: {name: a, key: level}}}\n"
+    "    - {name: NONE, valueFrom: {configMapKeyRef: {name: a, key: none, optional: true}}}\n"
+    "    - {name: PASSWORD, valueFrom: {secretKeyRef: {name: s, key: password}}}\n"
+    "    - {name: MEMORY, valueFrom: {resourceFieldRef: {resource: requests.memory, divisor: "
+    "1Mi}}}\n"
+    "    resources: {limits: {memory: 65M}}\n";
+
+static struct model_pod pod;
+
+static void setup(void)
+{
+    struct model_objects objects;
+    struct model_issues issues;
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(model_load(pod_yaml, strlen(pod_yaml), NULL, NULL, &objects, &issues), 0);
+    const struct bytes canonical = {(const uint8_t *)objects.items[0].canonical,
+                                    objects.items[0].size_bytes};
+    ck_assert_int_eq(model_pod_decode(canonical, &pod, &error), 0);
+    model_issues_fini(&issues);
+    model_objects_fini(&objects);
+}
+
+static void teardown(void)
+{
+    model_pod_fini(&pod);
+}
+
+#define A "{\"data\":{\"level\":\"debug\",\"a=b\":\"x\"},\"binaryData\":{\"bin\":\"AAH/\"}}"
+#define S "{\"data\":{\"password\":\"cGFzcw==\"}}"
+
+/* The objects "a" and "s"; NULL: there is none. */
+static json_t *configs_of(const char *a, const char *s)
+{
+    static const char *const names[] = {"configmaps/a", "secrets/s"};
+    const char *const texts[] = {a, s};
+    json_t *configs = json_object();
+    for (size_t i = 0; i < 2; i++) {
+        json_error_t problem;
+        if (texts[i] == NULL)
+            continue;
+        json_t *object = json_loads(texts[i], 0, &problem);
+        ck_assert_msg(object != NULL, "%s", problem.text);
+        model_config_put(configs, names[i], object);
+        json_decref(object);
+    }
+    return configs;
+}
+
+START_TEST(names_and_what_is_missing)
+{
+    static const struct {
+        const char *a, *s, *missing; /* NULL: nothing */
+    } cases[] = {
+        {A, S, NULL},
+        {NULL, S, "configmap \"a\" not found"},
+        {A, NULL, "secret \"s\" not found"},
+        {"{\"data\":{\"level\":\"x\"}}", S, "configmap \"a\" has no key \"bin\""},
+        {"{\"binaryData\":{\"bin\":\"\"}}", S, "configmap \"a\" has no key \"level\""},
+        {A, "{}", "secret \"s\" has no key \"password\""},
+        {A, "{\"data\":{\"password\":\"AAAA\"}}",
+         "key \"password\" of secrets/s contains a NUL byte and cannot be an environment variable; "
+         "mount it as a file"},
+    };
+    json_t *names = model_config_names(&pod);
+    ck_assert_uint_eq(json_object_size(names), 4);
+    json_decref(names);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct error error = ERROR_INIT;
+        json_t *configs = configs_of(cases[i].a, cases[i].s);
+        int result = model_config_check(&pod, configs, &error);
+        ck_assert_int_eq(result, cases[i].missing == NULL ? 0 : -1);
+        if (cases[i].missing != NULL)
+            ck_assert_str_eq(error.message, cases[i].missing);
+        json_decref(configs);
+    }
+}
+END_TEST
+
+static int note(void *context, const struct model_file *file, struct error *error)
+{
+    struct buf *text = context;
+    (void)error;
+    buf_printf(text, "%s %o %zu;", file->path, file->mode, file->data.size_bytes);
+    return 0;
+}
+
+static void check_files(size_t volume, json_t *configs, const char *expected)
+{
+    struct error error = ERROR_INIT;
+    struct buf text = BUF_INIT;
+    const struct model_pod_facts facts = {.cpu_milli = 1500, .configs = configs};
+    ck_assert_int_eq(
+        model_config_each_file(&pod.volumes[volume], &pod, &facts, note, &text, &error), 0);
+    ck_assert_str_eq(buf_text(&text), expected);
+    buf_fini(&text);
+}
+
+START_TEST(files_of_volumes)
+{
+    json_t *configs = configs_of(A, S);
+    check_files(0, configs, "level 400 5;a=b 400 1;bin 400 3;");
+    check_files(1, configs, "x/y 640 3;");
+    check_files(2, configs, "password 400 4;");
+    check_files(3, configs, "in/p 440 4;labels 440 11;cpu 600 1;");
+    ck_assert(!pod.volumes[0].secret && pod.volumes[2].secret && pod.volumes[3].secret);
+    json_decref(configs);
+}
+END_TEST
+
+/* One key may be named by many items: a small object must not become a full disk. */
+START_TEST(files_have_a_limit_together)
+{
+    enum { ITEMS = 9, KEY_BYTES = 512 << 10 };
+    struct model_volume_item items[ITEMS];
+    struct model_volume volume = {.kind = MODEL_VOLUME_FILES, .items = items, .items_count = ITEMS};
+    struct error error = ERROR_INIT;
+    struct buf text = BUF_INIT;
+    char *data = malloc(KEY_BYTES + 1);
+    memset(data, 'x', KEY_BYTES);
+    data[KEY_BYTES] = '\0';
+    json_t *object = json_pack("{s:{s:s}}", "data", "k", data), *configs = json_object();
+    model_config_put(configs, "configmaps/a", object);
+    const struct model_pod_facts facts = {.configs = configs};
+    for (size_t i = 0; i < ITEMS; i++)
+        items[i] = (struct model_volume_item){
+            .path = "p",
+            .mode = 0644,
+            .value = {.source = MODEL_VALUE_KEY, .text = "k", .object = "configmaps/a"}};
+    ck_assert_int_eq(model_config_each_file(&volume, &pod, &facts, note, &text, &error), -1);
+    ck_assert_int_eq(error.code, ERROR_LIMIT);
+    buf_fini(&text);
+    json_decref(object);
+    json_decref(configs);
+    free(data);
+}
+END_TEST
+
+static const char *value_of(const struct model_process *process, const char *name)
+{
+    for (size_t i = 0; i < process->env_count; i++)
+        if (strcmp(process->env[i].key, name) == 0)
+            return process->env[i].value;
+    return NULL;
+}
+
+START_TEST(variables)
+{
+    struct arena arena;
+    struct model_process process;
+    struct model_process_fault fault;
+    struct error error = ERROR_INIT;
+    json_t *configs = configs_of(A, S);
+    const struct model_process_image image = {.env = {.count = 0}};
+    const struct model_pod_facts facts = {.pod_name = "p", .configs = configs};
+    arena_init(&arena, MODEL_PROCESS_ARENA_BYTES);
+    ck_assert_int_eq(model_process_build(&pod, &pod.containers[0], &image, &facts, &arena, &process,
+                                         &fault, &error),
+                     0);
+    ck_assert_str_eq(value_of(&process, "LEVEL"), "debug");
+    ck_assert_str_eq(value_of(&process, "P_level"), "debug");
+    ck_assert_ptr_null(value_of(&process, "P_a=b")); /* no name of a variable */
+    ck_assert_ptr_null(value_of(&process, "NONE"));
+    ck_assert_str_eq(value_of(&process, "PASSWORD"), "pass");
+    ck_assert_str_eq(value_of(&process, "MEMORY"), "62"); /* rounded up */
+    ck_assert_str_eq(process.argv[1], "debug");
+    ck_assert_str_eq(process.argv[2], "debug");
+    arena_fini(&arena);
+    json_decref(configs);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("spec/config");
+    TCase *tcase = tcase_create("all");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, names_and_what_is_missing);
+    tcase_add_test(tcase, files_of_volumes);
+    tcase_add_test(tcase, files_have_a_limit_together);
+    tcase_add_test(tcase, variables);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

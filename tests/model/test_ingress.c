@@ -1,0 +1,145 @@
+/* What the rules and annotations of an Ingress come to. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "model/decode/ingress.h"
+#include "support.h"
+
+#define NGINX "nginx.ingress.kubernetes.io/"
+#define PATH_X                                                                                     \
+    "http: {paths: [{path: /x, pathType: Prefix, backend: {service: {name: x, port: {number: "     \
+    "1}}}}]}"
+
+static struct model_ingress decode(const char *annotations)
+{
+    char text[2048];
+    struct model_ingress ingress;
+    struct error error = ERROR_INIT;
+    (void)snprintf(text, sizeof(text),
+                   "apiVersion: networking.k8s.io/v1\n"
+                   "kind: Ingress\n"
+                   "metadata: {name: a, annotations: {%s}}\n"
+                   "spec:\n"
+                   "  defaultBackend: {service: {name: rest, port: {number: 1}}}\n"
+                   "  tls: [{hosts: ['*.safe.example'], secretName: s}]\n"
+                   "  rules: [{host: a.safe.example, " PATH_X "}, {host: plain.example}]\n",
+                   annotations);
+    struct model_object object = load_one(text);
+    ck_assert_msg(model_ingress_decode(canonical_bytes(&object), &ingress, &error) == 0, "%s",
+                  error.message);
+    model_object_fini(&object);
+    return ingress;
+}
+
+START_TEST(each_host_has_the_default_backend_and_is_listed_once)
+{
+    struct model_ingress ingress = decode("");
+    struct buf text = BUF_INIT;
+    for (size_t i = 0; i < ingress.routes_count; i++) {
+        const struct model_ingress_route *route = &ingress.routes[i];
+        buf_printf(&text, "%s%s -> %s\n", route->host, route->path, route->service);
+    }
+    for (size_t i = 0; i < ingress.hosts_count; i++)
+        buf_printf(&text, "[%s%s]", ingress.hosts[i].name,
+                   ingress.hosts[i].is_fallback ? "fallback" : "");
+    ck_assert_str_eq(buf_text(&text), "a.safe.example/x -> x\n"
+                                      "a.safe.example -> rest\n"
+                                      "plain.example/ -> rest\n"
+                                      " -> rest\n"
+                                      "[a.safe.example][plain.example][fallback]");
+    buf_fini(&text);
+    model_ingress_fini(&ingress);
+}
+END_TEST
+
+static const struct {
+    const char *annotations;
+    uint64_t silence_ms_max;
+} timeouts[] = {
+    {"", 300000},
+    {NGINX "proxy-read-timeout: '2'", 2000},
+    {NGINX "proxy-send-timeout: '2'", 300000},
+    {NGINX "proxy-read-timeout: '2', " NGINX "proxy-send-timeout: '5'", 5000},
+};
+
+START_TEST(the_longer_timeout_counts)
+{
+    struct model_ingress ingress = decode(timeouts[_i].annotations);
+    ck_assert_uint_eq(ingress.idle_timeout_ms, timeouts[_i].silence_ms_max);
+    model_ingress_fini(&ingress);
+}
+END_TEST
+
+static const struct {
+    const char *annotations;
+    enum model_ingress_redirect redirect;
+} redirects[] = {
+    {"", MODEL_INGRESS_REDIRECT_TLS_HOSTS},
+    {NGINX "force-ssl-redirect: 'false'", MODEL_INGRESS_REDIRECT_TLS_HOSTS},
+    {NGINX "ssl-redirect: 'false'", MODEL_INGRESS_REDIRECT_NONE},
+    {NGINX "ssl-redirect: 'false', " NGINX "force-ssl-redirect: 'true'",
+     MODEL_INGRESS_REDIRECT_ALL},
+};
+
+START_TEST(tls_hosts_redirect_by_default)
+{
+    struct model_ingress ingress = decode(redirects[_i].annotations);
+    ck_assert_int_eq(ingress.redirect, redirects[_i].redirect);
+    ck_assert(ingress.certificates[0].requires_tls);
+    model_ingress_fini(&ingress);
+}
+END_TEST
+
+static const struct {
+    const char *annotation;
+    bool protects;
+} foreign[] = {
+    {"traefik.ingress.kubernetes.io/router.middlewares: a", true},
+    {"traefik.ingress.kubernetes.io/router.tls.options: a", true},
+    {"ingress.kubernetes.io/auth-type: basic", true},
+    {"haproxy.org/allow-list: 10.0.0.0/8", true},
+    {"haproxy-ingress.github.io/oauth: oauth2_proxy", true},
+    {"haproxy.router.openshift.io/ip_whitelist: 10.0.0.1", true},
+    {"konghq.com/plugins: a", true},
+    {"alb.ingress.kubernetes.io/inbound-cidrs: 10.0.0.0/8", true},
+    {"alb.ingress.kubernetes.io/scheme: internal", true},
+    {"nginx.org/basic-auth-secret: a", true},
+    {"nginx.com/jwt-key: a", true},
+    {"k8s.apisix.apache.org/allowlist-source-range: 10.0.0.0/8", true},
+    {"ingress.pomerium.io/policy: a", true},
+    {"zalando.org/skipper-filter: a", true},
+    {"alb.ingress.kubernetes.io/auth-type: none", false},
+    {"alb.ingress.kubernetes.io/scheme: internet-facing", false},
+    {"traefik.ingress.kubernetes.io/router.entrypoints: websecure", false},
+    {"nginx.org/author: a", false},
+    {"notnginx.org/basic-auth-secret: a", false}, /* an unknown controller gets a warning */
+};
+
+START_TEST(recognizes_the_protection_of_other_controllers)
+{
+    struct model_ingress ingress = decode(foreign[_i].annotation);
+    ck_assert_msg((ingress.unenforced[0] != '\0') == foreign[_i].protects, "%s",
+                  foreign[_i].annotation);
+    model_ingress_fini(&ingress);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("spec: ingress");
+    TCase *tcase = tcase_create("ingress");
+    tcase_add_test(tcase, each_host_has_the_default_backend_and_is_listed_once);
+    tcase_add_loop_test(tcase, the_longer_timeout_counts, 0,
+                        sizeof(timeouts) / sizeof(timeouts[0]));
+    tcase_add_loop_test(tcase, tls_hosts_redirect_by_default, 0,
+                        sizeof(redirects) / sizeof(redirects[0]));
+    tcase_add_loop_test(tcase, recognizes_the_protection_of_other_controllers, 0,
+                        sizeof(foreign) / sizeof(foreign[0]));
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

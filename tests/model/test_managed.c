@@ -1,0 +1,308 @@
+/* Who manages which fields: each case is a series of writes by several managers, and what the
+ * object is afterwards. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/buf.h"
+#include "base/memory.h"
+#include "model/encoding/json_field.h"
+#include "model/patch/managed_fields.h"
+#include "model/patch/patch.h"
+
+#define POD "'spec':{'containers':["
+#define END "]}"
+
+enum how {
+    APPLY,
+    FORCE,
+    UPDATE, /* a merge patch */
+};
+
+struct step {
+    enum how how;
+    const char *manager;
+    const char *body;      /* without kind and name; ' for " */
+    const char *conflicts; /* "manager:path ...", NULL: none */
+};
+
+struct run {
+    const struct model_kind_info *kind;
+    json_t *live;
+    struct buf conflicts;
+};
+
+static json_t *parse(const char *text)
+{
+    char quoted[2048];
+    size_t length = strlen(text);
+    json_error_t problem;
+    ck_assert_uint_lt(length, sizeof(quoted));
+    for (size_t i = 0; i <= length; i++)
+        quoted[i] = text[i] == '\'' ? '"' : text[i];
+    json_t *json = json_loads(quoted, 0, &problem);
+    ck_assert_msg(json != NULL, "%s: %s", quoted, problem.text);
+    return json;
+}
+
+static void note(void *context, const char *manager, const char *api_version, const char *path)
+{
+    struct run *run = context;
+    ck_assert_str_eq(api_version, run->kind->api_version);
+    buf_printf(&run->conflicts, "%s%s:%s", run->conflicts.size_bytes > 0 ? " " : "", manager, path);
+}
+
+/* What the API does with a write. */
+static void write(struct run *run, const struct step *step)
+{
+    const struct model_writer writer = {.manager = step->manager, .subresource = "", .time = "T"};
+    struct model_issues issues;
+    struct model_object object;
+    struct error error;
+    json_t *config = parse(step->body), *wanted = NULL, *managed = NULL;
+    json_t *metadata = json_object_get(config, "metadata");
+    if (metadata == NULL)
+        json_object_set_new(config, "metadata", metadata = json_object());
+    json_object_set_new(metadata, "name", json_string("x"));
+    json_object_set_new(config, "kind", json_string(run->kind->name));
+    json_object_set_new(config, "apiVersion", json_string(run->kind->api_version));
+    if (step->how == UPDATE) {
+        wanted = run->live != NULL ? json_deep_copy(run->live) : json_object();
+        ck_assert_int_eq(model_patch_merge(wanted, config, &error), 0);
+    } else {
+        wanted = model_apply_merge(run->live, config, run->kind, &writer);
+    }
+    ck_assert_msg(model_load_json(wanted, NULL, &object, &issues) == 0, "%s: %s", step->body,
+                  issues.count > 0 ? issues.items[0].message : "");
+    json_t *after = json_loads(object.canonical, 0, NULL);
+    buf_clear(&run->conflicts);
+    if (step->how == UPDATE)
+        managed = run->live != NULL
+                      ? model_update_managed(run->live, after, NULL, run->kind, &writer)
+                      : NULL;
+    else
+        managed = model_apply_managed(run->live, config, after, run->kind, &writer,
+                                      step->how == FORCE, note, run);
+    ck_assert_msg(strcmp(buf_text(&run->conflicts), step->conflicts ? step->conflicts : "") == 0,
+                  "%s by %s: conflicts %s", step->body, step->manager, buf_text(&run->conflicts));
+    if (run->conflicts.size_bytes == 0) {
+        model_object_set_managed(&object, managed);
+        json_decref(run->live);
+        run->live = json_loads(object.canonical, 0, NULL);
+    }
+    json_decref(managed);
+    json_decref(after);
+    json_decref(wanted);
+    json_decref(config);
+    model_object_fini(&object);
+    model_issues_fini(&issues);
+}
+
+#define STEPS_MAX 6
+static const struct {
+    const char *name;
+    bool pod;
+    struct step steps[STEPS_MAX];
+    const char *path, *result; /* the value there; "": there is none */
+} cases[] = {
+    {"each manager keeps its fields",
+     false,
+     {{APPLY, "a", "{'data':{'x':'1'}}", NULL}, {APPLY, "b", "{'data':{'y':'2'}}", NULL}},
+     "data",
+     "{'x':'1','y':'2'}"},
+    {"what is not applied any more goes, and only that",
+     false,
+     {{APPLY, "a", "{'data':{'x':'1','z':'3'}}", NULL},
+      {APPLY, "b", "{'data':{'y':'2','z':'3'}}", NULL},
+      {APPLY, "a", "{}", NULL}},
+     "data",
+     "{'y':'2','z':'3'}"},
+    {"another's value is a conflict",
+     false,
+     {{APPLY, "a", "{'data':{'x':'1'}}", NULL},
+      {APPLY, "b", "{'data':{'x':'2','y':'2'}}", "a:.data.x"}},
+     "data",
+     "{'x':'1'}"},
+    {"force takes it over",
+     false,
+     {{APPLY, "a", "{'data':{'x':'1'}}", NULL},
+      {FORCE, "b", "{'data':{'x':'2'}}", NULL},
+      {APPLY, "a", "{'data':{'x':'1'}}", "b:.data.x"},
+      {APPLY, "a", "{}", NULL}},
+     "data",
+     "{'x':'2'}"},
+    {"an update takes over without a word, and is told of later",
+     false,
+     {{APPLY, "a", "{'data':{'x':'1'}}", NULL},
+      {UPDATE, "edit", "{'data':{'x':'2'}}", NULL},
+      {APPLY, "a", "{'data':{'x':'1'}}", "edit:.data.x"}},
+     "data",
+     "{'x':'2'}"},
+    {"what nobody applied belongs to whoever made it",
+     false,
+     {{UPDATE, "create", "{'data':{'x':'1'}}", NULL},
+      {APPLY, "a", "{'data':{'x':'2'}}", "before-first-apply:.data.x"},
+      {APPLY, "a", "{'data':{'x':'1','y':'2'}}", NULL},
+      {APPLY, "a", "{}", NULL}},
+     "data",
+     "{'x':'1'}"},
+    {"shoal makes it what the file says, and keeps others' labels",
+     false,
+     {{FORCE, "shoal", "{'data':{'x':'1','y':'2'}}", NULL},
+      {UPDATE, "kubectl-label", "{'metadata':{'labels':{'team':'shop'}}}", NULL},
+      {FORCE, "shoal", "{'data':{'x':'3'}}", NULL}},
+     "",
+     "{'apiVersion':'v1','kind':'ConfigMap','data':{'x':'3'},'metadata':{'name':'x','namespace':"
+     "'default','labels':{'team':'shop'},'managedFields':[{'apiVersion':'v1','fieldsType':"
+     "'FieldsV1','fieldsV1':{'f:metadata':{'f:labels':{'f:team':{}}}},'manager':'kubectl-label',"
+     "'operation':'Update','time':'T'}]}}"},
+    {"shoal alone leaves no traces",
+     false,
+     {{FORCE, "shoal", "{'data':{'x':'1'}}", NULL}, {FORCE, "shoal", "{'data':{'y':'2'}}", NULL}},
+     "",
+     "{'apiVersion':'v1','kind':'ConfigMap','data':{'y':'2'},'metadata':{'name':'x','namespace':"
+     "'default'}}"},
+    {"shoal goes on beside others that apply",
+     false,
+     {{FORCE, "shoal", "{'data':{'x':'1','y':'2'}}", NULL},
+      {APPLY, "helm", "{'data':{'h':'1'}}", NULL},
+      {FORCE, "shoal", "{'data':{'x':'3'}}", NULL},
+      {FORCE, "shoal", "{'data':{'y':'4'}}", NULL}},
+     "data",
+     "{'h':'1','y':'4'}"},
+    {"kubectl may change what its annotation says",
+     false,
+     {{UPDATE, "kubectl-client-side-apply",
+       "{'metadata':{'annotations':{'kubectl.kubernetes.io/last-applied-configuration':"
+       "'{\\'apiVersion\\':\\'v1\\',\\'kind\\':\\'ConfigMap\\',\\'metadata\\':{\\'name\\':\\'x\\'},"
+       "\\'data\\':{\\'x\\':\\'1\\'}}'}},'data':{'x':'1','y':'1'}}",
+       NULL},
+      {APPLY, "kubectl", "{'data':{'x':'2','y':'2'}}", "before-first-apply:.data.y"},
+      {APPLY, "kubectl", "{'data':{'x':'2'}}", NULL}},
+     "data",
+     "{'x':'2','y':'1'}"},
+    {"items of lists are told apart by all their keys",
+     true,
+     {{APPLY, "a", "{" POD "{'name':'m','image':'i:1','ports':[{'containerPort':53}]}" END "}",
+       NULL},
+      {APPLY, "b",
+       "{" POD "{'name':'m','ports':[{'containerPort':53,'protocol':'UDP','name':'u'}]}" END "}",
+       NULL},
+      {APPLY, "b", "{" POD "{'name':'m','image':'i:2'}" END "}",
+       "a:.spec.containers[name=\"m\"].image"}},
+     "spec.containers",
+     "[{'name':'m','image':'i:1','imagePullPolicy':'IfNotPresent','ports':[{'containerPort':53,"
+     "'protocol':'TCP'},{'containerPort':53,'protocol':'UDP','name':'u'}]}]"},
+    {"an item of which another has a part stays",
+     true,
+     {{APPLY, "a", "{" POD "{'name':'m','image':'i:1'},{'name':'n','image':'i:1'}" END "}", NULL},
+      {UPDATE, "set-image", "{'metadata':{'labels':{'l':'1'}}}", NULL},
+      {APPLY, "b", "{" POD "{'name':'n','image':'i:1','workingDir':'/w'}" END "}", NULL},
+      {APPLY, "a", "{" POD "{'name':'m','image':'i:1'}" END "}", NULL}},
+     "spec.containers",
+     "[{'name':'m','image':'i:1','imagePullPolicy':'IfNotPresent'},{'name':'n','image':'i:1',"
+     "'imagePullPolicy':'IfNotPresent','workingDir':'/w'}]"},
+    {"items come in the order of the last who applied them",
+     true,
+     {{APPLY, "a", "{" POD "{'name':'m','image':'i:1'},{'name':'n','image':'i:1'}" END "}", NULL},
+      {APPLY, "b", "{" POD "{'name':'s','image':'i:1'}" END "}", NULL},
+      {APPLY, "a",
+       "{" POD
+       "{'name':'l','image':'i:1'},{'name':'n','image':'i:1'},{'name':'m','image':'i:1'}" END "}",
+       NULL}},
+     "spec.containers",
+     "[{'name':'l','image':'i:1','imagePullPolicy':'IfNotPresent'},{'name':'n','image':'i:1',"
+     "'imagePullPolicy':'IfNotPresent'},{'name':'s','image':'i:1','imagePullPolicy':'IfNotPresent'}"
+     ",{'name':'m','image':'i:1','imagePullPolicy':'IfNotPresent'}]"},
+};
+
+START_TEST(managers_share_an_object)
+{
+    struct run run = {.kind =
+                          model_kind_info(cases[_i].pod ? MODEL_KIND_POD : MODEL_KIND_CONFIGMAP)};
+    for (size_t i = 0; i < STEPS_MAX && cases[_i].steps[i].manager != NULL; i++)
+        write(&run, &cases[_i].steps[i]);
+    json_t *value = cases[_i].path[0] != '\0' ? field_at(run.live, cases[_i].path) : run.live;
+    char *text = json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS);
+    struct buf right = BUF_INIT;
+    buf_printf(&right, "{'v':%s}", cases[_i].result);
+    json_t *wanted = parse(buf_text(&right));
+    ck_assert_msg(json_equal(value, json_object_get(wanted, "v")), "%s: %s", cases[_i].name, text);
+    free(text);
+    json_decref(wanted);
+    json_decref(run.live);
+    buf_fini(&right);
+    buf_fini(&run.conflicts);
+}
+END_TEST
+
+/* Applied again, nothing changes, not even a time. */
+START_TEST(an_unchanged_apply_changes_nothing)
+{
+    static const char body[] = "{" POD "{'name':'m','image':'i:1'}" END "}";
+    struct run run = {.kind = model_kind_info(MODEL_KIND_POD)};
+    write(&run, &(struct step){APPLY, "a", body, NULL});
+    json_t *first = json_incref(run.live);
+    json_t *entry = json_array_get(field_at(first, "metadata.managedFields"), 0);
+    json_object_set_new(entry, "time", json_string("earlier"));
+    write(&run, &(struct step){APPLY, "a", body, NULL});
+    ck_assert(json_equal(first, run.live));
+    json_decref(first);
+    json_decref(run.live);
+    buf_fini(&run.conflicts);
+}
+END_TEST
+
+START_TEST(many_updaters_become_one_entry)
+{
+    struct run run = {.kind = model_kind_info(MODEL_KIND_CONFIGMAP)};
+    for (int i = 0; i < 30; i++) {
+        char manager[16], body[64];
+        (void)snprintf(manager, sizeof(manager), "m%d", i);
+        (void)snprintf(body, sizeof(body), "{'data':{'k%d':'v'}}", i);
+        write(&run, &(struct step){UPDATE, manager, body, NULL});
+    }
+    const json_t *entries = field_at(run.live, "metadata.managedFields");
+    ck_assert_uint_eq(json_array_size(entries), 10);
+    ck_assert_uint_eq(json_object_size(field_at(run.live, "data")), 30);
+    json_decref(run.live);
+    buf_fini(&run.conflicts);
+}
+END_TEST
+
+START_TEST(sets_of_clients_are_checked)
+{
+    static const char *const bad[] = {
+        "{'':{}}",   "{'x':{}}",     "{'f:spec':1}", "{'f:containers':{'x':{}}}",
+        "{'k:':{}}", "{'k:[1]':{}}", "{'v:{':{}}",   "[]",
+    };
+    struct run run = {.kind = model_kind_info(MODEL_KIND_POD)};
+    write(&run, &(struct step){APPLY, "a", "{" POD "{'name':'m','image':'i:1'}" END "}", NULL});
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        const struct model_writer writer = {.manager = "b", .subresource = "", .time = "T"};
+        json_t *given = json_pack("[{s:s, s:s, s:o}]", "manager", "evil", "operation", "Apply",
+                                  "fieldsV1", parse(bad[i]));
+        json_t *managed = model_update_managed(run.live, run.live, given, run.kind, &writer);
+        ck_assert_msg(managed == NULL, "%s", bad[i]);
+        json_decref(given);
+    }
+    json_decref(run.live);
+    buf_fini(&run.conflicts);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("spec: managed fields");
+    TCase *test = tcase_create("managed");
+    tcase_add_loop_test(test, managers_share_an_object, 0, sizeof(cases) / sizeof(cases[0]));
+    tcase_add_test(test, an_unchanged_apply_changes_nothing);
+    tcase_add_test(test, many_updaters_become_one_entry);
+    tcase_add_test(test, sets_of_clients_are_checked);
+    suite_add_tcase(suite, test);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,236 @@
+/* The tables against themselves, and against the list of what Kubernetes has. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "../../src/model/encoding/protobuf/tables.h"
+#include "base/memory.h"
+#include "model/schema/schema.h"
+#include "support.h"
+
+#define OBJECTS_MAX 256
+
+static const struct model_schema_object *objects[OBJECTS_MAX];
+static size_t objects_count;
+
+static void gather(const struct model_schema_object *object)
+{
+    for (size_t i = 0; i < objects_count; i++)
+        if (objects[i] == object)
+            return;
+    ck_assert_uint_lt(objects_count, OBJECTS_MAX);
+    objects[objects_count++] = object;
+    for (size_t i = 0; i < object->fields_count; i++)
+        if (object->fields[i].object != NULL)
+            gather(object->fields[i].object);
+}
+
+static void gather_all(void)
+{
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_schema_object *root = model_kind_info((enum model_kind)kind)->schema;
+        ck_assert_int_eq(root != NULL, model_kind_info((enum model_kind)kind)->writable);
+        if (root != NULL)
+            gather(root);
+    }
+}
+
+static void check_field(const struct model_schema_object *object,
+                        const struct model_schema_field *field)
+{
+    const char *type = object->name, *name = field->name;
+    bool supported = field->support == MODEL_SUPPORTED;
+    ck_assert_msg(model_schema_find(object, name) == field, "%s.%s is there twice", type, name);
+    ck_assert_msg((field->reason != NULL) ==
+                      (field->support == MODEL_REJECTED || field->support == MODEL_IGNORED),
+                  "%s.%s: a reason belongs to what is not supported", type, name);
+    ck_assert_msg(!supported || field->type != MODEL_TYPE_ANY, "%s.%s has no type", type, name);
+    ck_assert_msg((field->object != NULL) == (field->type == MODEL_TYPE_OBJECT),
+                  "%s.%s: objects have a table", type, name);
+    ck_assert_msg(field->min <= field->max, "%s.%s: range", type, name);
+    ck_assert_msg(!field->required || field->default_value == NULL,
+                  "%s.%s: required or with a default", type, name);
+    ck_assert_msg(field->values == NULL || field->type == MODEL_TYPE_STRING, "%s.%s: values", type,
+                  name);
+    ck_assert_msg(field->harmless == NULL || !supported, "%s.%s: harmless", type, name);
+    if (supported && field->merge_key != NULL && field->merge_key[0] != '\0')
+        ck_assert_msg(model_schema_find(field->object, field->merge_key) != NULL,
+                      "%s.%s: merge key %s", type, name, field->merge_key);
+}
+
+START_TEST(every_row_makes_sense)
+{
+    gather_all();
+    ck_assert_uint_gt(objects_count, 25);
+    for (size_t i = 0; i < objects_count; i++)
+        for (size_t j = 0; j < objects[i]->fields_count; j++)
+            check_field(objects[i], &objects[i]->fields[j]);
+}
+END_TEST
+
+/* --- against proto/kubernetes.schema --- */
+
+static void compare_object(const struct model_schema_object *object,
+                           const struct protobuf_message *message);
+
+static void compare_field(const struct model_schema_object *object,
+                          const struct protobuf_field *wire)
+{
+    static const enum model_type types[] = {[PROTOBUF_STRING] = MODEL_TYPE_STRING,
+                                            [PROTOBUF_BYTES] = MODEL_TYPE_STRING,
+                                            [PROTOBUF_BOOL] = MODEL_TYPE_BOOL,
+                                            [PROTOBUF_INT32] = MODEL_TYPE_INT,
+                                            [PROTOBUF_INT64] = MODEL_TYPE_INT,
+                                            [PROTOBUF_QUANTITY] = MODEL_TYPE_QUANTITY,
+                                            [PROTOBUF_INT_OR_STRING] = MODEL_TYPE_INT_OR_STRING,
+                                            [PROTOBUF_TIME] = MODEL_TYPE_STRING,
+                                            [PROTOBUF_MICRO_TIME] = MODEL_TYPE_STRING,
+                                            [PROTOBUF_MESSAGE] = MODEL_TYPE_OBJECT};
+    const struct model_schema_field *field = model_schema_find(object, wire->name);
+    ck_assert_msg(field != NULL, "%s has no %s", object->name, wire->name);
+    if (field->type == MODEL_TYPE_ANY)
+        return;
+    enum model_shape shape = wire->form == PROTOBUF_LIST  ? MODEL_SHAPE_LIST
+                             : wire->form == PROTOBUF_MAP ? MODEL_SHAPE_MAP
+                                                          : MODEL_SHAPE_SINGLE;
+    ck_assert_msg(field->type == types[wire->type] && field->shape == shape,
+                  "%s.%s has another type in Kubernetes", object->name, wire->name);
+    if (field->object != NULL)
+        compare_object(field->object, &model_protobuf_messages[wire->message_index]);
+}
+
+/* Returns the number of fields that the message has in JSON. */
+static size_t compare_fields(const struct model_schema_object *object,
+                             const struct protobuf_message *message)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < message->fields_count; i++) {
+        const struct protobuf_field *wire = &model_protobuf_fields[message->first_field_index + i];
+        if (wire->form == PROTOBUF_INLINE) {
+            count += compare_fields(object, &model_protobuf_messages[wire->message_index]);
+        } else {
+            compare_field(object, wire);
+            count++;
+        }
+    }
+    return count;
+}
+
+static void compare_object(const struct model_schema_object *object,
+                           const struct protobuf_message *message)
+{
+    /* Protobuf keeps the apiVersion and kind of an object in the envelope. */
+    bool has_type = message->api_version[0] != '\0' && model_schema_find(object, "kind") != NULL;
+    ck_assert_msg(compare_fields(object, message) + (has_type ? 2 : 0) == object->fields_count,
+                  "%s has a field that Kubernetes lacks", object->name);
+}
+
+START_TEST(every_field_of_kubernetes_is_in_a_class)
+{
+    size_t compared_count = 0;
+    for (size_t i = 0; i < model_protobuf_messages_count; i++) {
+        const struct protobuf_message *message = &model_protobuf_messages[i];
+        const struct model_kind_info *kind =
+            model_kind_find_api(message->api_version, message->name);
+        if (kind == NULL || kind->schema == NULL)
+            continue;
+        compare_object(kind->schema, message);
+        compared_count++;
+    }
+    ck_assert_uint_gt(compared_count, 25);
+}
+END_TEST
+
+/* --- the published table --- */
+
+static const char *const support_names[] = {
+    [MODEL_SUPPORTED] = "yes",
+    [MODEL_IGNORED] = "ignored",
+    [MODEL_REJECTED] = "rejected",
+    [MODEL_SERVER] = "dropped",
+};
+
+static void write_rows(const struct model_schema_object *object, const char *path,
+                       struct buf *table)
+{
+    for (size_t i = 0; i < object->fields_count; i++) {
+        const struct model_schema_field *field = &object->fields[i];
+        struct buf name = BUF_INIT;
+        buf_printf(&name, "%s%s%s%s", path, path[0] != '\0' ? "." : "", field->name,
+                   field->shape == MODEL_SHAPE_LIST ? "[]" : "");
+        const char *note = field->reason != NULL            ? field->reason
+                           : field->support == MODEL_SERVER ? "set by the cluster"
+                           : field->required                ? "required"
+                                                            : "";
+        buf_printf(table, "| `%s` | %s | %s", buf_text(&name), support_names[field->support], note);
+        if (field->support == MODEL_SUPPORTED && field->default_value != NULL &&
+            field->default_value[0] != '{')
+            buf_printf(table, "default %s", field->default_value);
+        else if (field->support == MODEL_REJECTED && field->default_value != NULL)
+            buf_printf(table, "; %s is accepted", field->default_value);
+        buf_append_text(table, " |\n");
+        if (field->object != NULL && strcmp(field->name, "template") != 0 &&
+            strcmp(field->name, "initContainers") != 0 &&
+            (path[0] == '\0' || strcmp(field->name, "spec") != 0))
+            write_rows(field->object, buf_text(&name), table);
+        buf_fini(&name);
+    }
+}
+
+START_TEST(the_published_table_is_what_the_schema_says)
+{
+    struct buf table = BUF_INIT;
+    buf_append_text(
+        &table,
+        "# Supported manifest fields\n\n"
+        "This page lists every Kubernetes field of the supported kinds. Any other field is an "
+        "error.\n\n"
+        "- `yes`: the field is supported.\n"
+        "- `rejected`: the field is an error, unless its value is empty or matches Shoal's "
+        "behavior.\n"
+        "- `ignored`: the field is stored with a warning, but has no effect.\n"
+        "- `dropped`: the field is managed by the cluster and removed from input.\n\n"
+        "`tests/spec/test_schema.c` generates this page from the schema tables. Do not edit it.\n");
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_schema_object *root = model_kind_info((enum model_kind)kind)->schema;
+        if (root == NULL)
+            continue;
+        buf_printf(&table, "\n## %s\n\n| field | support | notes |\n|---|---|---|\n", root->name);
+        write_rows(root, "", &table);
+        if (kind == MODEL_KIND_POD)
+            buf_append_text(&table, "\n`spec.initContainers[]` has the fields of "
+                                    "`spec.containers[]`, but no probes.\n");
+        if (kind == MODEL_KIND_DEPLOYMENT)
+            buf_append_text(&table, "\n`spec.template` has the metadata and spec of a Pod; "
+                                    "`restartPolicy` is Always.\n");
+    }
+    if (getenv("SPEC_GOLDEN_UPDATE") != NULL) {
+        FILE *file = fopen(TABLE, "wb");
+        ck_assert_ptr_nonnull(file);
+        ck_assert_uint_eq(fwrite(table.data, 1, table.size_bytes, file), table.size_bytes);
+        fclose(file);
+    }
+    size_t size_bytes;
+    char *published = read_file(TABLE, &size_bytes);
+    ck_assert_msg(strcmp(published, buf_text(&table)) == 0,
+                  "%s is old; SPEC_GOLDEN_UPDATE=1 writes it anew", TABLE);
+    mem_free(published);
+    buf_fini(&table);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("spec/schema");
+    TCase *tcase = tcase_create("all");
+    tcase_add_test(tcase, every_row_makes_sense);
+    tcase_add_test(tcase, the_published_table_is_what_the_schema_says);
+    tcase_add_test(tcase, every_field_of_kubernetes_is_in_a_class);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,113 @@
+/* Slices find what jansson finds, and stay inside of text that is no JSON. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/prng.h"
+#include "model/encoding/json_slice.h"
+
+#define DOCUMENTS_COUNT 500
+#define COUNT(array)    (sizeof(array) / sizeof((array)[0]))
+
+static const char *const keys[] = {"a", "ab", "b", "", "a,b", "}"};
+static const char *const texts[] = {"", "a", "\\", "\"", "\\\"", "\",\"a\":1", "]}", "{[", "é\n"};
+
+static json_t *draw(struct prng *prng, unsigned depth)
+{
+    uint64_t type = depth == 0 ? 3 : prng_below(prng, depth < 4 ? 4 : 2);
+    if (type == 0)
+        return json_integer((json_int_t)prng_below(prng, 1000));
+    if (type == 1)
+        return json_string(texts[prng_below(prng, COUNT(texts))]);
+    json_t *json = type == 2 ? json_array() : json_object();
+    for (uint64_t left = prng_below(prng, 5); left > 0; left--) {
+        json_t *value = draw(prng, depth + 1);
+        if (type == 2)
+            (void)json_array_append_new(json, value);
+        else
+            (void)json_object_set_new(json, keys[prng_below(prng, COUNT(keys))], value);
+    }
+    return json;
+}
+
+static void expect_same(struct bytes slice, const json_t *json)
+{
+    char text[4];
+    if (json == NULL) {
+        ck_assert_uint_eq(slice.size_bytes, 0);
+        return;
+    }
+    json_t *parsed = slice_parse(slice);
+    ck_assert(json_equal(parsed, json));
+    json_decref(parsed);
+    bool fits = json_is_string(json) && json_string_length(json) < sizeof(text);
+    ck_assert_int_eq(slice_text(slice, text, sizeof(text)), fits);
+    ck_assert_str_eq(text, fits ? json_string_value(json) : "");
+    for (size_t i = 0; i < COUNT(keys); i++) {
+        expect_same(slice_member(slice, keys[i]), json_object_get(json, keys[i]));
+        expect_same(slice_item(slice, i), json_array_get(json, i));
+    }
+}
+
+START_TEST(slices_are_what_a_parser_finds)
+{
+    struct prng prng;
+    prng_seed(&prng, 1);
+    for (int i = 0; i < DOCUMENTS_COUNT; i++) {
+        json_t *json = draw(&prng, 0);
+        char *text = json_dumps(json, JSON_COMPACT);
+        expect_same((struct bytes){(const uint8_t *)text, strlen(text)}, json);
+        free(text);
+        json_decref(json);
+    }
+}
+END_TEST
+
+static void expect_inside(struct bytes slice, struct bytes whole)
+{
+    char text[8];
+    if (slice.size_bytes == 0)
+        return;
+    ck_assert(slice.data >= whole.data &&
+              slice.data + slice.size_bytes <= whole.data + whole.size_bytes);
+    (void)slice_text(slice, text, sizeof(text));
+    for (size_t i = 0; i < COUNT(keys); i++) {
+        expect_inside(slice_member(slice, keys[i]), slice);
+        expect_inside(slice_item(slice, i), slice);
+    }
+}
+
+/* Each text has a block of its own size, so that the sanitizer sees a read behind it. */
+START_TEST(slices_stay_inside_of_broken_text)
+{
+    static const char marks[] = "\"\\{}[],:";
+    struct prng prng;
+    prng_seed(&prng, 2);
+    for (int i = 0; i < 10 * DOCUMENTS_COUNT; i++) {
+        json_t *json = draw(&prng, 0);
+        char *text = json_dumps(json, JSON_COMPACT);
+        size_t size_bytes = prng_between(&prng, 1, strlen(text));
+        uint8_t *broken = memcpy(malloc(size_bytes), text, size_bytes);
+        size_t at = prng_below(&prng, size_bytes);
+        broken[at] = (uint8_t)marks[prng_below(&prng, strlen(marks))];
+        expect_inside((struct bytes){broken, size_bytes}, (struct bytes){broken, size_bytes});
+        free(broken);
+        free(text);
+        json_decref(json);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("spec: slice");
+    TCase *tcase = tcase_create("slice");
+    tcase_add_test(tcase, slices_are_what_a_parser_finds);
+    tcase_add_test(tcase, slices_stay_inside_of_broken_text);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

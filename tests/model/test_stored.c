@@ -1,0 +1,76 @@
+/* The fast parser of stored objects against jansson's own. */
+#include <check.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/prng.h"
+#include "model/encoding/json_parser.h"
+
+static const char *const samples[] = {
+    "{\"a\":[1,-20,0,true,false,null,{},[],\"\"],\"b\":{\"c\":\"d\"},\"e\":7}",
+    "{\"k:{\\\"name\\\":\\\"v\\\"}\":\"x\\n\\t\\\\\\/"
+    "\\u001F\\u0001y\",\"\xc3\xa4\":\"\xe2\x82\xac\\n\"}",
+    "{\"a\":[123456789012345678,9223372036854775807,-9223372036854775808,1.5,1e3,-0]}",
+    "{\"a\":\"\\u00e4\\ud83d\\ude00\", \"b\" : [ 1 ]}\n",
+    "[{\"a\":\"\\u0010\"}]",
+};
+
+/* On a copy of exactly its size, so that the sanitizer sees any read beyond it. */
+static void expect_same(const char *text, size_t size_bytes)
+{
+    char *exact = memcpy(mem_alloc(1, size_bytes), text, size_bytes);
+    json_t *ours = model_stored_parse(exact, size_bytes),
+           *theirs = json_loadb(text, size_bytes, JSON_REJECT_DUPLICATES, NULL);
+    if (ours != theirs && !json_equal(ours, theirs))
+        ck_abort_msg("parsed differently: %.*s", (int)size_bytes, text);
+    json_decref(ours);
+    json_decref(theirs);
+    mem_free(exact);
+}
+
+START_TEST(any_text_is_parsed_as_jansson_parses_it)
+{
+    static const char bytes[] = "\"\\{}[],:-0019.eEuFn \n\x01\x80\xc3\xff";
+    struct prng prng;
+    char text[256];
+    size_t size_bytes = strlen(samples[_i]);
+    prng_seed(&prng, (uint64_t)_i);
+    for (size_t cut = 1; cut <= size_bytes; cut++)
+        expect_same(samples[_i], cut);
+    for (int round = 0; round < 20000; round++) {
+        memcpy(text, samples[_i], size_bytes);
+        for (uint64_t changes = prng_between(&prng, 1, 2); changes > 0; changes--)
+            text[prng_below(&prng, size_bytes)] = bytes[prng_below(&prng, sizeof(bytes))];
+        expect_same(text, size_bytes);
+    }
+}
+END_TEST
+
+START_TEST(deep_nesting_is_left_to_jansson)
+{
+    static const size_t depths[] = {63, 64, 65, 100000};
+    size_t depth = depths[_i], size_bytes = 2 * depth + 6;
+    char *text = mem_alloc(1, size_bytes);
+    memcpy(text, "{\"a\":", 5);
+    memset(text + 5, '[', depth);
+    memset(text + 5 + depth, ']', depth);
+    text[size_bytes - 1] = '}';
+    expect_same(text, size_bytes);
+    mem_free(text);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("stored");
+    TCase *tcase = tcase_create("stored");
+    tcase_add_loop_test(tcase, any_text_is_parsed_as_jansson_parses_it, 0,
+                        sizeof(samples) / sizeof(samples[0]));
+    tcase_add_loop_test(tcase, deep_nesting_is_left_to_jansson, 0, 4);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? 0 : 1;
+}

@@ -1,0 +1,23 @@
+runtime_test_inc = include_directories('../../../src/node/runtime')
+runtime_test_deps = [runtime_dep, dirtree_dep, network_dep, check_dep, cgroup_dep]
+runtime_test_args = gnu_source
+
+foreach name : ['device_rules', 'disk', 'grpc_health', 'link', 'policy', 'profiles', 'root', 'seccomp']
+  test('runtime_' + name, executable('runtime_' + name, 'test_' + name + '.c', c_args: runtime_test_args,
+    include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
+endforeach
+
+# What runs in a container that is looked at from inside: static, without sanitizers.
+reach_exe = executable('reach', 'reach.c', c_args: gnu_source, link_args: ['-static'],
+  override_options: ['b_sanitize=none', 'b_coverage=false'])
+
+# Root, namespaces, cgroups; each also runs alone in a virtual machine: tests/vm/boot build/tests/runtime/runtime_run
+reach_args = ['-DREACH_PROGRAM="' + reach_exe.full_path() + '"']
+foreach name : ['attach', 'confined', 'exec', 'failures', 'life', 'logs', 'network', 'run', 'security', 'users', 'volumes']
+  test('runtime_' + name, executable('runtime_' + name, 'test_' + name + '.c', 'rig.c',
+    c_args: runtime_test_args + reach_args, include_directories: runtime_test_inc, dependencies: runtime_test_deps,
+    link_depends: reach_exe), suite: 'integration', timeout: 300)
+endforeach
+
+test('runtime_device_filter', executable('runtime_device_filter', 'test_device_filter.c', c_args: runtime_test_args,
+  include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'integration')

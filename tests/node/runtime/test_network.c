@@ -1,0 +1,603 @@
+/* Pods with addresses, probes over them, and fifty at once. */
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <arpa/inet.h>
+#include <netinet/in.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/socket.h>
+
+#include "base/memory.h"
+#include "common/fs.h"
+#include "network/podnet.h"
+#include "rig.h"
+
+static struct rig rig;
+
+static void set_up(void)
+{
+    rig_init(&rig);
+    rig_open_podnet(&rig);
+    rig_open(&rig);
+}
+
+/* As on machines without cgroup v2: processes enter their groups by themselves. */
+static void set_up_v1(void)
+{
+    rig_init(&rig);
+    (void)umount2("/sys/fs/cgroup/unified", MNT_DETACH);
+    rig_open_podnet(&rig);
+    rig_open(&rig);
+}
+
+static void tear_down(void)
+{
+    rig_fini(&rig);
+    podnet_close(rig.podnet);
+}
+
+static bool can_connect(const struct address *ip, uint16_t port)
+{
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(port)};
+    struct timeval limit = {.tv_sec = 5};
+    memcpy(&to.sin_addr, ip->ip + 12, 4);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+    bool connected = connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0;
+    close(fd);
+    return connected;
+}
+
+static bool is_ready(struct rig *r, void *user)
+{
+    return rig_pod(r, *(unsigned *)user)->status.ready;
+}
+
+static void wait_ready(unsigned number)
+{
+    rig_wait(&rig, is_ready, &number, "ready");
+}
+
+#define SERVER "mkdir -p /www; echo page > /www/index.html; exec httpd -f -p 8080 -h /www"
+
+static void make_probe(struct runtime_probe *probe, enum runtime_action_kind kind)
+{
+    *probe = (struct runtime_probe){.action = {.kind = kind, .port = 8080, .path = "/index.html"},
+                                    .period_ms = 50,
+                                    .failure_threshold = 3};
+}
+
+/* The second time it has users of its own, to which its network belongs. */
+START_TEST(a_pod_is_reached_from_its_node)
+{
+    struct rig_spec spec;
+    struct error error = ERROR_INIT;
+    static const struct runtime_env env[] = {{"POD_IP", RUNTIME_ENV_POD_IP}};
+    rig_script(&rig, &spec, 1, "echo $POD_IP; grep $POD_IP /etc/hosts; " SERVER);
+    spec.containers[0].env = env;
+    spec.containers[0].env_count = 1;
+    make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_TCP);
+    if (_i == 1)
+        ck_assert_int_eq(
+            runtime_choose_users(rig.runtime, spec.pod.id, &spec.pod.users_base, &error), 0);
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    ck_assert(can_connect(&rig_pod(&rig, 1)->status.ip, 8080));
+    char text[INET_ADDRSTRLEN + 8];
+    inet_ntop(AF_INET, rig_pod(&rig, 1)->status.ip.ip + 12, text, sizeof(text));
+    char *log = rig_log(&rig, 1, NULL);
+    strcat(text, "\n");
+    ck_assert_int_eq(strncmp(log, text, strlen(text)), 0);
+    strcpy(text + strlen(text) - 1, "\tpod\n");
+    ck_assert_msg(strstr(log, text) != NULL, "%s", log);
+    mem_free(log);
+    struct address ip = rig_pod(&rig, 1)->status.ip;
+    rig_stop(&rig, 1, 0);
+    rig_wait_gone(&rig, 1);
+    ck_assert(!can_connect(&ip, 8080));
+}
+END_TEST
+
+START_TEST(an_adopted_pod_keeps_its_address)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, SERVER);
+    make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_HTTP);
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    struct address ip = rig_pod(&rig, 1)->status.ip;
+    rig_close(&rig);
+    podnet_close(rig.podnet);
+    rig_open_podnet(&rig);
+    rig_open(&rig);
+    ck_assert(address_equal(&rig_pod(&rig, 1)->status.ip, &ip));
+    wait_ready(1);
+    ck_assert(can_connect(&ip, 8080));
+    /* Nobody else gets it. */
+    for (unsigned i = 2; i < 6; i++) {
+        rig_script(&rig, &spec, i, "sleep 77");
+        rig_start(&rig, &spec);
+        rig_wait_running(&rig, i);
+        ck_assert(!address_equal(&rig_pod(&rig, i)->status.ip, &ip));
+    }
+}
+END_TEST
+
+START_TEST(a_lost_pod_gets_its_address_again)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, SERVER);
+    spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
+    make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_HTTP);
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    struct address ip = rig_pod(&rig, 1)->status.ip;
+    kill(rig_shim_pid(&rig), SIGKILL);
+    uint64_t killed_ns = uv_hrtime();
+    rig_wait_restarts(&rig, 1, 1);
+    wait_ready(1);
+    /* Not when the node's neighbour entry of the pod before has aged, after 25 to 45 s. */
+    ck_assert_uint_lt((uv_hrtime() - killed_ns) / 1000000, 20000);
+    ck_assert(address_equal(&rig_pod(&rig, 1)->status.ip, &ip));
+    ck_assert(can_connect(&ip, 8080));
+}
+END_TEST
+
+START_TEST(host_network_pods_share_the_nodes)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "ip addr show shoal0 | grep -c 10.99.0.1; hostname");
+    spec.pod.host_network = true;
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    char *text = rig_log(&rig, 1, NULL);
+    ck_assert_str_eq(text, "1\nrig\n");
+    mem_free(text);
+}
+END_TEST
+
+/* The node's names, and what the pod adds. */
+START_TEST(host_network_pods_have_the_nodes_hosts)
+{
+    struct rig_spec spec;
+    char hosts[65536];
+    ck_assert_int_gt(fs_read_text("/etc/hosts", hosts, sizeof(hosts) - 32), 0);
+    strcat(hosts, "10.9.8.7\tneighbour\n"); /* NOLINT: room was left for it */
+    rig_script(&rig, &spec, 1, "cat /etc/hosts");
+    spec.pod.host_network = true;
+    spec.pod.hosts_extra = "10.9.8.7\tneighbour\n";
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    char *text = rig_log(&rig, 1, NULL);
+    ck_assert_str_eq(text, hosts);
+    mem_free(text);
+}
+END_TEST
+
+START_TEST(the_address_is_known_inside_other_texts)
+{
+    static const struct runtime_env env[] = {
+        {"POD_IP", RUNTIME_ENV_POD_IP},
+        {"URL", "http://" RUNTIME_ENV_POD_IP ":80 " RUNTIME_ENV_POD_IP},
+    };
+    static const char *const argv[] = {"/bin/sh", "-c", "echo $POD_IP; echo $URL; echo $0",
+                                       "--bind=" RUNTIME_ENV_POD_IP};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "");
+    spec.containers[0].env = env;
+    spec.containers[0].env_count = 2;
+    spec.containers[0].argv = argv;
+    spec.containers[0].argv_count = 4;
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    char ip[INET_ADDRSTRLEN];
+    char wanted[256];
+    inet_ntop(AF_INET, rig_pod(&rig, 1)->status.ip.ip + 12, ip, sizeof(ip));
+    snprintf(wanted, sizeof(wanted), "%s\nhttp://%s:80 %s\n--bind=%s\n", ip, ip, ip, ip);
+    char *text = rig_log(&rig, 1, NULL);
+    ck_assert_str_eq(text, wanted);
+    mem_free(text);
+}
+END_TEST
+
+START_TEST(any_user_may_bind_a_low_port)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "httpd -p 80 -h / && echo bound");
+    spec.containers[0].user = "www";
+    rig_start(&rig, &spec);
+    rig_wait_log(&rig, 1, "bound");
+}
+END_TEST
+
+/* --- probes
+ * --------------------------------------------------------------------------------------------- */
+
+/* The container's shell does at a signal what its trap says. */
+static void signal_main(int signal)
+{
+    ck_assert_int_eq(kill(rig_pod(&rig, 1)->containers[0].pid, signal), 0);
+}
+
+START_TEST(readiness_follows_the_probe)
+{
+    static const char *const check[] = {"/bin/test", "-e", "/tmp/ready"};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               "trap 'touch /tmp/ready' USR1; trap 'rm /tmp/ready' USR2; echo up; "
+               "while :; do sleep 0.02; done");
+    spec.containers[0].readiness_probe = (struct runtime_probe){
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 3},
+        .period_ms = 20,
+        .timeout_ms = 5000,
+        .failure_threshold = 2};
+    rig_start(&rig, &spec);
+    rig_wait_running(&rig, 1);
+    rig_wait_log(&rig, 1, "up");
+    ck_assert(!rig_pod(&rig, 1)->status.ready);
+    signal_main(SIGUSR1);
+    wait_ready(1);
+    signal_main(SIGUSR2);
+    while (rig_pod(&rig, 1)->status.ready)
+        uv_run(&rig.loop, UV_RUN_ONCE);
+    ck_assert_uint_eq(rig_pod(&rig, 1)->containers[0].restart_count, 0);
+    ck_assert_str_eq(rig_pod(&rig, 1)->containers[0].message,
+                     "readiness probe failed: command exited with code 1");
+}
+END_TEST
+
+/* The initial delays of its probes do not begin again, and the probes go on. */
+START_TEST(an_adopted_pod_is_as_ready_as_it_was)
+{
+    static const char *const check[] = {"/bin/test", "!", "-e", "/tmp/sick"};
+    const struct runtime_probe probe = {
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 4},
+        .initial_delay_ms = 200,
+        .period_ms = 20,
+        .timeout_ms = 5000,
+        .failure_threshold = 2};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               "trap 'touch /tmp/sick' USR1; echo up; while :; do sleep 0.02; done");
+    spec.containers[0].startup_probe = spec.containers[0].readiness_probe = probe;
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    rig_wait_log(&rig, 1, "up");
+    for (int ready = 1; ready >= 0; ready--) {
+        rig_close(&rig);
+        podnet_close(rig.podnet);
+        rig_open_podnet(&rig);
+        rig_open(&rig);
+        ck_assert_int_eq(rig_pod(&rig, 1)->status.ready, ready);
+        signal_main(SIGUSR1);
+        while (rig_pod(&rig, 1)->status.ready)
+            uv_run(&rig.loop, UV_RUN_ONCE);
+    }
+    ck_assert_uint_eq(rig_pod(&rig, 1)->containers[0].restart_count, 0);
+}
+END_TEST
+
+START_TEST(a_failed_liveness_probe_restarts)
+{
+    static const char *const check[] = {"/bin/sh", "-c", "echo not well; exit 3"};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "trap 'exit 0' TERM; while :; do sleep 0.02; done");
+    spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
+    spec.containers[0].liveness_probe = (struct runtime_probe){
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 3},
+        .period_ms = 20,
+        .timeout_ms = 5000,
+        .failure_threshold = 2};
+    rig_start(&rig, &spec);
+    rig_wait_restarts(&rig, 1, 1);
+    ck_assert_ptr_nonnull(strstr(rig_pod(&rig, 1)->containers[0].last.message,
+                                 "liveness probe failed: command exited with code 3: not well"));
+}
+END_TEST
+
+/* A container that does not end by itself, by how long its pod and its probe let it. */
+static const struct {
+    uint32_t pod_ms;
+    uint32_t probe_ms;
+} graces[] = {{10 * RIG_WAIT_MS, 100}, {0, 0}};
+
+START_TEST(a_failed_probe_has_a_grace_of_its_own)
+{
+    static const char *const check[] = {"/bin/false"};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "trap '' TERM; while :; do sleep 0.02; done");
+    spec.pod.grace_ms = graces[_i].pod_ms;
+    spec.containers[0].liveness_probe =
+        (struct runtime_probe){.action = {RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 1},
+                               .timeout_ms = 5000,
+                               .failure_threshold = 1,
+                               .grace_ms = graces[_i].probe_ms};
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    ck_assert_int_eq(rig_pod(&rig, 1)->containers[0].last.signal, SIGKILL);
+}
+END_TEST
+
+START_TEST(a_startup_probe_holds_the_others_back)
+{
+    static const char *const started[] = {"/bin/test", "-e", "/tmp/started"};
+    static const char *const alive[] = {"/bin/test", "-e", "/tmp/started"};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               "trap 'touch /tmp/started' USR1; echo up; while :; do sleep 0.02; done");
+    spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
+    spec.containers[0].startup_probe = (struct runtime_probe){
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = started, .argv_count = 3},
+        .period_ms = 20,
+        .timeout_ms = 5000,
+        .failure_threshold = 1000};
+    spec.containers[0].liveness_probe = (struct runtime_probe){
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = alive, .argv_count = 3},
+        .period_ms = 20,
+        .timeout_ms = 5000,
+        .failure_threshold = 1};
+    rig_start(&rig, &spec);
+    rig_wait_running(&rig, 1);
+    rig_wait_log(&rig, 1, "up");
+    ck_assert(!rig_pod(&rig, 1)->containers[0].started);
+    signal_main(SIGUSR1);
+    wait_ready(1);
+    ck_assert(rig_pod(&rig, 1)->containers[0].started);
+    ck_assert_uint_eq(rig_pod(&rig, 1)->containers[0].restart_count, 0);
+}
+END_TEST
+
+static const struct {
+    const char *path;
+    enum runtime_action_kind kind;
+    uint16_t port;
+    const char *message;
+    bool tls;
+} broken[] = {
+    {"/missing", RUNTIME_ACTION_HTTP, 8080, "HTTP status 404", false},
+    {"/", RUNTIME_ACTION_HTTP, 9999, "connection refused", false},
+    {NULL, RUNTIME_ACTION_TCP, 9999, "connection refused", false},
+    {NULL, RUNTIME_ACTION_HTTP, 7777, "not HTTP", false},
+    {NULL, RUNTIME_ACTION_HTTP, 7778, "no response within 300 ms", false},
+    {NULL, RUNTIME_ACTION_HTTP, 7777, "TLS handshake failed", true},
+};
+
+START_TEST(why_a_probe_failed)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               "(while :; do echo garbage | nc -l -p 7777; done) & (while :; do nc -l -p 7778 "
+               "</dev/zero >/dev/null; done) & "
+               "nc -l -p 7778 & sleep 0.2; " SERVER);
+    if (broken[_i].port == 7778) /* accepts and says nothing */
+        spec.argv[2] = "mkfifo /f 2>/dev/null; /bin/busybox mkfifo /f; sleep 77 > /f & nc -l -p "
+                       "7778 < /f & " SERVER;
+    spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
+    spec.containers[0].liveness_probe = (struct runtime_probe){.action = {.kind = broken[_i].kind,
+                                                                          .path = broken[_i].path,
+                                                                          .port = broken[_i].port,
+                                                                          .tls = broken[_i].tls},
+                                                               .period_ms = 50,
+                                                               .timeout_ms = 300,
+                                                               .failure_threshold = 1};
+    /* Not before the server listens. */
+    make_probe(&spec.containers[0].startup_probe, RUNTIME_ACTION_TCP);
+    spec.containers[0].startup_probe.failure_threshold = 1000000;
+    spec.pod.grace_ms = 1;
+    rig_start(&rig, &spec);
+    rig_wait_restarts(&rig, 1, 1);
+    ck_assert_msg(strstr(rig_pod(&rig, 1)->containers[0].last.message, broken[_i].message) != NULL,
+                  "%s", rig_pod(&rig, 1)->containers[0].last.message);
+}
+END_TEST
+
+static int listen_on_loopback(uint16_t port)
+{
+    const struct sockaddr_in at = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    ck_assert_int_eq(system("ip link set lo up"), 0);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ck_assert_int_eq(bind(fd, (const struct sockaddr *)&at, sizeof(at)), 0);
+    ck_assert_int_eq(listen(fd, 16), 0);
+    return fd;
+}
+
+/* 8080 is the pod's server, 8081 something of the node. */
+static const struct {
+    bool host_network;
+    uint16_t port;
+    bool is_reached;
+} loopbacks[] = {{false, 8080, true}, {false, 8081, false}, {true, 8081, true}};
+
+START_TEST(a_probe_reaches_what_its_pod_reaches)
+{
+    struct rig_spec spec;
+    int fd = listen_on_loopback(8081);
+    rig_script(&rig, &spec, 1, SERVER);
+    spec.pod.host_network = loopbacks[_i].host_network;
+    make_probe(&spec.containers[0].startup_probe, RUNTIME_ACTION_TCP);
+    spec.containers[0].startup_probe.failure_threshold = 1000000;
+    spec.containers[0].liveness_probe = (struct runtime_probe){
+        .action = {.kind = RUNTIME_ACTION_TCP, .host = "127.0.0.1", .port = loopbacks[_i].port},
+        .period_ms = 20,
+        .failure_threshold = 1};
+    spec.containers[0].readiness_probe = spec.containers[0].liveness_probe;
+    rig_start(&rig, &spec);
+    if (loopbacks[_i].is_reached) {
+        wait_ready(1);
+    } else {
+        rig_wait_terminated(&rig, 1);
+        ck_assert(!rig_pod(&rig, 1)->was_ready);
+        ck_assert_ptr_nonnull(
+            strstr(rig_pod(&rig, 1)->containers[0].last.message, "connection refused"));
+    }
+    close(fd);
+}
+END_TEST
+
+/* With its children, also one that has left its session and parent (containerd#4594). */
+START_TEST(a_hanging_exec_probe_is_ended)
+{
+    static const char *const check[] = {"/bin/sh", "-c",
+                                        "(busybox setsid sleep 66 </dev/null >/dev/null 2>&1 &); "
+                                        "sleep 66 & sleep 66; true"};
+    struct rig_spec spec;
+    rig_script(
+        &rig, &spec, 1,
+        "left() { ps -o args | grep -c ^sleep.66; }; "
+        "trap 'n=100; while [ $(left) != 0 ] && [ $n -gt 0 ]; do sleep 0.05; n=$((n-1)); done; "
+        "left; exit 0' TERM; while :; do sleep 0.02; done");
+    spec.pod.restart_policy = RUNTIME_RESTART_NEVER;
+    spec.pod.grace_ms = RIG_WAIT_MS;
+    spec.containers[0].liveness_probe = (struct runtime_probe){
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 3},
+        .period_ms = 10,
+        .timeout_ms = 300,
+        .failure_threshold = 3};
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    char *text = rig_log(&rig, 1, NULL);
+    ck_assert_str_eq(text, "0\n");
+    mem_free(text);
+    ck_assert_ptr_nonnull(
+        strstr(rig_pod(&rig, 1)->containers[0].last.message, "liveness probe failed"));
+}
+END_TEST
+
+START_TEST(hooks_run_inside)
+{
+    static const char *const hook[] = {
+        "/bin/sh", "-c", "id -u > /tmp/hook; pwd >> /tmp/hook; echo $COLOUR >> /tmp/hook"};
+    static const struct runtime_env env[] = {{"COLOUR", "green"}};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               "while ! grep -q green /tmp/hook 2>/dev/null; do sleep 0.02; done; cat /tmp/hook");
+    spec.containers[0].env = env;
+    spec.containers[0].env_count = 1;
+    spec.containers[0].user = "www";
+    spec.containers[0].cwd = "/var";
+    spec.containers[0].post_start =
+        (struct runtime_action){.kind = RUNTIME_ACTION_EXEC, .argv = hook, .argv_count = 3};
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    char *text = rig_log(&rig, 1, NULL);
+    ck_assert_str_eq(text, "33\n/var\ngreen\n");
+    mem_free(text);
+}
+END_TEST
+
+START_TEST(a_failed_post_start_ends_the_container)
+{
+    static const char *const hook[] = {"/bin/false"};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "trap 'exit 0' TERM; while :; do sleep 0.02; done");
+    spec.containers[0].post_start =
+        (struct runtime_action){.kind = RUNTIME_ACTION_EXEC, .argv = hook, .argv_count = 1};
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    ck_assert_ptr_nonnull(
+        strstr(rig_pod(&rig, 1)->containers[0].last.message, "postStart hook failed"));
+}
+END_TEST
+
+/* --- many
+ * -----------------------------------------------------------------------------------------------
+ */
+
+#define MANY 50
+
+static bool all_running(struct rig *r, void *user)
+{
+    (void)user;
+    for (unsigned i = 0; i < MANY; i++)
+        if (rig_pod(r, 1000 + i)->status.phase != RUNTIME_PHASE_RUNNING)
+            return false;
+    return true;
+}
+
+static bool all_gone(struct rig *r, void *user)
+{
+    (void)user;
+    for (unsigned i = 0; i < MANY; i++)
+        if (!rig_pod(r, 1000 + i)->status.gone)
+            return false;
+    return true;
+}
+
+START_TEST(fifty_pods)
+{
+    struct rig_spec spec;
+    uint64_t start_ns = uv_hrtime();
+    for (unsigned i = 0; i < MANY; i++) {
+        rig_script(&rig, &spec, 1000 + i, "exec sleep 777");
+        rig_start(&rig, &spec);
+    }
+    rig_wait(&rig, all_running, NULL, "fifty running");
+    uint64_t running_ns = uv_hrtime();
+    for (unsigned i = 0; i < MANY; i++)
+        for (unsigned j = 0; j < i; j++)
+            ck_assert(!address_equal(&rig_pod(&rig, 1000 + i)->status.ip,
+                                     &rig_pod(&rig, 1000 + j)->status.ip));
+    rig_close(&rig);
+    podnet_close(rig.podnet);
+    rig_open_podnet(&rig);
+    uint64_t open_ns = uv_hrtime();
+    rig_open(&rig);
+    uint64_t adopted_ns = uv_hrtime();
+    for (unsigned i = 0; i < MANY; i++)
+        ck_assert(rig_pod(&rig, 1000 + i)->adopted && !rig_pod(&rig, 1000 + i)->lost);
+    for (unsigned i = 0; i < MANY; i++)
+        rig_stop(&rig, 1000 + i, 0);
+    uint64_t stop_ns = uv_hrtime();
+    rig_wait(&rig, all_gone, NULL, "fifty gone");
+    printf("%d pods: running after %u ms, adopted in %u ms, gone after %u ms\n", MANY,
+           (unsigned)((running_ns - start_ns) / 1000000),
+           (unsigned)((adopted_ns - open_ns) / 1000000),
+           (unsigned)((uv_hrtime() - stop_ns) / 1000000));
+    ck_assert_msg(rig.problems_count == 0, "%s", rig.problem);
+}
+END_TEST
+
+#define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
+
+static Suite *suite(void)
+{
+    Suite *s = suite_create("runtime_network");
+    TCase *c = tcase_create("network");
+    tcase_set_timeout(c, 120);
+    tcase_add_checked_fixture(c, set_up, tear_down);
+    tcase_add_loop_test(c, a_pod_is_reached_from_its_node, 0, 2);
+    tcase_add_test(c, an_adopted_pod_keeps_its_address);
+    tcase_add_test(c, a_lost_pod_gets_its_address_again);
+    tcase_add_test(c, host_network_pods_share_the_nodes);
+    tcase_add_test(c, host_network_pods_have_the_nodes_hosts);
+    tcase_add_test(c, the_address_is_known_inside_other_texts);
+    tcase_add_test(c, any_user_may_bind_a_low_port);
+    tcase_add_test(c, readiness_follows_the_probe);
+    tcase_add_test(c, an_adopted_pod_is_as_ready_as_it_was);
+    tcase_add_test(c, a_failed_liveness_probe_restarts);
+    tcase_add_loop_test(c, a_failed_probe_has_a_grace_of_its_own, 0, 2);
+    tcase_add_test(c, a_startup_probe_holds_the_others_back);
+    tcase_add_loop_test(c, why_a_probe_failed, 0, COUNT(broken));
+    tcase_add_loop_test(c, a_probe_reaches_what_its_pod_reaches, 0, COUNT(loopbacks));
+    tcase_add_test(c, a_hanging_exec_probe_is_ended);
+    tcase_add_test(c, hooks_run_inside);
+    tcase_add_test(c, a_failed_post_start_ends_the_container);
+    tcase_add_test(c, fifty_pods);
+    suite_add_tcase(s, c);
+    c = tcase_create("cgroup v1");
+    tcase_set_timeout(c, 120);
+    tcase_add_checked_fixture(c, set_up_v1, tear_down);
+    tcase_add_loop_test(c, a_pod_is_reached_from_its_node, 0, 2);
+    tcase_add_test(c, a_hanging_exec_probe_is_ended);
+    suite_add_tcase(s, c);
+    return s;
+}
+
+int main(int argc, char **argv)
+{
+    return rig_main(argc, argv, suite);
+}

@@ -1,0 +1,690 @@
+/* The pure decisions of the runtime. */
+#include <check.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <linux/capability.h>
+
+#include "base/prng.h"
+#include "logs/cri_format.h"
+#include "metrics/history.h"
+#include "metrics/meter.h"
+#include "policy/backoff.h"
+#include "policy/capabilities.h"
+#include "policy/evict.h"
+#include "policy/id_ranges.h"
+#include "policy/passwd.h"
+#include "policy/pod_phase.h"
+#include "policy/probe_count.h"
+#include "policy/resolv_conf.h"
+
+/* --- back-off
+ * ------------------------------------------------------------------------------------------- */
+
+START_TEST(backoff_doubles_to_the_maximum)
+{
+    const struct backoff_limits limits = {10000, 300000, 600000};
+    const uint32_t expected[] = {0, 10000, 20000, 40000, 80000, 160000, 300000, 300000};
+    struct backoff backoff = {0};
+    for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++)
+        ck_assert_uint_eq(backoff_after(&backoff, &limits, 5000), expected[i]);
+}
+END_TEST
+
+START_TEST(backoff_forgives_after_a_long_run)
+{
+    const struct backoff_limits limits = {10000, 300000, 600000};
+    struct backoff backoff = {0};
+    for (int i = 0; i < 5; i++)
+        (void)backoff_after(&backoff, &limits, 0);
+    ck_assert_uint_eq(backoff_after(&backoff, &limits, 599999), 160000);
+    ck_assert_uint_eq(backoff_after(&backoff, &limits, 600000), 0);
+    ck_assert_uint_eq(backoff_after(&backoff, &limits, 0), 10000);
+}
+END_TEST
+
+/* --- what follows from an end
+ * --------------------------------------------------------------------------- */
+
+static const struct {
+    enum runtime_restart_policy policy;
+    bool init;
+    int exit_code;
+    bool again;
+} restarts[] = {
+    {RUNTIME_RESTART_ALWAYS, false, 0, true},      {RUNTIME_RESTART_ALWAYS, false, 1, true},
+    {RUNTIME_RESTART_ALWAYS, true, 0, false},      {RUNTIME_RESTART_ALWAYS, true, 1, true},
+    {RUNTIME_RESTART_ON_FAILURE, false, 0, false}, {RUNTIME_RESTART_ON_FAILURE, false, 137, true},
+    {RUNTIME_RESTART_ON_FAILURE, true, 0, false},  {RUNTIME_RESTART_ON_FAILURE, true, 2, true},
+    {RUNTIME_RESTART_NEVER, false, 0, false},      {RUNTIME_RESTART_NEVER, false, 1, false},
+    {RUNTIME_RESTART_NEVER, true, 1, false},
+};
+
+START_TEST(restart_follows_the_policy)
+{
+    ck_assert_int_eq(decide_restart(restarts[_i].policy, restarts[_i].init, restarts[_i].exit_code),
+                     restarts[_i].again);
+}
+END_TEST
+
+/* n: not started, a: active, s: succeeded, f: failed; capitals are init containers. */
+static const struct {
+    const char *containers;
+    enum runtime_phase phase;
+} phases[] = {
+    {"n", RUNTIME_PHASE_PENDING},   {"a", RUNTIME_PHASE_RUNNING},  {"s", RUNTIME_PHASE_SUCCEEDED},
+    {"f", RUNTIME_PHASE_FAILED},    {"na", RUNTIME_PHASE_PENDING}, {"as", RUNTIME_PHASE_RUNNING},
+    {"af", RUNTIME_PHASE_RUNNING},  {"sf", RUNTIME_PHASE_FAILED},  {"ss", RUNTIME_PHASE_SUCCEEDED},
+    {"An", RUNTIME_PHASE_PENDING},  {"Nn", RUNTIME_PHASE_PENDING}, {"Fn", RUNTIME_PHASE_FAILED},
+    {"SAn", RUNTIME_PHASE_PENDING}, {"Sa", RUNTIME_PHASE_RUNNING}, {"Ss", RUNTIME_PHASE_SUCCEEDED},
+    {"SFn", RUNTIME_PHASE_FAILED},
+};
+
+START_TEST(phase_follows_from_the_containers)
+{
+    struct runtime_container containers[8] = {0};
+    enum container_outcome outcomes[8];
+    size_t count = strlen(phases[_i].containers);
+    for (size_t i = 0; i < count; i++) {
+        char c = phases[_i].containers[i];
+        containers[i].init_container = c < 'a';
+        c = (char)(c | 0x20);
+        outcomes[i] = c == 'n'   ? OUTCOME_NOT_STARTED
+                      : c == 'a' ? OUTCOME_ACTIVE
+                      : c == 's' ? OUTCOME_SUCCEEDED
+                                 : OUTCOME_FAILED;
+    }
+    ck_assert_str_eq(runtime_phase_name(decide_phase(containers, outcomes, count)),
+                     runtime_phase_name(phases[_i].phase));
+}
+END_TEST
+
+static const struct {
+    int wait_status;
+    bool oom;
+    bool killed_by_us;
+    int exit_code;
+    int signal;
+    const char *reason;
+} ends[] = {
+    {0, false, false, 0, 0, "Completed"},
+    {3 << 8, false, false, 3, 0, "Error"},
+    {SIGTERM, false, false, 143, SIGTERM, "Error"},
+    {SIGSEGV | 0x80, false, false, 139, SIGSEGV, "Error"},
+    {SIGKILL, false, false, 137, SIGKILL, "Error"},
+    {SIGKILL, true, false, 137, SIGKILL, "OOMKilled"},
+    /* a child was the victim, some time before the end */
+    {0, true, false, 0, 0, "Completed"},
+    {5 << 8, true, false, 5, 0, "Error"},
+    {SIGTERM, true, false, 143, SIGTERM, "Error"},
+    {SIGKILL, true, true, 137, SIGKILL, "Error"},
+};
+
+START_TEST(an_end_is_named)
+{
+    struct runtime_termination end;
+    decide_termination(ends[_i].wait_status, ends[_i].oom, ends[_i].killed_by_us, &end);
+    ck_assert_int_eq(end.exit_code, ends[_i].exit_code);
+    ck_assert_int_eq(end.signal, ends[_i].signal);
+    ck_assert_str_eq(end.reason, ends[_i].reason);
+}
+END_TEST
+
+/* --- capabilities
+ * --------------------------------------------------------------------------------------- */
+
+#define BIT(n) (UINT64_C(1) << (n))
+#define DEFAULT_CAPS                                                                               \
+    UINT64_C(0xa80425fb) /* what `docker run alpine grep Cap /proc/self/status` shows */
+
+static const struct {
+    const char *add;
+    const char *drop;
+    bool privileged;
+    uint64_t mask;
+} caps[] = {
+    {NULL, NULL, false, DEFAULT_CAPS},
+    {"NET_ADMIN", NULL, false, DEFAULT_CAPS | BIT(CAP_NET_ADMIN)},
+    {"cap_net_admin", NULL, false, DEFAULT_CAPS | BIT(CAP_NET_ADMIN)},
+    {NULL, "CHOWN", false, DEFAULT_CAPS & ~BIT(CAP_CHOWN)},
+    {NULL, "ALL", false, 0},
+    {"CHOWN", "ALL", false, BIT(CAP_CHOWN)},
+    {"ALL", "CHOWN", false, (BIT(CAP_LAST_CAP + 1) - 1) & ~BIT(CAP_CHOWN)},
+    {NULL, "ALL", true, BIT(CAP_LAST_CAP + 1) - 1},
+};
+
+START_TEST(capabilities_are_added_and_dropped)
+{
+    struct runtime_container container = {.privileged = caps[_i].privileged};
+    struct error error;
+    uint64_t mask;
+    if (caps[_i].add != NULL) {
+        container.caps_add = &caps[_i].add;
+        container.caps_add_count = 1;
+    }
+    if (caps[_i].drop != NULL) {
+        container.caps_drop = &caps[_i].drop;
+        container.caps_drop_count = 1;
+    }
+    ck_assert_int_eq(caps_resolve(&container, &mask, &error), 0);
+    ck_assert_uint_eq(mask, caps[_i].mask);
+}
+END_TEST
+
+START_TEST(unknown_capabilities_are_rejected)
+{
+    static const char *const names[] = {"NET_ADMINN", "", "CAP_", "cap_999",
+                                        "a_name_that_is_far_longer_than_any_capability_has"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        struct runtime_container container = {.caps_add = &names[i], .caps_add_count = 1};
+        struct error error;
+        uint64_t mask;
+        ck_assert_int_eq(caps_resolve(&container, &mask, &error), -1);
+        ck_assert_int_eq(error.code, ERROR_INVALID);
+    }
+}
+END_TEST
+
+/* --- users
+ * ---------------------------------------------------------------------------------------------- */
+
+static const char passwd[] = "# comment\n"
+                             "broken line\n"
+                             "root:x:0:0:root:/root:/bin/sh\n"
+                             "evil:x:-1:0::/:\n"
+                             "huge:x:4294967295:0::/:\n"
+                             "www:x:33:44::/srv/www:/bin/sh\n"
+                             "nohome:x:50:51::relative:/bin/sh\n"
+                             "7up:x:70:70::/seven:/bin/sh\n"
+                             "last:x:99:99::/last:/bin/sh"; /* no newline */
+static const char group[] =
+    "root:x:0:\nwww:x:44:\nextra:x:55:other,www\nmore:x:56:www,\nnope:x:57:wwww\n";
+
+static const struct {
+    const char *user;
+    int64_t uid;
+    int64_t gid;
+    bool not_root;
+    int result;
+    uint32_t want_uid;
+    uint32_t want_gid;
+    const char *home;
+    size_t groups;
+} users[] = {
+    {"", -1, -1, false, 0, 0, 0, "/root", 0},
+    {NULL, -1, -1, false, 0, 0, 0, "/root", 0},
+    {"www", -1, -1, false, 0, 33, 44, "/srv/www", 2},
+    {"33", -1, -1, false, 0, 33, 44, "/srv/www", 2},
+    {"1234", -1, -1, false, 0, 1234, 0, "/", 0},
+    {"1234:5", -1, -1, false, 0, 1234, 5, "/", 0},
+    {"www:root", -1, -1, false, 0, 33, 0, "/srv/www", 2},
+    {"www:extra", -1, -1, false, 0, 33, 55, "/srv/www", 2},
+    {"nohome", -1, -1, false, 0, 50, 51, "/", 0},
+    {"last", -1, -1, false, 0, 99, 99, "/last", 0},
+    {"7up", -1, -1, false, 0, 70, 70, "/seven", 0},
+    {"www", 99, -1, false, 0, 99, 99, "/last", 0},
+    {"www", 99, 7, false, 0, 99, 7, "/last", 0},
+    {"", -1, -1, true, -1, 0, 0, NULL, 0},
+    {"www", -1, -1, true, 0, 33, 44, "/srv/www", 2},
+    {"", 0, -1, true, -1, 0, 0, NULL, 0},
+    {"nobody", -1, -1, false, -1, 0, 0, NULL, 0},
+    {"evil", -1, -1, false, -1, 0, 0, NULL, 0},
+    {"huge", -1, -1, false, -1, 0, 0, NULL, 0},
+    {"www:nosuch", -1, -1, false, -1, 0, 0, NULL, 0},
+    {"4294967295", -1, -1, false, -1, 0, 0, NULL, 0},
+};
+
+START_TEST(users_are_looked_up)
+{
+    const struct passwd_files files = {passwd, sizeof(passwd) - 1, group, sizeof(group) - 1};
+    struct runtime_container container = {.user = users[_i].user,
+                                          .run_as_uid = users[_i].uid,
+                                          .run_as_gid = users[_i].gid,
+                                          .must_not_be_root = users[_i].not_root};
+    struct passwd_identity identity;
+    struct error error;
+    ck_assert_int_eq(passwd_resolve(&files, &container, &identity, &error), users[_i].result);
+    if (users[_i].result < 0)
+        return;
+    ck_assert_uint_eq(identity.uid, users[_i].want_uid);
+    ck_assert_uint_eq(identity.gid, users[_i].want_gid);
+    ck_assert_str_eq(identity.home, users[_i].home);
+    ck_assert_uint_eq(identity.groups_count, users[_i].groups);
+}
+END_TEST
+
+START_TEST(an_image_without_users_knows_numbers)
+{
+    const struct passwd_files files = {NULL, 0, NULL, 0};
+    struct runtime_container container = {.user = "7:8", .run_as_uid = -1, .run_as_gid = -1};
+    struct passwd_identity identity;
+    struct error error;
+    ck_assert_int_eq(passwd_resolve(&files, &container, &identity, &error), 0);
+    ck_assert_uint_eq(identity.uid, 7);
+    ck_assert_uint_eq(identity.gid, 8);
+    container.user = "www";
+    ck_assert_int_eq(passwd_resolve(&files, &container, &identity, &error), -1);
+}
+END_TEST
+
+/* Any bytes: no crash (the sanitizers watch), and never an id that the kernel takes for "no
+ * change". */
+START_TEST(hostile_user_files_do_no_harm)
+{
+    struct prng prng;
+    prng_seed(&prng, (uint64_t)_i + 1);
+    static const char alphabet[] = ":\n,www0123456789-x\0";
+    char text[400];
+    for (size_t i = 0; i < sizeof(text); i++)
+        text[i] = alphabet[prng_below(&prng, sizeof(alphabet))];
+    const struct passwd_files files = {text, sizeof(text), text, sizeof(text)};
+    struct runtime_container container = {.user = "www:w", .run_as_uid = -1, .run_as_gid = -1};
+    struct passwd_identity identity;
+    struct error error;
+    if (passwd_resolve(&files, &container, &identity, &error) == 0) {
+        ck_assert_uint_ne(identity.uid, UINT32_MAX);
+        ck_assert_uint_ne(identity.gid, UINT32_MAX);
+        ck_assert_uint_le(identity.groups_count, RUNTIME_GROUPS_MAX);
+    }
+}
+END_TEST
+
+/* --- log lines
+ * ------------------------------------------------------------------------------------------ */
+
+static void note(void *user, enum log_stream stream, bool full, const char *text, size_t text_bytes)
+{
+    buf_printf(user, "%s%c", stream == LOG_STDERR ? "!" : "", full ? 'F' : 'P');
+    if (text_bytes > 32)
+        buf_printf(user, "<%zu>", text_bytes);
+    else
+        buf_append(user, text, text_bytes);
+    buf_append_text(user, "|");
+}
+
+static const struct {
+    const char *writes[4];
+    const char *records;
+} lines[] = {
+    {{"one\n"}, "Fone|"},
+    {{"one\ntwo\n"}, "Fone|Ftwo|"},
+    {{"o", "ne", "\ntw", "o\n"}, "Fone|Ftwo|"},
+    {{"\n\n"}, "F|F|"},
+    {{"no newline"}, "Pno newline|"},
+    {{"one\nrest"}, "Fone|Prest|"},
+    {{""}, ""},
+};
+
+START_TEST(output_becomes_lines)
+{
+    struct log_splitter splitter;
+    struct buf out = BUF_INIT;
+    log_splitter_init(&splitter, LOG_STDOUT);
+    for (size_t i = 0; i < 4 && lines[_i].writes[i] != NULL; i++)
+        log_splitter_feed(&splitter, lines[_i].writes[i], strlen(lines[_i].writes[i]), note, &out);
+    log_splitter_flush(&splitter, note, &out);
+    ck_assert_str_eq(buf_text(&out), lines[_i].records);
+    log_splitter_fini(&splitter);
+    buf_fini(&out);
+}
+END_TEST
+
+static const struct {
+    size_t line_bytes;
+    const char *records;
+} long_lines[] = {
+    {LOG_PIECE_BYTES_MAX - 1, "F<16383>|"},
+    {LOG_PIECE_BYTES_MAX, "F<16384>|"},
+    {LOG_PIECE_BYTES_MAX + 1, "P<16384>|Fx|"},
+    {2 * LOG_PIECE_BYTES_MAX, "P<16384>|F<16384>|"},
+    {2 * LOG_PIECE_BYTES_MAX + 2, "P<16384>|P<16384>|Fxx|"},
+};
+
+/* However the bytes arrive, the pieces are the same. */
+START_TEST(long_lines_come_in_pieces)
+{
+    static const size_t chunks[] = {1, 7, 4096, 16384, 16385, 65536};
+    size_t size_bytes = long_lines[_i].line_bytes + 1;
+    char *data = malloc(size_bytes);
+    memset(data, 'x', size_bytes);
+    data[size_bytes - 1] = '\n';
+    for (size_t c = 0; c < sizeof(chunks) / sizeof(chunks[0]); c++) {
+        struct log_splitter splitter;
+        struct buf out = BUF_INIT;
+        log_splitter_init(&splitter, LOG_STDERR);
+        for (size_t at = 0; at < size_bytes; at += chunks[c])
+            log_splitter_feed(&splitter, data + at,
+                              size_bytes - at < chunks[c] ? size_bytes - at : chunks[c], note,
+                              &out);
+        log_splitter_flush(&splitter, note, &out);
+        char expected[128] = "";
+        for (const char *p = long_lines[_i].records; *p != 0; p++) {
+            if (p == long_lines[_i].records || p[-1] == '|')
+                strcat(expected, "!");
+            strncat(expected, p, 1);
+        }
+        ck_assert_str_eq(buf_text(&out), expected);
+        log_splitter_fini(&splitter);
+        buf_fini(&out);
+    }
+    free(data);
+}
+END_TEST
+
+static const struct {
+    uint64_t wall_ns;
+    const char *text;
+} stamps[] = {
+    {0, "1970-01-01T00:00:00.000000000Z"},
+    {UINT64_C(951782400000000001), "2000-02-29T00:00:00.000000001Z"},
+    {UINT64_C(1709251199999999999), "2024-02-29T23:59:59.999999999Z"},
+    {UINT64_C(1709251200000000000), "2024-03-01T00:00:00.000000000Z"},
+    {UINT64_C(4102444800123456789), "2100-01-01T00:00:00.123456789Z"},
+    {UINT64_C(4107542400000000000), "2100-03-01T00:00:00.000000000Z"},
+};
+
+START_TEST(stamps_survive_a_round_trip)
+{
+    char text[LOG_STAMP_CHARS + 1];
+    uint64_t wall_ns;
+    log_stamp_format(stamps[_i].wall_ns, text);
+    ck_assert_str_eq(text, stamps[_i].text);
+    ck_assert(log_stamp_parse(text, LOG_STAMP_CHARS, &wall_ns));
+    ck_assert_uint_eq(wall_ns, stamps[_i].wall_ns);
+}
+END_TEST
+
+START_TEST(records_survive_a_round_trip)
+{
+    struct buf out = BUF_INIT;
+    struct log_record record;
+    log_record_append(&out, 1234567890123456789u, LOG_STDERR, false, "a text", 6);
+    ck_assert_uint_gt(LOG_RECORD_EXTRA_MAX + 6, out.size_bytes);
+    ck_assert(log_record_parse(buf_text(&out), out.size_bytes - 1, &record));
+    ck_assert_uint_eq(record.wall_ns, 1234567890123456789u);
+    ck_assert_int_eq(record.stream, LOG_STDERR);
+    ck_assert(!record.full);
+    ck_assert_uint_eq(record.text_bytes, 6);
+    for (size_t length = 0; length < LOG_STAMP_CHARS + 10; length++)
+        ck_assert(!log_record_parse(buf_text(&out), length, &record));
+    buf_fini(&out);
+}
+END_TEST
+
+/* --- probes
+ * --------------------------------------------------------------------------------------------- */
+
+static const struct {
+    uint32_t success_threshold;
+    uint32_t failure_threshold;
+    const char *results;  /* s, f */
+    const char *verdicts; /* ?, P, F */
+} probes[] = {
+    {1, 3, "sfffs", "PPPFP"},
+    {1, 1, "fsf", "FPF"},
+    {2, 3, "sssfffss", "?PPPPFFP"},
+    {1, 3, "ffsff", "??PPP"},
+    {0, 0, "fs", "FP"},
+    {3, 2, "ssfsss",
+     "????"
+     "?P"},
+};
+
+START_TEST(probe_results_are_counted)
+{
+    struct probe_count count = {0};
+    for (size_t i = 0; probes[_i].results[i] != 0; i++) {
+        enum probe_verdict verdict =
+            probe_count_add(&count, probes[_i].results[i] == 's', probes[_i].success_threshold,
+                            probes[_i].failure_threshold);
+        ck_assert_int_eq("?PF"[verdict], probes[_i].verdicts[i]);
+        ck_assert(count.successes == 0 || count.failures == 0);
+    }
+}
+END_TEST
+
+#define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
+
+/* ---- name servers */
+
+static const struct {
+    const char *from, *to;
+    size_t servers_count;
+} resolvers[] = {
+    {"", "", 0},
+    {"nameserver 10.0.0.1\n", "nameserver 10.0.0.1\n", 1},
+    {"nameserver 127.0.0.53\noptions edns0\nsearch lan", "options edns0\nsearch lan\n", 0},
+    {"# generated\nnameserver\t 8.8.8.8  \nnameserver 127.1.2.3\nnameserver 0.0.0.0",
+     "# generated\nnameserver\t 8.8.8.8  \n", 1},
+    {"nameserver ::1\nnameserver fe80::1%eth0\nnameserver 2001:db8:1:2:3:4:5:6\nnameserver 9.9.9.9",
+     "nameserver 9.9.9.9\n", 1},
+    {"nameserver\nnameservers 1.1.1.1\n", "nameserver\nnameservers 1.1.1.1\n", 0},
+};
+
+START_TEST(pods_ask_servers_that_they_reach)
+{
+    struct buf text = BUF_INIT;
+    ck_assert_uint_eq(resolver_filter(resolvers[_i].from, &text), resolvers[_i].servers_count);
+    ck_assert_str_eq(buf_text(&text), resolvers[_i].to);
+    buf_fini(&text);
+}
+END_TEST
+
+/* ---- eviction */
+
+#define MI ((uint64_t)1 << 20)
+
+/* Two containers and a volume: limits, then what they use. */
+static const struct {
+    uint64_t limits[3], used[3];
+    const char *why; /* NULL: nothing is exceeded */
+    uint64_t spare_bytes;
+} evictions[] = {
+    {{0, 0, 0}, {900 * MI, 900 * MI, 900 * MI}, NULL, UINT64_MAX},
+    {{10 * MI, 0, 0}, {4 * MI, 0, 0}, NULL, 6 * MI},
+    {{10 * MI, 0, 0},
+     {11 * MI, 0, 0},
+     "Container a exceeded its local ephemeral storage limit \"10Mi\".",
+     0},
+    {{0, 0, 10 * MI},
+     {0, 900 * MI, 10 * MI + 1},
+     "Usage of EmptyDir volume \"v\" exceeds the limit \"10Mi\".",
+     0},
+    {{10 * MI, 10 * MI, 0},
+     {5 * MI, 5 * MI, 11 * MI},
+     "Pod ephemeral local storage usage exceeds the total limit of containers 20Mi.",
+     0},
+    {{10 * MI, 10 * MI, 0}, {9 * MI, 1 * MI, 5 * MI}, NULL, 1 * MI},
+};
+
+START_TEST(pods_beyond_their_limits_are_evicted)
+{
+    struct evict_part parts[] = {{.name = "a"}, {.name = "b"}, {.name = "v", .is_volume = true}};
+    char why[512] = "";
+    for (size_t i = 0; i < 3; i++) {
+        parts[i].limit_bytes = evictions[_i].limits[i];
+        parts[i].used_bytes = evictions[_i].used[i];
+    }
+    const struct evict_pod pod = {.parts = parts, .parts_count = 3};
+    ck_assert_int_eq(evict_beyond_limit(&pod, why, sizeof(why)), evictions[_i].why != NULL);
+    ck_assert_str_eq(why, evictions[_i].why != NULL ? evictions[_i].why : "");
+    ck_assert_uint_eq(evict_spare_bytes(&pod), evictions[_i].spare_bytes);
+}
+END_TEST
+
+static const struct {
+    uint64_t free, free_files, trash; /* of 1000 Mi and 1000 files */
+    uint64_t used[3], files[3];
+    bool first_goes;
+    size_t evicted; /* 3: none */
+} pressures[] = {
+    {150, 500, 0, {500, 300, 50}, {1, 1, 1}, false, 3},
+    {50, 500, 0, {500, 300, 50}, {1, 1, 1}, false, 0},
+    {50, 500, 0, {300, 500, 50}, {1, 1, 1}, false, 1},
+    {50, 500, 60, {500, 300, 50}, {1, 1, 1}, false, 3}, /* what is being removed will do */
+    {50, 500, 0, {500, 300, 50}, {1, 1, 1}, true, 3},
+    {50, 500, 0, {20, 300, 50}, {1, 1, 1}, true, 1}, /* it will not do */
+    {50, 500, 0, {0, 0, 0}, {1, 1, 1}, false, 3},    /* no pod is the cause */
+    {500, 40, 0, {500, 1, 1}, {10, 10, 900}, false, 2},
+};
+
+START_TEST(who_fills_the_disk_is_evicted)
+{
+    struct evict_part parts[3] = {{.name = "a"}, {.name = "b"}, {.name = "c"}};
+    struct evict_pod pods[3];
+    char why[512] = "";
+    const struct evict_disk disk = {.total_bytes = 1000 * MI,
+                                    .free_bytes = pressures[_i].free * MI,
+                                    .total_files = 1000,
+                                    .free_files = pressures[_i].free_files,
+                                    .trash_bytes = pressures[_i].trash * MI};
+    for (size_t i = 0; i < 3; i++) {
+        parts[i].used_bytes = pressures[_i].used[i] * MI;
+        pods[i] = (struct evict_pod){.parts = &parts[i],
+                                     .parts_count = 1,
+                                     .files_count = pressures[_i].files[i],
+                                     .is_terminating = i == 0 && pressures[_i].first_goes};
+    }
+    ck_assert_uint_eq(evict_largest(&disk, pods, 3, why, sizeof(why)), pressures[_i].evicted);
+    ck_assert_int_eq(strstr(why, "The node was low on resource: ") != NULL,
+                     pressures[_i].evicted < 3);
+}
+END_TEST
+
+START_TEST(use_is_metered)
+{
+    struct meter meter = {.last_ms = 0};
+    const struct meter_reading first = {.cpu_ns = 2000000000, .memory_bytes = 5 << 20};
+    const struct meter_reading second = {.cpu_ns = 9500000000, .memory_bytes = 3 << 20};
+    meter_add(&meter, 14000, 10000, &first); /* 2 s in 4 s */
+    ck_assert_uint_eq(meter.cpu_nano, 500000000);
+    ck_assert_uint_eq(meter.window_ms, 4000);
+    meter_add(&meter, 29000, 10000, &second); /* 7.5 s in 15 s */
+    ck_assert_uint_eq(meter.cpu_nano, 500000000);
+    meter_add(&meter, 20000, 10000, &second); /* a clock that was set back */
+    ck_assert_uint_eq(meter.cpu_nano, 500000000);
+    ck_assert_uint_eq(meter.last_ms, 20000);
+    meter_restart(&meter);
+    meter_add(&meter, 31000, 30000, &first);
+    ck_assert_uint_eq(meter.cpu_nano, 2000000000);
+    ck_assert_uint_eq(meter_peak(&meter).cpu_milli, 2000);
+    ck_assert_uint_eq(meter_peak(&meter).memory_kib, 5 << 10);
+    for (uint64_t i = 1; i <= METER_POINTS_MAX; i++) /* an hour of rest: the peak is forgotten */
+        meter_add(&meter, 31000 + i * METER_STEP_MS, 30000, &first);
+    ck_assert_uint_eq(meter.points_count, METER_POINTS_MAX);
+    ck_assert_uint_eq(meter_peak(&meter).cpu_milli, 0);
+    meter_fini(&meter);
+}
+END_TEST
+
+/* --- the last hour
+ * -----------------------------------------------------------------------------------------------
+ */
+
+START_TEST(an_hour_is_remembered)
+{
+    struct usage_point points[USAGE_POINTS_MAX];
+    struct history hour = {.points = NULL};
+    ck_assert_uint_eq(history_copy(&hour, 0, points), 0);
+    for (uint32_t i = 1; i <= USAGE_POINTS_MAX + 10; i++) {
+        const struct history_reading reading = {.cpu_milli = i,
+                                                .memory_kib = UINT64_MAX,
+                                                .received_bytes = (uint64_t)i * 30000,
+                                                .sent_bytes = i == 7 ? 0 : 100};
+        history_add(&hour, (uint64_t)i * 15000, &reading);
+        if (i == 3) {
+            ck_assert_uint_eq(history_copy(&hour, 0, points), 3);
+            ck_assert_uint_eq(points[0].received, 0); /* since when is not known */
+            ck_assert_uint_eq(points[1].received, 2000);
+        }
+    }
+    ck_assert_uint_eq(history_copy(&hour, 0, points), USAGE_POINTS_MAX);
+    ck_assert_uint_eq(points[0].cpu_milli, 11);
+    ck_assert_uint_eq(points[USAGE_POINTS_MAX - 1].cpu_milli, USAGE_POINTS_MAX + 10);
+    ck_assert_uint_eq(points[0].memory_kib, UINT32_MAX);
+    ck_assert_uint_eq(history_copy(&hour, points[USAGE_POINTS_MAX - 3].at_s, points), 2);
+    ck_assert_uint_eq(points[0].cpu_milli, USAGE_POINTS_MAX + 9);
+    history_fini(&hour);
+}
+END_TEST
+
+/* --- ids for pods with users of their own
+ * --------------------------------------------------------------- */
+
+static const struct {
+    void (*take)(struct id_ranges *ranges, const char *text);
+    const char *text;
+    const char *taken; /* the numbers of the ranges */
+} accounts[] = {
+    {id_ranges_take_delegated, "", ""},
+    {id_ranges_take_delegated, "me:100000:65536\nyou:165536:65536\n", ""},
+    {id_ranges_take_delegated, "me:1879048192:65536\n", "0 "},
+    {id_ranges_take_delegated, "me:1879048191:65538", "0 1 "},
+    {id_ranges_take_delegated, "a:1:1\nme:1879179264:1\n:1:\nnonsense\n", "2 "},
+    {id_ranges_take_delegated, "me:0:1879048193\n", "0 "},
+    {id_ranges_take_delegated, "me:18446744073709551615:9\n", ""},
+    {id_ranges_take_named, "root:x:0:0:root:/root:/bin/sh\nx:x:1879113728:1:::\n", "1 "},
+    {id_ranges_take_named, "wheel::1879048200:\nnobody:x:65534:\n", "0 "},
+};
+
+START_TEST(ids_of_others_are_left_alone)
+{
+    struct id_ranges ranges = {.taken = {false}};
+    char taken[256] = "";
+    accounts[_i].take(&ranges, accounts[_i].text);
+    for (unsigned i = 0; i < ID_RANGES_MAX; i++)
+        if (ranges.taken[i] && strlen(taken) < 200)
+            snprintf(taken + strlen(taken), 16, "%u ", i);
+    ck_assert_str_eq(taken, accounts[_i].taken);
+}
+END_TEST
+
+START_TEST(there_are_so_many_ranges)
+{
+    struct id_ranges ranges = {.taken = {false}};
+    for (unsigned i = 0; i < ID_RANGES_MAX; i++) {
+        uint32_t base = id_ranges_choose(&ranges, i % 2 == 0 ? 7 : UINT64_MAX);
+        ck_assert_uint_ge(base, ID_RANGES_FIRST);
+        ck_assert_uint_eq((base - ID_RANGES_FIRST) % RUNTIME_USERS_COUNT, 0);
+        ck_assert(!ranges.taken[(base - ID_RANGES_FIRST) / RUNTIME_USERS_COUNT]);
+        id_ranges_take(&ranges, base, RUNTIME_USERS_COUNT);
+    }
+    ck_assert_uint_eq(id_ranges_choose(&ranges, 7), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("runtime_policy");
+    TCase *tcase = tcase_create("policy");
+    tcase_add_test(tcase, backoff_doubles_to_the_maximum);
+    tcase_add_test(tcase, backoff_forgives_after_a_long_run);
+    tcase_add_loop_test(tcase, restart_follows_the_policy, 0, COUNT(restarts));
+    tcase_add_loop_test(tcase, phase_follows_from_the_containers, 0, COUNT(phases));
+    tcase_add_loop_test(tcase, an_end_is_named, 0, COUNT(ends));
+    tcase_add_loop_test(tcase, capabilities_are_added_and_dropped, 0, COUNT(caps));
+    tcase_add_test(tcase, unknown_capabilities_are_rejected);
+    tcase_add_loop_test(tcase, users_are_looked_up, 0, COUNT(users));
+    tcase_add_test(tcase, an_image_without_users_knows_numbers);
+    tcase_add_loop_test(tcase, hostile_user_files_do_no_harm, 0, 50);
+    tcase_add_loop_test(tcase, pods_ask_servers_that_they_reach, 0, COUNT(resolvers));
+    tcase_add_loop_test(tcase, pods_beyond_their_limits_are_evicted, 0, COUNT(evictions));
+    tcase_add_loop_test(tcase, who_fills_the_disk_is_evicted, 0, COUNT(pressures));
+    tcase_add_loop_test(tcase, output_becomes_lines, 0, COUNT(lines));
+    tcase_add_loop_test(tcase, long_lines_come_in_pieces, 0, COUNT(long_lines));
+    tcase_add_loop_test(tcase, stamps_survive_a_round_trip, 0, COUNT(stamps));
+    tcase_add_test(tcase, records_survive_a_round_trip);
+    tcase_add_loop_test(tcase, probe_results_are_counted, 0, COUNT(probes));
+    tcase_add_test(tcase, use_is_metered);
+    tcase_add_loop_test(tcase, ids_of_others_are_left_alone, 0, COUNT(accounts));
+    tcase_add_test(tcase, there_are_so_many_ranges);
+    tcase_add_test(tcase, an_hour_is_remembered);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,10 @@
+foreach name : ['datagram', 'keys', 'message', 'tunnel', 'watch', 'token_file', 'resolve']
+  test('net-' + name.replace('_', '-'),
+    executable('test_transport_' + name, 'test_' + name + '.c', dependencies: [transport_dep, check_dep], c_args: gnu_source),
+    suite: 'unit', timeout: 120)
+endforeach
+foreach name : ['errors', 'names']
+  test('net-' + name,
+    executable('test_transport_' + name, 'test_' + name + '.c', dependencies: [transport_dep, check_dep], c_args: gnu_source),
+    suite: 'integration', timeout: 60)
+endforeach

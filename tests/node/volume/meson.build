@@ -1,0 +1,4 @@
+foreach name : ['state', 'volume']
+  test('node/volume/' + name, executable('test_volume_' + name, 'test_' + name + '.c', dependencies: [volume_dep, dirtree_dep, check_dep],
+    c_args: gnu_source), suite: 'unit', timeout: 60)
+endforeach

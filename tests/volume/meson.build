@@ -1,4 +1,0 @@
-foreach name : ['state', 'volume']
-  test('volume/' + name, executable('test_volume_' + name, 'test_' + name + '.c', dependencies: [volume_dep, dirtree_dep, check_dep],
-    c_args: gnu_source), suite: 'unit', timeout: 60)
-endforeach
