@@ -1,0 +1,84 @@
+#!/usr/bin/env bash
+# Benchmarks Shoal, Kubernetes and Nomad in turn, on machines made of namespaces. Run as root. See README.md.
+#   run.sh [shoal|kubernetes|nomad]... [MEASUREMENT...]      the default is all systems and the usual measurements
+# Prints "name<TAB>median<TAB>min<TAB>max" for each result. Lines that start with # are comments.
+# Measurements: up idle apply1 apply10 apply100 roll jobs death api list pods hold
+# Environment:
+#   SHOAL_BIN          the binary to test [the release build]
+#   SHOAL_MACHINES     the directory for the machines' disks [/var/tmp/shoal-peers]
+#   PEERS_PATH         directories with the programs of Kubernetes and Nomad, searched before PATH
+#   CNI_PATH           the directory with the bridge, host-local and loopback plugins [/usr/lib/cni]
+#   BENCH_TRIALS       the maximum number of trials of each measurement
+#   BENCH_PATIENCE     a multiplier for all timeouts and time budgets [1]
+#   BENCH_PODS, BENCH_JOBS, BENCH_OBJECTS    smaller sizes for a short run [100, 200, 5000]
+#   BENCH_LOGS         a directory that receives the logs of all machines
+#   SHOAL_MEMBERS      the number of Shoal nodes, 3 or 4 [3]
+#   SHOAL_AGENT_FLAGS  extra options for each agent
+#   KUBE_QPS           the API rate limit of the controller manager [20], the scheduler and the kubelet [50]
+#   NOMAD_DRIVER       docker, exec or raw_exec [docker]
+set -euo pipefail
+here=$(cd -- "$(dirname -- "$0")" && pwd)
+export SHOAL_MACHINES=${SHOAL_MACHINES:-/var/tmp/shoal-peers} PYTHONDONTWRITEBYTECODE=1
+if [[ ${1:-} == -h || ${1:-} == --help ]]; then exec sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; fi
+
+# All cgroups of a run are under this one, in every hierarchy.
+subtree=shoal-peers
+mapfile -t hierarchies < <(awk '$3 ~ /^cgroup2?$/ && $2 ~ "^/sys/fs/cgroup" { print $2 }' /proc/self/mounts)
+
+# Hides all cgroups outside the subtree. Must run in a private mount namespace.
+enter_subtree() {
+    local root file aside
+    aside=$(mktemp -d)
+    for root in "${hierarchies[@]}"; do
+        mkdir -p "$root/$subtree"
+        for file in cpuset.cpus cpuset.mems; do
+            [[ ! -e $root/$file ]] || cat "$root/$file" >"$root/$subtree/$file"
+        done
+        mount --bind "$root/$subtree" "$aside"
+        umount -l "$root"
+        mount --move "$aside" "$root"
+    done
+    rmdir "$aside"
+}
+
+# bench.py runs in the switch's network namespace, so neither it nor the systems can reach other hosts.
+if [[ ${1:-} == --one ]]; then
+    enter_subtree
+    source "$here/../../../scripts/lib/common.sh"
+    source "$SHOAL_ROOT/scripts/lib/machines.sh"
+    machines_begin "$2"
+    machines_make 4
+    export MACHINES_RUN MACHINES_DIR SHOAL_BIN
+    status=0
+    setpriv --pdeathsig KILL nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n python3 "$here/bench.py" "${@:2}" &
+    driver=$!
+    trap 'kill -KILL "$driver" 2>/dev/null; exit 143' TERM HUP INT
+    wait "$driver" || status=$?
+    if [[ -n ${BENCH_LOGS:-} ]]; then
+        for name in $(machine_names); do
+            mkdir -p "$BENCH_LOGS/$2/$name"
+            cp -- "$(machine_dir "$name")"/log/* "$BENCH_LOGS/$2/$name/"
+        done
+    fi
+    exit "$status"
+fi
+
+systems=() measures=()
+for word in "$@"; do
+    case $word in
+    shoal | kubernetes | nomad) systems+=("$word") ;;
+    up | idle | apply1 | apply10 | apply100 | roll | jobs | death | api | list | pods | hold) measures+=("$word") ;;
+    *) echo "unknown system or measurement: $word (try --help)" >&2; exit 2 ;;
+    esac
+done
+((${#systems[@]})) || systems=(shoal kubernetes nomad)
+status=0 child=''
+trap 'rmdir -- "${hierarchies[@]/%//$subtree}" 2>/dev/null || true' EXIT
+trap 'kill -TERM "$child" 2>/dev/null; wait; exit 130' TERM HUP INT
+for system in "${systems[@]}"; do
+    setpriv --pdeathsig TERM unshare --mount --propagation private bash "$here/run.sh" --one "$system" "${measures[@]}" &
+    child=$!
+    wait "$child" || status=1
+done
+echo "# all: $SECONDS s"
+exit "$status"
