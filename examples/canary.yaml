@@ -1,4 +1,4 @@
-# A second version of site.yaml: one of five requests gets it, and whoever asks for it (docs/expose.md).
+# A second version of site.yaml: one of five requests gets it, and whoever asks for it (docs/how-to/canary.md).
 #   curl -H 'X-Canary: always' http://MACHINE/
 apiVersion: apps/v1
 kind: Deployment

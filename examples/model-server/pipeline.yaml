@@ -1,6 +1,6 @@
 # Twelve forests are trained, four at a time; the best one is served, if it is good enough:
 #   shoal pipeline run forest --wait
-# With a `schedule` it does so every night: docs/pipelines.md.
+# With a `schedule` it does so every night: docs/how-to/pipelines.md.
 apiVersion: shoal.dev/v1
 kind: Pipeline
 metadata: {name: forest}

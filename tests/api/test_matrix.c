@@ -1,7 +1,7 @@
 /*
  * The authorization matrix: every route, kind and subresource of the tables, for every role, at
  * port 6443 and through a peer tunnel, also with hostile paths and headers. The requests are
- * generated from the tables. The expectations are written here from docs/access.md, and never read
+ * generated from the tables. The expectations are written here from docs/reference/roles.md, and never read
  * a rule from the code.
  */
 #include <check.h>

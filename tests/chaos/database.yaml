@@ -1,4 +1,4 @@
-# The workload of the chaos test, as docs/volumes.md describes a database. The test replaces @SERVERS@.
+# The workload of the chaos test, as docs/how-to/volumes.md describes a database. The test replaces @SERVERS@.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: data}

@@ -1,4 +1,4 @@
-"""The procedures of docs/operating.md and docs/volumes.md. A fault may be active while one runs."""
+"""The procedures described in docs/how-to. A fault may be active while one runs."""
 import concurrent.futures
 import time
 

@@ -111,7 +111,7 @@ check_objects() {
 check_volumes() {
     move=$(grep -E '^promise (moving|moved) ' /promises | tail -n 1)
     case $move in
-    # docs/volumes.md: the same command resumes a move that was interrupted.
+    # docs/how-to/volumes.md: the same command resumes a move that was interrupted.
     *moving*) soon "the move resumes" on a volume move data "${move##* }" && echo "promise moved ${move##* }" ;;
     *moved*) [ "$(claim_field data '{.status.shoal.node}')" = "${move##* }" ] || fail "a completed move was undone" ;;
     esac
