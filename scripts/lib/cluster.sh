@@ -149,11 +149,11 @@ load_end() {
 container_pids() {
     local name=$1 own pid
     machine_is_on "$name" || return 0
-    own=$(readlink "/proc/$(_machine_pid "$name")/ns/pid")
+    own=/proc/$(_machine_pid "$name")/ns/pid
     for pid in $(machine_pids "$name"); do
-        [[ $(readlink "/proc/$pid/ns/pid") != "$own" ]] || continue
+        [[ ! /proc/$pid/ns/pid -ef $own ]] || continue
         # The host's side of a command that was sent in has the host's pid namespace.
-        [[ $(readlink "/proc/$pid/ns/pid") != "$(readlink /proc/self/ns/pid)" ]] || continue
+        [[ ! /proc/$pid/ns/pid -ef /proc/self/ns/pid ]] || continue
         printf '%s %s\n' "$pid" "$(_process_birth "$pid")"
     done
 }

@@ -41,11 +41,13 @@ elapsed() {
 
 # await SECONDS COMMAND...: repeats COMMAND until it succeeds; 1 when the time is over. Its output is dropped.
 await() {
-    local -i until_us=$(($(now_us) + $1 * 1000000))
+    local -i until_us=$((${EPOCHREALTIME/[.,]/} + $1 * 1000000)) await_pause_ms=50
     shift
     while ! "$@" >/dev/null 2>&1; do
-        (($(now_us) < until_us)) || return 1
-        sleep 0.05
+        ((${EPOCHREALTIME/[.,]/} < until_us)) || return 1
+        sleep "${await_pause_ms}e-3"
+        # Polling is most of the CPU time of a test, so tests back off. Benchmarks keep the short pause.
+        ((await_pause_ms >= ${AWAIT_PAUSE_MAX_MS:-50})) || await_pause_ms+=50
     done
 }
 

@@ -3,6 +3,7 @@
 # Runs in fresh namespaces; the environment names the machine: MACHINE_NAME, MACHINE_DIR, MACHINE_RUN_DIR, MACHINE_TREE,
 # and MACHINES_MAX, how many there may be.
 set -euo pipefail
+export LC_ALL=C # Loading a locale is a large part of the cost of each of the many short commands below.
 
 root=$MACHINE_DIR/root
 mkdir -p "$root"
@@ -73,10 +74,13 @@ while read -r _ point type options _; do
         [[ -d $root/sys/fs/cgroup/memory || $point == /sys/fs/cgroup || -n ${have_tmpfs:-} ]] ||
             mount -t tmpfs -o nosuid,nodev,noexec,mode=755 cgroup "$root/sys/fs/cgroup"
         have_tmpfs=yes
-        options=$(tr ',' '\n' <<<"$options" | grep -vxE 'rw|ro|relatime|noatime|nosuid|nodev|noexec|seclabel|release_agent=.*|clone_children' | paste -sd,)
+        options=,$options,
+        while [[ $options =~ ,(rw|ro|relatime|noatime|nosuid|nodev|noexec|seclabel|release_agent=[^,]*|clone_children), ]]; do
+            options=${options/"${BASH_REMATCH[0]}"/,}
+        done
+        options=${options:1:-1}
         [[ $options == *name=* ]] && options=none,$options
-        mkdir -p "$root$point"
-        mount -t cgroup -o "nosuid,nodev,noexec,$options" cgroup "$root$point"
+        mount --mkdir -t cgroup -o "nosuid,nodev,noexec,$options" cgroup "$root$point"
         ;;
     cgroup2)
         if [[ $point != /sys/fs/cgroup && -z ${have_tmpfs:-} ]]; then

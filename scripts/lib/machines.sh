@@ -68,7 +68,7 @@ machines_sweep() {
     flock "$lock"
     for run in $(machines_list_runs); do
         [[ -e $MACHINES_HOME/$run/keep ]] && continue
-        read -r pid birth <"$MACHINES_HOME/$run/owner"
+        read -r pid birth 2>/dev/null <"$MACHINES_HOME/$run/owner" || continue # The run is starting or ending.
         [[ $(_process_birth "$pid") == "$birth" ]] && continue
         (machines_open "$run" && machines_destroy)
     done
@@ -115,8 +115,8 @@ machines_make() {
 
 machine_names() {
     local dir
-    for dir in $(printf '%s\n' "$MACHINES_DIR"/machines/*/ | sort -V); do
-        [[ ! -d $dir ]] || basename -- "$dir"
+    for dir in "$MACHINES_DIR"/machines/m{?,??,???}; do
+        [[ ! -d $dir ]] || printf '%s\n' "${dir##*/}"
     done
 }
 machine_address() {
@@ -239,9 +239,10 @@ machine_spawn() {
 machine_become() {
     local name=$1 pid
     shift
-    pid=$(_machine_pid "$name") || exit
+    # Tests run this thousands of times: it avoids a subshell, and nsenter and env start without a locale to load.
+    read -r pid 2>/dev/null <"$MACHINES_DIR/machines/$name/pid" || _machine_pid "$name" || exit
     _cgroups_enter "$name" leaf
-    exec nsenter -t "$pid" --mount --net --pid --uts --ipc --cgroup --root --wd \
+    exec -c nsenter -t "$pid" --mount --net --pid --uts --ipc --cgroup --root --wd \
         env -i PATH=/opt/shoal/bin:/usr/sbin:/usr/bin HOME=/root LC_ALL=C.UTF-8 TERM="${TERM:-dumb}" MACHINE="$name" "$@"
 }
 
@@ -490,11 +491,9 @@ _processes_of_run() {
 
 # Called at every boot: "net:[4026532008]" a line.
 _record_namespaces() {
-    local pid=$1 kind
+    local pid=$1
     shift
-    for kind in "$@"; do
-        readlink "/proc/$pid/ns/$kind" >>"$MACHINES_DIR/namespaces" || true
-    done
+    readlink "${@/#//proc/$pid/ns/}" >>"$MACHINES_DIR/namespaces" || true
 }
 
 # Before a machine's power goes off: another run may be given these names.
@@ -519,16 +518,7 @@ _process_birth() {
     printf '%s' "${20}"
 }
 
-_children_of() {
-    local file stat parent=$1
-    for file in /proc/[0-9]*/stat; do
-        read -r stat 2>/dev/null <"$file" || continue
-        file=${file#/proc/}
-        stat=${stat##*) }
-        stat=${stat#* }
-        [[ ${stat%% *} != "$parent" ]] || printf '%s\n' "${file%/stat}"
-    done
-}
+_children_of() { { grep -lsx "PPid:.$1" /proc/[0-9]*/status || true; } | cut -d/ -f3; }
 
 # _child_of PID: its only child, waited for.
 _child_of() {
@@ -573,6 +563,7 @@ _cgroups_locked() {
 # _cgroups_make NAME: shoal/<run>/<name> in every hierarchy, able to hold processes and to have children.
 _cgroups_make() {
     local root part path file
+    mkdir -p "${_cgroup_roots[@]/%//shoal/$MACHINES_RUN/$1}"
     for root in "${_cgroup_roots[@]}"; do
         path=$root
         for part in shoal "$MACHINES_RUN" "$1"; do
@@ -582,7 +573,6 @@ _cgroups_make() {
                     echo "+$file" >"$path/cgroup.subtree_control" 2>/dev/null || true
                 done
             fi
-            mkdir -p "$path/$part"
             for file in cpuset.mems cpuset.cpus; do
                 if [[ ! -e $path/cgroup.controllers && -e $path/$part/$file && -z $(<"$path/$part/$file") ]]; then
                     cat -- "$path/$file" >"$path/$part/$file"
@@ -617,12 +607,11 @@ _cgroups_settle() {
 # _cgroups_remove PATH: the subtree in every hierarchy, deepest first; fails while the kernel still drains one.
 _cgroups_remove() {
     local root
-    local -i status=0
+    local -a paths=()
     for root in "${_cgroup_roots[@]}"; do
-        [[ -d $root/$1 ]] || continue
-        find "$root/$1" -depth -type d -exec rmdir -- {} + 2>/dev/null || status=1
+        [[ ! -d $root/$1 ]] || paths+=("$root/$1")
     done
-    return "$status"
+    ((${#paths[@]} == 0)) || find "${paths[@]}" -depth -type d -exec rmdir -- {} + 2>/dev/null
 }
 
 _cgroups_remove_parent() {
