@@ -29,7 +29,7 @@ spec:
               i=$((i + 1))
             done
           else
-            until echo "worker $RANK of $WORLD_SIZE" | nc -w 2 "$MASTER_ADDR" "$MASTER_PORT" | grep -q welcome; do
+            until echo "worker $RANK of $WORLD_SIZE" | nc "$MASTER_ADDR" "$MASTER_PORT" | grep -q welcome; do
               sleep 0.2
             done
           fi
