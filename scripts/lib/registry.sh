@@ -47,6 +47,16 @@ registry_resume() {
 }
 registry_stop() { machine_signal "$1" registry KILL; }
 
+# registry_remove NAME: stops the registry and undoes what registry_start configured on the machines.
+registry_remove() {
+    local name
+    registry_stop "$1"
+    for name in $(machine_names); do
+        machine_exec "$name" sh -c 'sed -i /registry.lan/d /etc/hosts &&
+            rm -rf /etc/shoal/registries.yaml /etc/shoal/registry-ca.pem /var/lib/containers' # skopeo creates the last.
+    done
+}
+
 # registry_push NAME ARCHIVE REPOSITORY:TAG: from the machine NAME, with skopeo.
 registry_push() {
     machine_exec "$1" skopeo --insecure-policy copy -q --dest-tls-verify=false --dest-creds shoal:secret \

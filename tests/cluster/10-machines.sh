@@ -38,7 +38,7 @@ case_a_killed_script_leaves_machines_that_the_next_one_sweeps() {
     bash -c 'set -euo pipefail
         source "$1/scripts/lib/common.sh"; source "$1/scripts/lib/machines.sh"
         machines_begin orphan; machines_make 1; machine_spawn m1 sleeper sleep 1000
-        echo "$MACHINES_RUN" >"$2"; sleep 1000' _ "$SHOAL_ROOT" "$note" &
+        echo "$MACHINES_RUN" >"$2"; exec sleep 1000' _ "$SHOAL_ROOT" "$note" &
     pid=$!
     expect_soon 20 "the other script made its machine" test -s "$note"
     run=$(<"$note")

@@ -5,7 +5,7 @@ source "$SHOAL_ROOT/tests/lib/systemd.sh"
 installs() { machine_exec m6 env PATH="$SYSTEMD_PATH" /opt/shoal/bin/shoal install "$@"; }
 
 case_one_command_makes_a_machine_a_member() {
-    given_cluster
+    given_disposable_cluster
     expect_match "doctor" 'ok +network +pod networking is supported' "$(machine_exec m6 shoal doctor)"
     systemd_make m6
     machine_exec m1 shoal token --ttl 1s | machine_exec m6 bash -c 'cat >/run/token && sleep 1.1'
@@ -25,5 +25,4 @@ case_one_command_makes_a_machine_a_member() {
     expect_match "again" "This node is in the cluster" "$(installs)"
     expect_equal "its label is still there" ssd "$(machine_exec m2 shoal get node m6 -o 'jsonpath={.metadata.labels.disk}')"
     expect_match "what systemd was told" $'daemon-reload\nenable shoal\nrestart shoal' "$(machine_exec m6 cat /run/systemd/calls)"
-    # The cluster has a sixth member now: the next case begins with another one.
 }

@@ -199,6 +199,7 @@ case_a_tenant_cannot_get_around_the_network_rules() {
     machine_exec m1 ip route del "$second"
     machine_exec m1 shoal delete pipelinerun direct service gossip
     machine_exec m1 shoal delete service gossip tunnel victim
+    machine_exec m1 shoal delete endpoints gossip tunnel victim
     machine_exec m1 shoal delete pod tenant
     machine_exec m1 shoal delete namespace bank
     then_clean

@@ -433,6 +433,7 @@ YAML
     expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"
     expect_match "autoscaler" "site +Deployment/site +.*/500m +3 +6 +3" "$(k m5 get hpa)"
     k m1 delete -f "$file"
-    machine_signal m6 registry KILL
+    registry_remove m6
+    remove_added_images
     then_clean
 }

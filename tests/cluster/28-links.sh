@@ -36,8 +36,7 @@ fetch_all() {
 case_machines_on_two_links() {
     local pod name port
     local -a urls=()
-    rm -f -- "$MACHINES_DIR/well" # the next case gets machines on one link again
-    machines_unmake
+    discard_cluster
     machines_make 6
     machines_far m4 m5
     for name in $(machine_names); do # as on users' machines

@@ -68,7 +68,7 @@ case_all_agents_restarted_change_nothing() {
 }
 
 case_a_single_node_starts_its_pods_right_after_a_power_cut() {
-    given_cluster
+    given_disposable_cluster
     machine_agent_start m6
     cluster_await_agent m6
     cluster_load_image "$SHOAL_CACHE/images/web-1.tar" m6

@@ -6,9 +6,8 @@
 # the Deployment "good". The next case gets a new cluster.
 given_planted_cluster() {
     local name
-    quietly "$MACHINES_DIR/planted.log" ninja -C "$SHOAL_BUILD_RELEASE" tests/planted/shoal-planted
-    rm -f -- "$MACHINES_DIR/well"
-    machines_unmake
+    quietly "$MACHINES_DIR/planted.log" flock "$SHOAL_BUILD_RELEASE" ninja -C "$SHOAL_BUILD_RELEASE" tests/planted/shoal-planted
+    discard_cluster
     SHOAL_BIN=$SHOAL_BUILD_RELEASE/tests/planted/shoal-planted machines_make 3
     cluster_start 3
     cluster_load_image "$SHOAL_CACHE/images/web-1.tar"

@@ -40,7 +40,7 @@ case_kill_9_of_all_agents_under_writes_loses_nothing_acknowledged() {
     local -i round rounds=${ROUNDS:-3} seed=${SEED:-$RANDOM}
     local -a writers
     local dir name file
-    given_cluster
+    given_disposable_cluster
     dir=$MACHINES_DIR/writes
     mkdir -p "$dir"
     RANDOM=$seed
@@ -64,7 +64,6 @@ case_kill_9_of_all_agents_under_writes_loses_nothing_acknowledged() {
     done
     printf '%d rounds, %d writes acknowledged, none lost\n' "$rounds" "$(cat "$dir"/* | grep -c '^[+-]')"
     for file in "$dir"/*; do expect_match "something was acknowledged on ${file##*/}" '[+]' "$(cat "$file")"; done
-    then_clean
 }
 
 apply_namespace() { # VIA NAME [FLAG...]
@@ -72,7 +71,7 @@ apply_namespace() { # VIA NAME [FLAG...]
 }
 
 case_a_majority_outlives_the_machine_that_took_the_write_and_its_disk() {
-    given_cluster
+    given_disposable_cluster
     apply_namespace m2 precious --ack majority
     machine_power_off m2
     rm -rf -- "$(machine_dir m2)/disk/var-lib-shoal"
@@ -89,7 +88,7 @@ case_a_majority_outlives_the_machine_that_took_the_write_and_its_disk() {
 
 case_a_torn_state_file_is_refused_and_replaced_by_the_others() {
     local state
-    given_cluster
+    given_disposable_cluster
     apply_namespace m1 shared --ack all
     machine_signal m3 agent KILL
     state=$(machine_dir m3)/disk/var-lib-shoal/state.mdb
@@ -105,7 +104,7 @@ case_a_torn_state_file_is_refused_and_replaced_by_the_others() {
 
 case_a_founder_that_lost_its_state_does_not_found_the_cluster_again() {
     local data name
-    given_cluster
+    given_disposable_cluster
     data=$(machine_dir m1)/disk/var-lib-shoal
     apply_namespace m1 shared --ack all
     expect_soon 10 "m1 has noted its peers" grep -qF "$(machine_address m2)" "$data/peers"
@@ -122,7 +121,7 @@ case_a_founder_that_lost_its_state_does_not_found_the_cluster_again() {
 case_a_full_disk_is_reported_and_survived() {
     local -i i
     local spare
-    given_cluster
+    given_disposable_cluster
     spare=m$((CLUSTER_SIZE + 1))
     machine_exec "$spare" mount -t tmpfs -o size=4M tmpfs /var/lib/shoal
     machine_agent_start "$spare" --join "$(machine_address m1)" --token-file /etc/shoal/token
@@ -150,7 +149,7 @@ case_a_full_disk_is_reported_and_survived() {
 
 case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     local spare
-    given_cluster
+    given_disposable_cluster
     spare=m$((CLUSTER_SIZE + 1))
     apply_namespace m1 kept --ack all
     apply_namespace m1 doomed --ack all
@@ -213,6 +212,7 @@ YAML
     machine_exec m2 shoal restore /tmp/before secret/db -n undo --overwrite
     expect_equal "its value" sesame "$(machine_exec m2 shoal get secret db -n undo -o json | jq -r '.data.password | @base64d')"
     machine_exec m2 shoal delete namespace undo --ack all
+    machine_exec m2 rm /tmp/before
     then_clean
 }
 

@@ -21,8 +21,7 @@ sleeps_on() { [[ $(machine_pids "$1" | xargs -I{} cat /proc/{}/cmdline 2>/dev/nu
 
 case_a_copy_of_a_disk_is_rejected_until_it_takes_over() {
     local spare=m$((CLUSTER_SIZE + 1))
-    rm -f -- "$MACHINES_DIR/well"
-    given_cluster
+    given_disposable_cluster
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m2
     machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: Pod, metadata: {name: writer}, spec: {nodeName: m2,
         terminationGracePeriodSeconds: 1, containers: [{name: c, image: "shoal.example/busybox:1", command: [sleep, "4646"]}]}}'
@@ -49,8 +48,7 @@ case_a_copy_of_a_disk_is_rejected_until_it_takes_over() {
 
 case_a_copy_that_boots_without_a_network_yields_to_its_original() {
     local spare=m$((CLUSTER_SIZE + 1))
-    rm -f -- "$MACHINES_DIR/well"
-    given_cluster
+    given_disposable_cluster
     apply_namespace m1 stored --ack all # Member records are on disk with it.
     copy_disk m2 "$spare"
     machine_link_down "$spare"

@@ -17,8 +17,8 @@ case_another_clusters_token_is_refused_and_counted() {
     machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/other
     expect_soon 15 "m1 counts refusals" eval '(( $(refused_by m1) > before ))'
     expect_equal "members of the cluster" 5 "$(members_alive m1)"
-    machine_signal m6 agent KILL || true
-    machine_exec m6 rm -rf /var/lib/shoal/other
+    machine_exec m6 rm /etc/shoal/other
+    reset_spare
     then_clean
 }
 
@@ -27,6 +27,8 @@ case_a_mangled_token_is_refused_at_the_door() {
     machine_exec m6 bash -c 'umask 077; echo no-token-at-all >/etc/shoal/mangled'
     expect_fail 1 machine_exec m6 timeout 10 shoal agent --name m6 --join "$(machine_address m1)" --token-file /etc/shoal/mangled
     expect_match "what it says" '/etc/shoal/mangled' "$output"
+    machine_exec m6 rm /etc/shoal/mangled
+    reset_spare
     then_clean
 }
 
@@ -68,7 +70,7 @@ YAML
 }
 
 case_a_late_joiner_knows_everything_and_may_work() {
-    given_cluster
+    given_disposable_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     await_ready m1 10
     install -m 600 "$MACHINES_DIR/token" "$(machine_dir m6)/disk/etc-shoal/token"
@@ -82,5 +84,4 @@ case_a_late_joiner_knows_everything_and_may_work() {
     machine_signal m6 agent KILL
     expect_soon 20 "five again" _members_are m1 5
     await_no_pods m1
-    # The cluster remembers a dead sixth member: the next case begins with another one.
 }

@@ -17,9 +17,8 @@ authority() { machine_exec "$1" curl -s --unix-socket /run/shoal/shoal.sock http
 
 case_the_key_is_rotated_under_load_and_nobody_is_lost() {
     local old turn before
-    # Nobody is away who was a member in an earlier case: a rotation would rightly wait for him.
-    rm -f -- "$MACHINES_DIR/well"
-    given_cluster
+    discard_cluster # The history of the Secret must not contain versions from earlier cases.
+    given_disposable_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     await_ready m1 10
     machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: open-sesame}}'
@@ -43,12 +42,11 @@ case_the_key_is_rotated_under_load_and_nobody_is_lost() {
     expect_equal "versions of a Secret" "b3Blbi1zZXNhbWU= ! ! !" "$(machine_exec m4 shoal history secret db -o json |
         jq -r '[.items[].object.data.password | sub("^!.*"; "!")] | join(" ")')"
     machine_exec m1 shoal delete deployment/web secret/db
-    then_clean
 }
 
 case_a_member_that_is_away_keeps_the_old_key_and_comes_back() {
     local old
-    given_cluster
+    given_disposable_cluster
     old=$(sealing_key m1)
     machine_signal m5 agent KILL
     expect_soon 20 "m5 is dead" eval '[[ $(member_state m1 m5) == dead ]]'
@@ -60,11 +58,10 @@ case_a_member_that_is_away_keeps_the_old_key_and_comes_back() {
     cluster_await_members m1 5
     machine_exec m1 shoal key revoke "$old"
     expect_equal "keys" 1 "$(keys m5 '.keys | length')"
-    then_clean
 }
 
 case_a_member_that_missed_a_revocation_is_told_what_to_do() {
-    given_cluster
+    given_disposable_cluster
     machine_signal m5 agent KILL
     expect_soon 20 "m5 is dead" eval '[[ $(member_state m1 m5) == dead ]]'
     machine_exec m1 shoal key revoke "$(sealing_key m1)"
@@ -76,7 +73,6 @@ case_a_member_that_missed_a_revocation_is_told_what_to_do() {
     cluster_share_token m1
     cluster_agent_start m5
     cluster_await_members m1 5
-    then_clean
 }
 
 case_an_expired_token_admits_nobody() {
@@ -97,12 +93,13 @@ case_an_expired_token_admits_nobody() {
     expect_soon 5 "m1 counts it" eval '(( $(refusals m1 expired_token) > before ))'
     expect_equal "members" 5 "$(members_alive m1)"
     machine_exec m6 rm -rf /var/lib/shoal/late
+    machine_exec m6 rm /etc/shoal/short
     then_clean
 }
 
 case_a_banned_node_is_out_until_it_is_unbanned() {
     local before
-    given_cluster
+    given_disposable_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     await_ready m1 10
     before=$(refusals m1 banned)
@@ -127,15 +124,13 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
     cluster_agent_start m5
     cluster_await_members m1 5
     machine_exec m1 shoal delete deployment web
-    then_clean
 }
 
 # proto/ is enough to read along: a decoder in Python that shares no code with the agents opens what they send.
 case_a_second_implementation_opens_what_agents_send() {
     local captured=$MACHINES_DIR/captured said pid name
     local -a states=()
-    rm -f -- "$MACHINES_DIR/well" # a new cluster: members of earlier cases, whose state is gone, are still written to
-    given_cluster
+    given_disposable_cluster
     nsenter -t "$(_machine_pid m2)" --net python3 "$SHOAL_ROOT/tests/format/wire/live.py" capture 6 7600 "$captured" &
     pid=$!
     expect_soon 10 "the capture begins" test -e "$captured"
@@ -150,5 +145,4 @@ case_a_second_implementation_opens_what_agents_send() {
     expect_match "what it read" 'datagrams of 5 nodes:.* ack=[1-9].* claim=[1-9].* member=[1-9].* ping=[1-9]' "$said"
     expect_match "what it verified" '; [1-9][0-9]* records verified, 0 wrong' "$said"
     machine_exec m1 shoal delete deployment web
-    then_clean
 }

@@ -23,6 +23,7 @@ case_every_example_becomes_ready() {
     expect_match "what runs" "hello.*web" "$(machine_exec m1 shoal get pods -A -o name | tr '\n' ' ')"
     for file in "${files[@]}"; do machine_exec m3 shoal delete -f "$file"; done
     then_clean
+    remove_added_images
 }
 
 host_path_pod() {

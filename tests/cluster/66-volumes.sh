@@ -245,6 +245,7 @@ YAML
     expect_soon 20 "the folder is taken" _photos_waits second 'no PersistentVolume matches claim "more"'
     machine_exec m1 shoal delete pod/first pod/second pvc/photos pvc/more pv/photos
     expect_equal "the user's file" "of m3" "$(machine_exec m3 cat /var/lib/photos/name)"
+    machine_exec m3 rm -r /var/lib/photos
     then_clean
 }
 _photos_pod() { # NAME CLAIM

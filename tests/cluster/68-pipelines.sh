@@ -78,6 +78,7 @@ case_a_pipeline_hands_on_files() {
     machine_exec m1 shoal delete pipeline words
     expect_soon 10 "files go with the last run" _knows_no_files m3
     then_clean
+    remove_added_images
 }
 # shellcheck disable=SC2016 # the container expands it
 deep_files='{apiVersion: shoal.dev/v1, kind: Pipeline, metadata: {name: deep}, spec: {steps: [
@@ -131,7 +132,7 @@ case_a_run_is_sent_to_mlflow() {
     machine_exec m2 shoal pipeline run tracked --name two --wait
     expect_soon 30 "why it is not there" _is_tracked m3 two '.attempts > 0 and (.message | length) > 0' true
     machine_exec m1 shoal delete pipeline tracked
-    machine_exec m1 shoal delete service tracker
+    machine_exec m1 shoal delete service/tracker endpoints/tracker
     then_clean
 }
 _apply_tracked() {

@@ -25,6 +25,7 @@ YAML
     expect_match "images" "shoal.example/$tag:1" "$(machine_exec m3 shoal image list)"
     machine_exec m1 shoal delete pod late
     then_clean
+    remove_added_images
 }
 
 case_a_broken_image_archive_is_refused() {

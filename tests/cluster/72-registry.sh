@@ -29,7 +29,8 @@ case_an_image_comes_from_a_registry_or_says_why_not() {
         "machine_exec m2 shoal describe pod missing | grep -E 'ErrImagePull|ImagePullBackOff'"
     expect_match "the reason" "$REGISTRY_HOST does not have the image" "$(machine_exec m2 shoal describe pod missing)"
     machine_exec m1 shoal delete pod good missing
-    machine_signal m6 registry KILL
+    registry_remove m6
+    remove_added_images
     then_clean
 }
 
@@ -91,7 +92,8 @@ YAML
     done
     machine_exec m1 shoal delete namespace neighbor
     machine_exec m1 shoal delete deployment/private secret/wrong secret/right
-    machine_signal m6 registry KILL
+    registry_remove m6
+    remove_added_images
     then_clean
 }
 
@@ -116,6 +118,7 @@ YAML
     await_ready m1 5
     machine_exec m1 shoal delete deployment once
     then_clean
+    remove_added_images
 }
 
 # deploy_tag REPLICAS VERSION: of the tag "moving", on as many machines.
@@ -159,6 +162,7 @@ case_a_moved_tag_gives_one_version_the_same_bytes() {
     await_ready m1 2
     expect_equal "the images after going back, when no pod of that version was left" "$before" "$(image_ids)"
     machine_exec m1 shoal delete deployment moving
-    machine_signal m6 registry KILL
+    registry_remove m6
+    remove_added_images
     then_clean
 }

@@ -45,6 +45,7 @@ case_an_image_is_built_and_runs_anywhere() {
         "$(grep -E '^[0-9]+/[0-9]+ (RUN|COPY)' <<<"$told" | grep -v ' cached$')"
     expect_equal "containers and mounts that are left" 0 "$(machine_exec m1 sh -c 'grep -c /build/ /proc/mounts')"
     then_clean
+    remove_added_images
 }
 
 case_a_dockerfile_with_a_mistake_runs_nothing() {
@@ -73,6 +74,7 @@ END
     expect_fail 1 machine_exec m1 shoal image build "$context"
     expect_match "a step that fails" 'Dockerfile:2: RUN: exit status 7' "$output"
     then_clean
+    remove_added_images
 }
 
 case_run_starts_one_container_and_ends_as_it_does() {

@@ -40,6 +40,7 @@ YAML
     expect_equal "what it reads then" "nginx" "$(machine_exec m1 shoal exec reader -- ls /model/usr/sbin)"
     machine_exec m1 shoal delete pod reader
     then_clean
+    remove_added_images
     expect_equal "mounts of the pod on its machine" 0 "$(mounts_of m5 /volumes/model)"
 }
 

@@ -57,6 +57,7 @@ case_access_has_roles_and_can_be_revoked() {
     for name in $(cluster_names); do expect_soon 2 "$name refuses it" _is_refused viewer "$name"; done
     expect_soon 2 "the watch has ended" _has_ended m6 watch
     k m1 delete namespace shop
+    machine_exec m1 shoal access revoke shop
     then_clean
 }
 

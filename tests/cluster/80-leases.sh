@@ -45,5 +45,6 @@ case_a_lease_has_one_holder_and_needs_a_majority() {
     expect_soon 20 "it is still held by the second holder" \
         eval '[[ $(machine_exec m1 shoal lease show ctl) == *"you"* ]]'
     cluster_await_members m1 5
+    expect_match "deleting the lease" '200$' "$(lease m1 DELETE /ctl)"
     then_clean
 }

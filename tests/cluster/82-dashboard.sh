@@ -23,5 +23,6 @@ case_the_dashboard_is_for_who_opened_its_link() {
     expect_match "no command" 'must name a command' "$(browsed -d '{"command": ["agent"]}' "$page/run")"
     machine_signal m2 dashboard TERM
     machine_exec m1 shoal delete deployment web-1
+    machine_exec m2 rm /run/cookies
     then_clean
 }

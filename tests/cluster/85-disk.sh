@@ -83,7 +83,7 @@ _nearly_full_is_reported() {
 
 # More changes arrive during the outage than one transaction used to hold.
 case_an_agent_recovers_from_a_long_full_disk_without_a_restart() {
-    given_cluster
+    given_disposable_cluster
     machine_exec m6 mount -t tmpfs -o size=64m tmpfs /var/lib/shoal
     machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/token
     cluster_await_members m1 6
@@ -105,5 +105,4 @@ case_an_agent_recovers_from_a_long_full_disk_without_a_restart() {
     machine_exec m6 shoal leave
     expect_soon 10 "the agent has ended" eval '! machine_spawned m6 agent'
     machine_exec m6 umount /var/lib/shoal
-    then_clean
 }

@@ -3,6 +3,6 @@
 source "$SHOAL_ROOT/tests/lib/boundary.sh"
 
 case_no_field_at_its_boundary_crashes_or_stalls_an_agent() {
-    rm -f -- "$MACHINES_DIR/well" # it replaces the shared cluster
+    discard_cluster
     boundary_test short
 }

@@ -1,20 +1,20 @@
 # shellcheck shell=bash
-# Counts and prints test results. Sourced after common.sh.
-#   results_begin; results_run NAME COMMAND...; results_end   (prints "N passed, N failed", returns 1 on a failure)
-# A script that is run by another one adds to the other's count: SHOAL_RESULTS names the file, and only the outermost
-# prints the last line.
+# Counts and prints test results. Source it after common.sh.
+#
+#   results_begin; results_run NAME COMMAND...; results_end
+#
+# results_end prints "N passed, N failed" and returns 1 if a test failed. A script that another script runs adds its
+# results to the file that SHOAL_RESULTS names, and only the outermost script prints the totals.
 
 results_begin() {
     results_outer=''
+    results_dir=$(mktemp -d)
+    results_failed_here=0
     if [[ -z ${SHOAL_RESULTS:-} ]]; then
         results_outer=yes
-        results_dir=$(mktemp -d)
         export SHOAL_RESULTS=$results_dir/results
         : >"$SHOAL_RESULTS"
-    else
-        results_dir=$(mktemp -d)
     fi
-    results_failed_here=0
 }
 
 # results_add passed|failed COUNT NAME
@@ -23,10 +23,10 @@ results_add() {
     [[ $1 == passed ]] || results_failed_here=1
 }
 
-# results_run NAME COMMAND...: one test; the end of its output is shown only if it fails, what it says by results_figures in any
-# case. COMMAND may be a function, and the first command of it that fails ends it.
+# results_run NAME COMMAND...: runs one test. COMMAND may be a function, which stops at its first failing command.
+# Prints the end of the output if the test fails, and its results_figures lines if it passes.
 results_run() {
-    local name=$1 log=$results_dir/log
+    local name=$1 log=$results_dir/log.$BASHPID
     local -i start_us status
     shift
     start_us=$(now_us)
@@ -43,17 +43,33 @@ results_run() {
         grep '^figures: ' -- "$log" || true
     else
         results_add failed 1 "$name"
-        printf '%snot ok%s %s (%s s, exit %d)\n' "$tone_bad" "$tone_off" "$name" "$(elapsed "$start_us")" "$status"
-        tail -n "${SHOAL_LOG_LINES:-60}" -- "$log" | sed 's/^/    /'
+        # A single write keeps the report together when tests run in parallel.
+        cat <<<"${tone_bad}not ok$tone_off $name ($(elapsed "$start_us") s, exit $status)
+$(tail -n "${SHOAL_LOG_LINES:-60}" -- "$log" | sed 's/^/    /')"
     fi
     return 0
 }
 
-# results_figures TEXT...: what the test has measured, in one line.
+# results_spawn COMMAND...: runs a function or script that reports results in the background. Sets $!.
+results_spawn() {
+    (
+        results_failed_here=0
+        "$@"
+        exit "$results_failed_here"
+    ) &
+}
+
+# results_wait PID...: waits for commands that results_spawn started. results_end fails if one of them failed or died.
+results_wait() {
+    local pid
+    for pid in "$@"; do wait "$pid" || results_failed_here=1; done
+}
+
+# results_figures TEXT...: reports a measurement in one line.
 results_figures() { printf 'figures: %s\n' "$*"; }
 
-# results_meson FOLDER LOGNAME: adds what `meson test` left in FOLDER/meson-logs/LOGNAME.json; a test that was skipped or
-# never ran is a failure.
+# results_meson BUILD_DIRECTORY LOG_NAME: adds the results that `meson test` wrote to meson-logs/LOG_NAME.json. A test
+# that was skipped or never ran counts as failed.
 results_meson() {
     if [[ ! -s $1/meson-logs/$2.json ]]; then
         results_add failed 1 "meson test: nothing ran"
@@ -65,6 +81,9 @@ results_meson() {
 results_end() {
     local -i status=$results_failed_here
     if [[ -n $results_outer ]]; then
+        if ((status != 0)) && ! grep -q '^failed' "$SHOAL_RESULTS"; then
+            results_add failed 1 "a test script exited without reporting a result"
+        fi
         awk '$1 == "passed" { passed += $2 } $1 == "failed" { failed += $2; print "failed: " substr($0, length($1 $2) + 3) }
             END { printf "%d passed, %d failed\n", passed, failed; exit failed > 0 || passed == 0 }' "$SHOAL_RESULTS" || status=1
         unset SHOAL_RESULTS

@@ -1,0 +1,27 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2154 # expect_fail sets $output.
+# The check that the runner makes after every case (state.py) notices each kind of leak.
+
+case_the_verifier_names_what_a_case_leaves_behind() {
+    local leak
+    given_cluster
+    machine_exec m1 shoal create configmap forgotten
+    machine_exec m1 shoal label node m2 disk=ssd
+    machine_exec m1 shoal cordon m3
+    machine_exec m1 shoal access create guest --role view
+    lease m1 POST '' '{"metadata": {"name": "held"}, "spec": {"holderIdentity": "me", "leaseDurationSeconds": 60}}'
+    machine_exec m1 shoal image rm shoal.example/web:2
+    machine_exec m2 sh -c 'mkdir /tmp/disk && mount -t tmpfs disk /tmp/disk && nft add table ip extra'
+    machine_spawn m6 sleeper sleep 1000
+    machine_unheard m6 m1
+    machines_part m6
+    machine_signal m5 agent KILL
+    SHOAL_RESTORE_TIMEOUT=0 expect_fail 1 verify_cluster
+    for leak in 'object: ConfigMap default/forgotten' 'object: Node m2 [^ ].*"disk": "ssd"' 'object: Node m3 .*"unschedulable": true' \
+        'cluster: credential guest' 'cluster: lease held' 'm2 filesystem: file /tmp/disk' 'm2 filesystem: mount /tmp/disk' \
+        'm2 network: table ip extra' 'm6 process: sleep 1000' "m6 network: $(machine_address m1)" 'switch: port-m6 on bridge apart'; do
+        expect_match "the report" "left behind: $leak" "$output"
+    done
+    expect_match "the report" 'missing: m5 process: shoal agent.*missing: m1 image: shoal.example/web:2' "$output"
+    discard_cluster
+}

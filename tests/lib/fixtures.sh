@@ -1,0 +1,79 @@
+# shellcheck shell=bash
+# The clusters that the cases in tests/cluster run on. Source it after scripts/lib/cluster.sh.
+#
+# Consecutive cases share a cluster of five agents (m1 to m5) and one spare machine without an agent (m6). The file
+# $MACHINES_DIR/baseline holds the state of that cluster when it was new. It exists as long as the cluster can be reused.
+
+CLUSTER_SIZE=5
+read -ra agent_flags <<<"${SHOAL_AGENT_FLAGS:-}"
+fixture_images=(web-1 web-2 busybox-1)
+
+cluster_state() { /usr/bin/python3 -BS "$SHOAL_ROOT/tests/cluster/state.py" "$1" "$MACHINES_DIR" "$SHOAL_BIN"; }
+
+# given_cluster: provides the shared cluster, with the fixture images and no workloads. The case must restore it.
+given_cluster() {
+    if [[ ! -e $MACHINES_DIR/baseline ]]; then
+        _create_cluster
+        cluster_state record >"$MACHINES_DIR/baseline"
+    fi
+}
+
+# given_disposable_cluster: like given_cluster, for a case that makes permanent changes, such as adding a node or
+# rotating the key. The cluster is destroyed afterward, so no other case sees it.
+given_disposable_cluster() {
+    if [[ -e $MACHINES_DIR/baseline ]]; then
+        rm -- "$MACHINES_DIR/baseline"
+    else
+        _create_cluster
+        cluster_state record >/dev/null
+    fi
+}
+
+# discard_cluster: destroys the shared cluster. For a case that needs a cluster without history, or creates its own.
+discard_cluster() {
+    rm -f -- "$MACHINES_DIR/baseline"
+    machines_unmake
+}
+
+_create_cluster() {
+    local image
+    machines_unmake
+    machines_make $((CLUSTER_SIZE + 1))
+    cluster_start "$CLUSTER_SIZE" "${agent_flags[@]}"
+    for image in "${fixture_images[@]}"; do cluster_load_image "$SHOAL_CACHE/images/$image.tar"; done
+    machine_exec m1 shoal kubeconfig >/dev/null 2>&1 # Creates the administrator's credential.
+}
+
+# verify_cluster: fails, and names the differences, if the shared cluster does not return to its baseline.
+verify_cluster() { [[ ! -e $MACHINES_DIR/baseline ]] || cluster_state verify <"$MACHINES_DIR/baseline"; }
+
+# clear_scratch_files: empties the machines' logs and their shared directory, so that a case sees only its own output.
+clear_scratch_files() {
+    local log
+    [[ -e $MACHINES_DIR/baseline ]] || return 0
+    for log in "$MACHINES_DIR"/machines/*/log/*.log; do : >"$log"; done
+    find "$MACHINES_DIR/shared" -mindepth 1 -xdev -delete
+}
+
+# then_clean: waits until the deleted pods and their processes are gone.
+then_clean() { await_no_pods m1; }
+
+# reset_spare: reboots the spare machine with an empty data directory.
+reset_spare() {
+    machine_power_off m6
+    _machine_wait_gone m6
+    rm -rf -- "$(machine_dir m6)/disk/var-lib-shoal"
+    machine_power_on m6
+}
+
+# remove_added_images: removes the images that the case has loaded, pulled or built, after its pods have stopped.
+remove_added_images() {
+    local name image
+    await_no_pods m1
+    for name in $(cluster_names); do
+        for image in $(machine_exec "$name" shoal image list --no-headers | awk '$1 !~ /^</ { print $1 }'); do
+            [[ " ${fixture_images[*]/-/:} " == *" ${image#shoal.example/} "* ]] || machine_exec "$name" shoal image rm "$image"
+        done
+        machine_exec "$name" shoal image prune # Removes the images that have no name.
+    done
+}
