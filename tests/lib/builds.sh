@@ -1,18 +1,18 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2034 # sim_nodes is read by the scripts that source this.
-# What scripts/test and scripts/nightly share: the sanitized build, its tests, and seeds of the simulator on all
-# processors. Sourced after common.sh and results.sh.
+# shellcheck disable=SC2034 # The scripts that source this file read sim_nodes.
+# What scripts/test and scripts/nightly share: the sanitizer build, its test suites, and parallel simulator runs.
+# Source it after common.sh and results.sh.
 
 jobs=$(nproc)
-# Six virtual seconds of writes and faults a seed, then up to two minutes to settle.
+# Each seed simulates six seconds of writes and faults, and then gives the cluster up to two minutes to converge.
 sim_nodes=20 sim_duration_s=6
 
 export ASAN_OPTIONS=abort_on_error=1:detect_leaks=1:strict_string_checks=1
 export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
-# Check gives a test four seconds; sanitizers on a busy machine take longer.
+# Check's default timeout of four seconds is too short for sanitized tests on a busy machine.
 export CK_DEFAULT_TIMEOUT=60 CK_TIMEOUT_MULTIPLIER=4
 
-# A hundred test programs are linked: mold does that in a tenth of the time.
+# Builds everything with ASan and UBSan. mold links the many test programs much faster than the default linker.
 build_sanitize() {
     # shellcheck disable=SC2015
     [[ -f $SHOAL_BUILD_SANITIZE/build.ninja ]] || CC_LD=mold meson setup "$SHOAL_BUILD_SANITIZE" --buildtype=debug \
@@ -20,8 +20,8 @@ build_sanitize() {
     ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs"
 }
 
-# meson_suites LOGNAME OPTION...: its log is what counts, so its own status is ignored. One process more than there are
-# processors, because the tests of the runtime mostly wait.
+# meson_suites LOG_NAME OPTION...: runs `meson test` and takes the results from its log, not from its exit status. It
+# uses one process more than there are CPUs, because the tests of the runtime mostly wait.
 meson_suites() {
     local log=$1
     shift
@@ -31,7 +31,7 @@ meson_suites() {
     results_meson "$SHOAL_BUILD_SANITIZE" "$log"
 }
 
-# sim_seeds FIRST COUNT COMMAND...: one process a processor, each with its share of the seeds.
+# sim_seeds FIRST COUNT COMMAND...: runs COUNT seeds of the simulator, divided among one process per CPU.
 sim_seeds() {
     local -i first=$1 share=$(($2 / jobs)) rest=$(($2 % jobs)) index status=0
     local -a pids=()
