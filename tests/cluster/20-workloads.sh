@@ -82,7 +82,6 @@ case_delete_at_a_fourth_peer_removes_all_everywhere() {
 case_a_pod_runs_as_its_spec_says_and_confined() {
     local log
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -113,7 +112,6 @@ YAML
 
 case_a_container_that_exits_is_restarted_with_growing_pauses() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -132,7 +130,6 @@ YAML
 
 case_memory_above_the_limit_is_oom_killed_and_said() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -181,7 +178,6 @@ then_deleted() {
 
 case_a_program_that_does_not_exist_is_named() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod

@@ -38,7 +38,6 @@ end_world() {
 case_pods_reach_the_world_and_publish_ports() {
     local node
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     serve_world
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1

@@ -57,7 +57,6 @@ admitted() {
 case_network_policies_are_kept() {
     local port
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     talkers | machine_exec m1 shoal apply -f -
     await_ready m1 6
     expect_equal "without a policy" 2 "$(admitted stranger db)"
@@ -138,7 +137,6 @@ _flood_policies() {
 case_a_tenant_cannot_get_around_the_network_rules() {
     local machine victim address port link_local mac TENANT_PID second=198.51.100.2
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal create namespace bank
     _pod_on default tenant m1
     _pod_on bank victim m2

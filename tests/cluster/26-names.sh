@@ -31,7 +31,6 @@ asked() { machine_exec m1 curl -sS -m 5 "http://$asker:8080/cgi-bin/$1?$2" </dev
 case_pods_find_services_and_pods_by_name() {
     local node ip asker
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Service

@@ -16,7 +16,6 @@ _outside_answers() {
 case_services_lead_outside() {
     local asker
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     serve_world
     { names_asker && cat <<'YAML'; } | machine_exec m1 shoal apply -f -
 ---

@@ -59,7 +59,6 @@ echoes() { machine_exec "$1" sh -c 'for i in $(seq 12); do curl -sS -m 2 "$0" ||
 case_a_node_port_leads_to_the_network_of_another_machine() {
     local port name
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -90,7 +89,6 @@ YAML
 case_services_follow_their_policies() {
     local pod here there port address asker
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     { echo_pods 2 && echo --- && names_asker && cat <<'YAML'; } | machine_exec m1 shoal apply -f -
 ---
 apiVersion: v1

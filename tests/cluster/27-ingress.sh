@@ -198,7 +198,6 @@ name_at() {
 case_connections_outlive_agents() {
     local address port name
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     echo_pod | machine_exec m1 shoal apply -f -
     address=$(service_get m1 echo .spec.clusterIP)
     port=$(service_get m1 echo '.spec.ports[0].nodePort')
@@ -234,7 +233,6 @@ case_no_request_fails_while_everything_changes() {
     await_ready m1 3
     expect_soon 5 "every machine has the page" _page_everywhere "version 1"
     for name in $(cluster_names); do urls+=("http://$(machine_address "$name")/"); done
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     echo_pod | machine_exec m1 shoal apply -f -
     socket_open m6 socket "$(machine_address m1)" 80
     load_begin m6 --keep 300 "${urls[@]}"
@@ -379,7 +377,6 @@ _canary_is_stopped() {
 case_a_failing_canary_is_stopped() {
     local output
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     ingress_shop shoal.example/web:1 1 | machine_exec m1 shoal apply -f -
     ingress_broken | machine_exec m1 shoal apply -f -
     await_ready m1 2

@@ -29,7 +29,6 @@ _pod_cidr_is_refused() {
 case_a_machine_that_leaves_is_as_it_was() {
     local before name
     given_disposable_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m6 sh -c 'nft add table ip mine; nft add chain ip mine own; nft add rule ip mine own counter accept
         echo 0 >/proc/sys/net/ipv4/ip_forward; echo 0 >/proc/sys/net/ipv4/conf/all/accept_redirects'
     before=$(network_of m6)

@@ -39,7 +39,6 @@ case_each_pod_has_devices_of_its_own() {
     local n used
     given_cluster
     for n in 2 3; do accelerators | machine_exec "m$n" sh -c 'mkdir -p /run/cdi && cat > /run/cdi/gpu.json'; done
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     accelerated_pods | machine_exec m1 shoal apply -f -
     await_ready m4 4
     used=$(accelerators_used)

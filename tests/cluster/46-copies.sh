@@ -22,7 +22,6 @@ sleeps_on() { [[ $(machine_pids "$1" | xargs -I{} cat /proc/{}/cmdline 2>/dev/nu
 case_a_copy_of_a_disk_is_rejected_until_it_takes_over() {
     local spare=m$((CLUSTER_SIZE + 1))
     given_disposable_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m2
     machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: Pod, metadata: {name: writer}, spec: {nodeName: m2,
         terminationGracePeriodSeconds: 1, containers: [{name: c, image: "shoal.example/busybox:1", command: [sleep, "4646"]}]}}'
     expect_soon 20 "the pod runs" sleeps_on m2

@@ -50,7 +50,6 @@ case_noise_at_the_port_is_counted_and_changes_nothing() {
 # From a pod no connection to the port of a member comes about, be it its own node or another.
 case_a_pod_does_not_reach_the_port_of_the_members() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<YAML
 apiVersion: v1
 kind: Pod

@@ -50,7 +50,6 @@ case_unknown_commands_and_names_are_told() {
 case_a_compose_project_runs_on_the_cluster() {
     local n
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal convert -f "$SHOAL_ROOT/examples/compose/compose.yaml" | machine_exec m2 shoal apply -f - ||
         fail "the manifests are not taken"
     expect_soon 20 "its pods are ready" eval '[[ $(pods m3 "[.items[] | select(ready)] | length") == 4 ]]'

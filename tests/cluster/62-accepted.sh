@@ -13,7 +13,6 @@ case_every_example_becomes_ready() {
     local file
     local -a files=()
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     # The image of database.yaml is built by tests/nightly/shop, which runs it; that of mlflow.yaml is in a registry.
     for file in "$SHOAL_ROOT"/examples/*.yaml; do [[ $file == */@(database|mlflow).yaml ]] || files+=("$file"); done
     for file in "${files[@]}"; do
@@ -22,7 +21,6 @@ case_every_example_becomes_ready() {
     await 60 eval '[[ -z $(not_ready) ]]' || fail "not Ready: $(not_ready; machine_exec m1 shoal get pods -A -o wide)"
     expect_match "what runs" "hello.*web" "$(machine_exec m1 shoal get pods -A -o name | tr '\n' ' ')"
     for file in "${files[@]}"; do machine_exec m3 shoal delete -f "$file"; done
-    then_clean
     remove_added_images
 }
 

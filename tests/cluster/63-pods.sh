@@ -7,7 +7,6 @@
 case_a_pod_has_its_group_its_folders_and_its_hooks() {
     local said
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: ConfigMap
@@ -63,7 +62,6 @@ YAML
 # What a sidecar writes shows the order: before the main container, and to its end, after it.
 case_a_sidecar_runs_beside_the_others_to_their_end() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -96,7 +94,6 @@ YAML
 
 case_containers_share_what_the_pod_says_for_as_long_as_it_says() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -141,7 +138,6 @@ YAML
 # DNS, variables tell the pod where the Services of its namespace are.
 case_a_pod_is_asked_by_tls_and_sees_later_mounts_and_services() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m2
     machine_exec m2 sh -c 'mkdir /tmp/media && mount --bind /tmp/media /tmp/media && mount --make-shared /tmp/media'
     machine_exec m2 shoal apply -f - <<'YAML'
 apiVersion: v1
@@ -178,7 +174,6 @@ YAML
 case_a_pod_has_users_of_its_own() {
     local uid
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Secret

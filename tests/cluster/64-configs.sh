@@ -14,7 +14,6 @@ logs_say() { machine_exec m3 shoal logs reader | grep -qx "$1"; }
 
 case_a_pod_reads_its_config_and_sees_it_change() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -44,7 +43,6 @@ follower_says() { [[ $(machine_exec m3 shoal logs "$(pods m3 '[.items[] | select
 
 case_a_deployment_restarts_when_its_config_changes() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_settings debug
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: apps/v1
@@ -77,7 +75,6 @@ disks_with() { grep -rlaF -e "$1" -e "$(printf %s "$1" | base64)" "$MACHINES_DIR
 
 case_a_pod_reads_its_secret_and_no_disk_shows_it() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -115,7 +112,6 @@ case_a_secret_and_a_config_hold_one_mebibyte() {
     local files=$MACHINES_DIR/shared sum
     given_cluster
     kubectl_start "${KUBECTL:-}"
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     head -c 1048576 /dev/urandom >"$files/full"
     head -c 1048577 /dev/urandom >"$files/over"
     sum=$(md5sum <"$files/full" | cut -d' ' -f1)

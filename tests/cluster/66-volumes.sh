@@ -35,7 +35,6 @@ diary_node() { pods m1 '[.items[] | select(ready) | .spec.nodeName] | join(" ")'
 case_a_volume_outlives_its_pods_and_keeps_them_on_its_machine() {
     local node other
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     expect_match "what it waits for is foreseen" '1 pod waits: persistentvolumeclaim "absent" not found' "$(machine_exec m2 shoal plan -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -74,7 +73,6 @@ no_volumes() { [[ -z $(machine_exec m2 shoal get pv -o name) ]]; }
 case_a_volume_of_another_claim_is_not_mounted() {
     local volume other
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
     volume=$(machine_exec m1 shoal get pvc diary -o json | jq -r .spec.volumeName)
@@ -98,7 +96,6 @@ case_a_retained_volume_is_claimed_again() {
     local volume
     given_cluster
     kubectl_start
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
     expect_soon 10 "the claim is bound" eval 'machine_exec m1 shoal get pvc diary | grep Bound'
@@ -120,7 +117,6 @@ case_a_retained_volume_is_claimed_again() {
 case_a_volume_moves_with_its_data() {
     local node other said
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
     node=$(diary_node)
@@ -147,7 +143,6 @@ _diary_is_moving() { machine_exec m1 shoal get volumebindings -o json | grep -q 
 case_a_node_is_emptied_and_an_interrupted_move_cancels_itself() {
     local node other said
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_diary 's/terminationGracePeriodSeconds: 0/terminationGracePeriodSeconds: 4/'
     expect_soon 20 "the first pod" diary_says 1
     node=$(diary_node)
@@ -178,7 +173,6 @@ case_a_node_is_emptied_and_an_interrupted_move_cancels_itself() {
 case_a_claim_begins_with_the_data_of_a_snapshot() {
     local node
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
     node=$(diary_node)
@@ -214,7 +208,6 @@ _tuesday_says() { machine_exec m3 shoal logs tuesday | tr '\n' ' ' | sed 's/ $//
 
 case_a_claim_gets_the_folder_that_a_user_describes() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m3 sh -c 'mkdir -p /var/lib/photos; echo "of m3" >/var/lib/photos/name'
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1

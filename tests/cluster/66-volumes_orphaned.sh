@@ -13,7 +13,6 @@ _no_manifest_is_stale() { ! grep -q '"stale":true' "$(data_of "$1")"/volumes/*/a
 given_a_diary_on_m2() {
     discard_cluster # These cases count the volumes in the trash, which earlier cases have filled.
     given_disposable_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_diary 's/^      terminationGrace/      affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, preference: {matchExpressions: [{key: kubernetes.io\/hostname, operator: In, values: [m2]}]}}]}}\n&/'
     expect_soon 20 "the first pod" diary_says 1
     expect_equal "its node" m2 "$(diary_node)"
@@ -94,7 +93,6 @@ case_an_orphaned_volume_is_adopted_and_missing_data_never_starts_empty() {
 
 case_an_older_image_of_a_disk_does_not_start_a_later_volume_empty() {
     given_disposable_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m2 shoal backup /var/lib/shoal/before --with-keys
     apply_diary 's/^      terminationGrace/      nodeSelector: {kubernetes.io\/hostname: m2}\n&/'
     expect_soon 20 "the first pod" diary_says 1

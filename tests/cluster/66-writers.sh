@@ -27,7 +27,6 @@ _expect_start() { # NUMBER WHAT
 case_a_pod_waits_for_the_one_that_it_replaces() {
     local node
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     _writer_claim ReadWriteOnce | machine_exec m1 shoal apply -f -
     expect_match "a rolling update" "Warning: a rolling update of writer" "$(_writer Deployment | machine_exec m1 shoal apply -f - 2>&1)"
     _expect_start 1 "the first"
@@ -57,7 +56,6 @@ _bare_writer() { echo "{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: $
 case_read_write_once_pod_admits_one_pod() {
     local node
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     _writer_claim ReadWriteOncePod | machine_exec m1 shoal apply -f -
     _bare_writer first
     _expect_start 1 "the first"
@@ -75,7 +73,6 @@ case_read_write_once_pod_admits_one_pod() {
 case_a_claim_applied_on_both_sides_of_a_partition_keeps_its_data() {
     local manifest
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     manifest=$(printf '%s\n---\n%s\n' "$(_writer_claim ReadWriteOnce)" "$(_writer Deployment 'strategy: {type: Recreate},')")
     machines_part m5
     machine_exec m1 shoal apply -f - <<<"$manifest"

@@ -22,7 +22,6 @@ case_a_job_finishes_each_index_once() {
     local name
     given_cluster
     kubectl_start
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     expect_match "the plan" "2 pods start.*2 pods do not start now: .*parallelism" \
         "$(machine_exec m1 shoal plan -f "$SHOAL_ROOT/examples/sum.yaml")"
     sed 's|image: busybox:1|image: shoal.example/busybox:1|' "$SHOAL_ROOT/examples/sum.yaml" | machine_exec m1 shoal apply -f -
@@ -39,7 +38,6 @@ case_a_job_finishes_each_index_once() {
 case_a_job_fails_as_it_says() {
     given_cluster
     kubectl_start
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_job broken 'backoffLimit: 0' 'echo sorry; exit 3'
     apply_job fatal 'podFailurePolicy: {rules: [{action: FailJob, onExitCodes: {operator: In, values: [42]}}]}' 'exit 42'
     apply_job late 'activeDeadlineSeconds: 2' 'sleep 1000'
@@ -63,7 +61,6 @@ case_a_disruption_fails_a_job_only_by_its_rule() {
     local near='affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, preference:'
     near+=' {matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [m5]}]}}]}}'
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     apply_job deleted "$rule" 'sleep 1000'
     apply_job lost "$rule" 'sleep 1000' 'nodeName: m5'
     apply_job patient 'backoffLimit: 0' 'sleep 1000' "$near"
@@ -84,7 +81,6 @@ case_a_disruption_fails_a_job_only_by_its_rule() {
 case_a_gang_finds_its_master() {
     local log
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/training.yaml"
     machine_exec m2 shoal wait job/training --for=condition=Complete --timeout=60s ||
         fail "$(machine_exec m2 shoal describe pods; machine_exec m2 shoal status)"

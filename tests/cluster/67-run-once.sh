@@ -9,7 +9,6 @@ _status_mentions() { grep -q "$2" <<<"$(machine_exec "$1" shoal status)"; }
 case_run_once_work_survives_a_partition_and_a_power_cut() {
     local waiting
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<END
 {apiVersion: v1, kind: Pod, metadata: {name: once}, spec: {restartPolicy: Never, nodeName: m4, $_sleeper}}
 ---

@@ -4,7 +4,6 @@
 case_a_pipeline_deploys_what_is_good_enough() {
     local runs
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/examples/pipeline.yaml"
     expect_match "its steps" "test +Succeeded .*accuracy=1.00.*deploy +Succeeded" \
         "$(machine_exec m2 shoal pipeline run prices --name good --wait | tr '\n' ' ')"
@@ -25,7 +24,6 @@ case_a_pipeline_deploys_what_is_good_enough() {
 
 case_a_pipeline_finds_the_best_of_a_grid() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: shoal.dev/v1
 kind: Pipeline
@@ -60,7 +58,6 @@ YAML
 case_a_pipeline_hands_on_files() {
     local digest
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/examples/files.yaml"
     expect_match "its steps" "show +Succeeded" "$(machine_exec m2 shoal pipeline run words --name one --wait | tr '\n' ' ')"
     expect_match "what the last one saw" "hills sea 5 the .*read-only" "$(machine_exec m3 shoal pipeline logs one show | xargs)"
@@ -77,7 +74,6 @@ case_a_pipeline_hands_on_files() {
     expect_equal "files of a run that is there" 2 "$(_files_known m2)"
     machine_exec m1 shoal delete pipeline words
     expect_soon 10 "files go with the last run" _knows_no_files m3
-    then_clean
     remove_added_images
 }
 # shellcheck disable=SC2016 # the container expands it
@@ -117,7 +113,6 @@ _knows_no_files() { [[ $(_files_known "$1") == 0 ]]; }
 case_a_run_is_sent_to_mlflow() {
     local log=$MACHINES_DIR/shared/mlflow.log
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     cp -- "$SHOAL_ROOT/tests/cluster/mlflow.py" "$MACHINES_DIR/shared/"
     rm -f -- "$log"
     machine_spawn m6 mlflow python3 "$MACHINES_DIR/shared/mlflow.py" "$log"

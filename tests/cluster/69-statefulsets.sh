@@ -102,7 +102,6 @@ _claims_are() { [[ $(_claims m3) == "$1" ]]; }
 
 case_members_of_a_statefulset_find_their_own_data_again() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_diarists 2 Retain
     expect_soon 20 "the second member" _wrote db-1 db-1
     expect_equal "the volume that users see" data-db-1 \

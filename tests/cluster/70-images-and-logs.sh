@@ -24,7 +24,6 @@ YAML
     expect_match "the image that runs" '^sha256:[0-9a-f]{64}$' "$(pods m2 '.items[0].status.containerStatuses[0].imageID')"
     expect_match "images" "shoal.example/$tag:1" "$(machine_exec m3 shoal image list)"
     machine_exec m1 shoal delete pod late
-    then_clean
     remove_added_images
 }
 
@@ -41,7 +40,6 @@ case_a_broken_image_archive_is_refused() {
 case_logs_come_from_any_peer_and_can_be_followed() {
     local node asker lines
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -71,7 +69,6 @@ YAML
 case_logs_of_a_workload_come_as_one() {
     local pod
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: apps/v1
 kind: Deployment

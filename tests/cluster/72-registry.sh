@@ -117,7 +117,6 @@ spec:
 YAML
     await_ready m1 5
     machine_exec m1 shoal delete deployment once
-    then_clean
     remove_added_images
 }
 

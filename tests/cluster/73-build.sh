@@ -30,7 +30,6 @@ case_an_image_is_built_and_runs_anywhere() {
     given_cluster
     rm -rf -- "$context"
     make_context "$context"
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     told=$(machine_exec m1 shoal image build -t shoal.example/built:1 "$context")
     expect_match "the end" '^built shoal.example/built:1 sha256:' "$(tail -n 1 <<<"$told")"
     expect_equal "what it writes on another machine" $'hello from builder\napp\nworld' \
@@ -44,14 +43,12 @@ case_an_image_is_built_and_runs_anywhere() {
     expect_equal "steps that ran" $'11/11 RUN --network=none echo once more && touch mine' \
         "$(grep -E '^[0-9]+/[0-9]+ (RUN|COPY)' <<<"$told" | grep -v ' cached$')"
     expect_equal "containers and mounts that are left" 0 "$(machine_exec m1 sh -c 'grep -c /build/ /proc/mounts')"
-    then_clean
     remove_added_images
 }
 
 case_a_dockerfile_with_a_mistake_runs_nothing() {
     local context=$MACHINES_DIR/shared/mistakes line wanted
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     mkdir -p "$context"
     while IFS='|' read -r line wanted; do
         printf 'FROM shoal.example/busybox:1\nRUN touch %s/ran\n%s\n' "$context" "$line" >"$context/Dockerfile"
@@ -73,14 +70,12 @@ END
     printf 'FROM shoal.example/busybox:1\nRUN exit 7\n' >"$context/Dockerfile"
     expect_fail 1 machine_exec m1 shoal image build "$context"
     expect_match "a step that fails" 'Dockerfile:2: RUN: exit status 7' "$output"
-    then_clean
     remove_added_images
 }
 
 case_run_starts_one_container_and_ends_as_it_does() {
     local -i status=0
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m2 shoal run -e A=1 shoal.example/busybox:1 sh -c 'echo "A is $A"; exit 3' >"$MACHINES_DIR/said" || status=$?
     expect_equal "exit code" 3 "$status"
     expect_equal "output" 'A is 1' "$(<"$MACHINES_DIR/said")"

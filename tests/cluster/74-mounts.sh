@@ -9,7 +9,6 @@ mounts_of() { machine_exec "$1" grep -c -- "$2" /proc/self/mountinfo || true; }
 case_a_volume_has_the_files_of_an_image() {
     local model=model-$RANDOM
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     rm -f -- "$MACHINES_DIR/$model.tar"
     skopeo --insecure-policy copy -q "oci-archive:$SHOAL_CACHE/images/web-1.tar" \
         "oci-archive:$MACHINES_DIR/$model.tar:shoal.example/$model:1"
@@ -39,7 +38,6 @@ YAML
     await_ready m1 1
     expect_equal "what it reads then" "nginx" "$(machine_exec m1 shoal exec reader -- ls /model/usr/sbin)"
     machine_exec m1 shoal delete pod reader
-    then_clean
     remove_added_images
     expect_equal "mounts of the pod on its machine" 0 "$(mounts_of m5 /volumes/model)"
 }
@@ -48,7 +46,6 @@ YAML
 # gone.
 case_a_driver_mounts_for_others() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m2 sh -c 'mkdir /tmp/disks && mount --bind /tmp/disks /tmp/disks && mount --make-shared /tmp/disks'
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1

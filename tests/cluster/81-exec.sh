@@ -7,7 +7,6 @@ case_exec_reaches_a_pod_from_any_agent() {
     local name bytes=$MACHINES_DIR/shared/bytes
     local -i code=0
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -77,7 +76,6 @@ _kubectl_terminal() {
 
 case_a_terminal_is_attached_from_any_agent() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -129,7 +127,6 @@ STEPS
 case_files_are_copied_into_containers_and_out() {
     local folder=$MACHINES_DIR/shared/copies
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -162,7 +159,6 @@ YAML
 # Tools come in an image of their own; the pod goes on.
 case_a_running_pod_is_looked_into() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod

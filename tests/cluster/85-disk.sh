@@ -7,7 +7,6 @@ _pod() { machine_exec "$1" shoal get pods -o json | jq -r ".items[] | select(.me
 case_a_pod_beyond_its_limit_is_evicted_and_replaced_elsewhere() {
     local first
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: apps/v1
 kind: Deployment

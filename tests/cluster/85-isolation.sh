@@ -37,7 +37,6 @@ case_a_container_reaches_no_more_than_docker_lets_it() {
     given_cluster
     folder=$MACHINES_DIR/shared/reach
     crun_prepare
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     mkdir -p "$folder"
     gcc -O1 -static -D_GNU_SOURCE -o "$folder/reach" "$SHOAL_ROOT/tests/node/runtime/reach.c"
     # The node's namespaces, for the program to know them by.
@@ -61,7 +60,6 @@ case_a_container_reaches_no_more_than_docker_lets_it() {
 # The machine has the profile later than the pod.
 case_a_profile_of_the_machine_confines_a_container() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod

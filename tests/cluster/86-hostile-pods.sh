@@ -6,7 +6,6 @@ hostile_pod() { machine_exec m2 shoal get pod "$1" -o json | jq -r "$2"; }
 
 case_a_termination_message_that_is_not_utf8_is_repaired() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -26,7 +25,6 @@ YAML
 
 case_what_a_pod_writes_to_etc_hosts_counts_as_its_disk_usage() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -53,7 +51,6 @@ many_says() { machine_exec m3 shoal logs many | grep -qx "$1"; }
 # A job writes this many files, not the event loop.
 case_a_pod_gets_hundreds_of_config_files_and_sees_them_change() {
     given_cluster
-    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     apply_many_keys old
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
