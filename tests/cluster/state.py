@@ -103,8 +103,9 @@ def process_facts(machine):
     for directory in glob.glob(machine.root + "/proc/[0-9]*"):
         with contextlib.suppress(OSError):  # The process may exit at any time.
             command = read(directory + "/cmdline").replace("\0", " ").strip()
-            # The agent starts and stops its child processes, which are named shoal-*, on demand.
-            if command and not read(directory + "/comm").startswith("shoal-"):
+            # An agent starts and stops its helpers on demand. What a case starts has its parent outside the machine.
+            is_helper = command.startswith("shoal ") and "\nPPid:\t0\n" not in read(directory + "/status")
+            if command and not is_helper:
                 yield command
 
 
