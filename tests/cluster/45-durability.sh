@@ -92,7 +92,8 @@ case_a_torn_state_file_is_refused_and_replaced_by_the_others() {
     apply_namespace m1 shared --ack all
     machine_signal m3 agent KILL
     state=$(machine_dir m3)/disk/var-lib-shoal/state.mdb
-    dd if=/dev/urandom of="$state" bs=4096 seek=2 count=3 conv=notrunc status=none
+    # Every page after the two meta pages: which of them are in use depends on the cluster's history.
+    dd if=/dev/urandom of="$state" bs=4096 seek=2 count=$(($(stat -c %s "$state") / 4096 - 2)) conv=notrunc status=none
     truncate -s -4096 "$state"
     cluster_agent_spawn m3
     expect_soon 5 "the agent says that its file is damaged" eval 'grep -q "is damaged" "$(machine_log m3)"'
