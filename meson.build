@@ -31,7 +31,7 @@ gnu_source = ['-D_GNU_SOURCE']
 # Tests spend most of their time in the core, which sanitizers without any optimisation make very slow.
 core_args = get_option('optimization') == '0' and get_option('b_sanitize') != 'none' ? ['-Og'] : []
 
-# Third-party libraries, each with its reason in docs/dependencies.md.
+# Third-party libraries, each with its reason in docs/development/dependencies.md.
 sodium_dep = dependency('libsodium', static: static_exe)
 msgpack_dep = dependency('msgpack', static: static_exe)
 yaml_dep = dependency('yaml-0.1', static: static_exe)

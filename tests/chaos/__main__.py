@@ -1,4 +1,4 @@
-"""The operator chaos test. tests/nightly/chaos starts it, and docs/testing.md describes it."""
+"""The operator chaos test. tests/nightly/chaos starts it, and docs/development/testing.md describes it."""
 import argparse
 import datetime
 import os

@@ -1,4 +1,5 @@
-/* Scenario files: what is understood, and what is said of what is not. docs/simulator.md. */
+/* Scenario files: what is understood, and what is said of what is not.
+ * docs/development/simulator.md. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -214,7 +214,7 @@ static void read_expect(struct reader *reader)
     while (stats_metric_names[known] != NULL && strcmp(stats_metric_names[known], metric) != 0)
         known++;
     if (stats_metric_names[known] == NULL) {
-        report_error(reader, "unknown metric '%s'; see docs/simulator.md", metric);
+        report_error(reader, "unknown metric '%s'; see docs/development/simulator.md", metric);
         return;
     }
     (void)snprintf(statement->metric, sizeof(statement->metric), "%s", metric);
@@ -325,7 +325,7 @@ static void read_statement(struct reader *reader)
             report_error(reader, "nodes must come before all other statements");
         script->nodes = (uint32_t)take_count(reader, "a number of nodes", SIM_NODES_MAX);
     } else if (number == VERBS_COUNT) {
-        report_error(reader, "unknown statement '%s'; see docs/simulator.md", word);
+        report_error(reader, "unknown statement '%s'; see docs/development/simulator.md", word);
     } else if (script->statements_count == SCRIPT_STATEMENTS_MAX) {
         report_error(reader, "more than %d statements", SCRIPT_STATEMENTS_MAX);
     } else {

@@ -1,5 +1,5 @@
-/* Edge cases of who is who and which statement is newer. docs/edge-cases.md lists all edge cases,
- * with their tests. "Fails without" names the code whose removal makes the test fail;
+/* Edge cases of who is who and which statement is newer. docs/development/edge-cases.md lists all
+ * edge cases, with their tests. "Fails without" names the code whose removal makes the test fail;
  * scripts/edge-mutations removes it and sees that. */
 #include "cluster.h"
 

@@ -1,4 +1,4 @@
-/* Edge cases of the network and of starting: see docs/edge-cases.md and the head of
+/* Edge cases of the network and of starting: see docs/development/edge-cases.md and the head of
  * test_edge_identity.c. */
 #include "cluster.h"
 

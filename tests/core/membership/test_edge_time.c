@@ -1,4 +1,4 @@
-/* Edge cases of time: see docs/edge-cases.md and the head of test_edge_identity.c. */
+/* Edge cases of time: see docs/development/edge-cases.md and the head of test_edge_identity.c. */
 #include "cluster.h"
 
 #include <check.h>

@@ -1,5 +1,5 @@
-/* Edge cases that only a whole brain shows: docs/edge-cases.md. "Fails without" names the code
- * whose removal makes the test fail; scripts/edge-mutations removes it and sees that. */
+/* Edge cases that only a whole brain shows: docs/development/edge-cases.md. "Fails without" names
+ * the code whose removal makes the test fail; scripts/edge-mutations removes it and sees that. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
