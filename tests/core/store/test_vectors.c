@@ -1,9 +1,4 @@
-/*
- * proto/state.vectors against the store: another implementation that computes these values agrees
- * with our digests. object KEY UID HLC NODE live|deleted = HASH HIGH ITEM claim|status|complete
- * NODE POD GENERATION SEQ = HASH HIGH ITEM          (POD "-" for none) root RECORDS = ROOT (of the
- * first so many lines, RECORDS a number) All numbers in hex.
- */
+/* Checks the digests of the store against proto/state.vectors, which describes its own format. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -80,7 +75,7 @@ static void take_t2(const char *const words[static 9])
     uint64_t before[STORE_BUCKETS_COUNT];
     store_digest(store, before);
     ck_assert_uint_eq(number(words[7]), generation);
-    if (strcmp(words[0], "claim") == 0) {
+    if (strcmp(words[0], "assignment") == 0) {
         struct wire_assignment claim = make_claim(node, generation, seq, 0, 9, 0);
         parse_uid(words[2], claim.pod_uid);
         ck_verdict(put_claim(store, 0, &claim), STORE_NEW);
