@@ -101,8 +101,8 @@ START_TEST(a_terminal_outlives_those_who_look_at_it)
               false);
     rig_wait_log(&rig, 1, "early");
     attach(&talk, &rig);
+    runtime_exec_resize(talk.exec, 33, 99); /* Before the streams have arrived. */
     hear(&talk, "early\r\n/dev/pts/0\r\n");
-    runtime_exec_resize(talk.exec, 33, 99);
     say(&talk, "one\n");
     hear(&talk, "got one\r\n33 99\r\n");
     attach(&other, &rig);

@@ -38,7 +38,8 @@ struct runtime_exec {
     int channel_fd;
     struct stream streams[STREAMS_COUNT];
     unsigned handles_count;
-    struct buf early; /* Input written before the streams arrived. */
+    struct buf early;    /* Input written before the streams arrived. */
+    struct winsize size; /* The latest terminal size. Zero rows until the client has sent one. */
     bool terminal, connected, paused;
     bool attached; /* Attached to the container's main process. */
     bool input_ended;
@@ -257,13 +258,19 @@ void runtime_exec_close_input(struct runtime_exec *exec)
     close_input(exec);
 }
 
+/* Does nothing until the streams have arrived. connect_streams() then calls it again. */
+static void apply_size(const struct runtime_exec *exec)
+{
+    uv_os_fd_t fd = -1;
+    if (exec->terminal && exec->size.ws_row > 0 && exec->streams[STREAM_IN].is_open &&
+        uv_fileno((const uv_handle_t *)&exec->streams[STREAM_IN].pipe, &fd) == 0)
+        (void)ioctl(fd, TIOCSWINSZ, &exec->size);
+}
+
 void runtime_exec_resize(struct runtime_exec *exec, uint16_t rows, uint16_t columns)
 {
-    const struct winsize size = {.ws_row = rows, .ws_col = columns};
-    uv_os_fd_t fd = -1;
-    if (exec->terminal && exec->streams[STREAM_IN].is_open &&
-        uv_fileno((const uv_handle_t *)&exec->streams[STREAM_IN].pipe, &fd) == 0)
-        (void)ioctl(fd, TIOCSWINSZ, &size);
+    exec->size = (struct winsize){.ws_row = rows, .ws_col = columns};
+    apply_size(exec);
 }
 
 /* ---- Starting */
@@ -283,6 +290,7 @@ static void connect_streams(struct runtime_exec *exec, const int *fds, size_t co
         stream->reads = i != STREAM_IN || (exec->terminal && !exec->attached);
     }
     exec->connected = true;
+    apply_size(exec);
     exec->early = BUF_INIT;
     exec->input_ended = false;
     runtime_exec_write(exec, (struct bytes){early.data, early.size_bytes});
