@@ -58,16 +58,17 @@ void metrics_counter_each(void *context, counter_each each, void *user)
     each_stream(stats, each, user);
     each(user,
          &(struct api_counter){
-             "turn_longest_us",
+             "event_loop_longest_us",
              "Longest event loop iteration in the last 30 to 60 seconds; pings may wait this long.",
              iterations_longest_us(&agent->iterations), true});
     each(user, &(struct api_counter){
-                   "turn_longest_cpu_us",
+                   "event_loop_longest_cpu_us",
                    "Most CPU time used by one event loop iteration in the last 30 to 60 seconds.",
                    iterations_longest_cpu_us(&agent->iterations), true});
-    each(user, &(struct api_counter){
-                   "turn_stalls", "Event loop iterations that took more than 200 ms of CPU time.",
-                   agent->iterations.stalls_count, false});
+    each(user,
+         &(struct api_counter){"event_loop_stalls",
+                               "Event loop iterations that took more than 200 ms of CPU time.",
+                               agent->iterations.stalls_count, false});
 }
 
 void metrics_rejected_each(void *context,

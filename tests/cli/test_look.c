@@ -402,7 +402,7 @@ START_TEST(test_gossip_trace)
          .body = "{\"wallMs\":3723004,\"event\":\"ping\",\"direction\":\"in\",\"peer\":\"m1\","
                  "\"detail\":\"ping seq=3\"}\n"
                  "{\"event\":\"lost\",\"count\":7}\n"
-                 "{\"wallMs\":3723005,\"event\":\"dead\",\"direction\":\"here\",\"peer\":\"m3\","
+                 "{\"wallMs\":3723005,\"event\":\"dead\",\"direction\":\"local\",\"peer\":\"m3\","
                  "\"detail\":\"gone\\u001b[2J\"}\n"}};
     struct fake_run run = FAKE_RUN(script, "gossip", "trace", "--for", "2s", "--node", "m 2");
     ck_assert_str_eq(run.out, "01:02:03.004  m1           -> ping         ping seq=3\n"

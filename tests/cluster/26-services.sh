@@ -42,8 +42,8 @@ table ip cut {
 RULES
     expect_fail 1 machine_exec m1 shoal net check
     machine_exec m4 nft delete table ip cut
-    expect_match "the pair" "m5 +machine +m4 +no response within 1 s" "$output"
-    expect_no_match "others" "m[1-4] +(machine|pods) +m" "$output"
+    expect_match "the pair" "m5 +node +m4 +no response within 1 s" "$output"
+    expect_no_match "others" "m[1-4] +(node|pods) +m" "$output"
 }
 
 case_services_work_from_everywhere() {

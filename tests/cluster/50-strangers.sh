@@ -3,7 +3,7 @@
 # Who does not hold the cluster's key changes nothing, and is counted.
 
 # refused_by VIA: how many datagrams and streams it counts as refused, of all reasons together.
-refused_by() { machine_exec "$1" shoal gossip status -o json | jq '[.refused[]] | add // 0'; }
+refused_by() { machine_exec "$1" shoal gossip status -o json | jq '[.rejected[]] | add // 0'; }
 
 case_another_clusters_token_is_refused_and_counted() {
     local before

@@ -69,11 +69,11 @@ def main():
     table.add("  of it heap, files: median", town.rss_parts())
 
     since = fill(town, table, objects, claims)
-    equal = town.await_equal(1200, lambda status: status["protocol"]["claims"] >= claims - claims % REPLICAS)
+    equal = town.await_equal(1200, lambda status: status["protocol"]["assignments"] >= claims - claims % REPLICAS)
     table.add("after the first Deployment: all claimed, all hashes equal", seconds_of(time.monotonic() - since if equal != NEVER else NEVER))
     table.add("  processors busy meanwhile", f"{cpu_busy():.0f} %")
     protocol = status_of(town)
-    table.add("objects, claims held by each", f"{protocol['objects']} {protocol['claims']}")
+    table.add("objects, claims held by each", f"{protocol['objects']} {protocol['assignments']}")
     town.pass_time(REST_S)
     full = town.rss()
     table.add("RSS full: min, median, max, MiB", of_all(full))

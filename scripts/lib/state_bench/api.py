@@ -133,10 +133,10 @@ def measure_storm(town, table, seconds):
     doubts = health(town) - before
     table.add(f"{LISTERS} clients list for {seconds} s: lists", f"{len(lists)}")
     table.add("  new TLS connections a second, all served", f"{len(served) / seconds:.0f}", f"{TLS_A_SECOND}")
-    table.add("  longest turn of the loop", f"{net['turn_longest_us'] / 1000:.1f} ms")
-    table.add("  most processor time of a turn", f"{net['turn_longest_cpu_us'] / 1000:.1f} ms", "<= 20 ms")
+    table.add("  longest turn of the loop", f"{net['event_loop_longest_us'] / 1000:.1f} ms")
+    table.add("  most processor time of a turn", f"{net['event_loop_longest_cpu_us'] / 1000:.1f} ms", "<= 20 ms")
     table.add("  members suspected or declared dead", f"{doubts}", "0")
-    return net["turn_longest_cpu_us"] <= TURN_US_MAX and doubts == 0 and served and all(served)
+    return net["event_loop_longest_cpu_us"] <= TURN_US_MAX and doubts == 0 and served and all(served)
 
 
 def measure_watches(town, table):
@@ -164,7 +164,7 @@ def main():
     table.add("load of this machine before", load())
     town.start_all()
     fill(town, table, pods // REPLICAS, pods)
-    equal = town.await_equal(600, lambda status: status["protocol"]["claims"] >= pods - pods % REPLICAS)
+    equal = town.await_equal(600, lambda status: status["protocol"]["assignments"] >= pods - pods % REPLICAS)
     if equal == NEVER:
         raise SystemExit("the members do not agree")
     cpu_busy()

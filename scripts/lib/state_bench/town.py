@@ -121,7 +121,7 @@ class Town(fleets.Fleet):
             if time.monotonic() > told + 10:
                 told = time.monotonic()
                 protocol = first["protocol"] if first else {}
-                say(f"      {told - since:.0f} s: {protocol.get('objects')} objects, {protocol.get('claims')} claims at the first")
+                say(f"      {told - since:.0f} s: {protocol.get('objects')} objects, {protocol.get('assignments')} claims at the first")
             if first and wanted(first):
                 # The one that differed last is asked first.
                 order = [last] + [machine for machine in self.running()[1:] if machine is not last]
@@ -134,7 +134,7 @@ class Town(fleets.Fleet):
 
     def await_claims(self, machine, count):
         until = time.monotonic() + 300
-        while (self.shoal.status(machine) or {"protocol": {"claims": 0}})["protocol"]["claims"] < count:
+        while (self.shoal.status(machine) or {"protocol": {"assignments": 0}})["protocol"]["assignments"] < count:
             if time.monotonic() > until:
                 raise SystemExit(f"{machine.name} does not adopt its pods")
             self.pass_time(0.2)

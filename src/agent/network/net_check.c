@@ -30,7 +30,7 @@
 #define KNOWN_NAME "kubernetes.default.svc." CLUSTER_DOMAIN
 
 struct probe {
-    char what[16]; /* "machine", "pods", "names", "service", "node port", "outside" */
+    char what[16]; /* "node", "pods", "dns", "service", "node port", "external" */
     char to[320];
     struct sockaddr_in at;
     const char *hint; /* A description of the network path, or NULL. */
@@ -96,13 +96,13 @@ static bool add_member(void *context, const struct core_member *member)
     memcpy(node.ip, record->address.ip, sizeof(node.ip));
     struct probe *probes[2] = {NULL, NULL};
     if (!member->self && address_is_ipv4(&node)) {
-        probes[0] = add(check, "machine", number_of(node.ip), record->address.port);
+        probes[0] = add(check, "node", number_of(node.ip), record->address.port);
         (void)snprintf(probes[0]->to, sizeof(probes[0]->to), "%.*s", (int)record->name.size_bytes,
                        (const char *)record->name.data);
     }
     if (subnet_decode(record->pod_subnet, &subnet)) {
         probes[1] =
-            add(check, member->self ? "names" : "pods", number_of(subnet.network.ip) + 1, DNS_PORT);
+            add(check, member->self ? "dns" : "pods", number_of(subnet.network.ip) + 1, DNS_PORT);
         (void)snprintf(probes[1]->to, sizeof(probes[1]->to), "%.*s", (int)record->name.size_bytes,
                        (const char *)record->name.data);
         probes[1]->hint = member->self ? "the DNS server (shoal edge) does not respond"
@@ -303,7 +303,7 @@ static bool has_route_outside(void)
 static json_t *external_to_json(const struct agent *agent)
 {
     struct core_member self;
-    json_t *json = json_pack("{s:s, s:s}", "what", "outside", "to", "external networks");
+    json_t *json = json_pack("{s:s, s:s}", "what", "external", "to", "external networks");
     if (core_member(agent->core, agent->identity.id, &self) && self.network_problem.size_bytes > 0)
         (void)json_object_set_new(
             json, "error",

@@ -196,7 +196,7 @@ void step_files_adjust_status(struct agent *agent, struct agent_pod *pod, struct
         pod_status_prepend_message(report, status, line);
     } else if (read_text(fd, "trouble", report->problem)) {
         status->state = WIRE_ASSIGNMENT_STATE_FAILED;
-        status->reason = "FilesNotKept";
+        status->reason = "OutputsNotSaved";
         status->message = report->problem;
     } else {
         status->state = WIRE_ASSIGNMENT_STATE_RUNNING;

@@ -1,4 +1,5 @@
 /* /shoal/v1/gossip: membership and gossip statistics, as seen by this node. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -48,7 +49,7 @@ static bool add_member(void *context, const struct core_member *member)
         (int)member->self, "generation", (json_int_t)member->record->generation, "incarnation",
         (json_int_t)member->record->incarnation, "rttUs", (json_int_t)member->rtt_us,
         "inStateForMs", (json_int_t)(now_boot_ms - member->since_boot_ms), "accusers", accusers,
-        "software", present_text(member->record->software), "claimsComplete",
+        "software", present_text(member->record->software), "assignmentsComplete",
         (int)member->assignments_complete);
     add_ago(json, "lastHeardMsAgo", now_boot_ms, member->last_heard_boot_ms);
     add_ago(json, "digestEqualMsAgo", now_boot_ms, member->digest_equal_boot_ms);
@@ -98,7 +99,7 @@ static json_t *rejected_of(const struct api_host *host, const struct core_stats 
                    stats->rejected_by_verdict[verdict]);
         undecoded += stats->rejected_by_verdict[verdict];
     }
-    add_reason(rejected, "messages", "nonsense", stats->messages_rejected - undecoded);
+    add_reason(rejected, "messages", "invalid", stats->messages_rejected - undecoded);
     add_reason(rejected, "records", "forged", stats->records_forged);
     add_reason(rejected, "records", "implausible", stats->records_implausible);
     add_reason(rejected, "messages", "banned", stats->banned_rejected);
@@ -114,10 +115,16 @@ static void add_key(void *user, uint8_t key_id, bool primary)
 static json_t *protocol_of(const struct core_stats *stats)
 {
     json_t *protocol = json_object();
-    for (size_t i = 0; i < stat_infos_count(); i++)
-        (void)json_object_set_new(
-            protocol, stat_infos_at(i)->json,
-            json_integer((json_int_t)stat_info_value(stat_infos_at(i), stats)));
+    struct buf key = BUF_INIT;
+    for (size_t i = 0; i < stat_infos_count(); i++) {
+        const struct stat_info *info = stat_infos_at(i);
+        buf_clear(&key);
+        for (const char *c = info->name; *c != '\0'; c++) /* "probes_sent" becomes "probesSent". */
+            buf_append_byte(&key, (uint8_t)(*c == '_' ? toupper(*++c) : *c));
+        (void)json_object_set_new(protocol, buf_text(&key),
+                                  json_integer((json_int_t)stat_info_value(info, stats)));
+    }
+    buf_fini(&key);
     return protocol;
 }
 
@@ -135,7 +142,7 @@ static json_t *clock_of(const struct core *core)
     struct core_clocks clocks;
     core_clocks(core, &clocks);
     json_t *json = json_pack("{s:I, s:i, s:b}", "aheadMs", (json_int_t)clocks.ahead_ms, "peers",
-                             (int)clocks.peers_count, "writesRefused", (int)clocks.rejects_writes);
+                             (int)clocks.peers_count, "writesRejected", (int)clocks.rejects_writes);
     if (clocks.last_writer != 0)
         (void)json_object_set_new(json, "lastWriterAhead",
                                   json_pack("{s:o, s:I}", "node", id_of(clocks.last_writer),
@@ -176,9 +183,10 @@ void gossip_handle(struct api_connection *connection)
             "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
             "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
             "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
-            "holding", (int)stats.holding, "synced", (int)core_synced(host->core(host->context)),
-            "hasState", (int)core_has_synchronized(host->core(host->context)), "members",
-            members.items, "protocol", protocol_of(&stats), "net", net, "refused",
-            rejected_of(host, &stats), "keys", keys, "coordinate", coordinate_json(&coordinate),
-            "clock", clock_of(host->core(host->context)), "limits", limits_of(host)));
+            "failoverPaused", (int)stats.holding, "synced",
+            (int)core_synced(host->core(host->context)), "hasState",
+            (int)core_has_synchronized(host->core(host->context)), "members", members.items,
+            "protocol", protocol_of(&stats), "net", net, "rejected", rejected_of(host, &stats),
+            "keys", keys, "coordinate", coordinate_json(&coordinate), "clock",
+            clock_of(host->core(host->context)), "limits", limits_of(host)));
 }

@@ -14,7 +14,7 @@ struct ring_view {
     struct core_key keys[CORE_KEYS_MAX];
     size_t keys_count;
     json_t *confirmed[CORE_KEYS_MAX], *missing[CORE_KEYS_MAX], *sealing[CORE_KEYS_MAX];
-    json_t *away;
+    json_t *unreachable;
     bool settled; /* Every live node has the same keys as this one. */
 };
 
@@ -45,7 +45,7 @@ static bool add_holder(void *context, const struct core_member *member)
     if (member->banned || record == NULL || member->status == CORE_MEMBER_LEFT)
         return true;
     if (!is_live) {
-        (void)json_array_append_new(view->away, present_text(record->name));
+        (void)json_array_append_new(view->unreachable, present_text(record->name));
         return true;
     }
     view->settled = view->settled && record->keys_count == view->keys_count;
@@ -64,7 +64,7 @@ static bool add_holder(void *context, const struct core_member *member)
 static json_t *present_ring(struct api *api)
 {
     struct core *core = api->host.core(api->host.context);
-    struct ring_view view = {.api = api, .away = json_array(), .settled = true};
+    struct ring_view view = {.api = api, .unreachable = json_array(), .settled = true};
     json_t *keys = json_array();
     core_each_key(core, add_key, &view);
     core_each_member(core, add_holder, &view);
@@ -77,8 +77,8 @@ static json_t *present_ring(struct api *api)
                                           : "installed",
                       "created", present_time(view.keys[i].created_wall_ms), "confirmed",
                       view.confirmed[i], "missing", view.missing[i], "sealing", view.sealing[i]));
-    return json_pack("{s:s, s:o, s:o, s:b}", "kind", "KeyRing", "keys", keys, "away", view.away,
-                     "settled", (int)view.settled);
+    return json_pack("{s:s, s:o, s:o, s:b}", "kind", "KeyRing", "keys", keys, "unreachable",
+                     view.unreachable, "settled", (int)view.settled);
 }
 
 void keys_list(struct api_connection *connection)

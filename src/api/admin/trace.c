@@ -47,11 +47,11 @@ static void send_line(struct trace *trace, json_t *json)
 static json_t *event_of(struct api *api, const struct api_event *event)
 {
     static const char *const directions[] = {
-        [EFFECT_HERE] = "here", [EFFECT_IN] = "in", [EFFECT_OUT] = "out"};
+        [EFFECT_HERE] = "local", [EFFECT_IN] = "in", [EFFECT_OUT] = "out"};
     char name[256], id[17];
     json_t *json = json_pack(
         "{s:I, s:s, s:s, s:o}", "wallMs", (json_int_t)api->host.now(api->host.context).wall_ms,
-        "event", event->what[0] != '\0' ? event->what : "remark", "direction",
+        "event", event->what[0] != '\0' ? event->what : "note", "direction",
         directions[event->direction], "detail",
         present_text((struct bytes){(const uint8_t *)event->text, strlen(event->text)}));
     if (event->node == 0)

@@ -80,11 +80,12 @@ static const char *text_of(const json_t *json, const char *name)
 
 static json_t *present(const struct api *api, const char *name, const json_t *credential)
 {
-    return json_pack(
-        "{s:s, s:s, s:s, s:s, s:i, s:o, s:b}", "name", name, "role", text_of(credential, "role"),
-        "namespace", text_of(credential, "namespace"), "by", text_of(credential, "by"), "tokens",
-        (int)json_array_size(json_object_get(credential, "tokens")), "ends",
-        present_time(expiry_of(credential)), "ended", (int)(expiry_of(credential) <= now_of(api)));
+    return json_pack("{s:s, s:s, s:s, s:s, s:i, s:o, s:b}", "name", name, "role",
+                     text_of(credential, "role"), "namespace", text_of(credential, "namespace"),
+                     "by", text_of(credential, "by"), "tokens",
+                     (int)json_array_size(json_object_get(credential, "tokens")), "expires",
+                     present_time(expiry_of(credential)), "expired",
+                     (int)(expiry_of(credential) <= now_of(api)));
 }
 
 struct listing {
@@ -110,7 +111,7 @@ void credentials_list(struct api_connection *connection)
     struct listing listing = {.connection = connection, .items = json_array()};
     core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, add_item, &listing);
     respond_json(connection, 200,
-                 json_pack("{s:s, s:o}", "kind", "AccessList", "items", listing.items));
+                 json_pack("{s:s, s:o}", "kind", "CredentialList", "items", listing.items));
 }
 
 /* ---- Writing */

@@ -321,6 +321,6 @@ json_t *ingress_status(struct api *api, const struct core_object *object)
     if (error.code == 0)
         model_ingress_fini(&ingress);
     return json_pack("{s:{s:o}, s:{s:o, s:o*, s:o}}", "loadBalancer", "ingress", nodes, "shoal",
-                     "problems", problems, "canary", canary, "requestsHere",
+                     "problems", problems, "canary", canary, "localRequests",
                      count_requests(api, object->key));
 }

@@ -100,8 +100,8 @@ static json_t *conditions(const struct core_member *member, struct instant now)
     json_t *disk = is_safe ? condition("SafeMode", member->pressure, "AgentInSafeMode", "", ready)
                            : condition("DiskPressure", member->pressure, "NodeHasDiskPressure",
                                        "NodeHasNoDiskPressure", ready);
-    json_t *network = condition("NetworkUnavailable", member->network_problem, "PodsAreCutOff",
-                                "PodsReachOtherMachines", ready);
+    json_t *network = condition("NetworkUnavailable", member->network_problem,
+                                "PodNetworkUnreachable", "PodNetworkReachable", ready);
     json_t *overlap =
         condition("RouteOverlap", member->overlap, "RouteOverlapsSubnet", "NoRouteOverlaps", ready);
     json_t *list = json_pack("[o, o, o, o]", ready, disk, network, overlap);

@@ -5,10 +5,9 @@
 #include "api_internal.h"
 
 struct stat_info {
-    const char *field; /* The struct field, such as "probes_sent"; also names the metric. */
-    const char *json;  /* "probesSent" */
-    const char *help;  /* A complete sentence. */
-    bool gauge;        /* True if the value can decrease. */
+    const char *name; /* Such as "probes_sent". The JSON key is the same in camel case. */
+    const char *help; /* A complete sentence. */
+    bool gauge;       /* True if the value can decrease. */
     size_t offset_bytes, size_bytes;
 };
 

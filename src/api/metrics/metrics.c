@@ -61,15 +61,15 @@ static void put_members(struct buf *out, const struct core_stats *stats)
                    core_member_status_name((enum core_member_status)i), counts[i]);
     single(out, "local_health", true, "This node's Lifeguard health score, from 0 (healthy) to 8.",
            stats->local_health);
-    single(out, "healing_held", true,
-           "1 while rescheduling is paused because many nodes failed at once.", stats->holding);
+    single(out, "failover_paused", true,
+           "1 while failover is paused because many nodes failed at once.", stats->holding);
 }
 
 static void put_stats(struct buf *out, const struct core_stats *stats)
 {
     for (size_t i = 0; i < stat_infos_count(); i++) {
         const struct stat_info *info = stat_infos_at(i);
-        single(out, info->field, info->gauge, info->help, stat_info_value(info, stats));
+        single(out, info->name, info->gauge, info->help, stat_info_value(info, stats));
     }
 }
 
@@ -83,7 +83,7 @@ static void put_counter(void *user, const struct api_counter *counter)
 static void put_rejected(void *user, const struct api_rejections *rejected)
 {
     struct buf *out = user;
-    buf_printf(out, "shoal_net_refused_total{what=\"%s\",reason=\"%s\"} %" PRIu64 "\n",
+    buf_printf(out, "shoal_net_rejected_total{type=\"%s\",reason=\"%s\"} %" PRIu64 "\n",
                rejected->what, rejected->reason, rejected->count);
 }
 
@@ -166,7 +166,7 @@ void metrics_handle(struct api_connection *connection)
     core_each_member(host->core(host->context), put_own_problems, &out);
     put_verdicts(&out, &stats);
     host->counter_each(host->context, put_counter, &out);
-    heading(&out, "net_refused", false, "Inbound datagrams and streams rejected, by reason.");
+    heading(&out, "net_rejected", false, "Inbound datagrams and streams rejected, by reason.");
     host->rejected_each(host->context, put_rejected, &out);
     metrics_put_requests(host, &out);
     put_process(&out, host);

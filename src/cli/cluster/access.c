@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/renamed.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -124,13 +125,13 @@ static void show_list(struct cli *cli, const json_t *list)
     json_array_foreach(field_at(list, "items"), index, access)
     {
         const char *namespace_name = field_text(access, "namespace");
-        bool ended = field_true(access, "ended");
+        bool expired = field_true(access, renamed_key(access, "expired"));
         table_cell(&table, TONE_BOLD, "%s", field_text(access, "name"));
         table_cell(&table, TONE_NONE, "%s", field_text(access, "role"));
         table_cell(&table, TONE_NONE, "%s", namespace_name[0] != '\0' ? namespace_name : "*");
         table_cell(&table, TONE_NONE, "%lld", (long long)field_number(access, "tokens", 0));
-        table_cell(&table, ended ? TONE_WARN : TONE_NONE, "%s%s", field_text(access, "ends"),
-                   ended ? " (expired)" : "");
+        table_cell(&table, expired ? TONE_WARN : TONE_NONE, "%s%s",
+                   field_text(access, renamed_key(access, "expires")), expired ? " (expired)" : "");
         table_cell(&table, TONE_NONE, "%s", field_text(access, "by"));
     }
     if (table_is_empty(&table))

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "access.h"
+#include "client/renamed.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
@@ -114,7 +115,8 @@ static int run_kubeconfig(struct cli *cli, const struct cli_arguments *arguments
         (void)fprintf(cli->io.err,
                       "Credential %s (%s) expires %s. To revoke it now: shoal access revoke %s\n",
                       field_text(access, "name"), field_text(access, "role"),
-                      field_text(access, "ends"), field_text(access, "name"));
+                      field_text(access, renamed_key(access, "expires")),
+                      field_text(access, "name"));
     json_decref(config);
     json_decref(access);
     json_decref(servers);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "client/renamed.h"
 #include "client/resource.h"
 #include "describe.h"
 #include "model/decode/ingress.h"
@@ -123,17 +124,23 @@ static void add_share(struct table *table, const json_t *object,
     buf_fini(&text);
 }
 
+static const json_t *local_requests(const json_t *ingress)
+{
+    const json_t *status = field_at(ingress, "status.shoal");
+    return field_at(status, renamed_key(status, "localRequests"));
+}
+
 static void add_version(struct table *table, const json_t *object,
                         const struct model_ingress *ingress)
 {
-    long long failed_count = field_number(object, "status.shoal.requestsHere.serverErrors", 0);
+    long long failed_count = field_number(local_requests(object), "serverErrors", 0);
     table_cell(table, TONE_NONE, "%s", ingress->name);
     if (ingress->canary.weight_total > 0)
         add_share(table, object, &ingress->canary);
     else
         table_cell(table, TONE_NONE, "the rest");
     table_cell(table, TONE_NONE, "%lld",
-               (long long)field_number(object, "status.shoal.requestsHere.total", 0));
+               (long long)field_number(local_requests(object), "total", 0));
     table_cell(table, failed_count > 0 ? TONE_BAD : TONE_NONE, "%lld", failed_count);
 }
 
@@ -213,11 +220,10 @@ int describe_ingress(const struct describe *describe, const json_t *object, stru
     describe_pairs(describe, "Annotations", field_at(object, "metadata.annotations"), "kubectl.");
     describe_line(describe, "Class", field_text(object, "spec.ingressClassName"));
     addresses(describe, object);
-    describe_format(
-        describe, "Requests", "%lld on this node, %lld failed, %lld ms on average",
-        (long long)field_number(object, "status.shoal.requestsHere.total", 0),
-        (long long)field_number(object, "status.shoal.requestsHere.serverErrors", 0),
-        (long long)field_number(object, "status.shoal.requestsHere.meanMilliseconds", 0));
+    describe_format(describe, "Requests", "%lld on this node, %lld failed, %lld ms on average",
+                    (long long)field_number(local_requests(object), "total", 0),
+                    (long long)field_number(local_requests(object), "serverErrors", 0),
+                    (long long)field_number(local_requests(object), "meanMilliseconds", 0));
     problems(describe, object);
     certificates(describe, object);
     rules(describe, object);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/renamed.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
@@ -295,7 +296,7 @@ void status_diagnose(struct status *status)
     each(status, json_object_get(status->lists, "jobs"), diagnose_job);
     each(status, status->pods, pod_problem);
     each(status, json_object_get(status->lists, "ingresses"), ingress_problems);
-    if (field_true(status->gossip, "holding"))
+    if (field_true(status->gossip, renamed_key(status->gossip, "failoverPaused")))
         problems_add(&status->problems, "failover is paused",
                      "many nodes disappeared at once, which may be a network partition");
     if (json_is_false(field_at(status->gossip, "synced")))

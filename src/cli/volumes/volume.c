@@ -80,7 +80,7 @@ static json_t *describe_claim(const struct volumes *volumes, const json_t *claim
     }
     json_t *item = json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "namespace",
                              field_text(claim, "metadata.namespace"), "claim",
-                             field_text(claim, "metadata.name"), "machine", node, "volume",
+                             field_text(claim, "metadata.name"), "node", node, "volume",
                              field_text(claim, "spec.volumeName"), "size",
                              field_text(claim, "spec.resources.requests.storage"), "usedBy", users);
     const char *source = field_text(claim, "spec.dataSource.name");
@@ -116,10 +116,10 @@ static json_t *collect(const json_t *nodes, const char *field, const char *names
             (void)json_array_append_new(
                 list,
                 json_pack("{s:s, s:s, s:s, s:s, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*}", "namespace",
-                          known ? key.namespace_name : "", "claim", known ? key.name : "",
-                          "machine", field_text(node, "node"), "volume", field_text(volume, "name"),
+                          known ? key.namespace_name : "", "claim", known ? key.name : "", "node",
+                          field_text(node, "node"), "volume", field_text(volume, "name"),
                           "usedBytes", json_object_get(volume, "bytes"), "incomplete",
-                          json_object_get(volume, "incomplete"), "givenUpAt",
+                          json_object_get(volume, "incomplete"), "deletedAt",
                           json_object_get(volume, "since"), "size", json_object_get(volume, "size"),
                           "state", json_object_get(volume, "state"), "reason",
                           json_object_get(volume, "reason")));
@@ -199,7 +199,7 @@ static void print_claims(const struct cli *cli, const json_t *claims, bool names
         if (namespaces)
             put_text(&table, claim, "namespace");
         put_text(&table, claim, "claim");
-        put_text(&table, claim, "machine");
+        put_text(&table, claim, "node");
         put_text(&table, claim, "size");
         put_used(&table, claim);
         put_users(&table, field_at(claim, "usedBy"));
@@ -221,7 +221,7 @@ static void print_orphans(const struct cli *cli, const json_t *orphans, bool nam
         if (namespaces)
             put_text(&table, volume, "namespace");
         put_text(&table, volume, "volume");
-        put_text(&table, volume, "machine");
+        put_text(&table, volume, "node");
         put_used(&table, volume);
         put_text(&table, volume, "state");
         put_text(&table, volume, "claim");
@@ -242,11 +242,11 @@ static void print_trash(const struct cli *cli, const json_t *trash, bool namespa
         if (namespaces)
             put_text(&table, volume, "namespace");
         put_text(&table, volume, "claim");
-        put_text(&table, volume, "machine");
+        put_text(&table, volume, "node");
         put_used(&table, volume);
         table_cell(
             &table, TONE_NONE, "%s ago",
-            timestamp_format_age(field_text(volume, "givenUpAt"), cli->io.now_wall_ms(), age));
+            timestamp_format_age(field_text(volume, "deletedAt"), cli->io.now_wall_ms(), age));
         put_text(&table, volume, "volume");
     }
     table_print(&table, cli, headers);

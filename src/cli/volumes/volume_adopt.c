@@ -49,7 +49,7 @@ static int find_orphan(struct adoption *adoption, const char *volume, const char
     for (size_t i = 0; i < json_array_size(orphans); i++) {
         json_t *orphan = json_array_get(orphans, i);
         if (strcmp(field_text(orphan, "volume"), volume) == 0 &&
-            (node == NULL || strcmp(field_text(orphan, "machine"), node) == 0) && count++ == 0)
+            (node == NULL || strcmp(field_text(orphan, "node"), node) == 0) && count++ == 0)
             adoption->orphan = json_incref(orphan);
     }
     json_decref(orphans);
@@ -110,7 +110,7 @@ static void remove_annotation(const struct adoption *adoption)
 
 static int bind_claim(struct adoption *adoption, struct error *error)
 {
-    const char *const parameters[][2] = {{"node", field_text(adoption->orphan, "machine")},
+    const char *const parameters[][2] = {{"node", field_text(adoption->orphan, "node")},
                                          {"volume", field_text(adoption->orphan, "volume")},
                                          {"namespace", adoption->namespace_name},
                                          {"claim", adoption->claim},
@@ -164,7 +164,7 @@ static int run_adopt(struct cli *cli, const struct cli_arguments *arguments)
     if (adopted) {
         remove_annotation(&adoption);
         (void)fprintf(cli->io.out, "persistentvolumeclaim/%s adopted the volume on %s\n",
-                      adoption.claim, field_text(adoption.orphan, "machine"));
+                      adoption.claim, field_text(adoption.orphan, "node"));
     }
     json_decref(adoption.orphan);
     return adopted ? CLI_OK : cli_fail(cli, &error);
@@ -196,7 +196,7 @@ static int await_policy(const struct adoption *adoption, struct error *error)
         if (client_get(adoption->client, "/shoal/v1/volumes", &nodes, error) < 0)
             return -1;
         const json_t *volume =
-            volume_on_node(nodes, field_text(adoption->orphan, "machine"), adoption->name);
+            volume_on_node(nodes, field_text(adoption->orphan, "node"), adoption->name);
         bool ready = strcmp(field_text(volume, "state"), "Bound") == 0 &&
                      strcmp(field_text(volume, "reclaimPolicy"), "Delete") == 0;
         json_decref(nodes);
@@ -244,7 +244,7 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
                    discard(&adoption, &error) == 0;
     if (deleted)
         (void)fprintf(cli->io.out, "volume %s deleted; %s keeps it in the trash for a day, as %s\n",
-                      volume, field_text(adoption.orphan, "machine"), adoption.name);
+                      volume, field_text(adoption.orphan, "node"), adoption.name);
     json_decref(adoption.orphan);
     return deleted ? CLI_OK : cli_fail(cli, &error);
 }

@@ -17,7 +17,7 @@ const char *member_change_name(enum member_change change)
     static const char *const names[MEMBER_CHANGE_COUNT] = {
         [MEMBER_CHANGE_JOINED] = "joined",
         [MEMBER_CHANGE_RESTARTED] = "restarted",
-        [MEMBER_CHANGE_RESPONDED] = "answered",
+        [MEMBER_CHANGE_RESPONDED] = "responded",
         [MEMBER_CHANGE_REFUTED] = "refuted",
         [MEMBER_CHANGE_UPDATED] = "updated",
         [MEMBER_CHANGE_PROBE_FAILED] = "probe failed",

@@ -116,7 +116,7 @@ const char *store_verdict_name(enum store_verdict verdict)
         [STORE_DEAD] = "dead",
         [STORE_FOREIGN_OWN] = "foreign-own",
         [STORE_LIMIT] = "limit",
-        [STORE_INVALID] = "nonsense",
+        [STORE_INVALID] = "invalid",
         [STORE_AHEAD] = "ahead",
     };
     return (unsigned)verdict < STORE_VERDICTS_COUNT ? names[verdict] : "?";

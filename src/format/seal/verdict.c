@@ -14,7 +14,7 @@ const char *seal_verdict_name(enum seal_verdict verdict)
         [SEAL_REPLAYED] = "replayed",
         [SEAL_STALE_BOOT] = "stale boot",
         [SEAL_OWN_PACKET] = "own packet",
-        [SEAL_DUPLICATE] = "twin",
+        [SEAL_DUPLICATE] = "duplicate identity",
         [SEAL_WRONG_PEER] = "wrong peer",
         [SEAL_EXPIRED] = "expired token",
         [SEAL_UNKNOWN_SENDER] = "unknown sender",

@@ -30,7 +30,7 @@ class Agent(http.client.HTTPConnection):
         """Returns how many iterations of the event loop took over 200 ms of CPU time, and the recent longest in ms."""
         text = self.call("GET", "/metrics")[1]
         count, longest_us = (int(re.search(rf"^shoal_net_{name} (\d+)", text, re.M)[1])
-                             for name in ("turn_stalls_total", "turn_longest_cpu_us"))
+                             for name in ("event_loop_stalls_total", "event_loop_longest_cpu_us"))
         return count, longest_us // 1000
 
 

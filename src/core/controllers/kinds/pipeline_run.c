@@ -302,7 +302,7 @@ static json_t *status_of(const struct run *run)
     if (ended) {
         set_time(status, "completionTime", run->now_wall_ms);
         status_condition(status, failed != NULL ? "Failed" : "Complete", true,
-                         failed != NULL ? "StepFailed" : "StepsEnded",
+                         failed != NULL ? "StepFailed" : "StepsCompleted",
                          field_text(status, "message"));
     }
     (void)json_object_set_new(status, "phase",

@@ -317,7 +317,7 @@ static void explain(const struct reconcile_context *ctx, const struct control_po
                                 memcmp(text.data, now->message.data, text.size_bytes) != 0)) {
         struct wire_assignment assignment = *now;
         assignment.reason =
-            text_bytes(pod->workload->cron_lease != NULL ? "WaitingForLease" : "NameNotFree");
+            text_bytes(pod->workload->cron_lease != NULL ? "WaitingForLease" : "NameInUse");
         assignment.message = bytes_of(&text);
         (void)pod_publish(ctx, &assignment, NULL, 0);
     }
