@@ -27,7 +27,7 @@ print(data.count(b"HTTP/1.1 201"), data.count(b"HTTP/1.1 409"))')
     then_clean
 }
 
-# docs/metrics.md is what an agent says of its own metrics; SHOAL_UPDATE_METRICS=1 writes it anew.
+# docs/reference/metrics.md is what an agent says of its own metrics; SHOAL_UPDATE_METRICS=1 writes it anew.
 case_all_metrics_are_documented() {
     given_cluster
     {
@@ -37,8 +37,8 @@ case_all_metrics_are_documented() {
             awk '$2 == "HELP" { help = $0; sub(/^# HELP [^ ]+ /, "", help); gsub(/\|/, "\\|", help) }
                  $2 == "TYPE" { printf "| `%s` | %s | %s |\n", $3, $4, help }'
     } >"$MACHINES_DIR/metrics.md"
-    [[ -z ${SHOAL_UPDATE_METRICS:-} ]] || cp -- "$MACHINES_DIR/metrics.md" "$SHOAL_ROOT/docs/metrics.md"
-    diff "$SHOAL_ROOT/docs/metrics.md" "$MACHINES_DIR/metrics.md" ||
-        fail "docs/metrics.md is old: SHOAL_UPDATE_METRICS=1 tests/cluster/run all_metrics writes it anew"
+    [[ -z ${SHOAL_UPDATE_METRICS:-} ]] || cp -- "$MACHINES_DIR/metrics.md" "$SHOAL_ROOT/docs/reference/metrics.md"
+    diff "$SHOAL_ROOT/docs/reference/metrics.md" "$MACHINES_DIR/metrics.md" ||
+        fail "docs/reference/metrics.md is old: SHOAL_UPDATE_METRICS=1 tests/cluster/run all_metrics writes it anew"
     then_clean
 }
