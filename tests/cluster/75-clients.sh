@@ -27,18 +27,18 @@ print(data.count(b"HTTP/1.1 201"), data.count(b"HTTP/1.1 409"))')
     then_clean
 }
 
-# docs/reference/metrics.md is what an agent says of its own metrics; SHOAL_UPDATE_METRICS=1 writes it anew.
+# docs/reference/metrics.md is generated from the help text in /metrics. SHOAL_UPDATE_METRICS=1 regenerates it.
 case_all_metrics_are_documented() {
     given_cluster
     {
-        printf '# Metrics\n\nWhat an agent serves under `/metrics`; [`operating.md`](operating.md#looking) says how to read them and what is worth an alert.\n'
-        printf 'Those of pods have the names that cAdvisor gives them.\n\n| metric | type | |\n|---|---|---|\n'
+        printf '# Metrics\n\nEach agent serves these metrics at `/metrics`. See [Monitoring](../how-to/monitoring.md) for scraping and alerts.\n'
+        printf 'Pod metrics have the same names as in cAdvisor.\n\n| Metric | Type | Description |\n|---|---|---|\n'
         machine_exec m1 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics |
             awk '$2 == "HELP" { help = $0; sub(/^# HELP [^ ]+ /, "", help); gsub(/\|/, "\\|", help) }
                  $2 == "TYPE" { printf "| `%s` | %s | %s |\n", $3, $4, help }'
     } >"$MACHINES_DIR/metrics.md"
     [[ -z ${SHOAL_UPDATE_METRICS:-} ]] || cp -- "$MACHINES_DIR/metrics.md" "$SHOAL_ROOT/docs/reference/metrics.md"
     diff "$SHOAL_ROOT/docs/reference/metrics.md" "$MACHINES_DIR/metrics.md" ||
-        fail "docs/reference/metrics.md is old: SHOAL_UPDATE_METRICS=1 tests/cluster/run all_metrics writes it anew"
+        fail "docs/reference/metrics.md is out of date; run SHOAL_UPDATE_METRICS=1 tests/cluster/run all_metrics"
     then_clean
 }
