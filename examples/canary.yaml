@@ -1,5 +1,5 @@
-# A second version of site.yaml: one of five requests gets it, and whoever asks for it (docs/how-to/canary.md).
-#   curl -H 'X-Canary: always' http://MACHINE/
+# A canary for site.yaml. It receives 20% of the requests, plus those with this header (docs/how-to/canary.md):
+#   curl -H 'X-Canary: always' http://NODE/
 apiVersion: apps/v1
 kind: Deployment
 metadata:

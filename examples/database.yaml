@@ -1,11 +1,11 @@
-# Redis, and a copy of it. The pods are called database-0 and database-1; each keeps its data in a volume of its own, and
-# finds it there after every restart. Clients write to database-0.database and may read from both.
-# The image is that of the shop's cache; shop/README.md says how to build it.
+# A Redis primary (database-0) and a replica (database-1). Each pod has its own volume, which survives restarts.
+# Clients write to database-0.database and can read from both pods.
+# This example uses the shop's cache image. See shop/README.md to build it.
 apiVersion: v1
 kind: Service
 metadata: {name: database}
 spec:
-  clusterIP: None # the names lead to the pods themselves
+  clusterIP: None # headless: DNS returns the addresses of the pods
   selector: {app: database}
   ports: [{port: 6379}]
 ---

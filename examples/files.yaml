@@ -1,4 +1,4 @@
-# Files handed from step to step without a shared volume, wherever the steps run:
+# A Pipeline that passes files between steps on different nodes, without a shared volume:
 #   shoal pipeline run words --wait
 apiVersion: shoal.dev/v1
 kind: Pipeline

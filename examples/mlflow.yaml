@@ -1,6 +1,6 @@
-# An MLflow server, and a Pipeline whose runs it shows with their parameters and metrics:
+# An MLflow server, and a Pipeline that reports its parameters and metrics to it:
 #   shoal pipeline run tuned --set depth=4 --wait
-#   shoal port-forward service/mlflow 5000       # then look at http://localhost:5000
+#   shoal port-forward service/mlflow 5000       # then open http://localhost:5000
 apiVersion: shoal.dev/v1
 kind: Pipeline
 metadata:

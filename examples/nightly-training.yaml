@@ -1,5 +1,5 @@
-# Trains every night at half past two in Berlin, one night at a time. The last seven results can be read with
-# `shoal logs job/NAME`; `shoal create job now --from cronjob/nightly-training` starts one at once.
+# Trains every night at 02:30 Berlin time. Runs never overlap, and `shoal logs job/NAME` shows the last seven.
+# To start a run now: shoal create job now --from cronjob/nightly-training
 apiVersion: batch/v1
 kind: CronJob
 metadata:

@@ -1,5 +1,5 @@
-# A DaemonSet: one pod on every machine, also on those that join later. Each serves the load of its machine at port 9100 in
-# Prometheus' format; the name node-monitor has the addresses of all of them, for a scraper that asks the DNS.
+# A DaemonSet that serves each node's load on port 9100 in the Prometheus format. The name node-monitor resolves to all
+# of its pods, so a scraper can discover them through DNS.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

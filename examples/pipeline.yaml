@@ -1,6 +1,6 @@
-# Learns what houses cost, tests that on others, and puts it to use if at least so many guesses are good:
+# Trains a model of house prices, tests it, and deploys it if its accuracy reaches the `least` parameter:
 #   shoal pipeline run prices --set least=0.95 --wait
-# A second run with as many houses does not learn again, but takes what the first one has learnt.
+# A second run with the same number of houses reuses the model from the first run.
 apiVersion: shoal.dev/v1
 kind: Pipeline
 metadata:

@@ -1,4 +1,4 @@
-# One pod: an init container prepares a page in a volume that the server's pod shares; nothing replaces it when its node dies.
+# A standalone Pod. Its init container writes a page to a shared volume, and its main container serves that page.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -1,4 +1,4 @@
-# A web server, its name inside of the cluster, and requests from the outside: docs/how-to/expose.md.
+# A web server with a Service and an Ingress. See docs/how-to/expose.md.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

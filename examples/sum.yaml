@@ -1,4 +1,4 @@
-# A Job in four parts, two at a time. Each pod knows its part as $JOB_COMPLETION_INDEX.
+# A Job with four parts that runs two at a time. $JOB_COMPLETION_INDEX identifies each pod's part.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,5 +1,5 @@
-# Training on four machines at once. With `shoal.dev/gang` the pods start together or not at all, and each knows its RANK,
-# WORLD_SIZE, MASTER_ADDR and MASTER_PORT, as torchrun, MPI and others want them. One that fails starts again with its rank.
+# Distributed training with four pods. `shoal.dev/gang` starts all of them or none. Each gets RANK, WORLD_SIZE,
+# MASTER_ADDR and MASTER_PORT, which torchrun expects. A failed pod restarts with the same rank.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -17,8 +17,8 @@ spec:
       containers:
       - name: worker
         image: shoal.example/busybox:1
-        # In place of: python train.py. The first hears of all others, and all end. It answers each, since who comes
-        # while another is being heard is turned away and has to try again.
+        # Replace this with `python train.py`. Rank 0 waits for a message from every other rank. It acknowledges each one,
+        # because it accepts one connection at a time and the other ranks must retry.
         command: [sh, -c]
         args:
         - |

@@ -1,5 +1,5 @@
-# An ordinary Kubernetes Deployment: ten copies of a small HTTP server. `scripts/build-web-image` makes the image,
-# `shoal image load` gives it to a machine.
+# A Deployment with ten replicas of a small HTTP server. Build the image with `scripts/build-web-image`, and
+# load it with `shoal image load`.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,15 +1,15 @@
 #!/bin/sh
-# For a CI job: builds and pushes the image of a commit, brings it into the cluster, and fails with the reason of the pods if they do
-# not become ready; what ran before then goes on.
+# A CI script that builds, pushes and deploys an image. If the new pods do not become ready, it prints the reason and fails,
+# and the previous version keeps running.
 #
 #   KUBECONFIG=ci.conf deploy.sh deployment.yaml registry.example/shop/web:$COMMIT
 #
-# ci.conf may do no more than it has to. An administrator makes it:
+# An administrator creates ci.conf with only the permissions that the script needs:
 #   shoal access create ci --role edit --namespace shop --ttl 2160h
 #   shoal kubeconfig --access ci >ci.conf
 #
-# The manifest says `image: IMAGE` where the new one belongs. It needs docker (or podman, by DOCKER=podman) and kubectl; DOCKER=true only
-# deploys an image that is there already.
+# The manifest must contain the placeholder `image: IMAGE`. The script requires kubectl and docker, or podman with DOCKER=podman.
+# Set DOCKER=true to skip the build and deploy an existing image.
 set -eu
 manifest=$1 image=$2
 docker=${DOCKER:-docker}

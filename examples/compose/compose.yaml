@@ -1,6 +1,6 @@
-# A project of Docker Compose, on a cluster:
+# A Docker Compose project. To run it on a cluster:
 #   shoal convert -f examples/compose/compose.yaml > visitors.yaml && shoal apply -f visitors.yaml
-# Each machine then counts its visitors at http://ANY-MACHINE:8080/cgi-bin/visits, all with the same number.
+# Every node then serves the same visitor count at http://NODE:8080/cgi-bin/visits.
 name: visitors
 services:
   web:

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Answers a request with how many there have been.
+# Responds with the number of requests so far.
 while read -r line && [ "${#line}" -gt 1 ]; do :; done
 n=$(($(cat /numbers/count 2>/dev/null || echo 0) + 1))
 echo "$n" >/numbers/count

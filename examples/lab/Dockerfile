@@ -1,4 +1,4 @@
-# Jupyter, Dask and scikit-learn from a folder of Debian's packages; the notebook and Dask's scheduler and workers are one image.
+# Installs Jupyter, Dask and scikit-learn from local Debian packages. The notebook and all Dask pods use this image.
 ARG BASE=debian:12-slim
 FROM $BASE
 

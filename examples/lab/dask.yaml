@@ -1,4 +1,4 @@
-# A Dask cluster: one scheduler, and workers that become more while they have much to do.
+# A Dask cluster with one scheduler, and workers that scale with their load.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: dask-scheduler}
@@ -33,7 +33,7 @@ spec:
       containers:
         - name: worker
           image: lab:1
-          # One that is asked to end gives its results to the others first.
+          # A terminating worker first transfers its results to the other workers.
           command: [dask-worker, 'tcp://dask-scheduler:8786', --no-dashboard, --no-nanny, --nthreads, '1', --memory-limit, 500MiB]
           resources:
             requests: {cpu: 200m, memory: 200Mi}

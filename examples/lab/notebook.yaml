@@ -1,4 +1,4 @@
-# A notebook at http://ANY-MACHINE/notebook/. Its files are on a volume and stay when its pod or image is replaced.
+# A notebook at http://NODE/notebook/. Its files are on a volume, so they survive when the pod is replaced.
 apiVersion: v1
 kind: Secret
 metadata: {name: notebook}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Fetches Jupyter, Dask and scikit-learn with all that they need into packages/, on any Debian 12 machine: the image is then built
-# without a network.
+# Downloads Jupyter, Dask, scikit-learn and their dependencies into packages/, so that the image builds offline.
+# Requires Debian 12.
 set -euo pipefail
 cd "$(dirname -- "$0")"
 folder=${1:-packages}

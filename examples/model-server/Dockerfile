@@ -1,4 +1,4 @@
-# A model server: Debian, scikit-learn from a folder of packages, and a model that is trained while the image is built.
+# Installs scikit-learn from local Debian packages, and trains the model during the build.
 ARG BASE=debian:12-slim
 FROM $BASE
 

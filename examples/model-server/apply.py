@@ -1,4 +1,4 @@
-"""Applies $MANIFEST with the rights of the pod's service account: apply.py apis/apps/v1 deployments/forest"""
+"""Applies $MANIFEST as the pod's service account: apply.py apis/apps/v1 deployments/forest"""
 
 import os
 import ssl

@@ -1,4 +1,4 @@
-# Many flowers at once: four pods share the lines of a table. `shoal logs job/score` has what they found.
+# Batch inference: four pods split the rows of a table. `shoal logs job/score` shows the results.
 apiVersion: v1
 kind: ConfigMap
 metadata:

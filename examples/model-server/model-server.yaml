@@ -1,4 +1,4 @@
-# The model on any three machines, and a way to it from outside: port 80 of every machine.
+# Runs three replicas of the model, and exposes them on port 80 of every node.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

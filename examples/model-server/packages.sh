@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Fetches scikit-learn and all that it needs into packages/, on any Debian 12 machine: the image is then built without
-# a network.
+# Downloads scikit-learn and its dependencies into packages/, so that the image builds offline.
+# Requires Debian 12.
 set -euo pipefail
 cd "$(dirname -- "$0")"
 folder=${1:-packages}

@@ -1,6 +1,6 @@
-# Twelve forests are trained, four at a time; the best one is served, if it is good enough:
+# Trains twelve random forests, four at a time, and deploys the best one if it is accurate enough:
 #   shoal pipeline run forest --wait
-# With a `schedule` it does so every night: docs/how-to/pipelines.md.
+# Add a `schedule` to run it every night. See docs/how-to/pipelines.md.
 apiVersion: shoal.dev/v1
 kind: Pipeline
 metadata: {name: forest}

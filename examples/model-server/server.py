@@ -1,4 +1,4 @@
-"""Answers GET /predict?x=5.1,3.5,1.4,0.2 with the kind of iris that has such leaves (in cm), and GET /healthz."""
+"""Serves GET /predict?x=5.1,3.5,1.4,0.2, which classifies an iris by its measurements in cm, and GET /healthz."""
 
 import json
 import signal
@@ -35,6 +35,6 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-# The first process of a container ignores SIGTERM unless it asks for it.
+# PID 1 in a container ignores SIGTERM unless it installs a handler.
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
 ThreadingHTTPServer(("", 8080), Handler).serve_forever()

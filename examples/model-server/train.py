@@ -1,4 +1,4 @@
-"""Trains a classifier of irises on the data that scikit-learn brings, and writes it to model.joblib."""
+"""Trains a classifier on scikit-learn's iris dataset, and writes it to model.joblib."""
 
 import argparse
 import os

@@ -1,4 +1,4 @@
-# The four parts of the shop, one stage each: shoal image build --target web -t shop-web:1 .
+# One stage for each component of the shop: shoal image build --target web -t shop-web:1 .
 ARG BASE=debian:12-slim
 
 FROM $BASE AS web
@@ -20,17 +20,17 @@ CMD ["python3", "/srv/api/server.py"]
 
 FROM $BASE AS cache
 COPY packages/cache/ /tmp/packages/
-# Its number is fixed, so that a node can see that it is not root.
+# The user ID is numeric, so that a node can verify that it is not root.
 RUN useradd --uid 999 --no-create-home redis && \
     apt-get install --yes --no-install-recommends /tmp/packages/*.deb && rm -r /tmp/packages
 USER 999
 EXPOSE 6379
-# A cache: nothing is written to disk, and the oldest entries make room for new ones.
+# The cache writes nothing to disk, and evicts its oldest entries when it is full.
 CMD ["redis-server", "--bind", "0.0.0.0", "--protected-mode", "no", "--save", "", "--maxmemory", "32mb", "--maxmemory-policy", "allkeys-lru"]
 
 FROM $BASE AS database
 COPY packages/database/ /tmp/packages/
-# Debian's package would make a database while it is installed; this image makes its own when it starts.
+# Debian's package would create a database during installation. This image creates one at startup instead.
 RUN useradd --uid 999 --no-create-home --home-dir /var/lib/postgresql postgres && \
     mkdir /etc/postgresql-common && echo "create_main_cluster = false" >/etc/postgresql-common/createcluster.conf && \
     apt-get install --yes --no-install-recommends /tmp/packages/*.deb && rm -r /tmp/packages
@@ -38,6 +38,6 @@ ENV PATH=/usr/lib/postgresql/15/bin:/usr/bin:/bin PGDATA=/data/shop
 COPY database/start.sh /srv/database/
 USER 999
 EXPOSE 5432
-# SIGTERM would wait for clients to leave.
+# With SIGTERM, the server would wait for its clients to disconnect.
 STOPSIGNAL SIGINT
 CMD ["/srv/database/start.sh"]

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Fetches what each part of the shop needs into packages/PART, on any Debian 12 machine: the images are then built without
-# a network.
+# Downloads the packages of each component into packages/PART, so that the images build offline.
+# Requires Debian 12.
 set -euo pipefail
 cd "$(dirname -- "$0")"
 folder=${1:-packages}
 
-# fetch PART PACKAGE...: with all that they depend on, whatever this machine has installed.
+# fetch PART PACKAGE...: includes all dependencies, even those that are installed on this machine.
 fetch() {
     local part=$folder/$1
     mkdir -p "$part/partial"

@@ -1,4 +1,4 @@
-# A shop of four parts that find each other by the names of their Services: web -> api -> cache and database.
+# A shop with four components that find each other by Service name: web -> api -> cache and database.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -61,7 +61,7 @@ kind: Deployment
 metadata: {name: web, namespace: shop}
 spec:
   replicas: 2
-  # A new pod serves before an old one goes.
+  # Start each new pod before stopping an old one.
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
   selector: {matchLabels: {app: web}}
   template:
@@ -130,7 +130,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: database, namespace: shop}
 spec:
-  # Two servers never write to the same files.
+  # Prevent two servers from writing to the same files.
   strategy: {type: Recreate}
   selector: {matchLabels: {app: database}}
   template:

@@ -1,5 +1,5 @@
-"""The shop's API: GET /items, and POST /orders with item=NAME. Orders are kept in the database; the list of items comes from
-the cache while nobody orders."""
+"""The shop's API: GET /items, and POST /orders with item=NAME. Orders are stored in the database. The list of items is
+cached until the next order."""
 
 import json
 import os
@@ -11,7 +11,7 @@ from urllib.parse import parse_qs
 import psycopg2
 import redis
 
-CACHED_S = 10  # also the longest time for which a list is stale that was read while somebody ordered
+CACHED_S = 10  # also limits how long a list stays stale after a concurrent order
 ITEMS = """select items.name, count(orders.id) as ordered
            from items left join orders on orders.item = items.name group by items.name order by items.name"""
 
@@ -19,7 +19,7 @@ cache = redis.Redis(host="cache", socket_timeout=1, socket_connect_timeout=1)
 
 
 def query(text, *values):
-    """Runs one statement in a connection of its own, so that a database that moved is found by its name again."""
+    """Runs one statement on a new connection, so that the name is resolved again if the database has moved."""
     connection = psycopg2.connect(
         host="database", dbname="shop", user="shop", password=os.environ["DATABASE_PASSWORD"], connect_timeout=2
     )
@@ -32,7 +32,7 @@ def query(text, *values):
 
 
 def items():
-    """The items as JSON, and where they come from. Without its cache the shop is slower, not closed."""
+    """Returns the items as JSON, and their source. Falls back to the database if the cache is down."""
     try:
         if known := cache.get("items"):
             return known, "cache"
@@ -47,7 +47,7 @@ def items():
 
 
 def order(item):
-    """The number of the new order, or None if there is no such item."""
+    """Returns the ID of the new order, or None if the item does not exist."""
     rows = query("insert into orders (item) select name from items where name = %s returning id", item)
     try:
         cache.delete("items")
@@ -98,6 +98,6 @@ class Handler(BaseHTTPRequestHandler):
             super().log_request(code, size)
 
 
-# The first process of a container ignores SIGTERM unless it asks for it.
+# PID 1 in a container ignores SIGTERM unless it installs a handler.
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
 ThreadingHTTPServer(("", 8080), Handler).serve_forever()

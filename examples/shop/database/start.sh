@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes the database when its volume is empty, and becomes the server. Environment: PGDATA, DATABASE_PASSWORD.
+# Creates the database if its volume is empty, and then runs the server. Environment: PGDATA, DATABASE_PASSWORD.
 set -euo pipefail
 
 sockets=/tmp
@@ -7,7 +7,7 @@ sockets=/tmp
 make_database() {
     initdb --username=shop --pwfile=<(printf '%s\n' "$DATABASE_PASSWORD") --auth=scram-sha-256 --encoding=UTF8 --locale=C.UTF-8
     printf 'host all all all scram-sha-256\n' >>"$PGDATA/pg_hba.conf"
-    # Nobody but this script reaches the server until the tables are there.
+    # Only this script can connect until the tables exist.
     pg_ctl start --wait --options="-c listen_addresses='' -c unix_socket_directories=$sockets"
     export PGHOST=$sockets PGUSER=shop PGPASSWORD=$DATABASE_PASSWORD
     createdb shop
@@ -17,7 +17,7 @@ make_database() {
 }
 
 if [[ ! -e $PGDATA/complete ]]; then
-    rm -rf -- "$PGDATA" # what an interrupted start left
+    rm -rf -- "$PGDATA" # left over from an interrupted start
     make_database
 fi
 exec postgres -c listen_addresses='*' -c unix_socket_directories=$sockets
