@@ -132,7 +132,8 @@ const struct cli_command command_kubeconfig = {
         "the whole cluster. The context \"" SHARED_NAME
         "\" uses a DNS name with the addresses of several nodes,\n"
         "which clients try in turn.",
-    .examples = "shoal kubeconfig > ~/.kube/config\n"
+    .examples = "(umask 077; shoal kubeconfig > shoal.kubeconfig)\n"
+                "export KUBECONFIG=$PWD/shoal.kubeconfig\n"
                 "kubectl get pods; kubectl --context host2 get pods",
     .options = options,
     .operands = CLI_OPERANDS_NONE,
