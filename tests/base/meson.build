@@ -3,4 +3,4 @@ foreach name : ['cidr', 'intern', 'podrules', 'ranges', 'utf8']
     suite: 'unit', timeout: 60)
 endforeach
 test('base/limit', executable('test_base_limit', 'test_limit.c', dependencies: [base_dep, check_dep]),
-  args: files('../../docs/limits.md'), suite: 'unit', timeout: 60)
+  args: files('../../docs/reference/limits.md'), suite: 'unit', timeout: 60)

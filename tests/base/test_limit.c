@@ -1,4 +1,4 @@
-/* The table of limits. The argument is the path of docs/limits.md. */
+/* The table of limits. The argument is the path of docs/reference/limits.md. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,7 +14,7 @@ START_TEST(every_limit_is_complete_and_documented)
     ck_assert(info->name != NULL && info->reason != NULL && info->what != NULL);
     ck_assert_uint_le(strlen(info->reason), 40); /* struct problem in proto/gossip.toml */
     buf_printf(&text, "\n| `%s` |", info->name);
-    ck_assert_msg(strstr(documentation, buf_text(&text)) != NULL, "%s is not in docs/limits.md",
+    ck_assert_msg(strstr(documentation, buf_text(&text)) != NULL, "%s is not in docs/reference/limits.md",
                   info->name);
     buf_clear(&text);
     limit_describe((enum limit)_i, (struct limit_usage){9, 10}, &text);
