@@ -22,18 +22,31 @@ export SHOAL_MACHINES=${SHOAL_MACHINES:-/var/tmp/shoal-peers} PYTHONDONTWRITEBYT
 if [[ ${1:-} == -h || ${1:-} == --help ]]; then exec sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; fi
 
 # All cgroups of a run are under this one, in every hierarchy.
-subtree=shoal-peers
+subtree=shoal/peers
 mapfile -t hierarchies < <(awk '$3 ~ /^cgroup2?$/ && $2 ~ "^/sys/fs/cgroup" { print $2 }' /proc/self/mounts)
+
+# create_cgroup PATH: the new cgroup inherits its parent's controllers (v2) or CPU set (v1).
+create_cgroup() {
+    local parent=${1%/*} name
+    mkdir -p "$1"
+    if [[ -e $parent/cgroup.controllers ]]; then
+        for name in $(<"$parent/cgroup.controllers"); do
+            echo "+$name" >"$parent/cgroup.subtree_control" 2>/dev/null || true
+        done
+    else
+        for name in cpuset.cpus cpuset.mems; do
+            [[ ! -e $1/$name || -n $(<"$1/$name") ]] || cat "$parent/$name" >"$1/$name"
+        done
+    fi
+}
 
 # Hides all cgroups outside the subtree. Must run in a private mount namespace.
 enter_subtree() {
-    local root file aside
+    local root aside
     aside=$(mktemp -d)
     for root in "${hierarchies[@]}"; do
-        mkdir -p "$root/$subtree"
-        for file in cpuset.cpus cpuset.mems; do
-            [[ ! -e $root/$file ]] || cat "$root/$file" >"$root/$subtree/$file"
-        done
+        create_cgroup "$root/shoal"
+        create_cgroup "$root/$subtree"
         mount --bind "$root/$subtree" "$aside"
         umount -l "$root"
         mount --move "$aside" "$root"
