@@ -14,8 +14,8 @@ START_TEST(every_limit_is_complete_and_documented)
     ck_assert(info->name != NULL && info->reason != NULL && info->what != NULL);
     ck_assert_uint_le(strlen(info->reason), 40); /* struct problem in proto/gossip.toml */
     buf_printf(&text, "\n| `%s` |", info->name);
-    ck_assert_msg(strstr(documentation, buf_text(&text)) != NULL, "%s is not in docs/reference/limits.md",
-                  info->name);
+    ck_assert_msg(strstr(documentation, buf_text(&text)) != NULL,
+                  "%s is not in docs/reference/limits.md", info->name);
     buf_clear(&text);
     limit_describe((enum limit)_i, (struct limit_usage){9, 10}, &text);
     ck_assert_uint_le(text.size_bytes, 240);

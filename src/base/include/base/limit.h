@@ -1,5 +1,5 @@
-/* The limits that a cluster can reach over time (docs/reference/limits.md). The module that enforces a limit
- * also measures it. This table defines the gauge and warning for each. */
+/* The limits that a cluster can reach over time (docs/reference/limits.md). The module that
+ * enforces a limit also measures it. This table defines the gauge and warning for each. */
 #ifndef SHOAL_BASE_LIMIT_H
 #define SHOAL_BASE_LIMIT_H
 
